@@ -9,6 +9,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Drivers"))
+import cpu  # noqa: E402
 import resp  # noqa: E402
 import topology  # noqa: E402
 
@@ -70,7 +71,7 @@ class Server:
         try:
             self.connection = self.connection or resp.Connection((topology.HOST, self.port), timeout=2.0)
             text = self.connection.call("INFO", "stats" if self.is_sentinel else "commandstats").decode()
-            cpu = self.connection.call("INFO", "cpu").decode()
+            times = self.connection.call("INFO", "cpu").decode()
         except (OSError, resp.ErrorReply):
             self.connection = None  # a promotion closes it, and a killed one is gone
             return
@@ -83,7 +84,7 @@ class Server:
         # This program's own questions are two a sample.
         name = "commands" if self.is_sentinel else "info"
         calls[name] = calls.get(name, 0) - 2 * len(self.samples)
-        seconds = sum(float(line.split(":")[1]) for line in cpu.splitlines()
+        seconds = sum(float(line.split(":")[1]) for line in times.splitlines()
                       if line.startswith(("used_cpu_sys:", "used_cpu_user:")))
         self.samples.append((time.monotonic(), sum(calls.values()), seconds, calls))
 
@@ -121,11 +122,12 @@ class Watch(threading.Thread):
 def start_daemons(lab, count, more):
     seeds = ",".join(f"{topology.HOST}:{port}" for port in lab.sentinels)
     paths = [os.path.join(lab.folder, f"h{number}.sock") for number in range(count)]
+    daemons = []
     for number, path in enumerate(paths):
-        lab.run(f"holdfastd{number}", topology.holdfastd_program(), [
-            "holdfastd", "--listen", path, "--sentinels", seeds, "--master", topology.MASTER_NAME, *more])
+        daemons.append(lab.run(f"holdfastd{number}", topology.holdfastd_program(), [
+            "holdfastd", "--listen", path, "--sentinels", seeds, "--master", topology.MASTER_NAME, *more]))
         topology.wait_until("holdfastd", lambda path=path: topology.ask(path, "SET", "ready", "1", "EX", 60) == b"OK")
-    return paths
+    return paths, daemons
 
 
 def main(arguments):
@@ -138,14 +140,14 @@ def main(arguments):
     began = time.monotonic()
     time.sleep(IDLE)
     alone = {server: server.rate(began) for server in servers}
-    paths = start_daemons(lab, count, arguments[2:])
+    paths, daemons = start_daemons(lab, count, arguments[2:])
     time.sleep(8)  # what starts is in a hurry
     began = time.monotonic()
     time.sleep(IDLE)
     print(f"{count} hosts, idle: commands a second from each host, and CPU of a core in all")
     for server in servers:
-        commands, cpu = server.rate(began)
-        print(f"  {server.name}: {(commands - alone[server][0]) / count:5.2f}  {100 * cpu:5.1f} %")
+        commands, share = server.rate(began)
+        print(f"  {server.name}: {(commands - alone[server][0]) / count:5.2f}  {100 * share:5.1f} %")
     clients = Clients(paths)
     clients.start()
     results = {"planned": [], "kill": []}
@@ -154,6 +156,7 @@ def main(arguments):
             time.sleep(5)
             clients.take()
             began = time.monotonic()
+            used, stolen = cpu.process_seconds(*daemons), cpu.stolen_seconds()
             old = lab.master_port
             if kind == "planned":
                 lab.command_failover()
@@ -163,13 +166,16 @@ def main(arguments):
             time.sleep(WINDOW)
             longest, errors = clients.take()
             waits.append(longest)
-            print(f"{kind}: longest wait {longest:.2f} s, {errors} errors; most commands from each host in {WINDOW:g} s, "
-                  f"and CPU of a core")
+            took = time.monotonic() - began
+            print(f"{kind}: longest wait {longest:.2f} s, {errors} errors; a daemon took "
+                  f"{1000 * (cpu.process_seconds(*daemons) - used) / count:.0f} ms of CPU in {took:.1f} s, "
+                  f"the hypervisor {(cpu.stolen_seconds() - stolen) / took:.2f} cores")
+            print(f"  most commands from each host in {WINDOW:g} s, and CPU of a core")
             for server in servers:
-                commands, cpu, calls = server.busiest(began - 0.5)
+                commands, seconds, calls = server.busiest(began - 0.5)
                 names = sorted((name for name in calls if calls[name] >= count), key=calls.get, reverse=True)
                 print(f"  {server.name}: {(commands - alone[server][0] * WINDOW) / count:5.1f}  "
-                      f"{100 * cpu / WINDOW:5.1f} %  "
+                      f"{100 * seconds / WINDOW:5.1f} %  "
                       + ("" if server.is_sentinel else
                          " ".join(f"{name} {calls[name] / count:.1f}" for name in names)))
             if kind == "kill":

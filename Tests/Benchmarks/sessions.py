@@ -12,6 +12,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Drivers"))
+import cpu  # noqa: E402
 import resp  # noqa: E402
 import topology  # noqa: E402
 
@@ -35,12 +36,6 @@ echo "$n ".round((microtime(true)-$t)*1000,1)."\n";
 
 def median(values):
     return statistics.median(values)
-
-
-def cpu_seconds(process):
-    with open(f"/proc/{process.pid}/stat", encoding="ascii") as file:
-        fields = file.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 class Lab:
@@ -147,7 +142,7 @@ def cycles(path, process, cycle, make):
     keys = [make(c) for c in connections]
     for connection, key in zip(connections, keys):
         cycle(connection, key)
-    before, began = cpu_seconds(process), time.monotonic()
+    before, began = cpu.process_seconds(process), time.monotonic()
 
     def work(connection, key):
         for _ in range(CYCLES // CLIENTS):
@@ -158,7 +153,7 @@ def cycles(path, process, cycle, make):
         thread.start()
     for thread in threads:
         thread.join()
-    used, took = cpu_seconds(process) - before, time.monotonic() - began
+    used, took = cpu.process_seconds(process) - before, time.monotonic() - began
     for connection in connections:
         connection.close()
     return used / CYCLES * 1e6, took / CYCLES * 1e6
