@@ -89,7 +89,8 @@ let package = Package(
     .target(name: "Resolver", dependencies: nio, swiftSettings: strict),
     .target(
       name: "SentinelMonitor",
-      dependencies: ["Clocks", "Failover", "RESP", "RESPClient", "Resolver", nioTLS] + nio,
+      dependencies: ["Clocks", "Doctor", "Failover", "RESP", "RESPClient", "Resolver", nioTLS]
+        + nio,
       swiftSettings: strict),
     .systemLibrary(name: "CLinux"),
     .target(
@@ -127,8 +128,8 @@ let package = Package(
     .executableTarget(
       name: "holdfastd",
       dependencies: [
-        "Failover", "Gateway", "Operations", "Proxy", "RESP", "Resolver", "SentinelMonitor",
-        "Settings", "Systemd", nioTLS,
+        "CLinux", "Failover", "Gateway", "Operations", "Proxy", "RESP", "Resolver",
+        "SentinelMonitor", "Settings", "Systemd", nioTLS,
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),

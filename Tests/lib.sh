@@ -81,7 +81,8 @@ need_swift() {
 # How the daemon is built to be used. Static: one binary without Swift beside it, and some CPU less per request.
 # Exclusivity is checked statically and, in debug builds, by every test; at run time it costs a third of the proxy.
 # No path of the machine that builds is left in the programs, and they look for libraries where the system has them.
+# They load no plug-ins, so they need no table of their symbols.
 release_build=(
   swift build -c release --static-swift-stdlib --disable-local-rpath -Xswiftc -enforce-exclusivity=unchecked
-  -Xswiftc -file-prefix-map -Xswiftc "$project=." -Xcc "-ffile-prefix-map=$project=."
+  -Xswiftc -file-prefix-map -Xswiftc "$project=." -Xcc "-ffile-prefix-map=$project=." -Xlinker --no-export-dynamic
 )

@@ -30,9 +30,9 @@ listen:
   # connect. Administrators need none for HOLDFAST.* commands. Read again when it changes.
   #passwordFile: /etc/holdfast/socket-password
 
-# A listener on the loopback, for clients that cannot use a Unix-domain socket, such as Java's Jedis. Off by default: any
-# local user can reach it, and nobody tells whose processes its clients are, so that access.rules and the end of a dead
-# process' locks do not work there.
+# A listener on the loopback, for clients that cannot use a Unix-domain socket, such as Java's Jedis. Off by default:
+# any local user can reach it. Holdfast cannot know which processes its clients are, so access.rules and the end of a
+# dead process' locks do not work there.
 tcp:
   # [loopback address with port; no default: nowhere] Where it listens. Taken by another, it is an error at the start.
   # systemd may hold it (ListenStream= with the same address in holdfastd.socket), so that clients wait while the daemon
@@ -133,14 +133,16 @@ redis:
   # commands, which name their own time. Keep it above your slowest command, or commands fail that would have worked.
   #commandTimeoutMilliseconds: 5000
 
-# Connections to the master. With the defaults at most 10 per host while nothing is leased beyond the spares.
+# Connections to the master. With the defaults a host has 4 spares, 2 for each database and protocol version (RESP2,
+# RESP3) in use, and 1 that watches: 7 to 13 with one or two databases, while clients hold no more than the spares.
 pool:
   # [event loops; default 1] One serves tens of thousands of requests a second. Raise it, up to the number of cores,
   # when the daemon's thread is at 100 % CPU; connections and limits are per shard.
   #shards: 1
 
-  # [connections; default 64] The most that single clients may hold at a time; others get OVERLOADED. Raise it with the
-  # number of subscribers; Redis' maxclients must hold it for all hosts together.
+  # [connections; default 64] The most that single clients may hold at a time. Others wait for
+  # failover.waitMilliseconds, then get OVERLOADED. Raise it with the number of subscribers; Redis' maxclients must hold
+  # it for all hosts together.
   #leasedPerShard: 64
 
 # What happens while there is no master.
@@ -152,16 +154,17 @@ failover:
 
   # [never or refused; default never] Whether Sentinel is told not to wait for a master that is certainly dead. refused:
   # once its host refuses connections and the sentinels have lost it too, one of them is told SENTINEL FAILOVER. Then a
-  # crash costs half a second, where down-after-milliseconds is 3000 or more. Needs +sentinel|failover where sentinels have users.
-  # Before you stop Redis on purpose: holdfast maintenance 10m. See config/failover.md.
+  # crash costs half a second, where down-after-milliseconds is 3000 or more. Needs +sentinel|failover where sentinels
+  # have users. Before you stop Redis on purpose: holdfast maintenance 10m. See config/failover.md.
   #hasten: never
 
-  # [wait or fail; default fail] What requests do while no failover can come: too few sentinels are alive, no replica can
-  # be promoted, or the failover was given up. fail: NOMASTER at once, with that reason. wait: as long as for any failover.
-  # Where sentinels cannot be reached nobody knows, and requests wait.
+  # [wait or fail; default fail] What requests do while no failover can come: too few sentinels are alive, no replica
+  # can be promoted, or the failover was given up. fail: NOMASTER at once, with that reason. wait: as long as for any
+  # failover. Where sentinels cannot be reached nobody knows, and requests wait.
   #hopeless: fail
 
-# When a write is acknowledged. A connection may choose otherwise with HOLDFAST.DURABILITY.
+# When a write is acknowledged. A connection may choose otherwise with HOLDFAST.DURABILITY. Locks follow the setting
+# durability.mode alone.
 durability:
   # [async or replicated; default async] async: when the master has executed it. replicated: when replicas have it too;
   # one that cannot be confirmed in time answers UNREPLICATED.
@@ -189,8 +192,8 @@ sessions:
   # [seconds; default 86400] How long it lives at most (ABSOLUTE).
   #absoluteSeconds: 86400
 
-  # [list of paths, at most 8; no default] Files with keys, 64 hexadecimal digits each (openssl rand -hex 32), for the data
-  # of sessions in Redis, so that neither a dump nor MONITOR shows them. The first one writes, all of them read;
+  # [list of paths, at most 8; no default] Files with keys, 64 hexadecimal digits each (openssl rand -hex 32), for the
+  # data of sessions in Redis, so that neither a dump nor MONITOR shows them. The first one writes, all of them read;
   # with the word plain before them none writes yet. guide/rotation.md says how a key is introduced and replaced. Read
   # again by a reload.
   #encryptionKeyFiles: [/etc/holdfast/session-key]
@@ -201,14 +204,15 @@ sessions:
   # [milliseconds; default 10000] How long a lock is held where its taker does not say (TTL).
   #lockMilliseconds: 10000
 
-  # [sessions; default 1000] How many a user may have: the oldest end for a new one. CREATE and REGENERATE may set less
-  # (LIMIT).
+  # [sessions; default 1000] How many a user may have. For a new one those end whose ABSOLUTE time is over first.
+  # CREATE and REGENERATE may set less (LIMIT).
   #perUserMax: 1000
 
-# Locks that frameworks' session drivers take by themselves, with SET NX PX, such as phpredis' redis.session.locking_enabled.
+# Locks that frameworks' session drivers take by themselves, with SET NX PX, such as phpredis'
+# redis.session.locking_enabled.
 locks:
-  # [list; no default: none] What their keys begin with, such as PHPREDIS_SESSION (of PHPREDIS_SESSION:id_LOCK). Then the lock
-  # of a process that dies is freed at once, where it would block its user until it expires.
+  # [list; no default: none] What their keys begin with, such as PHPREDIS_SESSION (of PHPREDIS_SESSION:id_LOCK). Then
+  # the lock of a process that dies is freed at once, where it would block its user until it expires.
   #prefixes: []
 
   # [process or connection; default process] What such a lock ends with. connection: for php-fpm with a connection a
@@ -219,28 +223,29 @@ locks:
   # of it. phpredis gives up after 22 ms with Debian's defaults. 0: it hears at once.
   #holdMilliseconds: 0
 
-# What drivers get wrong, and is made good for keys with these prefixes. Off by default: a repaired command does something
-# else than it says.
+# Mistakes of drivers that Holdfast repairs, for keys with these prefixes. Off by default: a repaired command does
+# something else than it says.
 repairs:
-  # [list; no default: none] Keys whose SET gets a time where it has none: a session without one lives for ever. SET with
-  # NX, XX or GET is left alone. A prefix with a colon wants quotes: ["sess:"].
+  # [list; no default: none] Keys whose SET gets a time where it has none: a session without one lives for ever. SET
+  # with NX, XX or GET is left alone. A prefix with a colon wants quotes: ["sess:"].
   #ttlPrefixes: []
 
-  # [seconds; default 7200] That time.
+  # [seconds; default 7200] The time that such a key gets.
   #ttlSeconds: 7200
 
-  # [list; no default: none] Keys that a late write must not bring back after DEL or UNLINK: a slow request would write a
-  # session that was logged out meanwhile. Such a SET, SETEX, PSETEX, HSET or HMSET is answered as if done. The mark is
-  # a key of its own, holdfast:deleted:KEY, so that it holds for all hosts. Only for keys that are never used again after DEL.
+  # [list; no default: none] Keys that a late write must not bring back after DEL or UNLINK: a slow request would write
+  # a session that was logged out meanwhile. Such a SET, SETEX, PSETEX, HSET or HMSET is answered as if done. The mark
+  # is a key of its own, holdfast:deleted:KEY, so that it holds for all hosts. Only for keys that are never used again
+  # after DEL.
   #tombstonePrefixes: []
 
-  # [seconds; default 30] How long it must not: longer than your slowest request.
+  # [seconds; default 30] How long late writes are ignored: longer than your slowest request.
   #tombstoneSeconds: 30
 
 # Bounds on what clients may take. Global ones are split over the shards.
 limits:
-  # [connections; default 10000] App connections at a time. Each needs a file descriptor (LimitNOFILE= of the unit). Those
-  # that have given no password make room first; operators' commands are answered beyond it.
+  # [connections; default 10000] App connections at a time. Each needs a file descriptor (LimitNOFILE= of the unit).
+  # Those that have given no password make room first; operators' commands are answered beyond it.
   #clients: 10000
 
   # [bytes; default 64MiB] One request. Redis itself refuses values above 512 MiB. Lower it where sessions are small.
@@ -261,11 +266,12 @@ commands:
   # FUNCTION|KILL reach a Redis that a script keeps busy.
   #open: []
 
-  # [true or false; default false] Whether apps may send CONFIG SET notify-keyspace-events, as Spring Session does when it
-  # starts. Each new master is told what was set. Better: set it in redis.conf, on every node.
+  # [true or false; default false] Whether apps may send CONFIG SET notify-keyspace-events, as Spring Session does when
+  # it starts. Each new master is told what was set. Better: set it in redis.conf, on every node.
   #keyspaceEvents: false
 
-# Who may do what, by the user and group of the connecting process. Who may connect at all is the socket's group's affair.
+# Who may do what, by the user and group of the connecting process. Who may connect at all is the socket's group's
+# affair.
 access:
   # [group name; default holdfast-admin] Its members may administer (HOLDFAST.* commands, the command holdfast), besides
   # root and the daemon's own user. A group that does not exist has no members.
@@ -276,7 +282,7 @@ access:
   #   uid, gid      users and groups, by name or number; one of them is needed
   #   allow         read, write, session (SESSION.*), admin; default read+write+session
   #   commands      single commands besides, such as EVAL or CLIENT|LIST; keys and databases hold for them too
-  #   keys          what plain commands' keys must begin with, also an attached key's; commands that name no keys are then
+  #   keys          what plain commands' keys must begin with, also an attached key's; commands without keys are then
   #                 refused unless listed in commands, unknown ones always; of a script only the declared keys are seen
   #   databases     which may be selected, and reached by MOVE, COPY and SWAPDB
   #   connections   how many at a time; requests and bytes: unanswered ones of one connection
@@ -310,8 +316,8 @@ log:
   # [debug, info, notice, warning or error; default info] The least important level that is logged.
   #level: info
 
-  # [text or json; default text] How it is written where there is no journal, as in containers: lines with a time, or one
-  # object a line. Under systemd the journal has all fields anyway.
+  # [text or json; default text] How it is written where there is no journal, as in containers: lines with a time, or
+  # one object a line. Under systemd the journal has all fields anyway.
   #format: text
 
 # What is seldom set: the defaults fit nearly everywhere. The sections are those above, once more; a key works in either

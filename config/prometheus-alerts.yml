@@ -18,7 +18,7 @@ groups:
         expr: increase(holdfast_failovers_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the master has changed"
+          summary: "{{ $labels.instance }}: the master has changed, or was restarted"
           check: "holdfast failovers 1"
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastfailover"
 
@@ -101,12 +101,21 @@ groups:
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastrequestsfail"
 
       - alert: HoldfastPossiblyLostWrites
-        expr: increase(holdfast_possibly_lost_writes_total[1h]) > 0
+        expr: increase(holdfast_possibly_lost_writes_total[1h]) > 0 or increase(holdfast_failovers_lossy_total[1h]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: acknowledged writes may be lost"
-          check: "holdfast failovers lists them"
+          check: "holdfast failovers says what is known of them"
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastpossiblylostwrites"
+
+      - alert: HoldfastRedisRefuses
+        expr: holdfast_master_refuses > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: Redis answers, and refuses requests"
+          check: "holdfast status has Redis' own words"
+          runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastredisrefuses"
 
       - alert: HoldfastDatabaseRefused
         expr: holdfast_databases_refused > 0

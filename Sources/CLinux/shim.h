@@ -17,3 +17,12 @@ static inline int holdfast_open_process(int process, unsigned int flags) {
 
 // Its flag, MFD_CLOEXEC, is declared there too.
 static inline int holdfast_open_memory(const char *name) { return holdfast_memfd_create(name, 1); }
+
+// madvise(2) with MADV_DONTNEED, for the pages of the program's own code. The linker sets both ends.
+extern const char holdfast_code_start[] __asm__("__executable_start");
+extern const char holdfast_code_end[] __asm__("etext");
+extern int holdfast_advise(void *start, unsigned long length, int advice) __asm__("madvise");
+static inline int holdfast_forget_code(void) {
+  unsigned long length = (unsigned long)(holdfast_code_end - holdfast_code_start);
+  return holdfast_advise((void *)holdfast_code_start, length, 4);
+}

@@ -23,7 +23,13 @@ extension Doctor {
 
   /// A node that can be used without a password from other hosts; nil where none is known.
   private static func open(_ facts: DeploymentFacts) -> DeploymentFacts.Server? {
-    facts.isAuthenticated ? nil : facts.reachableNodes.first { !isLoopback($0.host) }
+    facts.isAuthenticated
+      ? nil
+      : facts.reachableNodes.first { node in
+        // Without a certificate of its own nobody is let in.
+        let isGuarded = node.settings["tls-auth-clients"] == "yes" && node.settings["port"] == "0"
+        return !isLoopback(node.host) && !isGuarded
+      }
   }
 
   private static let authentication: Check = { facts in
@@ -42,9 +48,18 @@ extension Doctor {
     return facts.reachableNodes.filter { $0.isOpen == true }.map {
       Finding(
         .warning, "default-user-open", $0.address, "it answers without a password",
-        "Whoever reaches its port reads every session, whatever the daemon's user may do. ACL SETUSER "
-          + "default off, or requirepass.")
+        "Whoever reaches its port reads every session, whatever the daemon's user may do. "
+          + (isDefaultUser(at: $0)
+            ? "CONFIG SET requirepass there, as at the other nodes."
+            : "CONFIG SET requirepass; or ACL SETUSER default off, where neither nodes nor sentinels "
+              + "log in as that user."))
     }
+  }
+
+  /// Whether the daemon logs in as the user that nodes and sentinels use too, unless they were
+  /// given others: what is taken from that user ends replication and failovers.
+  private static func isDefaultUser(at node: DeploymentFacts.Server) -> Bool {
+    node.info["acl-user"] == "default"
   }
 
   private static let settingsNotAsked: Check = { facts in
@@ -97,13 +112,13 @@ extension Doctor {
   }
 
   private static let leastPrivilege: Check = { facts in
-    guard facts.isAuthenticated, let master = facts.master, master.info["acl-user"] == "default"
+    guard facts.isAuthenticated, let master = facts.master, isDefaultUser(at: master)
     else { return [] }
     return [
       Finding(
         .advice, "acl-default-user", deployment,
         "the daemon is Redis' default user, who may do everything",
-        "ACL SETUSER holdfast on >PASSWORD \(userRules); and at the sentinels: ACL SETUSER holdfast "
+        "\(ownUser); and at the sentinels: ACL SETUSER holdfast "
           + "on >PASSWORD \(sentinelUserRules).")
     ]
   }
@@ -119,20 +134,25 @@ extension Doctor {
         .warning, "sentinel-channel-open", node.address,
         "the daemon's user may publish on __sentinel__:hello",
         "A script of any app could then name another master to the sentinels, and to every host. "
-          + "Where apps are not to be trusted with that, take the channel from it: ACL SETUSER "
-          + "\(node.info["acl-user"] ?? "USER") resetchannels &[^_]* &__key* &__holdfast__:*, and a "
-          + "&PATTERN for each PSUBSCRIBE of an app's.")
+          + "Where apps are not to be trusted with that, "
+          + (isDefaultUser(at: node)
+            ? "give the daemon a user of its own: \(ownUser)"
+            : "take the channel from it: ACL SETUSER \(node.info["acl-user"] ?? "USER") resetchannels "
+              + "&[^_]* &__key* &__holdfast__:*")
+          + ", and a &PATTERN for each PSUBSCRIBE of an app's.")
     ]
   }
 
   private static let permissions: Check = { facts in
     facts.reachableNodes.compactMap { node in
       guard let missing = node.missingPermissions, !missing.isEmpty else { return nil }
+      let added = missing.map { "+" + $0.lowercased().replacing(" ", with: "|") }
+      let rules = isDefaultUser(at: node) ? "\(added.joined(separator: " ")) &*" : userRules
       return Finding(
         .critical, "acl-too-narrow", node.address,
         "the daemon's user may not run \(missing.joined(separator: ", "))",
         "Holdfast needs them, now or in a failover. ACLs are not replicated: on every node, ACL "
-          + "SETUSER \(node.info["acl-user"] ?? "USER") \(userRules).")
+          + "SETUSER \(node.info["acl-user"] ?? "USER") \(rules).")
     }
   }
 
@@ -182,11 +202,9 @@ struct IPNetwork: Equatable {
   let bytes: [UInt8]
   let prefix: Int
 
-  /// `10.0.0.0/8`, `fd00::/8`, a single address, or `any` and `localhost` as systemd has them; nil:
-  /// a name.
+  /// `10.0.0.0/8`, `fd00::/8`, or a single address; nil: a name.
   init?(_ text: String) {
-    let named = ["localhost": "127.0.0.0/8", "link-local": "169.254.0.0/16", "any": "0.0.0.0/0"]
-    let parts = (named[text] ?? text).split(separator: "/", maxSplits: 1)
+    let parts = text.split(separator: "/", maxSplits: 1)
     guard let first = parts.first, let bytes = Self.bytes(String(first)) else { return nil }
     self.bytes = bytes
     guard parts.count == 2 else {

@@ -11,6 +11,9 @@ extension Doctor {
     + "+sort +config|get +client|id +client|setname +client|kill +client|unblock +acl|whoami "
     + "+acl|dryrun"
 
+  /// How the daemon gets a user of its own at Redis.
+  static let ownUser = "ACL SETUSER holdfast on >PASSWORD \(userRules)"
+
   /// What its user at the sentinels may do. `failover.hasten` needs `+sentinel|failover`, too.
   static let sentinelUserRules =
     "allchannels -@all +auth +hello +ping +role +info +client|setname +client|id +subscribe "

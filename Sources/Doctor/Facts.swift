@@ -32,11 +32,15 @@ public struct DeploymentFacts: Sendable, Equatable {
     public var isOpen: Bool?
     /// Whether it has a password for the master that it may have to follow; nil: not known.
     public var hasMasterPassword: Bool?
+    /// Which node refuses the password that it has for its master, and how; nil: none is known to.
+    public var masterPasswordRefusal: String?
     /// Commands that Holdfast or sentinels need, and that a node does not have.
     public var absentCommands: [String] = []
     /// A sentinel's error to `SENTINEL CKQUORUM`: no failover could be authorized, or it may not be
     /// asked; nil where one could.
     public var quorumRefusal: String?
+    /// Whether a sentinel's events reach this host; nil: not known.
+    public var isHeard: Bool?
     /// Until its certificate ends; nil: it speaks no TLS, or did not answer.
     public var certificateDaysLeft: Int?
 
@@ -164,12 +168,18 @@ public struct DeploymentFacts: Sendable, Equatable {
 
   /// The master's name at the sentinels; nil: one fixed Redis without sentinels.
   public var masterName: String?
-  /// All known sentinels.
+  /// All sentinels that count.
   public var sentinels: [Server] = []
+  /// Those of `sentinel.addresses` that are silent, and that the others list no more.
+  public var forgottenSentinels: [Server] = []
+  /// How many sentinels `sentinel.addresses` names.
+  public var seedCount = 0
   /// The master and its replicas.
   public var nodes: [Server] = []
   /// How long requests wait for a master, in milliseconds.
   public var waitMilliseconds: Int64 = 15_000
+  /// Whether a sentinel has a list of the master's replicas now; right after a failover none has.
+  public var areReplicasKnown = true
   /// Whether `failover.hasten` is on: a master that is certainly dead is replaced early.
   public var isHastened = false
   /// Whether writes are acknowledged only once replicas have them.
@@ -188,6 +198,11 @@ public struct DeploymentFacts: Sendable, Equatable {
 
   /// A deployment of which nothing is known yet.
   public init() {}
+
+  /// Whole days until a moment, both in seconds since 1970; below 0 where it is past.
+  public static func daysLeft(until end: Int, now: Int) -> Int {
+    Int((Double(end - now) / 86_400).rounded(.down))
+  }
 
   var reachableSentinels: [Server] { sentinels.filter { $0.failure == nil } }
   var isSentinelMajorityReachable: Bool { reachableSentinels.count * 2 > sentinels.count }

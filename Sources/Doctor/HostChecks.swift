@@ -15,7 +15,7 @@ extension Doctor {
         .critical, "not-serving", "this host",
         "no master can be used for \(outage.seconds) s now: \(outage.reason)",
         facts.masterName == nil
-          ? "Requests wait or fail. Start that Redis, or mend redis.address."
+          ? "Requests wait or fail. Start that Redis, or mend redis.address or redis.tls."
           : "Requests wait or fail. Mend first what follows here. If another host serves (`holdfast "
             + "status` there), it is this host's network, credentials or settings.")
     ]
@@ -116,7 +116,7 @@ extension Doctor {
 
   /// Those of Redis and of the sentinels lock out all hosts at once.
   private static let serverCertificates: Check = { facts in
-    (facts.reachableSentinels + facts.reachableNodes).compactMap { server in
+    (facts.sentinels + facts.nodes).compactMap { server in
       server.certificateDaysLeft.flatMap { days in
         ending(
           days, server.address, "its certificate",

@@ -70,6 +70,12 @@ extension Doctor {
   /// A missing password shows only after a failover, when the old master is to follow the new one.
   private static let masterPasswords: Check = { facts in
     facts.reachableNodes.compactMap { node in
+      if let refusal = node.masterPasswordRefusal {
+        return Finding(
+          .critical, "masterauth-refused", node.address, "its masterauth is refused: \(refusal)",
+          "It cannot follow that node after a failover. CONFIG SET masterauth (and masteruser) to a "
+            + "login that every node takes, on every node, and CONFIG REWRITE.")
+      }
       guard node.hasMasterPassword == false,
         facts.reachableNodes.contains(where: { $0.isOpen == false && $0.address != node.address })
       else { return nil }
@@ -140,7 +146,7 @@ extension Doctor {
   private static let replicaCount: Check = { facts in
     guard facts.masterName != nil, facts.master != nil else { return [] }
     // Sentinels list the replicas: where none answers, their number is not known.
-    guard !facts.reachableSentinels.isEmpty else { return [] }
+    guard !facts.reachableSentinels.isEmpty, facts.areReplicasKnown else { return [] }
     // A replica that does not answer counts here: it has a finding of its own.
     let known = facts.nodes.count - 1
     guard known < 2 || facts.replicas.isEmpty else { return [] }
@@ -213,7 +219,7 @@ extension Doctor {
             + "SET min-replicas-to-write \(count) lets writes through.")
       ]
     }
-    guard value == 0, !facts.isDurabilityReplicated, !facts.replicas.isEmpty else { return [] }
+    guard value == 0, !facts.isDurabilityReplicated, facts.replicas.count > 1 else { return [] }
     return [
       Finding(
         .advice, "min-replicas-zero", master.address, "min-replicas-to-write is 0",

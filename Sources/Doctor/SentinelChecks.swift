@@ -3,9 +3,27 @@
 // Whether the sentinels can do their work.
 extension Doctor {
   static let sentinelChecks: [Check] = [
-    sentinelCount, sentinelReach, sentinelAnswers, sentinelMasters, sentinelSight, sentinelPeers,
-    peersNotAsked, tilt, sentinelHosts, quorum, agreement, downAfter, haste, retryTime, scripts,
+    sentinelCount, sentinelReach, forgotten, unheard, sentinelAnswers, sentinelMasters,
+    otherProcess, sentinelSight, sentinelPeers, peersNotAsked, tilt, sentinelHosts, quorum,
+    agreement, downAfter, haste, retryTime, scripts,
   ]
+
+  /// After a restart sentinels hear of the new process within ten seconds.
+  private static let otherProcess: Check = { facts in
+    guard let master = facts.master, let used = master.info["run_id"],
+      (master.infoNumber("uptime_in_seconds") ?? 0) > 15
+    else { return [] }
+    let watched = Set(
+      facts.reachableSentinels.compactMap { $0.settings["runid"] }.filter { !$0.isEmpty })
+    guard !watched.isEmpty, !watched.contains(used) else { return [] }
+    return [
+      Finding(
+        .critical, "master-another", master.address,
+        "it is another Redis than the one that the sentinels watch by this name",
+        "What is written here is elsewhere for other hosts. Mend how this host resolves the name: DNS, "
+          + "/etc/hosts.")
+    ]
+  }
 
   private static let sentinelCount: Check = { facts in
     guard facts.masterName != nil else {
@@ -52,9 +70,34 @@ extension Doctor {
       return Finding(
         severity, "sentinel-unreachable", sentinel.address,
         "does not answer this host: \(failure)",
-        (severity == .critical ? "Without a majority of them nothing fails over. " : "")
+        (severity == .critical
+          ? "Without a majority of them nothing fails over. "
+          : "A planned failover that it leads may lose the last second's writes. ")
           + "Start it, or mend the network. If it is gone for good, run SENTINEL RESET "
           + "\(facts.masterName ?? "") on the others, one after another: they count it still.")
+    }
+  }
+
+  /// The daemon follows sentinels that move. Its settings do not.
+  private static let forgotten: Check = { facts in
+    let isLast = facts.forgottenSentinels.count >= facts.seedCount
+    return facts.forgottenSentinels.map { sentinel in
+      Finding(
+        isLast ? .critical : .advice, "sentinel-replaced", sentinel.address,
+        "sentinel.addresses names it, and the other sentinels know it no more",
+        (isLast ? "At its next start the daemon finds no sentinel, and so no master. " : "")
+          + "Put the present ones there: "
+          + facts.reachableSentinels.map(\.address).joined(separator: ", ") + ".")
+    }
+  }
+
+  /// Questions are asked ten times a second where events are missing. They may come too late.
+  private static let unheard: Check = { facts in
+    facts.reachableSentinels.filter { $0.isHeard == false && $0.settingsRefusal == nil }.map {
+      Finding(
+        .warning, "sentinel-unheard", $0.address, "its events do not reach this host",
+        "In a failover that it leads, the last acknowledged writes may be lost. Let the daemon's user "
+          + "there subscribe: ACL SETUSER NAME \(sentinelUserRules).")
     }
   }
 
@@ -235,8 +278,8 @@ extension Doctor {
         Finding(
           .critical, "down-after-beyond-wait", deployment,
           "down-after-milliseconds is \(value), and requests wait \(facts.waitMilliseconds) ms",
-          "Requests fail before Sentinel has replaced a dead master. \(set), or raise "
-            + "failover.waitMilliseconds.")
+          "Requests fail before Sentinel has replaced a dead master. "
+            + (value > advised ? "\(set), or raise" : "Raise") + " failover.waitMilliseconds.")
       ]
     }
     if value < 1000 {

@@ -20,8 +20,14 @@ public struct FailoverTimeline: Sendable, Equatable {
 
   /// What the new master has of the old one's writes.
   public enum History: String, Sendable, Equatable {
-    /// All but the last writes, if any are missing.
+    /// All but the very last writes, if any are missing.
     case continued
+    /// It lacks writes that the old master had before the failover: its replication was behind, or
+    /// it had just been restarted with older data.
+    case behind
+    /// Writes went to the old master after its replica was promoted: this host heard of the
+    /// failover too late.
+    case unfenced
     /// None: the new master has other data, and all writes to the old one since it took over are
     /// lost.
     case broken

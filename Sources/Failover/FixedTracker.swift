@@ -57,21 +57,35 @@ public struct FixedTracker: Tracker {
       isProbing = false
       failed(failure, nowMilliseconds, into: &actions)
     case .linkReported(let report):
-      guard report.generation == view.generation, report.event != .ready else { break }
-      wantsProbe = true
-      if case .stoodStill = report.event, view.isServing {
-        isAnswerOld = isProbing
+      if case .stoodStill = report.event {
+        stoodStill(nowMilliseconds, into: &actions)
+      } else if report.event == .wasQuiet {
         var next = view
-        next.state = .waiting(reason: "\(address) is looked at again")
+        next.heardMilliseconds = MasterView.heard(nowMilliseconds, after: view.heardMilliseconds)
         publish(next, into: &actions)
-        actions.append(.note(.stoodStill))
+      } else if report.generation == view.generation, report.event != .ready {
+        wantsProbe = true
       }
     case .tick, .nodeProbed, .nodeFailed, .nodeClosed, .sentinelPolled, .sentinelFailed,
-      .subscribed, .subscriptionLost, .announced:
+      .subscribed, .subscriptionLost, .announced, .waitChanged:
       break
     }
     schedule(nowMilliseconds, into: &actions)
     return actions
+  }
+
+  /// This process stood still: the node is asked again, and its answer to an earlier question does
+  /// not count.
+  private mutating func stoodStill(_ now: Int64, into actions: inout [TrackerAction]) {
+    wantsProbe = true
+    isAnswerOld = isProbing
+    var next = view
+    next.heardMilliseconds = MasterView.heard(now, after: view.heardMilliseconds)
+    if view.isServing {
+      next.state = .waiting(reason: "\(address) is looked at again")
+      actions.append(.note(.stoodStill))
+    }
+    publish(next, into: &actions)
   }
 
   private mutating func probed(
@@ -97,7 +111,7 @@ public struct FixedTracker: Tracker {
       actions.append(
         .note(
           .masterSwitched(
-            old: view.address, new: address, epoch: 0, generation: next.generation,
+            old: view.address, new: address, epoch: 0, isEarly: false, generation: next.generation,
             evidence: view.runID == nil ? "the only node, ROLE master" : "restarted (new run_id)")))
     } else {
       next.state = .serving(isProvisional: false)

@@ -28,9 +28,16 @@ public enum LinkEvent: Hashable, Sendable {
   /// missed a failover. Repeated until the shard gets a view that was made after that.
   case stoodStill(isRepeated: Bool)
 
+  /// The shard's thread had no turn for a while. Either nothing happened, or it stood still for too
+  /// short a time to be sure. It wants to know all that sentinels have said by now.
+  case wasQuiet
+
   /// A thread whose turn comes later than this has stood still. Shorter delays are usual on a busy
   /// host.
   public static let standstillMilliseconds: Int64 = 500
+  /// After so long without a turn a shard asks. From its announcement to the promotion a failover
+  /// takes longer.
+  public static let quietMilliseconds: Int64 = 120
 }
 
 /// A link event with the generation that the link belonged to.

@@ -44,9 +44,11 @@ extension MasterTracker {
     case "+switch-master": announcedSwitch(at: index, payload, now)
     case "+sentinel-address-switch": announcedMove(at: index, payload, now)
     default:
-      guard let instance = AnnouncedInstance.parse(payload),
+      guard var instance = AnnouncedInstance.parse(payload),
         instance.master == configuration.masterName
       else { return }
+      instance.address = node(calledBy: sentinels[index], instance.address)
+      instance.masterAddress = instance.masterAddress.map { node(calledBy: sentinels[index], $0) }
       announced(at: index, name: name, about: instance, now)
     }
   }
@@ -114,8 +116,11 @@ extension MasterTracker {
     case "-odown":
       sentinels[index].seesObjectivelyDown = false
       sentinels[index].word?.flags.remove(.objectivelyDown)
-      // A sentinel also says this of a dead master that it has just replaced.
-      if instance.address == generation?.address, failover == nil {
+      // A sentinel also says this of a dead master that it has just replaced, or when the others
+      // that saw it down are gone.
+      if instance.address == generation?.address, failover == nil,
+        sentinels[index].word?.isMasterDown != true
+      {
         note(.masterUp(instance.address, sentinel: sentinel))
       }
     case "+try-failover":
@@ -151,7 +156,11 @@ extension MasterTracker {
       "-cmd-link-reconnection", "-pubsub-link-reconnection":
       // These come often, and say nothing about the master.
       return
-    case "+slave":
+    case "+failover-end":
+      // `+switch-master` follows, and has the sentinel polled.
+      break
+    case "+role-change" where instance.type == "slave",
+      "-role-change" where instance.type == "slave", "+slave":
       // The list of replicas is asked for when it is due, which is soon while something goes on.
       break
     case "+sentinel", "+sentinel-invalid-addr": sentinelsChanged(at: index, now)

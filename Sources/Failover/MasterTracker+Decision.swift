@@ -72,7 +72,7 @@ extension MasterTracker {
     // good.
     let isPromotionAwaited =
       generation?.early.map {
-        now - ($0.fence?.sinceMilliseconds ?? now) < configuration.waitMilliseconds
+        now - ($0.fence?.sinceMilliseconds ?? now) < configuration.leaderPatienceMilliseconds
       } ?? false
     let ours = generation?.epoch ?? votes.values.map(\.epoch).max() ?? 0
     if generation != nil, votes.values.contains(where: { $0.epoch >= ours }) { return nil }
@@ -140,12 +140,11 @@ extension MasterTracker {
     if supporters * 2 > reachableIDs.count { return true }
     // Two leaders may have promoted one node each.
     if failover?.isContested == true { return false }
-    switch configuration.earlyCutOver {
-    case .always, .crash: return true
-    case .never:
-      // What a second sentinel has heard, all will hear (`sentinelForceHelloUpdateForMaster`).
-      return supporters > 1 || nodes[generation.address]?.identity?.isMaster != true
-    }
+    if configuration.earlyCutOver.follows(isForced: failover?.isForced ?? false) { return true }
+    // What a second sentinel has heard, all will hear (`sentinelForceHelloUpdateForMaster`). A dead
+    // old master is no reason to hurry: without the leader, the others promote another replica.
+    return supporters > 1 || supporters == votes.count
+      || nodes[generation.address]?.identity?.isMaster == false
   }
 
   /// Describes a switch that no majority of sentinels names yet; nil: the switch is certain.
@@ -241,9 +240,11 @@ extension MasterTracker {
       return
     }
     let old = generation
+    let previous = previous(before: claim.address, isEarly: early != nil)
     let new = Generation(
       number: (old?.number ?? 0) + 1, address: claim.address, runID: identity.runID,
-      epoch: claim.epoch, previous: previous(before: claim.address, isEarly: early != nil),
+      epoch: claim.epoch, previous: previous,
+      previousRunID: previous == old?.address ? old?.runID : old?.previousRunID,
       adoptedAt: now, adoptedOffset: identity.offset, lastIdentity: identity, identifiedAt: now,
       early: early)
     if let old, old.early != nil { note(.generationAbandoned(old.number, old.address)) }
@@ -261,7 +262,8 @@ extension MasterTracker {
     generation = new
     note(
       .masterSwitched(
-        old: old?.address, new: new.address, epoch: new.epoch, generation: new.number,
+        old: old?.address, new: new.address, epoch: new.epoch,
+        isEarly: early.map { $0.namedAt == nil } ?? false, generation: new.number,
         evidence: evidence))
     becomeUrgent(now)
     if let previous = new.previous { wantProbe(previous, urgently: true) }

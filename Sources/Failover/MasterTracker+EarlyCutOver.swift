@@ -35,11 +35,14 @@ extension MasterTracker {
   /// 30 s. By then the others have taken its promotion back (`sentinel.c`,
   /// `sentinelCheckTiltCondition`).
   static let stalledLeaderMilliseconds: Int64 = 2500
+  /// What is left of the requests' wait for the way back to the old master.
+  private static let wayBackMilliseconds: Int64 = 2000
 
   /// Switches to the replica that the leader has chosen, as soon as the replica itself says that it
-  /// is master.
+  /// is master. Not from one unconfirmed promotion to another: the first may still win.
   mutating func cutOverEarly(_ votes: [String: SentinelWord], _ now: Int64) -> Bool {
     guard let generation, let failover, !failover.isContested, failover.clearAnswers < 2,
+      generation.early == nil || failover.master == generation.address,
       isEarlyCutOverAllowed(failover), let selected = failover.leadersChoice,
       selected != generation.address, isKnownReplica(selected),
       let leader = index(of: failover.leader), sentinels[leader].id != nil,
@@ -61,12 +64,15 @@ extension MasterTracker {
     return true
   }
 
+  /// A leader with a shorter `failover-timeout` may give its own promotion up.
+  private static let failoverTimeoutMillisecondsMin: Int64 = 1000
+
   private func isEarlyCutOverAllowed(_ failover: PendingFailover) -> Bool {
-    switch configuration.earlyCutOver {
-    case .never: false
-    case .crash: !failover.isForced
-    case .always: true
+    let leader = index(of: failover.leader).flatMap { sentinels[$0].word }
+    if let leader, leader.failoverTimeoutMilliseconds < Self.failoverTimeoutMillisecondsMin {
+      return false
     }
+    return configuration.earlyCutOver.follows(isForced: failover.isForced)
   }
 
   /// Whether a sentinel lists the node as a replica: an event alone could name any node.
@@ -180,7 +186,7 @@ extension MasterTracker {
     self.generation?.early = nil
     if failover?.master != generation.address { failover = nil }
     fenceLiftReason = "the sentinels confirmed \(generation.address)"
-    note(.generationConfirmed(generation.number))
+    note(.generationConfirmed(generation.number, epoch: generation.epoch))
     timeline?.confirmedMilliseconds = now
     timeline?.epoch = generation.epoch
   }
@@ -216,7 +222,7 @@ extension MasterTracker {
     let known = electorate(now)
     // Some sites have dead sentinels that were never forgotten: after a time these are no longer
     // waited for.
-    let isOverdue = now - fence.sinceMilliseconds >= configuration.waitMilliseconds
+    let isOverdue = now - fence.sinceMilliseconds >= configuration.leaderPatienceMilliseconds
     // If all sentinels that are left name the old master, the new epoch was lost with the leader's
     // file.
     let isForgotten =
@@ -266,6 +272,9 @@ extension MasterTracker {
     }
     if leader.failure == .refused { return true }
     let since = max(leader.answeredAt ?? .min, fence.sinceMilliseconds)
+    // A leader writes the new epoch to its disk before it announces it. One that stalls there
+    // completes the promotion as it wakes, TILT or not: writes wait for it as long as they can.
     return now - since >= Self.stalledLeaderMilliseconds
+      && now - fence.sinceMilliseconds >= configuration.waitMilliseconds - Self.wayBackMilliseconds
   }
 }

@@ -71,7 +71,7 @@ extension MasterTracker {
     failover?.selected = replica
     failover?.selectedBy = leader
     failover?.selectedAt = now
-    timeline?.selectedMilliseconds = now
+    if timeline?.cutOverMilliseconds == nil { timeline?.selectedMilliseconds = now }
     wantProbe(replica, urgently: true)
   }
 
@@ -81,14 +81,16 @@ extension MasterTracker {
     guard let word = record.word else { return }
     if let master = replacedMaster(word), !isFirstFailover(of: master, by: record.address) {
       let isForced = word.flags.isCommanded && !isRefusing(master)
+      let isNew = failover == nil
       failoverHeard(by: index, of: master, isForced: isForced, isStart: false, now)
+      if isNew, word.master != master { failover?.isHeardLate = true }
       // A list of an earlier poll may be about an earlier failover.
       let list = record.replicasAt == now ? record.replicas : nil
       let promoted = list?.first { $0.flags.contains(.promoted) }?.address
       if let choice = word.master == master ? promoted : word.master {
         selected(choice, by: index, now)
       }
-    } else if failover?.leader == record.address {
+    } else if failover?.leader == record.address, record.isHeardAsPolled {
       if word.flags.contains(.failoverInProgress) {
         failover?.clearAnswers = 0
       } else {
@@ -118,7 +120,7 @@ extension MasterTracker {
       guard let generation, word.master != generation.address, word.epoch > generation.epoch else {
         return nil
       }
-      return generation.address
+      return failover?.master ?? generation.address
     case .none, .some: return nil
     }
   }
@@ -191,11 +193,12 @@ extension MasterTracker {
     }
     if isThreatened { return false }
     if let index = index(of: failover.leader), sentinels[index].isReachable,
-      sentinels[index].knowsMaster
+      sentinels[index].knowsMaster, sentinels[index].isHeardAsPolled
     {
       return failover.clearAnswers >= 2
     }
-    return isTakenBack(failover) || now - failover.begunAt >= configuration.waitMilliseconds
+    return isTakenBack(failover)
+      || now - failover.begunAt >= configuration.leaderPatienceMilliseconds
   }
 
   /// The other sentinels have made the promoted node a replica again: nobody waits for its leader.
@@ -237,7 +240,9 @@ extension MasterTracker {
     }
     // The chosen replica may never answer again. After the longest wait a majority's word is
     // enough.
-    guard now - since >= configuration.waitMilliseconds, replica?.identity?.isMaster != true else {
+    guard now - since >= configuration.leaderPatienceMilliseconds,
+      replica?.identity?.isMaster != true
+    else {
       return false
     }
     let supporters = votes.values.filter {

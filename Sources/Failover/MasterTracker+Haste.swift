@@ -129,7 +129,8 @@ extension MasterTracker {
     hurry.readySince = ready
     guard let sentinel = sentinelToTell(waited: now - ready) else { return }
     hurry.markCommanded()
-    actions.append(.failOver(at: sentinel.address, id: sentinel.id, from: generation.address))
+    let name = name(of: generation, at: sentinel.address)
+    actions.append(.failOver(at: sentinel.address, id: sentinel.id, from: name))
     note(.failoverHastened(generation.address, sentinel: sentinel.address))
     recordHastened(now)
   }

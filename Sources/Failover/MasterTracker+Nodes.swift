@@ -2,7 +2,7 @@
 
 // What nodes say about themselves, what shards see of them, and when they are asked.
 extension MasterTracker {
-  static let nodesMax = 16
+  static let nodesMax = 64
   /// Reports of a flapping link must not turn into a storm of probes.
   static let probeSpacingMilliseconds: Int64 = 20
 
@@ -52,6 +52,7 @@ extension MasterTracker {
     updateRefusals(address, verdict, now)
     updateCoverage(address, node)
     guard let identity = node.identity else { return noticeRestart(at: address, node, now) }
+    learnNames(of: address, identity)
     recordPromotion(address, identity, now)
     if let generation, generation.address == address, identity.isMaster,
       identity.runID == generation.runID
@@ -83,6 +84,7 @@ extension MasterTracker {
   /// This process stood still. All that is known is from before, and so may be the answers that are
   /// under way.
   private mutating func stoodStill(_ now: Int64) {
+    heardAt = MasterView.heard(now, after: heardAt)
     guard let generation else { return }
     self.generation?.isUnheard = true
     nodes = nodes.mapValues { node in
@@ -105,14 +107,18 @@ extension MasterTracker {
   private static let stillToldMilliseconds: Int64 = 10_000
 
   mutating func linkReported(_ report: LinkReport, _ now: Int64) {
-    guard let generation, report.generation == generation.number else { return }
     switch report.event {
-    case .ready: return
     case .stoodStill(let isRepeated):
       // While the master is being asked, a repeated report must not begin that anew.
       if !isRepeated || view.isServing { stoodStill(now) }
+      return
+    case .wasQuiet:
+      heardAt = MasterView.heard(now, after: heardAt)
+      return
+    case .ready: return
     case .closed, .connectFailed, .timedOut, .readOnly, .notMaster, .loading, .busy, .runIDChanged,
       .authenticationFailed, .tlsFailed:
+      guard let generation, report.generation == generation.number else { return }
       // The master is suspect. It stays in use unless its own answer says otherwise.
       recordSign(now)
       wantProbe(generation.address)

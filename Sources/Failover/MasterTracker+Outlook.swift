@@ -14,7 +14,8 @@ extension MasterTracker {
       sentinels: sentinels.map {
         .init(
           address: $0.address, id: $0.id, isReachable: $0.isReachable, master: $0.word?.master,
-          configEpoch: $0.word?.epoch, opinion: $0.opinion, failure: $0.trouble)
+          configEpoch: $0.word?.epoch, opinion: $0.opinion, failure: $0.trouble,
+          isHeard: $0.isHeard, isForgotten: $0.isSeed && $0.id != nil && $0.unlistedSince != nil)
       },
       sentinelsReachable: reachableIDs.count,
       // A seed that never answered may be one of those that others list.
@@ -27,6 +28,7 @@ extension MasterTracker {
     status.risk = risk
     status.givesUpMilliseconds = givesUpMilliseconds
     status.verifiedMilliseconds = generation?.identifiedAt
+    status.masterOffset = generation?.lastIdentity.offset
     status.masterSinceMilliseconds = generation?.adoptedAt
     return status
   }

@@ -17,15 +17,15 @@ extension MasterTracker {
   var votes: [String: SentinelWord] {
     var votes: [String: SentinelWord] = [:]
     for record in sentinels where record.isReachable {
-      guard let id = record.id, let word = record.word else { continue }
+      guard let id = record.id, !strangers.contains(id), let word = record.word else { continue }
       if let other = votes[id], other.heardAt >= word.heardAt { continue }
       votes[id] = word
     }
-    return votes
+    return spelledAlike(votes)
   }
 
   var reachableIDs: Set<String> {
-    Set(sentinels.lazy.filter(\.isReachable).compactMap(\.id))
+    Set(sentinels.lazy.filter(\.isReachable).compactMap(\.id)).subtracting(strangers)
   }
 
   /// The sentinels that Sentinel itself counts: all that reachable ones list, dead ones too. Where
@@ -33,7 +33,7 @@ extension MasterTracker {
   /// good is listed no more.
   var knownIDs: Set<String> {
     guard sentinels.contains(where: { $0.isReachable && $0.peers != nil }) else {
-      return Set(sentinels.compactMap(\.id))
+      return Set(sentinels.compactMap(\.id)).subtracting(strangers)
     }
     return reachableIDs.union(listedPeers.map(\.id))
   }
@@ -45,7 +45,13 @@ extension MasterTracker {
     knownIDs.union(
       sentinels.lazy
         .filter { now - ($0.unlistedSince ?? now) <= configuration.forgetMilliseconds }
-        .compactMap(\.id))
+        .compactMap(\.id)
+    ).subtracting(strangers)
+  }
+
+  /// Whether a sentinel watches another deployment.
+  private func isStranger(_ record: SentinelRecord) -> Bool {
+    record.id.map(strangers.contains) ?? false
   }
 
   /// Sentinels that are alive, as far as this host or a reachable sentinel knows.
@@ -56,10 +62,35 @@ extension MasterTracker {
   /// Finds ``listedPeers``. A peer at whose address another sentinel answers is left out: a
   /// sentinel that lost its file has a new id, and the others hear of that two seconds later.
   private mutating func updateListedPeers() {
-    let answering = sentinels.filter(\.isReachable)
+    let answering = sentinels.filter { $0.isReachable && !isStranger($0) }
     listedPeers = answering.flatMap { $0.peers ?? [] }.filter { peer in
       !answering.contains { $0.address == peer.address && $0.id != peer.id }
     }
+  }
+
+  /// Finds sentinels of another deployment whose master has the same name: neither they nor their
+  /// nodes have anything to do with ours.
+  private func findStrangers() -> Set<String> {
+    var groups: [Deployment] = []
+    for record in sentinels {
+      guard var group = Deployment(record) else { continue }
+      groups.removeAll { group.join($0) }
+      groups.append(group)
+    }
+    guard groups.count > 1, let home = home(among: groups) else { return [] }
+    return Set(groups.flatMap(\.members)).subtracting(home.members)
+  }
+
+  /// The deployment that is ours: that of the master in use, unless more seeds answer for another
+  /// one than this one has. At the start it is that with the most seeds; nil: nobody can say.
+  private func home(among groups: [Deployment]) -> Deployment? {
+    if let generation, let known = groups.first(where: { $0.nodes.contains(generation.address) }) {
+      let other = groups.max { $0.answeringSeedCount < $1.answeringSeedCount }
+      return other.flatMap { $0.answeringSeedCount > known.seedCount ? $0 : nil } ?? known
+    }
+    let most = groups.map(\.seedCount).max()
+    let homes = groups.filter { $0.seedCount == most }
+    return homes.count == 1 ? homes.first : nil
   }
 
   mutating func polled(_ poll: SentinelPoll, _ now: Int64) {
@@ -94,14 +125,15 @@ extension MasterTracker {
     if let replicas = poll.replicas {
       record.replicas = Array(replicas.prefix(Self.listMax))
       record.replicasAt = now
-      record.replicasMaster = poll.master
     }
     if let isTilted = poll.isTilted {
       record.tiltedUntil =
         isTilted ? max(record.tiltedUntil, now + Self.tiltMilliseconds) : .min
     }
     takeWord(of: poll, into: &record, now)
+    if poll.replicas != nil { record.replicasMaster = record.word?.master }
     sentinels[index] = record
+    strangers = findStrangers()
     failoverPolled(index, now)
     if reset != nil { reset?.polls += 1 }
     noteReplicas()
@@ -118,6 +150,16 @@ extension MasterTracker {
     }
     record.knowsMaster = true
     record.seesObjectivelyDown = said.flags.contains(.objectivelyDown)
+    let runID = said.failoverState == nil ? said.runID : nil
+    if let runID {
+      record.spelling = (master, runID)
+    } else if let generation, said.failoverState == nil, master != generation.address,
+      record.spelling?.master != master, record.word?.master != master,
+      said.configEpoch >= generation.epoch, !isStranger(record)
+    {
+      // Once for each new name.
+      wantProbe(master)
+    }
     // This sentinel waits for the abandoned promotion no more: what it leads next is another one.
     if said.failoverState != "wait_promotion" {
       abandoned.removeAll { $0.leader == record.address }
@@ -127,7 +169,8 @@ extension MasterTracker {
       now < record.tiltedUntil || isWaitingInVain(record.address, said.failoverState, now)
     let flags = isIdle ? said.flags.subtracting(.failoverInProgress) : said.flags
     record.word = SentinelWord(
-      epoch: said.configEpoch, master: master, flags: flags,
+      epoch: said.configEpoch, master: node(calledBy: record, master), masterRunID: runID,
+      flags: flags,
       failoverState: said.failoverState, quorum: said.quorum,
       otherSentinels: said.otherSentinels, downAfterMilliseconds: said.downAfterMilliseconds,
       silentMilliseconds: said.silentMilliseconds,
@@ -167,15 +210,16 @@ extension MasterTracker {
     // A seed's name may stand for an address that others list: no address is added before all seeds
     // were tried.
     if sentinels.allSatisfy({ !$0.isSeed || $0.wasTried }) {
-      for record in sentinels where record.isReachable {
+      for record in sentinels where record.isReachable && !isStranger(record) {
         for peer in record.peers ?? [] { listed(peer, now) }
       }
     }
     // A sentinel that is polled and heard at a seed's address needs no second address.
     var answering = Set(
       sentinels.lazy.filter { $0.isSeed && $0.isReachable && $0.isHeardAsPolled }.compactMap(\.id))
-    sentinels.removeAll { record in
+    sentinels.removeAll { [strangers] record in
       if record.isSeed { return false }
+      if let id = record.id, strangers.contains(id) { return true }
       if record.isReachable, let id = record.id { return !answering.insert(id).inserted }
       let lastSign = max(record.listedAt, record.answeredAt ?? .min)
       return now - lastSign > configuration.forgetMilliseconds

@@ -99,12 +99,30 @@ extension MasterTracker {
       timeline?.epoch = new.epoch
       timeline?.confirmedMilliseconds = now
     }
-    timeline?.possiblyLostBytes = Self.lostBytes(old: old.lastIdentity, new: identity)
+    let lostBytes = Self.lostBytes(old: old.lastIdentity, new: identity)
+    timeline?.possiblyLostBytes = lostBytes
     if new.address == old.address {
       timeline?.history = .restarted
     } else if Self.isBroken(old: old.lastIdentity, new: identity) || Self.isOlder(identity, old) {
       timeline?.history = new.epoch > old.epoch + 1 ? .unknown : .broken
+    } else if lostBytes ?? 0 > 0,
+      // Later, the old master may have gone on after its replica was promoted.
+      old.identifiedAt
+        < min(
+          timeline?.fencedMilliseconds ?? now, timeline?.selectedMilliseconds ?? now,
+          stoodStillSince(now))
+    {
+      timeline?.history = .behind
+    } else if failover?.isHeardLate ?? true, let master = nodes[old.address]?.identity,
+      master.isMaster, master.runID == old.runID
+    {
+      timeline?.history = .unfenced
     }
+  }
+
+  /// When this process stood still, if that was a moment ago: times from then on say little.
+  private func stoodStillSince(_ now: Int64) -> Int64 {
+    now - stillToldAt < Self.falseAlarmMilliseconds ? stillToldAt : now
   }
 
   /// A promoted replica names the old history as its second (`replication.c`,

@@ -31,8 +31,11 @@ extension MasterTracker {
 
   private mutating func noteFence(_ next: MasterView) {
     guard next.fence?.number != view.fence?.number else { return }
-    if let fence = view.fence { note(.fenceLifted(number: fence.number, reason: fenceLiftReason)) }
-    if let fence = next.fence { note(.fenceRaised(number: fence.number, reason: fence.reason)) }
+    if let fence = next.fence {
+      note(.fenceRaised(number: fence.number, reason: fence.reason))
+    } else if let fence = view.fence {
+      note(.fenceLifted(number: fence.number, reason: fenceLiftReason))
+    }
   }
 
   private func makeView(_ state: MasterView.State) -> MasterView {
@@ -40,7 +43,7 @@ extension MasterTracker {
       generation: generation?.number ?? 0, address: generation?.address,
       runID: generation?.runID, state: state, fence: fence, replicaCount: promotableReplicaCount,
       areReplicasAwaited: generation?.isFormerMasterAwaited ?? false,
-      failoverNumber: timelinesMade)
+      failoverNumber: timelinesMade, heardMilliseconds: heardAt)
   }
 
   /// Why the generation's node cannot be used; nil: the node itself confirms that it is the master.
@@ -241,6 +244,8 @@ extension MasterTracker {
     }
     return sentinels.contains { record in
       guard record.isReachable, let word = record.word else { return false }
+      // Only questions tell in time of a failover that it leads.
+      if !record.isHeard { return true }
       return word.master == view.address
         && !word.flags.isDisjoint(with: [
           .subjectivelyDown, .objectivelyDown, .failoverInProgress,

@@ -9,7 +9,7 @@ public struct MasterTracker: Tracker {
   /// What the shards were last told.
   public internal(set) var view = MasterView.initial
 
-  let configuration: TrackerConfiguration
+  private(set) var configuration: TrackerConfiguration
   var actions: [TrackerAction] = []
 
   /// Watched sentinels, seeds first.
@@ -53,6 +53,10 @@ public struct MasterTracker: Tracker {
   var notedDisagreement: [NodeAddress] = []
   var promotable: [NodeAddress: Bool] = [:]
 
+  /// Sentinels of another deployment, which have no vote here.
+  var strangers: Set<String> = []
+  /// When a shard last asked for all that is known by then.
+  var heardAt: Int64 = .min
   /// When the log was last told that this process stood still.
   var stillToldAt: Int64 = .min / 2
   var urgentUntil: Int64 = .min
@@ -102,6 +106,7 @@ public struct MasterTracker: Tracker {
       // At other times the shards' links report the same.
       if takesPart(address) { wantProbe(address) }
     case .linkReported(let report): linkReported(report, now)
+    case .waitChanged(let milliseconds): configuration.waitMilliseconds = milliseconds
     case .tick: break
     }
     updateMembership(now)

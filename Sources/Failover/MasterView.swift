@@ -32,11 +32,15 @@ public struct MasterView: Sendable, Equatable {
   /// Number of the failover under way, or of the last one (``FailoverTimeline/number``); 0: none
   /// yet.
   public var failoverNumber: UInt64
+  /// When a shard last asked whether what it knows is still so, in milliseconds of the monotonic
+  /// clock: what sentinels had said by then is in this view.
+  public var heardMilliseconds: Int64
 
   /// Makes a view.
   public init(
     generation: UInt64, address: NodeAddress?, runID: String?, state: State, fence: Fence? = nil,
-    replicaCount: Int = 0, areReplicasAwaited: Bool = false, failoverNumber: UInt64 = 0
+    replicaCount: Int = 0, areReplicasAwaited: Bool = false, failoverNumber: UInt64 = 0,
+    heardMilliseconds: Int64 = .min
   ) {
     self.generation = generation
     self.address = address
@@ -46,7 +50,11 @@ public struct MasterView: Sendable, Equatable {
     self.replicaCount = replicaCount
     self.areReplicasAwaited = areReplicasAwaited
     self.failoverNumber = failoverNumber
+    self.heardMilliseconds = heardMilliseconds
   }
+
+  /// Each question gets a view of its own, also where two shards ask in the same millisecond.
+  static func heard(_ now: Int64, after last: Int64) -> Int64 { last < now ? now : last + 1 }
 
   /// What holds until the first master is verified.
   public static let initial = MasterView(

@@ -69,6 +69,10 @@ public struct MasterRecord: Hashable, Sendable {
   /// `failover-timeout`: whoever tried a failover tries the next one after twice as long
   /// (`sentinel.c`, `sentinelStartFailoverIfNeeded`).
   public var failoverTimeoutMilliseconds: Int64
+  /// `run_id` of the master; nil where the sentinel has not asked the master for it yet. A sentinel
+  /// that leads a failover tells the old master's, though it names the new one already
+  /// (`sentinel.c`, `sentinelGetCurrentMasterAddress`).
+  public var runID: String?
 
   /// More sentinels than anybody runs; a larger number is taken for this one.
   public static let countMax = 10_000
@@ -81,9 +85,10 @@ public struct MasterRecord: Hashable, Sendable {
   public init(
     configEpoch: UInt64, flags: InstanceFlags = [], failoverState: String? = nil, quorum: Int = 2,
     otherSentinels: Int = 2, downAfterMilliseconds: Int64 = 0, silentMilliseconds: Int64 = 0,
-    failoverTimeoutMilliseconds: Int64 = usualFailoverTimeoutMilliseconds
+    failoverTimeoutMilliseconds: Int64 = usualFailoverTimeoutMilliseconds, runID: String? = nil
   ) {
     self.configEpoch = configEpoch
+    self.runID = runID
     self.flags = flags
     self.failoverState = failoverState
     self.quorum = min(max(quorum, 0), Self.countMax)

@@ -14,6 +14,9 @@ struct PendingFailover {
   /// Two sentinels lead at once: whose replica wins is not known before one of them says so.
   var isContested = false
 
+  /// The first word of it named the new master already: writes to the old one were not fenced.
+  var isHeardLate = false
+
   /// The replica to be promoted, which sentinel chose it, and when we heard of it.
   var selected: NodeAddress?
   var selectedBy: NodeAddress?

@@ -20,6 +20,8 @@ public enum TrackerEvent: Sendable, Equatable {
   /// A node closed the connection on which it is probed, as it does when Sentinel promotes it
   /// (`sentinel.c`, `sentinelSendSlaveOf`).
   case nodeClosed(NodeAddress)
+  /// Requests wait for so long from now on: the settings have changed.
+  case waitChanged(milliseconds: Int64)
   /// A shard saw something on a link.
   case linkReported(LinkReport)
   /// Time has passed. Due every ``PollPace/busyTickMilliseconds`` while something goes on, else
@@ -90,6 +92,11 @@ public struct TrackerStatus: Sendable, Equatable {
     public var opinion: Opinion?
     /// Why it did not answer the last poll.
     public var failure: String?
+    /// Whether its events reach this host.
+    public var isHeard: Bool
+    /// It is named in the settings, has answered once, is silent, and the others list it no more:
+    /// it was replaced.
+    public var isForgotten: Bool
 
     /// What a sentinel thinks of a master.
     public enum Opinion: String, Sendable, Equatable {
@@ -111,8 +118,11 @@ public struct TrackerStatus: Sendable, Equatable {
     /// Makes an entry.
     public init(
       address: NodeAddress, id: String?, isReachable: Bool, master: NodeAddress?,
-      configEpoch: UInt64?, opinion: Opinion? = nil, failure: String? = nil
+      configEpoch: UInt64?, opinion: Opinion? = nil, failure: String? = nil,
+      isHeard: Bool = false, isForgotten: Bool = false
     ) {
+      self.isHeard = isHeard
+      self.isForgotten = isForgotten
       self.opinion = opinion
       self.failure = failure
       self.address = address
@@ -146,17 +156,20 @@ public struct TrackerStatus: Sendable, Equatable {
   /// Whether ``replicas`` are those of the master in use: right after a failover no sentinel lists
   /// them yet.
   public var areReplicasKnown = true
+  /// The master's replication offset in bytes, when it was asked last; nil: there was none.
+  public var masterOffset: UInt64?
   /// What must happen before requests go on, in words; nil: they do, or nobody can say.
   public var awaited: String?
   /// Why nobody would replace the master if it failed now; nil: somebody would, for all that is
   /// known.
   public var risk: String?
-  /// When requests that wait begin to fail at once, as no failover can come; nil: they wait. As
-  /// the next two in milliseconds of the monotonic clock.
+  /// When waiting requests begin to fail at once, as no failover can come; nil: they wait. In
+  /// milliseconds of the monotonic clock.
   public var givesUpMilliseconds: Int64?
-  /// When the node in use was asked last, of the answers by which it is master; nil: not known.
+  /// When the node in use was asked last, of the answers by which it is master; nil: not known. By
+  /// the same clock.
   public var verifiedMilliseconds: Int64?
-  /// Since when this node is the one to use; nil: not known.
+  /// Since when this node is the one to use; nil: not known. By the same clock.
   public var masterSinceMilliseconds: Int64?
 
   /// Sentinels that may be told to fail over, the first to ask first: all hosts ask the same one.

@@ -5,12 +5,21 @@
 /// It saves about a second of each failover. If the leading sentinel dies within that second, the
 /// others may name the old master further on, and what was written meanwhile is lost.
 public enum EarlyCutOver: String, Sendable, CaseIterable {
-  /// A sentinel's word is always waited for.
+  /// The word of a second sentinel is always waited for.
   case never
   /// Only where a quorum took the old master for down.
   case crash
   /// Also in a failover that was commanded.
   case always
+
+  /// Whether a promotion is followed that only its leader knows of.
+  func follows(isForced: Bool) -> Bool {
+    switch self {
+    case .never: false
+    case .crash: !isForced
+    case .always: true
+    }
+  }
 }
 
 /// What becomes of requests while no failover can come: too few sentinels, say, or no replica.
@@ -58,8 +67,11 @@ public struct TrackerConfiguration: Sendable {
   public var haste = Haste.never
   /// How much later than others this host does so: all of them see the same crash.
   public var hasteDelayMilliseconds: Int64 = 0
-  /// How long a failover's leader that cannot be reached is waited for.
+  /// How long requests wait for a master.
   public var waitMilliseconds: Int64 = 15_000
+  /// How long a failover's leader that cannot be reached is waited for, however short requests
+  /// wait: it may promote its replica all the same, and writes to the old master are lost then.
+  var leaderPatienceMilliseconds: Int64 { max(waitMilliseconds, 15_000) }
 
   /// The defaults, for this master and these seeds.
   public init(masterName: String, seeds: [NodeAddress]) {

@@ -2,9 +2,11 @@
 
 /// Something worth a line in the journal.
 public enum TrackerNote: Sendable, Equatable {
-  /// A node became the master of a new generation; `old` is nil at the first.
+  /// A node became the master of a new generation; `old` is nil at the first. Where no sentinel
+  /// names the new one yet, `epoch` is the old one's, and the switch `isEarly`.
   case masterSwitched(
-    old: NodeAddress?, new: NodeAddress, epoch: UInt64, generation: UInt64, evidence: String)
+    old: NodeAddress?, new: NodeAddress, epoch: UInt64, isEarly: Bool, generation: UInt64,
+    evidence: String)
   /// The same generation is used again after a gap.
   case masterReachable(NodeAddress, generation: UInt64)
   /// The master does not answer us.
@@ -12,7 +14,7 @@ public enum TrackerNote: Sendable, Equatable {
   /// A node claims to be master and is not used.
   case staleMasterRefused(NodeAddress, reason: String)
   /// A majority of the sentinels follows: the generation is no longer provisional.
-  case generationConfirmed(UInt64)
+  case generationConfirmed(UInt64, epoch: UInt64)
   /// A promotion that was followed early was not completed: what was written to it is lost.
   case generationAbandoned(UInt64, NodeAddress)
   /// Writes wait.
@@ -67,16 +69,16 @@ extension TrackerNote: CustomStringConvertible {
   /// In plain words, one line.
   public var description: String {
     switch self {
-    case .masterSwitched(let old, let new, let epoch, let generation, let evidence):
+    case .masterSwitched(let old, let new, let epoch, let isEarly, let generation, let evidence):
       "master is \(new)\(old.map { ", was \($0)" } ?? "") "
-        + "(epoch \(epoch), generation \(generation)): \(evidence)"
+        + "(\(isEarly ? "" : "epoch \(epoch), ")generation \(generation)): \(evidence)"
     case .masterReachable(let node, let generation):
       "master \(node) is used again (generation \(generation))"
     case .masterUnreachableFromHere(let node, let reason):
       "master \(node) cannot be used from here: \(reason)"
     case .staleMasterRefused(let node, let reason): "\(node) is not used: \(reason)"
-    case .generationConfirmed(let generation):
-      "generation \(generation) is confirmed by a majority of the sentinels"
+    case .generationConfirmed(let generation, let epoch):
+      "generation \(generation) is confirmed (epoch \(epoch)) by most of the sentinels that answer"
     case .generationAbandoned(let generation, let node):
       "generation \(generation) is abandoned, writes to \(node) since its promotion are lost"
     case .fenceRaised(let number, let reason): "writes wait (fence \(number)): \(reason)"

@@ -4,6 +4,8 @@
 struct SentinelWord: Equatable {
   var epoch: UInt64
   var master: NodeAddress
+  /// `run_id` of that master, where the sentinel knows it.
+  var masterRunID: String?
   var flags: InstanceFlags
   var failoverState: String?
   var quorum: Int
@@ -85,6 +87,8 @@ struct SentinelRecord {
   /// It takes the master for objectively down; as announced or polled, whichever came last.
   var seesObjectivelyDown = false
   var word: SentinelWord?
+  /// What it called the master last while it led no failover, and that node's `run_id`.
+  var spelling: (master: NodeAddress, runID: String)?
   /// Who the others are, or what one is called, has changed since the lists came.
   var areListsOld = false
   /// Another sentinel has heard it at another address.
@@ -167,6 +171,8 @@ struct Generation {
   var epoch: UInt64
   /// The node it took over from; nil for the first, and for a restart at the same address.
   let previous: NodeAddress?
+  /// That node's `run_id` then.
+  let previousRunID: String?
   let adoptedAt: Int64
   /// The node's replication offset then.
   let adoptedOffset: UInt64

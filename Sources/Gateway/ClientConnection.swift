@@ -151,7 +151,7 @@ final class ClientConnection: StreamOwner {
     } else {
       farewell = Farewell(
         left: left,
-        deadlineMilliseconds: nowMilliseconds + shard.configuration.lingerMilliseconds)
+        deadlineMilliseconds: nowMilliseconds + shard.lingerMilliseconds)
     }
     // The client can read what a Unix-domain socket has taken, even after this end is closed.
     let isCertain = socket.isSettled && (entrance == .socket || unread == 0)

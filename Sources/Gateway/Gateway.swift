@@ -16,7 +16,7 @@ public final class Gateway: Sendable {
   private let listeners = NIOLockedValueBox(Listeners())
 
   private struct Listeners {
-    var descriptors: [CInt] = []
+    var descriptors: [(socket: CInt, isKept: Bool)] = []
     var channels: [any Channel] = []
   }
 
@@ -77,11 +77,16 @@ public final class Gateway: Sendable {
   }
 
   /// Serves clients on a bound, listening socket, which the gateway owns from here on.
-  public func serve(listening descriptor: CInt) { serve(descriptor, .socket) }
+  ///
+  /// - Parameter isKept: Whether the socket stays open elsewhere when the daemon ends. Else clients
+  ///   that have connected by then are still served.
+  public func serve(listening descriptor: CInt, isKept: Bool = false) {
+    serve(descriptor, .socket, isKept: isKept)
+  }
 
-  private func serve(_ descriptor: CInt, _ entrance: Entrance) {
+  private func serve(_ descriptor: CInt, _ entrance: Entrance, isKept: Bool) {
     Self.neverBlock(descriptor)
-    listeners.withLockedValue { $0.descriptors.append(descriptor) }
+    listeners.withLockedValue { $0.descriptors.append((descriptor, isKept)) }
     for shard in shards { shard.eventLoop.execute { shard.value.listen(descriptor, entrance) } }
   }
 
@@ -97,9 +102,16 @@ public final class Gateway: Sendable {
     placement.hand(descriptor, .socket, state, to: placement.chooseShard(acceptedBy: 0))
   }
 
-  /// Takes no more clients from a socket of ``serve(listening:)``, and closes it.
+  /// Takes no more clients from a socket of ``serve(listening:isKept:)``, and closes it.
   public func stopServing(listening descriptor: CInt) async throws {
-    listeners.withLockedValue { $0.descriptors.removeAll { $0 == descriptor } }
+    let isServed = listeners.withLockedValue { listeners in
+      let index = listeners.descriptors.firstIndex { $0.socket == descriptor }
+      return index.map { listeners.descriptors.remove(at: $0) } != nil
+    }
+    // A second call would close somebody else's descriptor.
+    guard isServed else { return }
+    // From here on connecting fails. TCP would drop those who wait to be accepted.
+    if ListeningAddress(of: descriptor).isUnix { shutdown(descriptor, CInt(SHUT_RD)) }
     for shard in shards {
       try await shard.eventLoop.submit { shard.value.stopListening(descriptor) }.get()
     }
@@ -116,7 +128,7 @@ public final class Gateway: Sendable {
     let descriptor = try handedOver ?? LoopbackListener.open(listener, backlog: backlog)
     let address = ListeningAddress(of: descriptor)
     guard let tls = listener.tls else {
-      serve(descriptor, .tcp)
+      serve(descriptor, .tcp, isKept: handedOver != nil)
       return address
     }
     let placement = shared.placement
@@ -235,6 +247,9 @@ public final class Gateway: Sendable {
   /// Accepts no more clients, lets requests in flight finish within the deadline, then closes
   /// everything.
   public func stop(drainMilliseconds: Int64) async throws {
+    for (descriptor, isKept) in listeners.withLockedValue({ $0.descriptors }) where !isKept {
+      try await stopServing(listening: descriptor)
+    }
     // Taken out: a second call would close somebody else's descriptors.
     let listening = listeners.withLockedValue { listeners in
       defer { listeners = Listeners() }
@@ -244,7 +259,7 @@ public final class Gateway: Sendable {
     for shard in shards {
       try await shard.eventLoop.submit { shard.value.stopListening() }.get()
     }
-    for descriptor in listening.descriptors { close(descriptor) }
+    for (descriptor, _) in listening.descriptors { close(descriptor) }
     for shard in shards { shard.eventLoop.execute { shard.value.drain() } }
     shared.locks.stop()
     try await waitUntilDrained(milliseconds: drainMilliseconds)

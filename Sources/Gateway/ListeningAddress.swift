@@ -46,6 +46,13 @@ public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
     return .tcp(host: host, port: port)
   }
 
+  var isUnix: Bool {
+    switch self {
+    case .path, .withoutFile: true
+    case .tcp, .unknown: false
+    }
+  }
+
   /// The address as the settings name it.
   public var description: String {
     switch self {

@@ -24,6 +24,12 @@ final class ShardLoop: ReactorWork {
   private var acceptors: [Acceptor] = []
   /// Clients that are closed once they have read their last replies.
   private var closing: [ClientConnection] = []
+  /// How long a client may read nothing while its connection is being closed. When the daemon
+  /// stops, clients of the next one wait for that.
+  var lingerMilliseconds: Int64 {
+    shard.isDraining
+      ? min(1_000, configuration.lingerMilliseconds) : configuration.lingerMilliseconds
+  }
   /// The daemon's own questions.
   private var inner = InnerClients()
   /// Work that must wait until the shard's current work is done.
@@ -66,9 +72,12 @@ final class ShardLoop: ReactorWork {
   // MARK: The thread's turns
 
   func woken(eventCount: Int) {
+    let lastMilliseconds = nowMilliseconds
     readClock()
     if nowMilliseconds - dueMilliseconds > LinkEvent.standstillMilliseconds {
       shard.stoodStill(nowMilliseconds: nowMilliseconds)
+    } else if nowMilliseconds - lastMilliseconds > LinkEvent.quietMilliseconds {
+      shard.wasQuiet()
     }
     turnMicroseconds = shard.nowMicroseconds
     if eventCount > 0 { ticks.disturbed(nowMilliseconds: nowMilliseconds) }
@@ -123,8 +132,9 @@ final class ShardLoop: ReactorWork {
       }
       return 0
     }
-    shard.takeLinkOutput { id, bytes in self.links[id]?.write(bytes) ?? bytes.count }
+    // Closed first: a pop whose client has gone must not take what is pushed now.
     shard.takeActions { self.carryOut($0) }
+    shard.takeLinkOutput { id, bytes in self.links[id]?.write(bytes) ?? bytes.count }
   }
 
   // MARK: Events from sockets
@@ -200,7 +210,7 @@ final class ShardLoop: ReactorWork {
   }
 
   func clientTook(_ id: ClientID, unsentBytes: Int) {
-    shard.clientTook(id, unsentBytes: unsentBytes)
+    shard.clientTook(id, unsentBytes: unsentBytes, nowMilliseconds: nowMilliseconds)
   }
 
   func clientInputEnded(_ id: ClientID) {
@@ -305,7 +315,7 @@ final class ShardLoop: ReactorWork {
     case .deny(let denial): shared.denials.add(denial, from: index)
     case .allow(let denial): shared.denials.remove(denial, from: index)
     case .pack(let id, let command, let data): pack(data, of: id, command)
-    case .lock(let ask): shared.locks.ask(ask, from: index)
+    case .lock(let ask): shared.askForLock(ask, from: index)
     case .console(let ask): askConsole(ask)
     case .driverLock(let id, let peer, let lock):
       shared.locks.driverTook(lock, id, peer, from: index)

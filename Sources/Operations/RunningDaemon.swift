@@ -28,6 +28,12 @@ package struct RunningDaemon: Sendable {
     self.version = version
   }
 
+  /// Databases that the settings name now, and Redis does not let this daemon select.
+  var refusedDatabases: [(number: Int, reason: String)] {
+    let named = live.current.databases
+    return gateway.refusedDatabases.filter { named.contains($0.number) }
+  }
+
   /// Asks all parts. Throws when the daemon is stopping.
   func snapshot() async throws -> Snapshot {
     var snapshot = Snapshot()
@@ -35,13 +41,13 @@ package struct RunningDaemon: Sendable {
     snapshot.uptimeSeconds = started.duration(to: .now).components.seconds
     snapshot.nowMilliseconds = SentinelMonitor.nowMilliseconds
     snapshot.settings = live.current
-    snapshot.monitor = await monitor.status()
+    snapshot.monitor = monitor.status
     snapshot.counts = try await gateway.statistics()
     snapshot.traffic = try await gateway.traffic()
     snapshot.links = try await gateway.upstreams()
     snapshot.failovers = gateway.refreshReports()
     snapshot.locks = gateway.lockStatistics
-    snapshot.refusedDatabases = gateway.refusedDatabases
+    snapshot.refusedDatabases = refusedDatabases
     snapshot.unfinishedHandshakes = gateway.unfinishedHandshakes
     snapshot.troubles = troubles.all
     snapshot.eventCounts = events.counts

@@ -14,7 +14,7 @@ struct Snapshot: Sendable {
   /// The time by the clock that dates fences.
   var nowMilliseconds: Int64 = 0
   var settings = Settings()
-  var monitor = MonitorStatus()
+  var monitor = TrackerStatus()
   var counts = ShardStatistics()
   /// What the master refuses at present, with its reason; nil where nothing is known to be refused.
   var trouble: MasterTrouble? {
@@ -45,9 +45,12 @@ struct Snapshot: Sendable {
   /// Whether the settings were taken when they were read last.
   var areSettingsTaken: Bool { !troubles.contains { $0.part == Reloader.part } }
 
-  /// How far a replica is behind the furthest one: sentinels tell offsets only every ten seconds.
-  func behindBytes(_ replica: ReplicaRecord) -> Int64 {
+  /// How far a replica is behind; nil: not known. Sentinels tell offsets only every ten seconds. So
+  /// one that follows is compared with the furthest replica, and one that does not with the master.
+  func behindBytes(_ replica: ReplicaRecord) -> Int64? {
+    guard replica.offset > 0 else { return nil }
     let furthest = monitor.replicas.map(\.offset).max() ?? 0
-    return Int64(clamping: furthest - min(replica.offset, furthest))
+    let end = replica.isFollowing ? furthest : max(furthest, monitor.masterOffset ?? 0)
+    return Int64(clamping: end - min(replica.offset, end))
   }
 }

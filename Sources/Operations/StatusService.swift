@@ -27,12 +27,7 @@ package struct StatusService: Service {
     var last = ""
     var (waiting, rounds) = (0, 0)
     var announced: UInt64 = 0
-    var toldAt: ContinuousClock.Instant?
     for await _ in daemon.monitor.turns {
-      // While something happens there are many turns a second. One may be left out, as the next
-      // turn comes within two seconds.
-      if let toldAt, toldAt.duration(to: .now) < .milliseconds(250) { continue }
-      toldAt = .now
       // Files are checked even while nothing connects: a broken file must be known before a
       // failover.
       for one in files { one.look() }
@@ -72,7 +67,7 @@ package struct StatusService: Service {
   }
 
   private func statusLine(_ waiting: inout Int, _ rounds: inout Int) async -> String {
-    let status = await daemon.monitor.status()
+    let status = daemon.monitor.status
     // Many clients wait only while there is no master. The few that wait for a connection are
     // counted less often, so that idle shards are not woken each time.
     let isLikely = !status.view.isServing || status.view.fence != nil || waiting > 0
@@ -81,13 +76,13 @@ package struct StatusService: Service {
       waiting = (try? await daemon.gateway.statistics().waiting) ?? 0
     }
     return Self.line(
-      status, waiting: waiting, refusedDatabases: daemon.gateway.refusedDatabases.map(\.number),
+      status, waiting: waiting, refusedDatabases: daemon.refusedDatabases.map(\.number),
       isFixed: daemon.live.current.redis.address != nil)
   }
 
   /// What `systemctl status` shows.
   static func line(
-    _ status: MonitorStatus, waiting: Int, refusedDatabases: [Int], isFixed: Bool
+    _ status: TrackerStatus, waiting: Int, refusedDatabases: [Int], isFixed: Bool
   ) -> String {
     let master = status.view.address.map { "\($0)" } ?? "none"
     let sentinels =

@@ -13,7 +13,7 @@ enum ASCII {
   static func isDigit(_ byte: UInt8) -> Bool { byte &- zero < 10 }
 }
 
-/// The first element type byte of every kind of reply.
+/// The byte that each type of reply begins with.
 enum ReplyType {
   static let simple = UInt8(ascii: "+")
   static let error = UInt8(ascii: "-")

@@ -13,7 +13,7 @@ extension RESPValue {
 
 extension FixedWidthInteger {
   /// The sum, or the nearest value that there is.
-  public func addingClamped(_ other: Self) -> Self {
+  @inlinable public func addingClamped(_ other: Self) -> Self {
     let (sum, isTooLarge) = addingReportingOverflow(other)
     guard isTooLarge else { return sum }
     return other < 0 ? .min : .max

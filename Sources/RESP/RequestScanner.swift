@@ -43,7 +43,7 @@ public struct RequestScanner: Sendable {
   /// The last request as an array of bulk strings, if it was inline. Valid as long as `arguments`.
   public private(set) var rewritten: [UInt8] = []
 
-  private let limits: ScanLimits
+  private var limits: ScanLimits
   private var state = State()
 
   private enum Phase {
@@ -67,6 +67,9 @@ public struct RequestScanner: Sendable {
   public init(limits: ScanLimits) {
     self.limits = limits.clamped
   }
+
+  /// Sets other limits, which count from the next length on.
+  public mutating func setLimits(_ limits: ScanLimits) { self.limits = limits.clamped }
 
   /// How many bytes the incomplete request needs at least, from its start; 0 if that is not known.
   ///

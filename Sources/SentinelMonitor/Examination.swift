@@ -1,42 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Clocks
+public import Doctor
 public import Failover
 import Glibc
 import NIOCore
+import NIOSSL
 import RESP
+import Synchronization
 
-/// What one sentinel or node said when it was asked about itself.
-public struct ServerReport: Sendable {
-  /// Where it was asked.
-  public var address: NodeAddress
-  /// Whether it was asked as a sentinel.
-  public var isSentinel: Bool
-  /// Why it gave no answer; nil: it did.
-  public var failure: String?
-  /// The lines of `INFO`.
-  public var info: [String: String] = [:]
-  /// `SENTINEL MASTER`, or those of `CONFIG GET` that it gave; empty where it does not allow that.
-  public var settings: [String: String] = [:]
-  /// How far its clock is ahead of ours, in milliseconds; nil: it does not say.
-  public var skewMilliseconds: Int64?
-  /// What a node lets our own user do.
-  public var permissions: Permissions?
-  /// Its words where it refused to tell ``settings``.
-  public var settingsRefusal: String?
-  /// Whether a node answers without a password; nil: not known.
-  public var isOpen: Bool?
-  /// Whether a node has a password for its master; nil: not known. The password itself is not kept.
-  public var hasMasterPassword: Bool?
-  /// A sentinel's words where it refused `SENTINEL CKQUORUM`, or could not have a failover
-  /// authorized; nil: it could.
-  public var quorumRefusal: String?
-  /// When its certificate ends, in seconds since 1970; nil: it speaks no TLS.
-  public var certificateEnd: Int?
+extension DeploymentFacts.Server {
+  init(_ address: NodeAddress) { self.init(host: address.host, port: address.port) }
 
   /// Takes the lines of `INFO`, which was asked for at `asked` and answered by `now`, in
   /// milliseconds of this host's clock.
-  mutating func read(_ reply: RESPValue, asked: Int64, now: Int64) {
+  mutating func readInfo(_ reply: RESPValue, asked: Int64, now: Int64) {
     if case .error(let text) = reply { failure = "answers INFO with \(text)" }
     reply.forEachInfoLine { name, value in
       info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
@@ -47,15 +25,33 @@ public struct ServerReport: Sendable {
       skewMilliseconds = time > now ? time - now : min(0, time - asked)
     }
   }
-}
 
-/// What a node's `ACL DRYRUN` said of our own user.
-public enum Permissions: Sendable, Equatable {
-  /// Commands that Holdfast needs and the user may not run; those that the node does not have
-  /// although Holdfast or sentinels need them; and whether the user may publish as a sentinel.
-  case asked(missing: [String], absent: [String], mayPublishAsSentinel: Bool)
-  /// It could not be asked, in the node's words.
-  case notAsked(String)
+  /// Takes answers to ``SentinelMonitor/trials(as:)``: `OK`, or a text that says why not, and is no
+  /// error (`acl.c`, `aclCommand`).
+  mutating func readPermissions(_ replies: [RESPValue]) {
+    guard let forgery = replies.first else { return permissionsNotAsked = "no answer" }
+    let (needs, sentinelNeeds) = (SentinelMonitor.needs, SentinelMonitor.sentinelNeeds)
+    var (missing, absent): ([String], [String]) = ([], [])
+    for (index, (need, reply)) in zip(needs + sentinelNeeds, replies.dropFirst()).enumerated() {
+      if case .error(let text) = reply {
+        guard text.hasPrefix("ERR Command '"), text.hasSuffix("not found") else {
+          return permissionsNotAsked = text
+        }
+        absent.append(need.name)
+      } else if reply.text != "OK", index < needs.count {
+        missing.append(need.name)
+      }
+    }
+    (missingPermissions, absentCommands) = (missing, absent)
+    mayPublishAsSentinel = forgery.text == "OK"
+  }
+
+  /// - Parameter end: Of its certificate, in seconds since 1970; nil: it speaks no TLS.
+  mutating func readCertificate(end: Int?) {
+    certificateDaysLeft = end.map {
+      DeploymentFacts.daysLeft(until: $0, now: Int(HostClock.wallMilliseconds / 1000))
+    }
+  }
 }
 
 /// Questions for operators, asked on connections of their own.
@@ -64,9 +60,12 @@ extension SentinelMonitor {
   private static let parameters = [
     "maxmemory", "maxmemory-policy", "save", "appendonly", "min-replicas-to-write",
     "repl-backlog-size", "replica-priority", "replica-read-only", "timeout",
-    "client-output-buffer-limit",
+    "client-output-buffer-limit", "port", "tls-auth-clients",
   ]
   private static let askMilliseconds: Int64 = 3000
+  private static let subscribingMilliseconds: Int64 = 5000
+  /// At how many other nodes a node's login is tried.
+  private static let loginsMax = 4
   /// What Holdfast sends for its own ends: if one of them is not allowed, something that is
   /// promised does not work.
   static let needs: [(name: String, command: [String])] = [
@@ -86,25 +85,67 @@ extension SentinelMonitor {
     ("SLAVEOF", ["SLAVEOF", "NO", "ONE"]), ("CONFIG", ["CONFIG", "REWRITE"]),
   ]
 
-  /// Asks every sentinel and node known, all at once.
-  public func examine() async -> [ServerReport] {
-    let status = await status()
-    var nodes: [NodeAddress] = []
+  private static func trials(as user: String) -> [[String]] {
+    ([forgery] + (needs + sentinelNeeds).map(\.command)).map { ["ACL", "DRYRUN", user] + $0 }
+  }
+
+  /// Asks every sentinel and node known, all at once. Other facts are left as they are at first.
+  public func examine() async -> DeploymentFacts {
+    let status = status
+    var addresses: [NodeAddress] = []
     // A node that sentinels name and nobody uses yet may be the reason for an outage.
     let named = [status.view.address] + status.sentinels.map(\.master)
     for node in named.compactMap({ $0 }) + status.replicas.map(\.address)
-    where !nodes.contains(node) { nodes.append(node) }
-    return await withTaskGroup(of: (Int, ServerReport).self) { tasks in
-      for (index, sentinel) in status.sentinels.enumerated() {
-        tasks.addTask { (index, await self.ask(sentinel: sentinel.address)) }
-      }
-      for (index, node) in nodes.enumerated() {
-        tasks.addTask { (status.sentinels.count + index, await self.ask(node: node)) }
-      }
-      var reports: [(Int, ServerReport)] = []
-      for await report in tasks { reports.append(report) }
-      return reports.sorted { $0.0 < $1.0 }.map(\.1)
+    where !addresses.contains(node) { addresses.append(node) }
+    // No password goes where a sentinel of another deployment points.
+    let own = [status.view.address].compactMap { $0 } + status.replicas.map(\.address)
+    let nodes = addresses
+    async let askedNodes = inOrder(nodes) { node in
+      await self.ask(node: node, besides: own.contains(node) ? own.filter { $0 != node } : [])
     }
+    let sentinels = await inOrder(status.sentinels) { await self.ask(sentinel: $0.address) }
+    var facts = DeploymentFacts()
+    facts.nodes = await askedNodes
+    // Right after the start subscriptions are still being made.
+    let isSettled =
+      status.masterSinceMilliseconds.map {
+        Self.nowMilliseconds - $0 > Self.subscribingMilliseconds
+      } ?? false
+    for (sentinel, var server) in zip(status.sentinels, sentinels) {
+      if isSettled { server.isHeard = sentinel.isHeard }
+      if sentinel.isForgotten, server.failure != nil {
+        facts.forgottenSentinels.append(server)
+      } else {
+        facts.sentinels.append(server)
+      }
+    }
+    return facts
+  }
+
+  /// What `ask` gives for each item, all asked at once.
+  private func inOrder<Item: Sendable>(
+    _ items: [Item], _ ask: @escaping @Sendable (Item) async -> DeploymentFacts.Server
+  ) async -> [DeploymentFacts.Server] {
+    await withTaskGroup(of: (Int, DeploymentFacts.Server).self) { tasks in
+      for (index, item) in items.enumerated() { tasks.addTask { (index, await ask(item)) } }
+      var answers: [(Int, DeploymentFacts.Server)] = []
+      for await answer in tasks { answers.append(answer) }
+      return answers.sorted { $0.0 < $1.0 }.map(\.1)
+    }
+  }
+
+  /// Tries a node's login for its master at other nodes, as it may have to follow any of them. An
+  /// old password shows only after a failover, when no replica is linked any more.
+  private func masterPasswordRefusal(
+    _ login: [String], at others: [NodeAddress]
+  ) async -> String? {
+    for other in others.prefix(Self.loginsMax) {
+      let stranger = Dialer(node: other, .operators, configuration, group, isAnonymous: true)
+      guard case .error(let text)? = try? await ask(stranger, [["AUTH"] + login]).replies.first
+      else { continue }
+      return "\(other): \(text)"
+    }
+    return nil
   }
 
   /// Sends `SENTINEL FAILOVER` to one sentinel after another until one takes it. Returns what they
@@ -117,7 +158,7 @@ extension SentinelMonitor {
       return .failure(FailoverRefusal(reason: "there are no sentinels: redis.address is fixed"))
     }
     var reasons: [String] = []
-    for sentinel in await status().sentinelsToCommand {
+    for sentinel in status.sentinelsToCommand {
       var dialer = Dialer(sentinel: sentinel.address, .operators, configuration, group)
       let connection: RESPConnection
       do throws(ConnectionError) {
@@ -146,51 +187,81 @@ extension SentinelMonitor {
         reason: reasons.isEmpty ? "no sentinel answers" : reasons.joined(separator: "; ")))
   }
 
-  private func ask(sentinel address: NodeAddress) async -> ServerReport {
-    var report = ServerReport(address: address, isSentinel: true)
+  private func ask(sentinel address: NodeAddress) async -> DeploymentFacts.Server {
+    var report = DeploymentFacts.Server(address)
     guard case .sentinels(_, let name) = configuration.mode else { return report }
     let asked = HostClock.wallMilliseconds
     do {
-      let replies: [RESPValue]
-      (replies, report.certificateEnd) = try await ask(
+      let (replies, end) = try await ask(
         Dialer(sentinel: address, .operators, configuration, group),
         [["INFO"], ["SENTINEL", "MASTER", name], ["SENTINEL", "CKQUORUM", name]])
-      report.read(replies[0], asked: asked, now: HostClock.wallMilliseconds)
+      report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
+      report.readCertificate(end: end)
       report.info["role"] = "sentinel"
       for (key, value) in replies[1].dictionary ?? [:] { report.settings[key] = value.text }
       if case .error(let text) = replies[1] { report.settingsRefusal = text }
       if case .error(let text) = replies[2] { report.quorumRefusal = text }
     } catch {
       report.failure = error.failure.reason
+      report.readCertificate(
+        end: await refusedCertificateEnd(error, address, configuration.sentinelTLS))
     }
     return report
   }
 
-  private func ask(node address: NodeAddress) async -> ServerReport {
-    var report = ServerReport(address: address, isSentinel: false)
+  private func ask(
+    node address: NodeAddress, besides others: [NodeAddress]
+  ) async -> DeploymentFacts.Server {
+    var report = DeploymentFacts.Server(address)
     let questions = Self.parameters.map { ["CONFIG", "GET", $0] }
     let user = configuration.redisCredentials()?.username ?? "default"
-    let trials = ([Self.forgery] + (Self.needs + Self.sentinelNeeds).map(\.command))
-      .map { ["ACL", "DRYRUN", user] + $0 }
+    let trials = Self.trials(as: user)
     let asked = HostClock.wallMilliseconds
     do {
-      let replies: [RESPValue]
-      (replies, report.certificateEnd) = try await ask(
+      let (replies, end) = try await ask(
         Dialer(node: address, .operators, configuration, group),
-        [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "masterauth"]] + questions + trials)
-      report.read(replies[0], asked: asked, now: HostClock.wallMilliseconds)
+        [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]] + questions + trials)
+      report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
+      report.readCertificate(end: end)
       if case .error = replies[1] {} else { report.info["acl-user"] = replies[1].text }
-      report.hasMasterPassword = replies[2].dictionary?["masterauth"]?.text.map { !$0.isEmpty }
+      let master = replies[2].dictionary?.compactMapValues(\.text) ?? [:]
+      report.hasMasterPassword = master["masterauth"].map { !$0.isEmpty }
+      if let password = master["masterauth"], !password.isEmpty {
+        let login = [master["masteruser"] ?? "", password].filter { !$0.isEmpty }
+        report.masterPasswordRefusal = await masterPasswordRefusal(login, at: others)
+      }
       for reply in replies.dropFirst(3).prefix(questions.count) {
         for (key, value) in reply.dictionary ?? [:] { report.settings[key] = value.text }
         if case .error(let text) = reply { report.settingsRefusal = text }
       }
       report.isOpen = await isOpen(address)
-      report.permissions = Self.permissions(Array(replies.suffix(trials.count)))
+      report.readPermissions(Array(replies.suffix(trials.count)))
     } catch {
       report.failure = error.failure.reason
+      report.readCertificate(
+        end: await refusedCertificateEnd(error, address, configuration.redisTLS))
     }
     return report
+  }
+
+  /// When the certificate ends for which a connection has failed; nil: there was another reason.
+  /// The TLS library does not say why it refuses one, and most often the time is over.
+  private func refusedCertificateEnd(
+    _ error: ConnectionError, _ address: NodeAddress, _ tls: TLS?
+  ) async -> Int? {
+    guard case .tls = error.failure, let tls else { return nil }
+    let end = Mutex<Int?>(nil)
+    let connection = try? await RESPConnection.connect(
+      to: address, tls: tls, names: configuration.names,
+      timeoutMilliseconds: Self.askMilliseconds, group: group,
+      verify: { certificates, verdict in
+        end.withLock { $0 = certificates.first?.notValidAfter }
+        verdict.succeed(.failed)
+      })
+    // Ends with the handshake: nothing is sent.
+    _ = try? await connection?.ask([["PING"]], timeoutMilliseconds: Self.askMilliseconds)
+    connection?.close()
+    return end.withLock { $0 }
   }
 
   /// Whether a node answers without a password; nil: not known.
@@ -200,24 +271,6 @@ extension SentinelMonitor {
     guard let reply = try? await ask(stranger, [["PING"]]).replies.first else { return nil }
     if case .error(let text) = reply { return text.hasPrefix("NOAUTH") ? false : nil }
     return true
-  }
-
-  /// Reads the answers to `ACL DRYRUN`: `OK`, or a text that says why not, and is no error
-  /// (`acl.c`, `aclCommand`).
-  static func permissions(_ replies: [RESPValue]) -> Permissions {
-    guard let forgery = replies.first else { return .notAsked("no answer") }
-    var (missing, absent): ([String], [String]) = ([], [])
-    for (index, (need, reply)) in zip(needs + sentinelNeeds, replies.dropFirst()).enumerated() {
-      if case .error(let text) = reply {
-        guard text.hasPrefix("ERR Command '"), text.hasSuffix("not found") else {
-          return .notAsked(text)
-        }
-        absent.append(need.name)
-      } else if reply.text != "OK", index < needs.count {
-        missing.append(need.name)
-      }
-    }
-    return .asked(missing: missing, absent: absent, mayPublishAsSentinel: forgery.text == "OK")
   }
 
   private func ask(

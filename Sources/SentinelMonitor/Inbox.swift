@@ -6,8 +6,8 @@ import Synchronization
 /// Events and notes for the monitor's loop, in order. Any thread may post them, and never waits.
 ///
 /// Answers always get in: there is at most one for each question. What others can cause at will is
-/// bounded. Equal link reports are merged, and a flood of announcements is cut off, since each of
-/// them only says "look again".
+/// bounded. Equal link reports are merged, and a flood of announcements is cut off: polls find out
+/// what was missed.
 final class Inbox: Sendable {
   enum Item: Sendable {
     case event(TrackerEvent)
@@ -45,7 +45,8 @@ final class Inbox: Sendable {
         if !state.hasTick { state.items.append(item) }
         state.hasTick = true
       case .event(.sentinelPolled), .event(.sentinelFailed), .event(.subscribed),
-        .event(.subscriptionLost), .event(.nodeProbed), .event(.nodeFailed), .event(.nodeClosed):
+        .event(.subscriptionLost), .event(.nodeProbed), .event(.nodeFailed), .event(.nodeClosed),
+        .event(.waitChanged):
         state.items.append(item)
       }
     }

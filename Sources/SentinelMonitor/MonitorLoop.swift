@@ -9,6 +9,8 @@ struct MonitorLoop {
   private struct Sentinel {
     let requests: AsyncStream<SentinelWorker.Poll>.Continuation
     let subscription: SubscriptionCheck
+    /// What the events at hand ask for.
+    var wanted: SentinelWorker.Poll?
   }
 
   /// A node's worker: at most one request is pending.
@@ -19,7 +21,7 @@ struct MonitorLoop {
 
   private static let nodeIdleMilliseconds: Int64 = 60_000
   /// The longest time between ticks: the service manager must hear of us in time.
-  private static let stableTickMilliseconds: Int64 = 2_000
+  private static let stableTickMillisecondsMax: Int64 = 2_000
   /// Ticks for each poll of a sentinel while all is well. The master is probed at each.
   private static let ticksPerPoll: Int64 = 3
 
@@ -53,7 +55,7 @@ struct MonitorLoop {
     let timings = configuration.timings
     // Hosts that saw the same failover must not poll in step.
     let poll = Backoff.jittered(timings.pollMilliseconds)
-    let tick = min(Self.stableTickMilliseconds, poll / Self.ticksPerPoll)
+    let tick = min(Self.stableTickMillisecondsMax, poll / Self.ticksPerPoll)
     stableTickMilliseconds = tick
     switch configuration.mode {
     case .sentinels(let addresses, let masterName):
@@ -79,7 +81,7 @@ struct MonitorLoop {
     }
   }
 
-  var status: MonitorStatus {
+  var status: TrackerStatus {
     var status = tracker.status
     status.availability = availability
     return status
@@ -93,13 +95,30 @@ struct MonitorLoop {
     }
   }
 
-  mutating func process(_ item: Inbox.Item, _ tasks: inout DiscardingTaskGroup) {
+  /// Takes what has come in. Sentinels announce several steps at once: one poll answers them all.
+  mutating func process(_ items: [Inbox.Item], _ tasks: inout DiscardingTaskGroup) {
+    for item in items { process(item, &tasks) }
+    for (address, sentinel) in sentinels {
+      guard let poll = sentinel.wanted else { continue }
+      sentinel.requests.yield(poll)
+      sentinels[address]?.wanted = nil
+    }
+  }
+
+  private mutating func process(_ item: Inbox.Item, _ tasks: inout DiscardingTaskGroup) {
     let now = SentinelMonitor.nowMilliseconds
     switch item {
     case .note(let note): onNote(note)
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)
+      }
+      if case .linkReported(let report) = event, case .runIDChanged = report.event,
+        case .fixed = configuration.mode
+      {
+        // The name leads to another process now, and the one before may still answer on the
+        // connections that it is asked by.
+        endNodes()
       }
       for action in tracker.handle(event, nowMilliseconds: now) { carryOut(action, now, &tasks) }
       if event == .tick { onTick(now) }
@@ -110,14 +129,18 @@ struct MonitorLoop {
   mutating func stoodStill(_ tasks: inout DiscardingTaskGroup) {
     let report = LinkReport(
       generation: tracker.view.generation, event: .stoodStill(isRepeated: false))
-    process(.event(.linkReported(report)), &tasks)
+    process([.event(.linkReported(report))], &tasks)
   }
 
   /// Ends every worker: each closes its connections.
   mutating func end() {
     for worker in sentinels.values { worker.requests.finish() }
-    for worker in nodes.values { worker.requests.finish() }
     sentinels = [:]
+    endNodes()
+  }
+
+  private mutating func endNodes() {
+    for worker in nodes.values { worker.requests.finish() }
     nodes = [:]
   }
 
@@ -127,7 +150,8 @@ struct MonitorLoop {
     switch action {
     case .probe(let address): probe(address, now, &tasks)
     case .pollSentinel(let address, let withLists):
-      sentinels[address]?.requests.yield(SentinelWorker.Poll(withLists: withLists))
+      let withLists = withLists || sentinels[address]?.wanted?.withLists == true
+      sentinels[address]?.wanted = SentinelWorker.Poll(withLists: withLists)
     case .failOver(let sentinel, let id, let master):
       let command = FailoverCommand(configuration: configuration, group: group)
       let inbox = inbox

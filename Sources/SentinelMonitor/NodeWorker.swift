@@ -23,7 +23,10 @@ struct NodeWorker: Sendable {
         let replies = try await connection.ask(
           NodeIdentity.commands(withMaintenance: configuration.haste != .never),
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
-        inbox.post(.nodeProbed(address, try NodeIdentity(replies: replies)))
+        let identity = try NodeIdentity(replies: replies)
+        inbox.post(.nodeProbed(address, identity))
+        // The name of the only Redis may lead to another node by now.
+        if case .fixed = configuration.mode, !identity.isMaster { connection.close() }
       } catch {
         connection.failed(error)
         inbox.post(.nodeFailed(address, error.failure))

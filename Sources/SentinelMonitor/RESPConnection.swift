@@ -42,12 +42,15 @@ struct RESPConnection: Sendable {
 
   /// Connects, and tries every address that the name has now, or had last. `onPush` gets what
   /// answers no command, and says whether there was room for it; `onClose` is called after the last
-  /// push.
+  /// push. `verify` judges the peer's certificates in the place of the TLS library.
   static func connect(
     to address: NodeAddress, tls: TLS?, names: NameResolver, timeoutMilliseconds: Int64,
     group: any EventLoopGroup,
     onPush: (@Sendable (RESPValue) -> Bool)? = nil,
-    onClose: @escaping @Sendable () -> Void = {}
+    onClose: @escaping @Sendable () -> Void = {},
+    verify: (
+      @Sendable ([NIOSSLCertificate], EventLoopPromise<NIOSSLVerificationResult>) -> Void
+    )? = nil
   ) async throws(ConnectionError) -> RESPConnection {
     let literal = try? SocketAddress(ipAddress: address.host, port: address.port)
     let setup = PipelineSetup(
@@ -60,8 +63,12 @@ struct RESPConnection: Sendable {
         channel.eventLoop.makeCompletedFuture {
           if let tls {
             let name = tls.serverName ?? (literal == nil ? address.host : nil)
+            let context = tls.context()
             try channel.pipeline.syncOperations.addHandler(
-              NIOSSLClientHandler(context: tls.context(), serverHostname: name))
+              verify.map {
+                try NIOSSLClientHandler(
+                  context: context, serverHostname: name, customVerificationCallback: $0)
+              } ?? NIOSSLClientHandler(context: context, serverHostname: name))
           }
           try setup.prepare(channel)
         }

@@ -20,7 +20,8 @@ extension MasterRecord {
       downAfterMilliseconds: fields["down-after-milliseconds"]?.clampedInteger ?? 0,
       silentMilliseconds: fields["last-ok-ping-reply"]?.clampedInteger ?? 0,
       failoverTimeoutMilliseconds: fields["failover-timeout"]?.clampedInteger
-        ?? Self.usualFailoverTimeoutMilliseconds)
+        ?? Self.usualFailoverTimeoutMilliseconds,
+      runID: fields["runid"]?.text.flatMap { $0.isEmpty ? nil : $0 })
   }
 
   /// Epochs that are believed. Each failover adds one: no deployment reaches a larger number, which
@@ -39,6 +40,20 @@ extension PeerSentinel {
 }
 
 extension ReplicaRecord {
+  /// All of `SENTINEL REPLICAS`. A node that a sentinel knows by its name and by its address is
+  /// one, by its `run_id`.
+  static func all(_ values: [RESPValue]) -> [ReplicaRecord] {
+    var known: Set<String> = []
+    return values.compactMap { value in
+      if let runID = value.dictionary?["runid"]?.text, !runID.isEmpty,
+        !known.insert(runID).inserted
+      {
+        return nil
+      }
+      return ReplicaRecord(value)
+    }
+  }
+
   /// From an element of `SENTINEL REPLICAS`.
   init?(_ value: RESPValue) {
     guard let fields = value.dictionary, let address = NodeAddress(fields: fields) else {
@@ -88,7 +103,7 @@ extension SentinelPoll {
       master: try Self.address(replies[2]))
     if replies.count >= 6 {
       peers = (try Self.known(replies[3])?.elements ?? []).compactMap { PeerSentinel($0) }
-      replicas = (try Self.known(replies[4])?.elements ?? []).compactMap { ReplicaRecord($0) }
+      replicas = ReplicaRecord.all(try Self.known(replies[4])?.elements ?? [])
       isTilted = replies[5].infoField("sentinel_tilt").map { $0 != "0" }
     }
   }

@@ -4,9 +4,6 @@ public import Failover
 public import NIOCore
 import Synchronization
 
-/// What the monitor knows, for `STATUS=` and the command line.
-public typealias MonitorStatus = TrackerStatus
-
 /// The control plane: watches the sentinels and the master, and tells the shards.
 ///
 /// The tracker decides everything; the monitor carries its actions out.
@@ -18,10 +15,11 @@ public final class SentinelMonitor: Sendable {
   private let onTimeline: @Sendable (FailoverTimeline) -> Void
   private let inbox = Inbox()
   private let turn: AsyncStream<Void>.Continuation
-  /// Fires when the monitor has looked at what came in, every 1.8 seconds at least. For one reader.
+  /// Fires when the monitor has looked at what came in: every 2 seconds at least, and four times
+  /// a second at most. For one reader.
   public let turns: AsyncStream<Void>
   private let livenessChecks = Mutex<[@Sendable () -> Void]>([])
-  private let lastStatus = Mutex(MonitorStatus())
+  private let lastStatus = Mutex(TrackerStatus())
 
   /// Makes a monitor; nothing happens before `run`. `onView`, `onNote` and `onTimeline` (each
   /// change of a failover's record) are called one at a time, in order, and must not block.
@@ -40,6 +38,8 @@ public final class SentinelMonitor: Sendable {
     self.onTimeline = onTimeline
   }
 
+  private static let toldMilliseconds: Int64 = 250
+
   /// Watches until the task is cancelled, then closes every connection. Call once.
   public func run() async {
     await withDiscardingTaskGroup { tasks in
@@ -48,14 +48,21 @@ public final class SentinelMonitor: Sendable {
       var loop = MonitorLoop(
         configuration: configuration, group: group, inbox: inbox, onView: onView, onNote: onNote,
         onTimeline: onTimeline)
+      var toldAt = Int64.min / 2
       for await _ in inbox.signals {
         if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stoodStill(&tasks) }
-        for item in inbox.drain() { loop.process(item, &tasks) }
+        loop.process(inbox.drain(), &tasks)
         clock.arm(milliseconds: loop.tickMilliseconds)
         let status = loop.status
         lastStatus.withLock { $0 = status }
         answerChecks()
-        turn.yield()
+        // In a failover much comes in, and each host has much to do. What is left out is told at
+        // the next tick.
+        let now = Self.nowMilliseconds
+        if now - toldAt >= Self.toldMilliseconds {
+          toldAt = now
+          turn.yield()
+        }
       }
       turn.finish()
       clock.stop()
@@ -66,7 +73,17 @@ public final class SentinelMonitor: Sendable {
 
   /// Takes what a shard saw on a link. Callable from any thread; never blocks.
   public func report(_ report: LinkReport) {
-    inbox.post(.linkReported(report))
+    // No tracker learns from it, and every new master brings one for each link.
+    guard report.event != .ready else { return }
+    guard report.event == .wasQuiet else { return inbox.post(.linkReported(report)) }
+    // Behind all that has come from sentinels by now: their connections are read first.
+    group.next().execute { [inbox] in inbox.post(.linkReported(report)) }
+  }
+
+  /// Takes another `failover.waitMilliseconds`: how long requests wait decides when a failover is
+  /// hopeless.
+  public func reconfigure(waitMilliseconds: Int64) {
+    inbox.post(.waitChanged(milliseconds: waitMilliseconds))
   }
 
   /// The clock of all times in views and reports. The shards use the same one, so that their times
@@ -76,9 +93,7 @@ public final class SentinelMonitor: Sendable {
   }
 
   /// What is known now.
-  public func status() async -> MonitorStatus {
-    lastStatus.withLock { $0 }
-  }
+  public var status: TrackerStatus { lastStatus.withLock { $0 } }
 
   /// Calls `answered` at the loop's next turn. A loop that hangs never calls it.
   public func checkLiveness(_ answered: @escaping @Sendable () -> Void) {

@@ -78,12 +78,13 @@ struct SentinelWorker: Sendable {
   private func subscribe(
     _ dialer: inout Dialer, onSubscribed: () -> Void
   ) async throws(ConnectionError) {
-    let (values, continuation) = AsyncStream<RESPValue>.makeStream(
-      bufferingPolicy: .bufferingOldest(512))
+    let (end, continuation) = AsyncStream<Never>.makeStream()
+    // On the connection's own thread: a shard that asks what sentinels have said must hear of it.
     let connection = try await dialer.open(
       onPush: { value in
-        if case .enqueued = continuation.yield(value) { return true }
-        return false
+        subscription.heard()
+        receiveMessage(value)
+        return true
       },
       onClose: { continuation.finish() })
     defer { connection.close() }
@@ -102,10 +103,7 @@ struct SentinelWorker: Sendable {
       subscription.end()
       inbox.post(.subscriptionLost(address))
     }
-    for await value in values {
-      subscription.heard()
-      receiveMessage(value)
-    }
+    for await _ in end {}
   }
 
   /// `pmessage`, pattern, channel, payload; everything else is a pong.

@@ -87,6 +87,8 @@ struct SessionDestroy: SessionWork {
 struct DenialRetry: SessionWork {
   private let denial: PendingDenial
   private let context: SessionContext
+  /// What the master is still to be told: a logout may have ended very many keys.
+  private var untold: ArraySlice<[UInt8]> = []
 
   init(_ denial: PendingDenial, _ context: SessionContext) {
     self.denial = denial
@@ -94,17 +96,26 @@ struct DenialRetry: SessionWork {
   }
 
   mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep {
-    let epoch = denial.epoch
+    untold = denial.members[...]
+    return tellPage()
+  }
+
+  mutating func masterChanged() { untold = denial.members[...] }
+
+  private mutating func tellPage() -> SessionStep {
+    let (epoch, page) = (denial.epoch, untold.prefix(Fragment.pageEntries))
+    untold.removeFirst(page.count)
     return .call(
       UserScript.retry, keys: [],
       [
         context.prefix, epoch?.user ?? [], context.database, context.erased, context.tombstone,
-        epoch?.former ?? [], epoch?.current ?? [],
-      ] + denial.members)
+        epoch?.former ?? [], epoch?.current ?? [], epoch?.spared ?? [],
+      ] + page)
   }
 
   mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    ScriptAnswer(answer)?.word == .ok ? context.confirm : .unexpected
+    guard ScriptAnswer(answer)?.word == .ok else { return .unexpected }
+    return untold.isEmpty ? context.confirm : tellPage()
   }
 
   mutating func confirmed(_ isConfirmed: Bool) -> SessionStep {

@@ -89,6 +89,8 @@ enum Hexadecimal {
   private static let digits: StaticString = "0123456789abcdef"
 
   static func random(bytes count: Int, _ random: inout some RandomNumberGenerator) -> [UInt8] {
-    text((0..<count).map { _ in UInt8.random(in: 0...255, using: &random) })
+    // Each number of the system's generator is a system call: all of its eight bytes are used.
+    let numbers: [UInt64] = stride(from: 0, to: count, by: 8).map { _ in random.next() }
+    return numbers.withUnsafeBytes { text(UnsafeRawBufferPointer(rebasing: $0[..<count])) }
   }
 }

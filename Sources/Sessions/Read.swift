@@ -60,12 +60,21 @@ enum SessionEnd: String {
     case .evicted: "the user logged in on too many devices"
     case .regenerated: "it has another id since a login"
     case .expired: "it was as old as a session may be"
-    case .unknown: "it was not used for too long, or never was"
+    case .unknown: "it was not used for too long, was as old as a session may be, or never was"
     }
   }
 
   var reply: SessionReply {
     .error("\(ErrorWord.noSession) \(self == .denied ? Self.logout.rawValue : rawValue): \(text)")
+  }
+}
+
+extension SessionReply {
+  static func bindingMismatch(hasAddress: Bool) -> SessionReply {
+    let text =
+      hasAddress
+      ? "the session is bound to other addresses" : "the session is bound to addresses: give IP"
+    return .error("\(ErrorWord.bindingMismatch) \(text)")
   }
 }
 
@@ -208,13 +217,10 @@ struct SessionRead: SessionWork {
     case .moved:
       // The grace may end, or the chain be too long: then there is no session.
       let isOpen = followed.follow(answer.bytes(0) ?? [])
-      return isOpen ? call() : .reply(.value(.null))
+      return isOpen ? call() : .reply(missing(.regenerated))
     case .mismatch:
       note(isEnforced: true)
-      let text =
-        address == nil
-        ? "the session is bound to addresses: give IP" : "the session is bound to other addresses"
-      return .reply(.error("\(ErrorWord.bindingMismatch) \(text)"))
+      return .reply(.bindingMismatch(hasAddress: address != nil))
     case .conflict, .lockLost, .limit, .taken, .more: return .unexpected
     }
   }

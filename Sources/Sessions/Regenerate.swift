@@ -8,6 +8,7 @@ extension SessionContext {
     let target = target(&reader)
     var grace: Int64?
     var options = LoginOptions()
+    var condition = WriteCondition()
     var isLogin = false
     var data: [UInt8]?
     while let option = try reader.option() {
@@ -18,8 +19,9 @@ extension SessionContext {
         guard data == nil else { throw reader.failure("give DATA or CLEAR, not both") }
         data = option == "DATA" ? try reader.value(of: option) : []
       default:
+        if try condition.read(option, &reader) { continue }
         guard try options.read(option, &reader, configuration) else {
-          throw reader.unknown("GRACE, LOGIN, DATA, CLEAR, " + LoginOptions.names)
+          throw reader.unknown("GRACE, LOGIN, DATA, CLEAR, VERSION, TOKEN, " + LoginOptions.names)
         }
       }
     }
@@ -42,7 +44,7 @@ extension SessionContext {
       },
       nonce: nonce(&random), epoch: nonce(&random),
       graceMilliseconds: grace ?? (options.user.isEmpty ? configuration.graceMilliseconds : 0),
-      options, data: stored, loginNonce: isLogin ? nonce(&random) : nil)
+      options, condition, data: stored, loginNonce: isLogin ? nonce(&random) : nil)
   }
 }
 
@@ -66,6 +68,7 @@ struct SessionRegenerate: SessionWork {
   /// As asked for; once it has won, as granted: none where the user changed.
   private var graceMilliseconds: Int64
   private let options: LoginOptions
+  private let condition: WriteCondition
   /// New data; nil: they stay.
   private let data: StoredData?
   /// Nil: no login is counted.
@@ -74,13 +77,13 @@ struct SessionRegenerate: SessionWork {
   private var isTidy = false
   private var hasWon = false
   private var mustRepeat = false
-  private var evicted = RESPValue.array([])
+  private var evicted: [RESPValue] = []
   private(set) var pendingDenials: [PendingDenial] = []
 
   init(
     _ target: SessionTarget, _ context: SessionContext, new: SessionID, sealNonces: [[UInt8]],
     nonce: [UInt8], epoch: [UInt8], graceMilliseconds: Int64, _ options: LoginOptions,
-    data: StoredData?, loginNonce: [UInt8]?
+    _ condition: WriteCondition, data: StoredData?, loginNonce: [UInt8]?
   ) {
     followed = target
     self.context = context
@@ -90,6 +93,7 @@ struct SessionRegenerate: SessionWork {
     self.epoch = epoch
     self.graceMilliseconds = graceMilliseconds
     self.options = options
+    self.condition = condition
     self.data = data
     self.loginNonce = loginNonce
   }
@@ -144,9 +148,10 @@ struct SessionRegenerate: SessionWork {
   private mutating func regenerated(_ answer: ScriptAnswer) -> SessionStep {
     switch answer.word {
     case .ok:
+      // Told to another master, it names the same ones again.
+      if !hasWon { evicted += answer.handles(1) }
       hasWon = true
       graceMilliseconds = min(max(0, answer.integer(0) ?? 0), graceMilliseconds)
-      evicted = answer.handles(1)
       guard let loginNonce else { return context.confirm }
       phase = .counting
       return .call(
@@ -155,27 +160,39 @@ struct SessionRegenerate: SessionWork {
     case .none: return .reply(.noSession)
     case .moved:
       guard followed.follow(answer.bytes(0) ?? []) else { return .reply(.noSession) }
-      // A login is more than a new id: it happens to the successor, and ends its id at once.
-      guard options.user.isEmpty else { return call() }
+      // A login is more than a new id: it happens to the successor, and ends its id at once. So do
+      // new data, and what they depend on.
+      guard options.user.isEmpty, data == nil, condition.isEmpty else { return call() }
       phase = .following
       return askForSuccessor()
     case .limit: return .reply(LoginOptions.limitReached)
+    case .more where answer[0] != .null:
+      evicted += answer.handles(0)
+      return call()
     case .more where !isTidy:
       var walk = IndexWalk(context, user: options.user, drops: true)
       let step = walk.next()
       phase = .tidying(walk)
       return step ?? .unexpected
-    case .mismatch, .conflict, .lockLost, .taken, .more: return .unexpected
+    case .mismatch: return .reply(.bindingMismatch(hasAddress: true))
+    case .conflict: return .reply(.conflict(answer.integer(0) ?? 0))
+    case .lockLost: return .reply(.lockLost)
+    case .taken, .more: return .unexpected
     }
   }
 
   private func askForSuccessor() -> SessionStep {
-    .call(context.look(at: followed, by: SessionScript.get, isSliding: false, wantsData: false))
+    .call(
+      context.look(
+        at: followed, by: SessionScript.get, from: options.address, isSliding: false,
+        wantsData: false))
   }
 
   /// It may have been ended since, or have got another id in turn.
   private mutating func foundSuccessor(_ answer: ScriptAnswer) -> SessionStep {
     switch answer.word {
+    case .mismatch where options.address != nil:
+      return .reply(.bindingMismatch(hasAddress: true))
     case .ok, .mismatch:
       new = followed.id
       return context.confirm
@@ -199,7 +216,7 @@ struct SessionRegenerate: SessionWork {
       .fields([
         .init("id", .bulk(new.text)), .init("won", .integer(hasWon ? 1 : 0)),
         .init("state", Confirmation.value(isConfirmed)), .init("handle", .text(handle)),
-        .init("evicted", evicted),
+        .init("evicted", .array(evicted)),
       ]))
   }
 
@@ -226,6 +243,8 @@ struct SessionRegenerate: SessionWork {
     ] + options.room + [
       bytes(isTidy ? 1 : 0), context.perUserMax, bytes(data == nil ? 0 : 1),
       data?.bytes ?? [], data?.expandedBytes.map { bytes($0) } ?? [],
+      condition.version.map { bytes($0) } ?? [], condition.token,
+      options.address?.hexadecimal ?? [],
     ]
   }
 }

@@ -1,6 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
+extension SessionContext {
+  /// Asks for a session's data, for ``rewriting(_:_:)``.
+  func readingStored(_ key: [UInt8]) -> SessionStep {
+    let words = [bytes("HMGET"), key, bytes("data"), bytes("size")]
+    return .call(RedisCall(.command(words), replay: .read, isWrite: false))
+  }
+
+  /// Puts the data in Redis that the present key would have written; nil: they are that already.
+  func rewriting(
+    _ key: [UInt8], _ answer: RESPValue
+  ) throws(StoredData.Damage) -> SessionStep? {
+    guard let fields = answer.elements, fields.count == 2, case .bulk(let data) = fields[0] else {
+      return nil
+    }
+    let stored = StoredData(bytes: data, expandedBytes: fields[1].text.flatMap { Int($0) })
+    guard !configuration.encryptionKeys.isCurrent(stored) else { return nil }
+    let plain = try configuration.encryptionKeys.open(stored)
+    let session = Array(key.dropFirst(keys.session([]).count))
+    return .call(
+      SessionScript.rekey, keys: [key],
+      [prefix, data, configuration.encryptionKeys.seal(plain, of: session).bytes])
+  }
+}
+
 /// `SESSION.SWEEP REKEY`: data that the present key has not written are written anew, one session
 /// after another. Their version stays: those who read them find the same.
 struct SessionRekey: SessionWork {
@@ -37,11 +61,16 @@ struct SessionRekey: SessionWork {
       guard let found = scan.receiveBatch(answer) else { return .unexpected }
       batch = found
     case .reading:
-      guard let key = batch.popLast(), let fields = answer.elements, fields.count == 2 else {
-        return .unexpected
-      }
+      guard let key = batch.popLast(), answer.elements?.count == 2 else { return .unexpected }
       scanned += 1
-      if let step = rewrite(key, fields) { return step }
+      do throws(StoredData.Damage) {
+        if let step = try context.rewriting(key, answer) {
+          phase = .writing
+          return step
+        }
+      } catch {
+        unreadable += 1
+      }
     case .writing:
       rewritten += ScriptAnswer(answer)?.integer(0) ?? 0
     }
@@ -51,25 +80,7 @@ struct SessionRekey: SessionWork {
   private mutating func readNext(_ nowMilliseconds: Int64) -> SessionStep {
     guard let key = batch.last else { return goOn(nowMilliseconds) }
     phase = .reading
-    let words = [bytes("HMGET"), key, bytes("data"), bytes("size")]
-    return .call(RedisCall(.command(words), replay: .read, isWrite: false))
-  }
-
-  /// Nil: there is nothing to be written.
-  private mutating func rewrite(_ key: [UInt8], _ fields: [RESPValue]) -> SessionStep? {
-    let keys = context.configuration.encryptionKeys
-    guard case .bulk(let data) = fields[0] else { return nil }
-    let size = fields[1].text.flatMap { Int($0) }
-    let stored = StoredData(bytes: data, expandedBytes: size)
-    guard !keys.isCurrent(stored) else { return nil }
-    guard let plain = try? keys.open(stored) else {
-      unreadable += 1
-      return nil
-    }
-    let session = Array(key.dropFirst(context.keys.session([]).count))
-    phase = .writing
-    return .call(
-      SessionScript.rekey, keys: [key], [context.prefix, data, keys.seal(plain, of: session).bytes])
+    return context.readingStored(key)
   }
 
   /// Whatever is no session by this name: others are looked at all the same.

@@ -10,7 +10,9 @@ struct Scan: Sendable {
   /// What a hold-up has cost is made up for by so much, and no more.
   private static let catchUpMilliseconds: Int64 = 1000
 
-  private let pattern: [UInt8]
+  let pattern: [UInt8]
+  /// Another database than that of sessions, or empty.
+  let database: [UInt8]
   private let keysPerSecond: Int64
   private let batch: Int64
   /// Where it goes on, as Redis has it.
@@ -29,10 +31,12 @@ struct Scan: Sendable {
 
   /// - Parameter batchMax: Keys of one step: fewer, where each is looked into.
   init(
-    pattern: [UInt8], keysPerSecond: Int64, from cursor: [UInt8] = bytes(0),
+    pattern: [UInt8], in database: Int64? = nil, keysPerSecond: Int64,
+    from cursor: [UInt8] = bytes(0),
     limitMilliseconds: Int64? = nil, batchMax: Int64 = 1000
   ) {
     self.pattern = pattern
+    self.database = database.map { bytes($0) } ?? []
     self.cursor = cursor
     self.limitMilliseconds = limitMilliseconds
     self.keysPerSecond = max(1, keysPerSecond)
@@ -52,6 +56,10 @@ struct Scan: Sendable {
 
   mutating func next(nowMilliseconds: Int64) -> SessionStep {
     if lookedAt == 0 { begunMilliseconds = nowMilliseconds }
+    guard database.isEmpty else {
+      return .call(
+        StatisticsScript.scan, keys: [], [database, cursor, pattern, bytes(batch)], isWrite: false)
+    }
     return .call(
       RedisCall(
         .command([

@@ -29,6 +29,17 @@ public final class SessionCommand: Sendable {
   /// Whether that key's data can be read afterwards.
   public var revealsKey: Bool { kind == .import }
 
+  /// Whether its own answer is the right one where no replica has it in time: a new id, without
+  /// which the session would be lost, or that the end of a session is `pending`.
+  public var answersUnconfirmed: Bool {
+    switch kind {
+    case .create, .import, .regenerate, .destroy, .kill, .logoutAll: true
+    case .get, .set, .touch, .bind, .list, .attach, .login, .stats, .sweep, .lock, .extend, .unlock,
+      .help:
+      false
+    }
+  }
+
   /// The command of this kind.
   public static func of(_ kind: Kind) -> SessionCommand { all[Int(kind.rawValue)] }
 
@@ -87,13 +98,14 @@ public final class SessionCommand: Sendable {
         + "ms; nil if there is no session. Errors: BINDMISMATCH."),
     SessionCommand(
       .regenerate,
-      "id [GRACE ms] [USER uid] [LOGIN] [DATA data|CLEAR] [IDLE s] [ABSOLUTE s] [IP addr] "
+      "id [VERSION v] [TOKEN t] [GRACE ms] [USER uid] [LOGIN] [DATA data|CLEAR] [IDLE s] [ABSOLUTE s] [IP addr] "
         + "[BIND ip|cidr [ENFORCE|REPORT]] [META json] [LIMIT n EVICT|REJECT]",
-      2...23, writes: true,
+      2...27, writes: true,
       "Gives the session a new id, and a login all that it needs in the same step. Answers the id, "
         + "whether this call won (1/0), confirmed or pending, the handle, handles of the sessions "
         + "evicted for it. LOGIN counts a login of USER. The old id leads to the new one for GRACE, "
-        + "never where USER changes. Errors: NOSESSION, SESSIONLIMIT, TOOBIG."),
+        + "never where USER changes. VERSION and TOKEN as with SET. Errors: NOSESSION, SESSIONLIMIT, "
+        + "CONFLICT, LOCKLOST, BINDMISMATCH, TOOBIG."),
     SessionCommand(
       .destroy, "id", 2...2, writes: true,
       "Ends a session. Answers how many it ended, confirmed or pending."),
@@ -117,8 +129,9 @@ public final class SessionCommand: Sendable {
         + "for as long as it is there. Errors: NOKEY."),
     SessionCommand(
       .import, "key [ID id] " + createOptions, 2...20, writes: true,
-      "Makes a session of a framework's own session key, with its data and time to live, and deletes "
-        + "the key. Answers as CREATE. Errors: NOKEY, SESSIONLIMIT, IDTAKEN."),
+      "Makes a session of a framework's own session key, with its data, for at least its time to "
+        + "live, and deletes the key. Answers as CREATE. Errors: NOKEY, SESSIONLIMIT, IDTAKEN, TOOBIG."
+    ),
     SessionCommand(
       .login, "uid OK|FAIL [IP addr]", 3...5, writes: true,
       "Counts a login, and a failed one by its address too. Answers the user's logins of the day: ok, "
@@ -130,10 +143,11 @@ public final class SessionCommand: Sendable {
       "Answers statistics. Days are YYYY-MM-DD, in UTC. FAILURES has the users and the addresses with "
         + "most failed logins (at most so many, where very many fail); DURATION is a sample."),
     SessionCommand(
-      .sweep, "[DRYRUN|REMOVE|REKEY [PLAIN]] [PATTERN p] [RATE keys/s] [FOR s] [CURSOR c]", 1...10,
+      .sweep, "[DRYRUN|REMOVE|REKEY [PLAIN]] [PATTERN p [DB n]] [RATE keys/s] [FOR s] [CURSOR c]",
+      1...12,
       writes: true,
       "Looks for session keys without TTL; gives them the idle time, or removes or only counts them. "
-        + "PATTERN replaces the sessions' own. Answers scanned, without TTL, changed, examples, cursor. "
+        + "PATTERN replaces the sessions' own, and DB is where those keys are. Answers scanned, without TTL, changed, examples, cursor. "
         + "REKEY writes data anew that the present encryption key has not written, PLAIN unencrypted. "
         + "After FOR it ends, and CURSOR goes on there (0: it was everywhere; after a failover begin "
         + "anew)."),

@@ -59,7 +59,7 @@ struct RedisClock: Sendable, Equatable {
   /// Nil where the answer took too long. `time` is Redis' clock, the others are the daemon's.
   init?(_ time: Int64, askedMilliseconds: Int64, answeredMilliseconds: Int64) {
     guard answeredMilliseconds - askedMilliseconds <= Self.delayMillisecondsMax,
-      (0...SessionSet.versionMax).contains(time)
+      (0...WriteCondition.versionMax).contains(time)
     else { return nil }
     aheadMilliseconds = time - answeredMilliseconds
     self.askedMilliseconds = askedMilliseconds

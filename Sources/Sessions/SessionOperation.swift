@@ -163,10 +163,20 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     SessionOperation(.of(.logoutAll), DenialRetry(denial, context))
   }
 
-  /// Whether the answer of ``retry(_:_:)`` says that a replica has it.
-  public static func isConfirmed(_ reply: SessionReply) -> Bool {
-    guard case .fields(let fields) = reply else { return false }
+  /// Whether the answer of ``retry(_:_:)`` says that a replica has it; nil: perhaps not even the
+  /// master has.
+  public static func isConfirmed(_ reply: SessionReply) -> Bool? {
+    guard case .fields(let fields) = reply else { return nil }
     return fields.contains { $0.name == "state" && $0.value == Confirmation.value(true) }
+  }
+
+  /// Whether a script has refused what it was asked for: it has written nothing.
+  public static func isRefusal(_ reply: RESPValue) -> Bool {
+    guard let answer = ScriptAnswer(reply) else { return false }
+    return switch answer.word {
+    case .ok, .more: false
+    case .none, .moved, .mismatch, .conflict, .lockLost, .limit, .taken: true
+    }
   }
 
   static func denial(of command: SessionCommand) -> SessionReply {
@@ -205,12 +215,15 @@ public struct PendingDenial: Sendable, Hashable {
     public var former: [UInt8]
     /// What it is now.
     public var current: [UInt8]
+    /// The stored id of the session that the logout left alone; empty: none.
+    public var spared: [UInt8]
 
     /// An epoch of these.
-    public init(user: [UInt8], former: [UInt8], current: [UInt8]) {
+    public init(user: [UInt8], former: [UInt8], current: [UInt8], spared: [UInt8] = []) {
       self.user = user
       self.former = former
       self.current = current
+      self.spared = spared
     }
   }
 
@@ -248,6 +261,7 @@ public struct PendingDenial: Sendable, Hashable {
   /// opens none; a framework's own key ends in the id of its cookie.
   public var withoutIDs: PendingDenial {
     var denial = self
+    if hasPlainIDs { denial.epoch?.spared = [] }
     denial.members = members.filter { !hasPlainIDs && IndexMember.isSession($0) }
     denial.handlesAlone += members.filter { hasPlainIDs || !IndexMember.isSession($0) }
       .map { IndexMember.handle(of: $0) }

@@ -44,10 +44,6 @@ public struct RedisCall: Sendable, Equatable {
     var byteCount = 0
   }
 
-  /// Whether its reply may lead to another call of the same command, which then comes after all
-  /// that was sent meanwhile.
-  public var mayBeFollowed: Bool { script == nil && replay == .read }
-
   /// How many reads go right before it on the same connection. Each reply goes to
   /// ``SessionOperation/receivedLead(_:)``.
   public var leadCount: Int { lead.count }

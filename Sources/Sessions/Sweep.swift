@@ -8,6 +8,7 @@ extension SessionContext {
     var rate = configuration.scanKeysPerSecond
     var seconds: Int64?
     var cursor = bytes(0)
+    var database: Int64?
     while let option = try reader.option() {
       switch option {
       case "DRYRUN", "REMOVE", "REKEY":
@@ -22,15 +23,20 @@ extension SessionContext {
         pattern = given
       case "RATE": rate = try reader.number(of: option, in: 1...1_000_000, unit: "keys a second")
       case "FOR": seconds = try reader.seconds(of: option)
+      case "DB":
+        database = try reader.number(of: option, in: 0...Int64(Int32.max), unit: "a database")
       case "CURSOR":
         cursor = try reader.value(of: option)
         guard (1...20).contains(cursor.count), cursor.allSatisfy({ (0x30...0x39).contains($0) })
         else { throw reader.failure("CURSOR takes what the command answered") }
-      default: throw reader.unknown("DRYRUN, REMOVE, REKEY, PATTERN, RATE, FOR, CURSOR")
+      default: throw reader.unknown("DRYRUN, REMOVE, REKEY, DB, PATTERN, RATE, FOR, CURSOR")
       }
     }
+    guard database == nil || pattern != nil else {
+      throw reader.failure("DB needs PATTERN: Holdfast's own sessions are in one database")
+    }
     let scan = Scan(
-      pattern: pattern ?? Scan.sessions(keys), keysPerSecond: rate, from: cursor,
+      pattern: pattern ?? Scan.sessions(keys), in: database, keysPerSecond: rate, from: cursor,
       limitMilliseconds: seconds.map { $0 * 1000 })
     switch task {
     case "REKEY":
@@ -100,7 +106,7 @@ struct SessionSweep: SessionWork {
       for key in found where seen.insert(key) { scanned += 1 }
       guard !batch.isEmpty else { return goOn(nowMilliseconds) }
       phase = .asking
-      return .call(StatisticsScript.lasting, keys: batch, [context.prefix], isWrite: false)
+      return .call(StatisticsScript.lasting, keys: batch, [scan.database], isWrite: false)
     case .asking:
       guard let places = ScriptAnswer(answer)?.integers else {
         return .unexpected
@@ -125,7 +131,9 @@ struct SessionSweep: SessionWork {
     for key in keys where offenders.insert(key) {
       lasting += 1
       mendingNew += 1
-      if examples.count < Self.examplesMax { examples.append(.text(Self.masked(key))) }
+      if examples.count < Self.examplesMax {
+        examples.append(.text(Self.masked(key, foundBy: scan.pattern)))
+      }
     }
     let ttl: [UInt8]
     switch mode {
@@ -136,7 +144,7 @@ struct SessionSweep: SessionWork {
     guard !keys.isEmpty else { return goOn(nowMilliseconds) }
     phase = .mending
     // To those alone that still have none: what it counts is what was found.
-    return .call(StatisticsScript.mend, keys: keys, [context.prefix, ttl])
+    return .call(StatisticsScript.mend, keys: keys, [scan.database, ttl])
   }
 
   private mutating func goOn(_ nowMilliseconds: Int64) -> SessionStep {
@@ -153,9 +161,13 @@ struct SessionSweep: SessionWork {
 
   /// A key as an operator may see it: what names the kind of key, and four letters of the rest if
   /// that leaves enough hidden.
-  static func masked(_ key: [UInt8]) -> String {
-    let marks = Array(":_-/".utf8)
-    let end = key.lastIndex { marks.contains($0) }.map { $0 + 1 } ?? 0
+  ///
+  /// Ids may have any sign but a colon: what is before the last one, or what the pattern itself
+  /// begins with, is no part of an id.
+  static func masked(_ key: [UInt8], foundBy pattern: [UInt8]) -> String {
+    let named = pattern.prefix { !Array("*?[\\".utf8).contains($0) }
+    let start = key.starts(with: named) ? named.count : 0
+    let end = max(start, key.lastIndex(of: UInt8(ascii: ":")).map { $0 + 1 } ?? 0)
     let shown = key.count - end >= 16 ? end + 4 : end
     let text = key.prefix(shown).map { (0x20...0x7E).contains($0) ? $0 : UInt8(ascii: "?") }
     return String(decoding: text, as: UTF8.self) + "****"

@@ -180,8 +180,8 @@ struct SessionKill: SessionWork {
 /// `SESSION.LOGOUTALL`. A new epoch ends all sessions at once; frameworks' keys are deleted one
 /// after another, and before the answer.
 struct UserLogout: SessionWork {
-  /// So many pages of frameworks' keys: more than a user can have.
-  private static let pagesMax = 1000
+  /// So many pages of frameworks' keys: more than a user can have (`sessions.perUserMax`).
+  private static let pagesMax = 2_000_000 / Fragment.endedEntries
 
   private let context: SessionContext
   private let user: [UInt8]
@@ -227,7 +227,8 @@ struct UserLogout: SessionWork {
       left = max(0, answer.integer(1) ?? 0)
       count = count.addingClamped(left)
       if let former = answer.bytes(2), !former.isEmpty {
-        denial.epoch = PendingDenial.Epoch(user: user, former: former, current: nonce)
+        denial.epoch = PendingDenial.Epoch(
+          user: user, former: former, current: nonce, spared: except?.stored ?? [])
       }
       return answer.integer(3) == 1 ? detach() : context.confirm
     case .moved:

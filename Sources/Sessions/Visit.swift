@@ -77,6 +77,6 @@ struct SessionVisit: SessionWork {
         globalEpoch: GlobalEpoch(value: epoch, askedMilliseconds: beganMilliseconds),
         clock: RedisClock(time, askedMilliseconds: beganMilliseconds, answeredMilliseconds: now))
     }
-    return .reply(SessionCreate.reply(new, evicted: .array([])))
+    return .reply(SessionCreate.reply(new, evicted: []))
   }
 }

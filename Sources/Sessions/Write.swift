@@ -8,28 +8,61 @@ extension SessionContext {
     let target = target(&reader)
     let data = reader.next()
     if let tooBig = tooBig(data) { throw tooBig }
-    var version: Int64?
-    var token: [UInt8] = []
+    var condition = WriteCondition()
     var keepsTTL = false
     while let option = try reader.option() {
-      switch option {
-      case "VERSION":
-        version = try reader.number(of: option, in: 1...SessionSet.versionMax, unit: "a version")
-      case "TOKEN":
-        token = try reader.value(of: option)
-        guard (1...256).contains(token.count) else {
-          throw reader.failure("TOKEN takes what SESSION.LOCK answered")
-        }
-      case "KEEPTTL": keepsTTL = true
-      default: throw reader.unknown("VERSION, TOKEN, KEEPTTL")
+      if option == "KEEPTTL" {
+        keepsTTL = true
+      } else if try !condition.read(option, &reader) {
+        throw reader.unknown("VERSION, TOKEN, KEEPTTL")
       }
     }
     guard let target else { return Settled(reply: .noSession) }
     return SessionSet(
       target, self, nonce: SessionSet.nonce(&random),
       reader.stored(data, of: target.stored, configuration),
-      version: version, token: token, slides: !keepsTTL)
+      version: condition.version, token: condition.token, slides: !keepsTTL)
   }
+}
+
+/// What must still be so when a session is written.
+struct WriteCondition {
+  /// Beyond 2^53 Lua's numbers skip some.
+  static let versionMax: Int64 = 1 << 53
+
+  /// Nil: any.
+  private(set) var version: Int64?
+  /// The lock that must be held; empty: none.
+  private(set) var token: [UInt8] = []
+
+  var isEmpty: Bool { version == nil && token.isEmpty }
+
+  /// Reads an option's value. False: the option is none of these.
+  mutating func read(
+    _ option: String, _ reader: inout ArgumentReader
+  ) throws(Refusal) -> Bool {
+    switch option {
+    case "VERSION":
+      version = try reader.number(of: option, in: 1...Self.versionMax, unit: "a version")
+    case "TOKEN":
+      token = try reader.value(of: option)
+      guard (1...256).contains(token.count) else {
+        throw reader.failure("TOKEN takes what SESSION.LOCK answered")
+      }
+    default: return false
+    }
+    return true
+  }
+}
+
+extension SessionReply {
+  /// Another write has come first.
+  static func conflict(_ version: Int64) -> SessionReply {
+    .error("\(ErrorWord.conflict) \(version) is the version now; read it and try again")
+  }
+
+  static let lockLost = SessionReply.error(
+    "\(ErrorWord.lockLost) the lock is no longer held; nothing was written")
 }
 
 /// `SESSION.SET`: a write to a session, or to its successor within the grace.
@@ -38,9 +71,6 @@ extension SessionContext {
 /// data are only compared, and others are written by a short script if the version is still the one
 /// that is known. ``SessionScript/set`` decides all else.
 struct SessionSet: SessionWork {
-  /// Beyond 2^53 Lua's numbers skip some.
-  static let versionMax: Int64 = 1 << 53
-
   /// Eight letters: a session keeps the nonces of its last writes. No letter has a meaning in Lua's
   /// patterns.
   static func nonce(_ random: inout some RandomNumberGenerator) -> [UInt8] {
@@ -108,7 +138,7 @@ struct SessionSet: SessionWork {
       return .call(call)
     }
     guard content.digest != digest, version ?? content.version == content.version,
-      content.version < Self.versionMax, !slides || now < content.slidesMilliseconds,
+      content.version < WriteCondition.versionMax, !slides || now < content.slidesMilliseconds,
       // Redis would have to be asked whether the session was packed, to take the mark away.
       !content.isPacked || data.expandedBytes != nil
     else { return runScript() }
@@ -162,13 +192,8 @@ struct SessionSet: SessionWork {
       return .reply(.value(answer[0]))
     case .none: return .reply(.noSession)
     case .moved: return followed.follow(answer.bytes(0) ?? []) ? runScript() : .reply(.noSession)
-    case .conflict:
-      return .reply(
-        .error(
-          "\(ErrorWord.conflict) \(answer.integer(0) ?? 0) is the version now; read it and try again"
-        ))
-    case .lockLost:
-      return .reply(.error("\(ErrorWord.lockLost) the lock is no longer held; nothing was written"))
+    case .conflict: return .reply(.conflict(answer.integer(0) ?? 0))
+    case .lockLost: return .reply(.lockLost)
     case .mismatch, .limit, .taken, .more: return .unexpected
     }
   }

@@ -73,7 +73,9 @@ public struct AccessRule: Sendable, Equatable {
     _ values: [String], into path: WritableKeyPath<Self, Int?>,
     _ parse: (String) -> Int? = { Int($0) }
   ) -> Bool {
-    guard values.count == 1, let number = parse(values[0]), number > 0 else { return false }
+    guard values.count == 1, let number = parse(values[0]), 1...1 << 40 ~= number else {
+      return false
+    }
     self[keyPath: path] = number
     return true
   }

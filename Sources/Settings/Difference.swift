@@ -1,4 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+import Gateway
+import Proxy
+import Sessions
 
 /// What new settings mean for a running daemon.
 public struct SettingsChange: Sendable, Equatable {
@@ -13,7 +16,13 @@ public struct SettingsChange: Sendable, Equatable {
 extension Settings {
   /// Compares these settings, which are in force, with new ones.
   public func difference(to new: Settings) -> SettingsChange {
-    let changed = KeyTable.all.filter { $0.text(self) != $0.text(new) }
+    // The same files may hold other keys.
+    let hasOtherKeys =
+      gateway.proxy.sessions.encryptionKeys != new.gateway.proxy.sessions.encryptionKeys
+    let changed = KeyTable.all.filter {
+      $0.text(self) != $0.text(new)
+        || hasOtherKeys && $0.path == "sessions.encryptionKeyFiles"
+    }
     var effective = new
     for key in changed where key.needsRestart {
       key.copy(self, &effective)

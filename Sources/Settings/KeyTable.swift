@@ -240,8 +240,8 @@ extension KeyTable {
       "dataBytes", \.dataBytesMax, .bytes(1...64 * mebibyte), unit: "bytes",
       "the size of one session's data"),
     Field(
-      "perUserMax", \.perUserMax, .integer(1...100_000), unit: "sessions",
-      "how many a user may have; the oldest end"),
+      "perUserMax", \.perUserMax, .integer(1...1_000_000), unit: "sessions",
+      "how many a user may have"),
     Field(
       "statisticsDays", \.statisticsDays, .integer(1...366), unit: "days",
       "how long the statistics of a day are kept", isAdvanced: true),
@@ -279,13 +279,14 @@ extension KeyTable {
       "ttlPrefixes", \.ttlPrefixes, .list(of: .prefix),
       "keys whose SET gets a time where it has none"),
     Field(
-      "ttlSeconds", \.ttlSeconds, .seconds(1...31_536_000), unit: "seconds", "that time"),
+      "ttlSeconds", \.ttlSeconds, .seconds(1...31_536_000), unit: "seconds",
+      "the time that such a key gets"),
     Field(
       "tombstonePrefixes", \.tombstonePrefixes, .list(of: .prefix),
       "keys that a late write must not bring back after DEL"),
     Field(
       "tombstoneSeconds", \.tombstoneSeconds, .seconds(1...3_600), unit: "seconds",
-      "how long it must not"),
+      "how long late writes are ignored"),
   ]
 
   private static let limits: [Field<ProxyConfiguration>] = [

@@ -3,6 +3,7 @@ import Failover
 import Gateway
 import Proxy
 import SentinelMonitor
+import Sessions
 import Systemd
 
 /// What a `holdfastd` is told to do: typed, validated, complete. Made by
@@ -215,5 +216,12 @@ extension Settings {
 
     /// The defaults.
     public init() {}
+  }
+}
+
+extension Settings {
+  /// The databases that clients and sessions begin in.
+  public var databases: [Int] {
+    [gateway.proxy.database, Int(gateway.proxy.sessions.database)]
   }
 }

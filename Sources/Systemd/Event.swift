@@ -83,6 +83,8 @@ public enum Event: String, Sendable, CaseIterable {
   case poolRecovered = "a2dc71542ca0409a80fe6e58c9359c4e"
   /// The master answers, and refuses for a reason of its own: memory, disk, a script.
   case masterRefuses = "4b3c23b947f24e99ad726c65b4b30077"
+  /// The master has refused nothing for a while.
+  case masterAccepts = "2f4f41df7f3d4d06ac427bff1347c0ac"
   /// Redis refuses a database that the settings name.
   case databaseRefused = "0c59f2e09ded49c984d4141e18837d73"
   /// Redis lets the database be selected again.
@@ -139,8 +141,8 @@ extension Event {
     case .masterSwitched, .masterReachable, .masterUp, .drillStarted, .failoverStarted,
       .failoverHastened, .writesFenced, .writesUnfenced, .cutOverComplete, .outageOver,
       .quorumRestored, .nameResolved, .secretsRead, .metricsAvailable, .poolRecovered,
-      .databaseBack, .subscribersMoved, .denialsSaved, .socketBack, .configurationReloaded,
-      .started, .draining:
+      .masterAccepts, .databaseBack, .subscribersMoved, .denialsSaved, .socketBack,
+      .configurationReloaded, .started, .draining:
       .notice
     case .generationConfirmed, .sentinelBack, .sentinelSetChanged, .replicaChanged, .stopped: .info
     }

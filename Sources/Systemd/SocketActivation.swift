@@ -22,8 +22,9 @@ public enum SocketActivation {
   /// The listening sockets, in the order of the unit, and the clients' connections that the process
   /// before has left; empty where systemd hands over none.
   ///
-  /// To be called once, before any thread starts. The variables are unset, so that no child process
-  /// takes the sockets for its own. Throws a ``SocketActivationError`` for anything else.
+  /// To be called once, first of all: the environment is changed, which no other thread may read
+  /// meanwhile. No child process takes the sockets for its own then. Throws a
+  /// ``SocketActivationError`` for anything else.
   public static func sockets() throws(SocketActivationError) -> (
     listeners: [ActivatedSocket], connections: [KeptConnection]
   ) {

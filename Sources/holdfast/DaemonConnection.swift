@@ -44,7 +44,10 @@ final class DaemonConnection {
     guard code == 0 else { throw Failure(description: Self.advice(path, reason)) }
     let credentials = password.map { ["AUTH", "default", $0] } ?? []
     let hello = try command(["HELLO", "3"] + credentials + ["SETNAME", "holdfast-cli"])
-    if case .error(let text) = hello, password != nil { throw Failure(description: text) }
+    // Operators are answered without the password too.
+    if case .error(let text) = hello, password != nil || !text.hasPrefix("NOAUTH") {
+      throw Failure(description: text)
+    }
   }
 
   private static func advice(_ path: String, _ code: Int32) -> String {

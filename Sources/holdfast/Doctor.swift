@@ -7,9 +7,9 @@ struct Doctor: ParsableCommand {
   static let configuration = CommandConfiguration(
     abstract: "Checks the deployment, and says what to change and why.",
     discussion: """
-      The daemon asks every sentinel and every node with its own credentials; what those do not \
-      allow is not checked, and said. Exit status: 0 nothing to do or advice only, 1 warnings, 2 \
-      critical findings.
+      The daemon asks every sentinel and every node with its own credentials. It says what it was \
+      not allowed to check. Exit status: 0 nothing to do or advice only, 1 warnings, 2 critical \
+      findings.
       """)
 
   @OptionGroup var common: Common

@@ -7,7 +7,7 @@ struct Failovers: ParsableCommand {
   static let configuration = CommandConfiguration(
     abstract: "The last failovers and outages: what happened when, and what requests went through.",
     discussion: """
-      The last 32 are kept, also across restarts of the daemon. Times are milliseconds from the first \
+      The last 32 are kept, under systemd also across restarts of the daemon. Times are milliseconds from the first \
       sign, of this host's view. Other hosts may have seen it otherwise. `holdfast failovers 1` shows the last one alone.
       """)
 
@@ -96,26 +96,24 @@ struct Timeline {
     }.joined()
   }
 
+  /// The first ones by command and key; `--json` has up to a hundred.
+  private func lostWrites(_ failover: Fields) -> String {
+    (failover["possibly-lost"].elements ?? []).prefix(10).map { "    \(clean($0.text ?? ""))\n" }
+      .joined()
+  }
+
   private func figures(_ failover: Fields) -> String {
-    let history = failover.text("history")
     let bad =
-      history == "broken"
+      ["broken", "behind"].contains(failover.text("history"))
       || ["uncertain", "nomaster", "overloaded", "possibly-lost-writes"]
         .contains { failover.number($0) > 0 }
-    let loss =
-      switch history {
-      case "broken": "the new master has other data: all that was written to the old one is lost"
-      case "unknown": "not known what was lost: failovers in between were not seen"
-      case "restarted": "Redis was restarted: what it had not saved is lost"
-      default: "\(failover.text("possibly-lost-writes")) acknowledged writes possibly lost"
-      }
-    let soFar = failover.text("outcome") == "underway" ? " and are answered" : ""
+    let soFar = failover.text("outcome") == "underway" ? " and wait no more" : ""
     let line =
       "  \(failover.text("waited")) requests waited\(soFar) (p50 \(failover.text("wait-p50-ms")), p99 "
       + "\(failover.text("wait-p99-ms")), longest \(failover.text("wait-max-ms")) ms); "
       + "\(failover.text("resent")) sent again, \(failover.text("uncertain")) uncertain, "
       + "\(failover.text("nomaster")) without a master; "
-      + loss + "\n"
+      + failover.text("loss") + "\n" + lostWrites(failover)
     return drawing.paint(line, bad ? .warning : .good)
   }
 }

@@ -22,7 +22,8 @@ struct Holdfast: ParsableCommand {
       The daemon's socket is \(Common.defaultSocket), or what --socket or the variable \
       HOLDFAST_SOCKET says.
 
-      Exit status: 0 all is well, 1 it is not, 2 the daemon cannot be asked, 64 wrong usage.
+      Exit status: 0 all is well, 1 it is not, 2 the daemon cannot be asked (or, from `doctor`, a \
+      critical finding), 64 wrong usage.
       """,
     version: "holdfast \(version)",
     groupedSubcommands: [

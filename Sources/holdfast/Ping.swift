@@ -8,13 +8,13 @@ struct Ping: ParsableCommand {
     abstract: "For health checks: live and ready.",
     discussion: """
       Prints READY where a verified master is used, WAITING where requests wait for one. Exit status \
-      0 for READY (with --live also for WAITING), 1 else, 2 where the daemon does not answer.
+      0 for READY (with --live also for WAITING), otherwise 1; 2 where the daemon does not answer.
       """)
 
   @OptionGroup var common: Common
   @OptionGroup var format: JSONFlag
 
-  @Flag(help: "Be content with a daemon that answers.")
+  @Flag(help: "Succeed if the daemon answers, also without a master.")
   var live = false
 
   func run() throws {

@@ -77,8 +77,12 @@ struct PlannedFailover {
       "HOLDFAST.DURABILITY", "REPLICATED", "REPLICAS", "ALL", "TIMEOUT", "2000",
     ])
     let write = ["SET", DrillLoad.key, "0", "PX", "60000"]
+    let answer = try? connection.command(write)
+    if case .error(let text) = answer, text.hasPrefix("OOM ") || text.hasPrefix("MISCONF ") {
+      throw fail("Redis refuses writes, which says nothing of its replicas: \(text)", 1)
+    }
     // Any other answer, such as `NOREPLICAS`, leaves open whether the replicas have the write.
-    return (try? connection.command(write)) != .simple("OK")
+    return answer != .simple("OK")
   }
 
   static func confirm(_ master: String) throws {

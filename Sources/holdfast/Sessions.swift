@@ -9,7 +9,7 @@ struct Sessions: ParsableCommand {
     abstract: "Sessions of a user, or one of them.",
     discussion: """
       A session's id is a secret: it is read from standard input, never from the command line, which \
-      every user of the host can see. Users and handles are none.
+      every user of the host can see. Users' names and handles are not secret.
 
         holdfast sessions list alice
         holdfast sessions kill alice 3f9a…
@@ -168,17 +168,22 @@ struct Sessions: ParsableCommand {
     @OptionGroup var format: JSONFlag
     @Flag(help: "Give them the idle time.") var repair = false
     @Flag(help: "Delete them.") var remove = false
-    @Option(help: "Keys of this pattern instead of sessions'.") var pattern: String?
+    @Option(help: "Keys of this pattern instead of sessions', as drivers write them.")
+    var pattern: String?
+    @Option(help: "The database of these keys, where it is not that of sessions.")
+    var database: Int?
     @Option(help: "Keys looked at in a second.") var rate: Int?
 
     func validate() throws {
       if repair, remove { throw ValidationError("give --repair or --remove, not both") }
+      if database != nil, pattern == nil { throw ValidationError("--database needs --pattern") }
     }
 
     func run() throws {
       var words = ["SESSION.SWEEP"]
       if remove { words.append("REMOVE") } else if !repair { words.append("DRYRUN") }
       if let pattern { words += ["PATTERN", pattern] }
+      if let database { words += ["DB", "\(database)"] }
       if let rate { words += ["RATE", "\(rate)"] }
       put(RESPValue.fields(try walk(words, common)).json() + "\n")
     }

@@ -216,7 +216,8 @@ struct StatusScreen {
           + rows.map {
             [
               $0.text("address"), $0.text("promotable"), $0.text("linked"),
-              size(bytes: $0.number("behind-bytes")), $0.text("priority"),
+              $0.isNull("behind-bytes") ? "?" : size(bytes: $0.number("behind-bytes")),
+              $0.text("priority"),
             ]
           })
   }
@@ -256,6 +257,7 @@ struct StatusScreen {
   private static func loss(_ failover: Fields) -> String {
     switch failover.text("history") {
     case "broken": "all"
+    case "behind": "some"
     case "unknown": "?"
     case "restarted": "unsaved"
     default: failover.text("possibly-lost-writes")

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CLinux
 import Failover
 import Gateway
 import Glibc
@@ -21,9 +22,9 @@ struct Daemon {
 
   /// Serves until SIGTERM or SIGINT, then drains.
   func run() async throws {
+    let activated = try SocketActivation.sockets()
     let settings = live.current
     prepareProcess()
-    let activated = try SocketActivation.sockets()
     let wiring = try Wiring(settings: settings)
     let events = EventLog(
       Journal(leastPriority: wiring.leastPriority, format: settings.logFormat))
@@ -34,8 +35,10 @@ struct Daemon {
     }
     let controlLoops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     // TLS is spoken on a thread of its own: neither a storm of handshakes nor much traffic holds up
-    // the control plane. So is HTTP, which other hosts may speak.
+    // the control plane. HTTP, which other hosts may speak, holds up neither.
     let relayLoops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+    let webLoops =
+      settings.metrics.listen == nil ? nil : MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let console = ConsolePlace()
     let store = DescriptorStore()
 
@@ -62,6 +65,7 @@ struct Daemon {
       let wiring = try Wiring(settings: settings, secrets: secrets)
       Task { await listeners.renew() }
       gateway.reconfigure(complete(wiring.gateway, events, console, names, store))
+      monitor.reconfigure(waitMilliseconds: wiring.gateway.proxy.waitMilliseconds)
       events.journal.setLeastPriority(wiring.leastPriority)
     }
     let daemon = RunningDaemon(
@@ -72,7 +76,7 @@ struct Daemon {
 
     let services = ServiceGroup(
       configuration: ServiceGroupConfiguration(
-        services: metricsServices(settings, daemon, secrets, relayLoops) + [
+        services: metricsServices(settings, daemon, secrets, webLoops) + [
           .init(service: MonitorService(monitor: monitor, reports: reports.stream)),
           .init(service: StatusService(daemon: daemon, files: secrets.all)),
           .init(service: WatchdogService(gateway: gateway, monitor: monitor)),
@@ -95,6 +99,7 @@ struct Daemon {
         kept > 0 ? "stopped; the next daemon can take \(kept) clients over" : "stopped"))
     _ = events.journal.flush(timeoutMilliseconds: 1000)
     gateway.end()
+    try await webLoops?.shutdownGracefully()
     try await relayLoops.shutdownGracefully()
     try await controlLoops.shutdownGracefully()
   }
@@ -102,9 +107,9 @@ struct Daemon {
   /// The server at `metrics.listen`, and what collects its slow figures; empty where it is not set.
   private func metricsServices(
     _ settings: Settings, _ daemon: RunningDaemon, _ secrets: SecretFiles,
-    _ loops: any EventLoopGroup
+    _ loops: (any EventLoopGroup)?
   ) -> [ServiceGroupConfiguration.ServiceConfiguration] {
-    guard let address = settings.metrics.listen else { return [] }
+    guard let address = settings.metrics.listen, let loops else { return [] }
     let server = MetricsServer(
       address: address, access: secrets.metricsAccess, daemon: daemon, group: loops)
     return [.init(service: SampleService(daemon: daemon)), .init(service: server)]
@@ -127,11 +132,18 @@ struct Daemon {
   }
 
   private func prepareProcess() {
+    // It asks for a reload, and would end the process until that is served.
+    signal(SIGHUP, SIG_IGN)
     // A connection is a descriptor: take as many as the service manager allows.
     var limit = rlimit()
     if getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 {
       limit.rlim_cur = limit.rlim_max
       setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
+    }
+    // Most of the code is for the start alone. What runs again comes back from the page cache.
+    Task {
+      try? await Task.sleep(for: .seconds(10))
+      _ = holdfast_forget_code()
     }
   }
 

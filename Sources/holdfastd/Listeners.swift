@@ -51,7 +51,7 @@ actor Listeners {
     entries.append(
       Entry(path: path, descriptor: descriptor, file: SocketFile(path), unit: unit))
     names.append(path)
-    gateway.serve(listening: descriptor)
+    gateway.serve(listening: descriptor, isKept: unit != nil)
   }
 
   private func openUnix() throws(ListenError) -> CInt {

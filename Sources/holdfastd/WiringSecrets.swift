@@ -134,6 +134,8 @@ struct SecretFiles: Sendable {
   private static func context(
     _ configuration: TLSConfiguration, key: String
   ) throws(UnusableFile) -> NIOSSLContext {
+    var configuration = configuration
+    configuration.minimumTLSVersion = .tlsv12
     do {
       return try NIOSSLContext(configuration: configuration)
     } catch {

@@ -18,7 +18,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: web1}
             exp_annotations:
-              summary: "web1: the master has changed"
+              summary: "web1: the master has changed, or was restarted"
               check: "holdfast failovers 1"
               runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastfailover"
       - eval_time: 6m

@@ -22,6 +22,8 @@ tests:
       - {series: 'holdfast_overloaded_total{instance="failing"}', values: '0x40'}
       - {series: 'holdfast_uncertain_total{instance="failing"}', values: '0x32 1x8'}
       - {series: 'holdfast_possibly_lost_writes_total{instance="lost"}', values: '0x8 2x32'}
+      - {series: 'holdfast_failovers_lossy_total{instance="lossy"}', values: '0x8 1x32'}
+      - {series: 'holdfast_master_refuses{instance="refuses"}', values: '1x40'}
       - {series: 'holdfast_databases_refused{instance="database"}', values: '1x40'}
       - {series: 'holdfast_wrong_passwords_total{instance="guessed"}', values: '0+60x40'}
       - {series: 'holdfast_request_duration_seconds_bucket{instance="slow", class="read", le="0.1"}', values: '0x40'}
@@ -50,6 +52,8 @@ tests:
           - {labels: '{alertname="HoldfastRequestsWait", instance="waiting"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsFail", instance="failing"}', value: 1}
           - {labels: '{alertname="HoldfastPossiblyLostWrites", instance="lost"}', value: 1}
+          - {labels: '{alertname="HoldfastPossiblyLostWrites", instance="lossy"}', value: 1}
+          - {labels: '{alertname="HoldfastRedisRefuses", instance="refuses"}', value: 1}
           - {labels: '{alertname="HoldfastDatabaseRefused", instance="database"}', value: 1}
           - {labels: '{alertname="HoldfastPasswordsGuessed", instance="guessed"}', value: 1}
           - {labels: '{alertname="HoldfastSlow", instance="slow"}', value: 1}

@@ -103,6 +103,13 @@ def kill(*servers):
         server.process.kill()
 
 
+def replace_seed(deployment):
+    """The sentinel that the daemon began with is gone for good, and the others were told so."""
+    kill(deployment.sentinels[0])
+    for sentinel in deployment.sentinels[1:]:
+        sentinel.ask("SENTINEL", "RESET", NAME)
+
+
 def tilt(deployment):
     """A sentinel that stood still, as its machine may."""
     process = deployment.sentinels[1].process
@@ -172,9 +179,12 @@ FAULTS = (
           lambda d: everywhere(d.replicas, "replica-priority", 0)),
     Fault("no masterauth on the master", ("masterauth-missing",), "CONFIG SET masterauth",
           lambda d: d.master.unset("masterauth")),
-    Fault("a wrong masterauth on a replica", ("replica-link-down",), "masterauth",
+    Fault("an old masterauth on the master", ("masterauth-refused",), "CONFIG SET masterauth",
+          lambda d: d.master.set("masterauth", "old")),
+    Fault("a wrong masterauth on a replica", ("masterauth-refused", "replica-link-down"), "masterauth",
           lambda d: d.replicas[0].set("masterauth", "wrong")),
-    Fault("writes refused for want of replicas", ("min-replicas-too-many", "replica-link-down"), "mend their links",
+    Fault("writes refused for want of replicas", ("masterauth-refused", "min-replicas-too-many", "replica-link-down"),
+          "mend their links",
           lambda d: everywhere(d.replicas, "masterauth", "wrong")),
     Fault("more replicas demanded than there are", ("min-replicas-too-many",), "CONFIG SET min-replicas-to-write",
           lambda d: everywhere(d.nodes, "min-replicas-to-write", 3)),
@@ -200,6 +210,8 @@ FAULTS = (
     Fault("maxclients nearly reached", ("clients-nearly-full",), "Raise maxclients",
           lambda d: d.replicas[0].set("maxclients", 32), crowd),
     Fault("a dead sentinel", ("sentinel-unreachable",), "Start it", after=lambda d: kill(d.sentinels[0])),
+    Fault("the only seed replaced", ("sentinels-too-few", "sentinel-replaced"), "Run three",
+          lambda d: d.settings.update({"sentinel.addresses": d.sentinels[0].address}), replace_seed),
     Fault("two dead sentinels", ("sentinel-unreachable",), "Start it", after=lambda d: kill(*d.sentinels[:2])),
     Fault("the master dead, and two sentinels", ("not-serving", "sentinel-unreachable", "node-unreachable"), "Start it",
           after=lambda d: kill(d.master, *d.sentinels[:2])),

@@ -7,57 +7,22 @@ import Testing
 
 /// A good deployment gives nothing to change; each fault is found.
 struct DoctorTests {
-  private static func server(_ host: String, _ port: Int, _ role: String) -> DeploymentFacts.Server
-  {
-    var server = DeploymentFacts.Server(host: host, port: port)
-    server.info = [
-      "role": role, "redis_version": "7.0.15",
-      "redis_mode": role == "sentinel" ? role : "standalone",
-    ]
-    server.skewMilliseconds = 3
-    return server
-  }
-
-  private static var healthy: DeploymentFacts {
-    var facts = DeploymentFacts()
-    facts.masterName = "main"
-    facts.isAuthenticated = true
-    facts.isHastened = true
-    facts.allowedNetworks = ["localhost", "10.0.0.0/8"]
-    facts.sentinels = (1...3).map { index in
-      var sentinel = server("10.0.1.\(index)", 26379, "sentinel")
-      sentinel.settings = [
-        "quorum": "2", "down-after-milliseconds": "5000", "failover-timeout": "60000",
-        "parallel-syncs": "1",
-      ]
-      return sentinel
-    }
-    facts.nodes = (1...3).map { index in
-      var node = server("10.0.0.\(index)", 6379, index == 1 ? "master" : "slave")
-      node.settings = [
-        "maxmemory": "1073741824", "maxmemory-policy": "noeviction", "save": "3600 1",
-        "appendonly": "yes", "min-replicas-to-write": "1", "repl-backlog-size": "67108864",
-        "replica-priority": "100", "replica-read-only": "yes", "timeout": "0",
-        "client-output-buffer-limit": "normal 0 0 0 slave 268435456 67108864 60 pubsub 1 1 1",
-      ]
-      node.info["used_memory"] = "1000000"
-      node.info["evicted_keys"] = "0"
-      node.missingPermissions = []
-      node.mayPublishAsSentinel = false
-      if index > 1 { node.info["master_link_status"] = "up" }
-      return node
-    }
-    return facts
+  /// Right after a failover no sentinel has a list of the new master's replicas.
+  @Test func unknownReplicasAreNotMissed() {
+    var facts = DeploymentFacts.healthy
+    facts.nodes.removeLast(2)
+    facts.areReplicasKnown = false
+    #expect(!Doctor.examine(facts).contains { $0.code == "replicas-too-few" })
   }
 
   @Test func aGoodDeploymentGivesNothingToChange() {
-    #expect(Doctor.examine(Self.healthy).isEmpty)
+    #expect(Doctor.examine(DeploymentFacts.healthy).isEmpty)
   }
 
   @Test func nothingKnownIsNothingJudged() {
     var facts = DeploymentFacts()
     facts.masterName = "main"
-    facts.sentinels = Self.healthy.sentinels.map {
+    facts.sentinels = DeploymentFacts.healthy.sentinels.map {
       DeploymentFacts.Server(host: $0.host, port: $0.port)
     }
     #expect(Doctor.examine(facts).isEmpty)
@@ -73,12 +38,40 @@ struct DoctorTests {
     ),
     ("user-crowded", .advice, { ($0.largestUserSessions, $0.perUserMax) = (900, 1_000) }),
     ("sentinels-too-few", .critical, { $0.sentinels.removeLast() }),
-    ("sentinels-even", .advice, { $0.sentinels.append(server("10.0.1.9", 26379, "sentinel")) }),
+    (
+      "master-another", .critical,
+      { facts in
+        facts.sentinels[0].settings["runid"] = "watched"
+        facts.nodes[0].info["run_id"] = "another"
+        facts.nodes[0].info["uptime_in_seconds"] = "60"
+      }
+    ),
+    (
+      "sentinels-even", .advice,
+      { $0.sentinels.append(DeploymentFacts.server("10.0.1.9", 26379, "sentinel")) }
+    ),
     ("sentinel-unreachable", .warning, { $0.sentinels[0].failure = "refused" }),
     (
       "sentinel-unreachable", .critical,
       { facts in for index in 0..<2 { facts.sentinels[index].failure = "refused" } }
     ),
+    (
+      "sentinel-replaced", .advice,
+      {
+        ($0.seedCount, $0.forgottenSentinels) = (
+          3, [DeploymentFacts.server("10.0.1.9", 26379, "sentinel")]
+        )
+      }
+    ),
+    (
+      "sentinel-replaced", .critical,
+      {
+        ($0.seedCount, $0.forgottenSentinels) = (
+          1, [DeploymentFacts.server("10.0.1.9", 26379, "sentinel")]
+        )
+      }
+    ),
+    ("sentinel-unheard", .warning, { $0.sentinels[0].isHeard = false }),
     (
       "sentinel-refuses-credentials", .warning,
       { $0.sentinels[0].failure = "authentication failed: WRONGPASS" }
@@ -261,6 +254,10 @@ struct DoctorTests {
         facts.nodes[1].isOpen = false
       }
     ),
+    (
+      "masterauth-refused", .critical,
+      { $0.nodes[0].masterPasswordRefusal = "10.0.0.2:6379: WRONGPASS x" }
+    ),
     ("saving-fails", .critical, { $0.nodes[0].info["rdb_last_bgsave_status"] = "err" }),
     ("saving-fails", .critical, { $0.nodes[1].info["aof_last_write_status"] = "err" }),
     ("nodes-differ", .warning, { $0.nodes[1].settings["maxmemory"] = "5000000000" }),
@@ -278,7 +275,7 @@ struct DoctorTests {
 
   @Test(arguments: faults.indices) func eachFaultIsFound(index: Int) throws {
     let (code, severity, change) = Self.faults[index]
-    var facts = Self.healthy
+    var facts = DeploymentFacts.healthy
     change(&facts)
     let findings = Doctor.examine(facts)
     let found = try #require(findings.first { $0.code == code }, "\(code) in \(findings)")
@@ -338,138 +335,8 @@ struct DoctorTests {
 
   @Test(arguments: lone.indices) func whatFollowsFromAFaultIsNotSaid(index: Int) {
     let (code, change) = Self.lone[index]
-    var facts = Self.healthy
+    var facts = DeploymentFacts.healthy
     change(&facts)
     #expect(Doctor.examine(facts).map(\.code) == [code])
-  }
-
-  /// What replicas have yet to take is no data.
-  @Test func buffersOfReplicasFillNoMemory() {
-    var facts = Self.healthy
-    facts.nodes[0].info["used_memory"] = "1073741000"
-    facts.nodes[0].info["mem_not_counted_for_evict"] = "1000000000"
-    #expect(Doctor.examine(facts).isEmpty)
-  }
-
-  @Test func whatIsAlikeAtManyNodesIsSaidOnce() throws {
-    var facts = Self.healthy
-    for index in 0..<3 { facts.nodes[index].settings["maxmemory"] = "0" }
-    let findings = Doctor.examine(facts)
-    #expect(findings.map(\.code) == ["maxmemory-unset"])
-    #expect(findings.first?.subject == "10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379")
-  }
-
-  @Test func aWrongClockOfThisHostIsSaidOnce() {
-    var facts = Self.healthy
-    for index in 0..<3 {
-      facts.sentinels[index].skewMilliseconds = 5_000 + Int64(index)
-      facts.nodes[index].skewMilliseconds = 5_100 + Int64(index)
-    }
-    #expect(Doctor.examine(facts).map(\.code) == ["clock-skew"])
-  }
-
-  @Test func itSaysWhatWasAsked() {
-    var facts = Self.healthy
-    #expect(Doctor.scope(facts) == "asked: this host, 3 of 3 sentinels, 3 of 3 Redis nodes")
-    facts.nodes[1].failure = "refused"
-    #expect(Doctor.scope(facts).hasSuffix("2 of 3 Redis nodes (not 10.0.0.2:6379)"))
-    facts.masterName = nil
-    #expect(Doctor.scope(facts).hasPrefix("asked: this host, 2 of 3 Redis"))
-  }
-
-  @Test func withoutSentinelsNobodyCanForgeOne() {
-    var facts = Self.healthy
-    facts.masterName = nil
-    facts.sentinels = []
-    facts.nodes[0].mayPublishAsSentinel = true
-    #expect(!Doctor.examine(facts).contains { $0.code == "sentinel-channel-open" })
-  }
-
-  @Test func whatIsMissingIsNamed() throws {
-    var facts = Self.healthy
-    facts.nodes[0].missingPermissions = ["WAIT", "CLIENT KILL"]
-    let finding = try #require(Doctor.examine(facts).first)
-    #expect(finding.title.contains("WAIT, CLIENT KILL") && finding.subject == "10.0.0.1:6379")
-    #expect(finding.advice.contains(Doctor.userRules))
-  }
-
-  /// Who follows the examples, and who follows the doctor, do the same.
-  @Test func theExamplesHaveWhatIsAdvised() throws {
-    let redis = try Project.text("config/redis.conf.example")
-    for line in [
-      "#user holdfast on >CHANGE-ME \(Doctor.userRules)",
-      "min-replicas-max-lag \(Doctor.minReplicasMaxLagSeconds)",
-      "maxclients \(Doctor.advisedClientsMax)",
-      "repl-backlog-size \(Doctor.backlogSize)",
-      "client-output-buffer-limit \(Doctor.replicaOutputLimit)", "min-replicas-to-write 1",
-      "maxmemory-policy noeviction", "appendonly yes", "timeout 0",
-    ] { #expect(redis.contains("\n\(line)\n"), "\(line)") }
-
-    let sentinel = try Project.text("config/sentinel.conf.example")
-    let (usual, hastened) = (
-      Doctor.downAfterMilliseconds(isHastened: false),
-      Doctor.downAfterMilliseconds(isHastened: true)
-    )
-    for line in [
-      "#user holdfast on >CHANGE-ME-AS-WELL \(Doctor.sentinelUserRules)",
-      "sentinel down-after-milliseconds mymaster \(usual)",
-      "sentinel failover-timeout mymaster \(Doctor.failoverTimeoutMilliseconds)",
-    ] { #expect(sentinel.contains("\n\(line)\n"), "\(line)") }
-    #expect(sentinel.contains("`failover.hasten: refused`: \(hastened)"))
-  }
-
-  /// What is advised must not be the next finding.
-  @Test(arguments: [false, true]) func whatIsAdvisedIsGood(isHastened: Bool) {
-    var facts = Self.healthy
-    facts.isHastened = isHastened
-    for index in 0..<3 {
-      facts.sentinels[index].settings["down-after-milliseconds"] =
-        "\(Doctor.downAfterMilliseconds(isHastened: isHastened))"
-      facts.sentinels[index].settings["failover-timeout"] =
-        "\(Doctor.failoverTimeoutMilliseconds)"
-    }
-    #expect(Doctor.examine(facts).isEmpty)
-  }
-
-  @Test(arguments: [
-    ("10.0.0.0/8", "10.9.8.7", true), ("10.0.0.0/16", "10.1.0.0", false),
-    ("fd00::/8", "fd12::1", true), ("fd00::/8", "fe80::1", false), ("::1", "::1", true),
-    ("0.0.0.0/0", "203.0.113.9", true), ("10.0.0.0/8", "fd12::1", false),
-    ("2001:db8:1:2:3:4:5:6", "2001:db8:1:2:3:4:5:6", true),
-  ]) func networks(network: String, address: String, isIn: Bool) throws {
-    let (left, right) = (try #require(IPNetwork(network)), try #require(IPNetwork(address)))
-    #expect(left.contains(right) == isIn)
-  }
-
-  @Test(arguments: [
-    "", "redis.example.org", "10.0.0", "10.0.0.256", "10.0.0.0/33", ":::", "1::2::3",
-  ])
-  func namesAreNoNetworks(text: String) { #expect(IPNetwork(text) == nil) }
-
-  @Test func whatTheDaemonSaysOfItselfIsAFinding() {
-    var facts = Self.healthy
-    facts.troubles = [.init(part: "metrics.listen", text: "the port is taken", advice: "Free it.")]
-    let findings = Doctor.examine(facts)
-    #expect(findings.map(\.code) == ["trouble"] && findings.map(\.subject) == ["metrics.listen"])
-    #expect(findings.first?.severity == .warning && findings.first?.title == "the port is taken")
-  }
-
-  /// Whatever servers say of themselves, it can be judged.
-  @Test(arguments: ["9223372036854775807", "-9223372036854775808", "inf", "", "1e9", "text"])
-  func nonsenseIsNoEnd(_ text: String) {
-    var facts = Self.healthy
-    for index in facts.sentinels.indices {
-      for name in facts.sentinels[index].settings.keys {
-        facts.sentinels[index].settings[name] = text
-      }
-      facts.sentinels[index].skewMilliseconds = .min / 1000
-    }
-    for index in facts.nodes.indices {
-      for name in facts.nodes[index].settings.keys { facts.nodes[index].settings[name] = text }
-      for name in facts.nodes[index].info.keys where name != "role" {
-        facts.nodes[index].info[name] = text
-      }
-    }
-    _ = Doctor.examine(facts)
   }
 }

@@ -58,6 +58,49 @@ import Testing
     #expect(driver.watched == Driver.sentinels)
   }
 
+  @Test func masterThatIsSpelledInTwoWaysIsOne() {
+    let name = NodeAddress(host: "redis1.example", port: 6379)
+    var driver = Driver()
+    driver.nodes[name] = .master("run-a")
+    driver.lose(3)
+    driver.poll(1, names: name, runID: "run-a")
+    driver.poll(2, names: Driver.a, runID: "run-a")
+    driver.pass(2000)
+    #expect(driver.tracker.view.isServing, "no majority of three would call it the same")
+    let generation = driver.tracker.view.generation
+    driver.poll(3, names: Driver.a, runID: "run-a")
+    driver.pass(2000)
+    #expect(driver.tracker.view.generation == generation)
+  }
+
+  /// The one that leads the failover has another `announce-hostnames` than the others.
+  @Test(arguments: [false, true])
+  func failoverOfAMasterThatIsSpelledInTwoWaysFences(isPolled: Bool) {
+    let name = NodeAddress(host: "redis1.example", port: 6379)
+    var driver = Driver.withReplicas()
+    driver.poll(1, names: name, runID: "run-a")
+    if isPolled {
+      driver.poll(1, names: name, flags: .failoverInProgress, state: "select_slave")
+    } else {
+      driver.announce(1, "+try-failover", "master sessions redis1.example 6379")
+    }
+    #expect(driver.view.fence != nil)
+    #expect(driver.view.address == Driver.a)
+  }
+
+  /// Right after a promotion a sentinel does not know the node's `run_id`: the node itself is
+  /// asked, once.
+  @Test func aNewNameOfTheMasterIsLearnedFromTheNode() {
+    let name = NodeAddress(host: "redis1.example", port: 6379)
+    var driver = Driver.withReplicas()
+    let generation = driver.view.generation
+    driver.nodes[name] = driver.nodes[Driver.a]
+    for _ in 0..<5 { driver.poll(1, names: name) }
+    #expect(driver.probes.count { $0 == name } == 1)
+    driver.announce(1, "+try-failover", "master sessions redis1.example 6379")
+    #expect(driver.view.fence != nil && driver.view.generation == generation)
+  }
+
   @Test func watchedSentinelsAreBounded() {
     var driver = Driver.settled()
     let peers = (0..<500).map {
@@ -104,8 +147,10 @@ import Testing
     ("+switch-master", "sessions 10.0.0.1 6379 10.0.0.2 6379", true),
     (
       "-role-change", "slave b 10.0.0.2 6379 @ sessions 10.0.0.1 6379 new reported role is master",
-      true
+      false
     ),
+    ("-role-change", "master sessions 10.0.0.1 6379 new reported role is slave", true),
+    ("+failover-end", "master sessions 10.0.0.1 6379", false),
     ("+reset-master", "master sessions 10.0.0.1 6379", true),
     ("-monitor", "master sessions 10.0.0.1 6379", true),
     ("-tilt", "#tilt mode exited", false),

@@ -39,6 +39,25 @@ import Testing
     #expect(driver.tracker.status.configEpoch == 1, "no sentinel has named a new one")
   }
 
+  /// The leader may die before it has told another sentinel.
+  @Test(arguments: modes.filter { !$0.isEarly })
+  func elseTheLeadersWordIsNotEnough(_ row: (mode: EarlyCutOver, isPlanned: Bool, isEarly: Bool)) {
+    let mode = row.mode
+    var driver =
+      row.isPlanned
+      ? Driver.planned(selecting: true) { $0.earlyCutOver = mode }
+      : Driver.crashed { $0.earlyCutOver = mode }
+    driver.promoteB()
+    let flags: InstanceFlags =
+      row.isPlanned ? [.failoverInProgress, .forcedFailover] : .failoverInProgress
+    driver.poll(1, names: Self.b, epoch: 2, flags: flags, state: "reconf_slaves")
+    driver.pass(100)
+    #expect(driver.view.address == Self.a)
+    driver.poll(2, names: Self.b, epoch: 2)
+    #expect(driver.view.address == Self.b)
+    #expect(driver.view.state == .serving(isProvisional: false))
+  }
+
   @Test func itIsTakenWithinAFewMilliseconds() {
     var driver = Driver.planned(selecting: true)
     driver.pass(100, tick: 5)
@@ -48,7 +67,7 @@ import Testing
     while driver.view.generation == 1, driver.now - before < 1000 { driver.pass(5, tick: 5) }
     #expect(driver.now - before <= 25)
     let evidence = driver.notes.compactMap { note in
-      if case .masterSwitched(_, Self.b, _, _, let evidence) = note { evidence } else { nil }
+      if case .masterSwitched(_, Self.b, _, true, _, let evidence) = note { evidence } else { nil }
     }
     #expect(evidence.first?.contains("no sentinel names it yet") == true)
   }
@@ -197,7 +216,7 @@ import Testing
     #expect(driver.tracker.status.configEpoch == 2)
     driver.poll(2, names: Self.b, epoch: 2)
     #expect(driver.view.state == .serving(isProvisional: false))
-    #expect(driver.notes.contains(.generationConfirmed(2)))
+    #expect(driver.notes.contains(.generationConfirmed(2, epoch: 2)))
   }
 
   @Test func unconfirmedItTakesNoWritesAfterAWhile() {
@@ -266,12 +285,12 @@ import Testing
     driver.lose(1)
     if isDemoted { driver.change(Self.b, to: .replica(at: 1000)) }
     #expect(driver.view.fence != nil, "nobody vouches for it")
-    // A leader that is silent for less may go on with it.
-    driver.pass(isDemoted ? 0 : 2300) {
+    // A silent leader may wake with the promotion: it is waited for while requests can wait.
+    driver.pass(isDemoted ? 0 : 12_500) {
       Self.survivors(&$0)
       #expect($0.view.address == Self.b)
     }
-    driver.pass(isDemoted ? 100 : 500, each: Self.survivors)
+    driver.pass(isDemoted ? 100 : 1000, each: Self.survivors)
     #expect(driver.view.address == Self.a)
     #expect(driver.view.generation == 3)
     #expect(driver.view.state == .serving(isProvisional: false))
@@ -374,14 +393,18 @@ import Testing
     #expect(driver.view.fence != nil)
     if choice == Self.c { driver.nodes[Self.c] = .promoted("run-c") }
     driver.pass(100, tick: 5)
-    #expect(driver.view.address == choice)
-    #expect(driver.view.generation == (choice == Self.b ? 2 : 3))
-    driver.poll(2, names: choice, epoch: 3)
+    #expect(driver.view.address == Self.b, "the first leader may wake, and win")
+    #expect(driver.view.fence != nil)
+    #expect(driver.fenceNotes.suffix(2) == ["raised 2", "raised 3"], "no write went on in between")
+    driver.poll(2, names: choice, epoch: 3, flags: .failoverInProgress, state: "reconf_slaves")
     driver.poll(3, names: choice, epoch: 3)
     #expect(driver.view.address == choice)
     #expect(driver.view.generation == (choice == Self.b ? 2 : 3))
     #expect(driver.view.state == .serving(isProvisional: false))
     #expect(driver.view.fence == nil)
+    let ended = driver.timelines.filter { $0.endedMilliseconds != nil }
+    #expect(ended.map(\.outcome) == (choice == Self.b ? [.switched] : [.abandoned, .switched]))
+    #expect(ended.first?.selectedMilliseconds ?? .max <= ended.first?.cutOverMilliseconds ?? 0)
   }
 
   /// It is about to be replaced again, and may have lost its data.
@@ -390,7 +413,7 @@ import Testing
     driver.promoteB()
     driver.lose(1)
     driver.nodes[Self.a] = .master("run-a2")
-    driver.pass(5000) {
+    driver.pass(14_000) {
       for number in 2...3 { $0.poll(number, names: Self.a, flags: .objectivelyDown) }
     }
     #expect(driver.view.address == Self.b)
@@ -440,7 +463,7 @@ import Testing
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.lose(1)
-    driver.pass(4000, each: Self.survivors)
+    driver.pass(14_000, each: Self.survivors)
     #expect(driver.view.address == Self.a)
     driver.leading(promoted: Self.b)
     driver.pass(500, tick: 5) { if $0.now % 50 < 5 { $0.leading(promoted: Self.b) } }

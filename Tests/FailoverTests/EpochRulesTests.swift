@@ -98,7 +98,7 @@ import Testing
     #expect(driver.view.isProvisional)
     driver.poll(2, names: Driver.b, epoch: 2)
     #expect(driver.view.state == .serving(isProvisional: false))
-    #expect(driver.notes.contains(.generationConfirmed(2)))
+    #expect(driver.notes.contains(.generationConfirmed(2, epoch: 2)))
     driver.lose(1)
     driver.lose(2)
     #expect(driver.view.state == .serving(isProvisional: false), "confirmed stays confirmed")

@@ -92,7 +92,9 @@ private struct RandomRun {
       outstanding.remove(address)
       if case .busy = failure {} else { lastIdentity[address] = nil }
     case .sentinelPolled, .announced: wasWordHeard = true
-    case .sentinelFailed, .subscribed, .subscriptionLost, .nodeClosed, .linkReported, .tick: break
+    case .sentinelFailed, .subscribed, .subscriptionLost, .nodeClosed, .linkReported, .waitChanged,
+      .tick:
+      break
     }
     for action in actions {
       if case .probe(let address) = action, !outstanding.insert(address).inserted {
@@ -123,14 +125,15 @@ private struct RandomRun {
   private mutating func isOfBefore(_ event: TrackerEvent) -> Bool {
     switch event {
     case .linkReported(let report):
-      if case .stoodStill = report.event, report.generation == generation, generation > 0 {
+      if case .stoodStill = report.event, generation > 0 {
         old = outstanding.union(Self.sentinels)
       }
       return false
     case .nodeProbed(let address, _), .nodeFailed(let address, _):
       return old.remove(address) != nil
     case .sentinelPolled(let poll): return old.remove(poll.address) != nil
-    case .sentinelFailed, .subscribed, .subscriptionLost, .nodeClosed, .announced, .tick:
+    case .sentinelFailed, .subscribed, .subscriptionLost, .nodeClosed, .announced, .waitChanged,
+      .tick:
       return false
     }
   }
@@ -174,8 +177,10 @@ private struct RandomRun {
       beforeLast = last.address
     }
     for action in actions {
-      guard case .note(.masterSwitched(_, _, let epoch, _, let evidence)) = action else { continue }
-      earlySince = evidence.contains("no sentinel names it yet") ? now : nil
+      guard case .note(.masterSwitched(_, _, let epoch, let isEarly, _, _)) = action else {
+        continue
+      }
+      earlySince = isEarly ? now : nil
       earlyEpoch = epoch
       if earlySince != nil { earlySwitches += 1 }
     }

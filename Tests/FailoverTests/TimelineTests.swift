@@ -83,13 +83,28 @@ import Testing
     #expect(driver.timelines.last?.history == (index == 5 ? .broken : .continued))
   }
 
+  /// The replica had just been restarted, with what it had saved.
+  @Test func aReplicaWithOldDataIsBehind() {
+    var driver = Driver.withReplicas()
+    driver.nodes[Self.a] = .master(at: 1500)
+    driver.pass(2000)
+    driver.nodes[Self.a] = .down
+    driver.report(.closed)
+    driver.announce(1, "+odown", FenceTests.aboutA)
+    driver.announce(1, "+try-failover", FenceTests.aboutA)
+    driver.select()
+    driver.promoteB()
+    #expect(driver.timelines.last?.possiblyLostBytes == 500)
+    #expect(driver.timelines.last?.history == .behind)
+  }
+
   /// Its leader slept, and tells of the promotion after this host has gone back.
   @Test func whatCameAfterTheWayBackIsLostWithAPromotionThatWinsAfterAll() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.lose(1)
     driver.nodes[Self.a] = .master(at: 1010)
-    driver.pass(4000, each: EarlyCutOverTests.survivors)
+    driver.pass(14_000, each: EarlyCutOverTests.survivors)
     #expect(driver.view.address == Self.a)
     driver.poll(1, names: Self.b, epoch: 2)
     driver.poll(2, names: Self.b, epoch: 2)
@@ -118,7 +133,7 @@ import Testing
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.lose(1)
-    driver.pass(4000, each: EarlyCutOverTests.survivors)
+    driver.pass(14_000, each: EarlyCutOverTests.survivors)
     #expect(driver.view.address == Self.a)
     #expect(driver.timelines.last?.outcome == .abandoned)
     #expect(driver.timelines.last?.confirmedMilliseconds == nil)

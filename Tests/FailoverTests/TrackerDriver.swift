@@ -105,14 +105,15 @@ struct TrackerDriver {
 
   /// Sentinel `number` (1 to 3) answers a poll.
   mutating func poll(
-    _ number: Int, names master: NodeAddress, epoch: UInt64 = 1, id: String? = nil,
+    _ number: Int, names master: NodeAddress, runID: String? = nil, epoch: UInt64 = 1,
+    id: String? = nil,
     flags: InstanceFlags = [], state: String? = nil,
     peers: [PeerSentinel]? = nil, replicas: [ReplicaRecord]? = nil
   ) {
     let record = MasterRecord(
       configEpoch: epoch, flags: flags, failoverState: state, quorum: 2, otherSentinels: 2,
       downAfterMilliseconds: downAfterMilliseconds, silentMilliseconds: silentMilliseconds,
-      failoverTimeoutMilliseconds: failoverTimeoutMilliseconds)
+      failoverTimeoutMilliseconds: failoverTimeoutMilliseconds, runID: runID)
     now += 1
     send(
       .sentinelPolled(

@@ -155,6 +155,16 @@ struct TLSTests {
           $0.contains(node) && ($0.contains("TLS") || $0.lowercased().contains("certificate"))
         }
       }
+      // Those of these tests end tomorrow: most often that is why one is refused.
+      let findings =
+        try await client.command("HOLDFAST.DOCTOR").elements?
+        .map { $0.elements?.compactMap(\.text) ?? [] } ?? []
+      let address = node.split(separator: " ").last ?? ""
+      #expect(
+        findings.contains { finding in
+          finding.contains("certificate-ends") && finding.contains { $0.contains(address) }
+        },
+        "\(findings)")
     }
   }
 }

@@ -62,6 +62,29 @@ struct FailoverReportTests {
     }
   }
 
+  /// Sentinel chooses by what a replica says now, not by what it has missed.
+  @Test("A replica that came back with old data is promoted: that writes are lost is told")
+  func replicaWithOldData() async throws {
+    try await withLab { lab, daemon in
+      let old = lab.initialMaster
+      let replicas = lab.nodes.filter { $0 !== old }
+      for replica in replicas {
+        _ = try await replica.query(["SAVE"])
+        await replica.kill()
+      }
+      // For longer than the time between two looks at the master.
+      let history = try await Load.on(daemon) { try await $0.waitForProgress(1500) }
+      await old.kill()
+      for replica in replicas { try await replica.restart() }
+      try await daemon.waitUntilServing(insteadOf: old)
+      let report = try await daemon.firstFailover()
+      #expect(try await !history.lostWrites(at: lab.currentMaster()).isEmpty)
+      #expect(report.text("history") == "behind", "\(report)")
+      #expect(
+        report.text("loss")?.contains("acknowledged writes may be among them") == true, "\(report)")
+    }
+  }
+
   /// Sentinel leaves a replaced master alone for ten seconds. It follows nobody then, and is all
   /// that is left.
   @Test("The new master dies before the old one follows it: all that it took is told as lost")

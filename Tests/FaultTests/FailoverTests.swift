@@ -91,6 +91,31 @@ struct FailoverTests {
     }
   }
 
+  @Test("The same to a daemon that has nothing to do, and so wakes seldom")
+  func idleDaemonStopped() async throws {
+    try await withLab { lab, daemon in
+      try await lab.hastenSentinels()
+      let client = try await daemon.connect()
+      for round in 1...3 {
+        let old = try await lab.masterAgreed(with: daemon)
+        // It wakes each 100 ms for a while, then every two seconds.
+        try await Task.sleep(for: .milliseconds(2500))
+        daemon.freeze()
+        let frozen = ContinuousClock.now
+        try await lab.commandFailover()
+        try await lab.waitForPromotion(insteadOf: old)
+        try await client.send(["SET", "k", "\(round)"])
+        // Short enough not to be told from a quiet time.
+        try await Task.sleep(until: frozen + .milliseconds(600), clock: .continuous)
+        daemon.thaw()
+        #expect(try await client.receive() == .simple("OK"))
+        try await lab.waitUntilAgreed()
+        let master = try await lab.masterAgreed(with: daemon)
+        #expect(try await master.query(["GET", "k"]) == .text("\(round)"))
+      }
+    }
+  }
+
   @Test("A thaw before anyone misses the master: all goes on where it was")
   func shortFreeze() async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = 10_000 }

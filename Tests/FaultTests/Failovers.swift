@@ -33,6 +33,11 @@ extension Daemon {
     return elements.reversed().map { FailoverRecord(fields: $0.dictionary ?? [:]) }
   }
 
+  /// The last failover that switched the master; nil: there was none.
+  func lastFailover() async throws -> FailoverRecord? {
+    try await failovers().last { $0.text("kind") != "outage" && $0.text("new") != nil }
+  }
+
   /// The first failover, once it is over.
   func firstFailover() async throws -> FailoverRecord {
     try await eventually("end of the first failover", every: 50) {

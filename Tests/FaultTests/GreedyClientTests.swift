@@ -12,6 +12,9 @@ struct GreedyClientTests {
     case hugeReply = "a reply of 300 MB, three times"
     case unfinishedRequests = "six clients send 60 MB of a request, and stop"
     case frozenMaster = "30 transactions of 20 MB each, while the master stands still"
+    case nearlyReadReplies = "16 clients read all but the end of 30 MiB each"
+    case begunRequests = "16 clients send 30 MiB each, and the beginning of another request"
+    case blockedBehindRequests = "16 clients send 30 MiB each on a leased connection, and block"
     case longAnswers = "pipelines of COMMAND"
 
     var testDescription: String { rawValue }
@@ -33,7 +36,11 @@ struct GreedyClientTests {
       async let served = LabThread.run {
         defer { areServed.set() }
         return attack == .frozenMaster
-          ? [] : try Self.latencies(of: daemon, until: isOver, noting: areServed)
+          ? [] : try Self.latencies(at: daemon.endpoint, until: isOver, noting: areServed)
+      }
+      // Redis has one thread too: what its own clients wait, no proxy can spare them.
+      async let direct = LabThread.run {
+        try Self.latencies(at: node.endpoint, until: isOver, noting: Flag())
       }
       let attackers = try await LabThread.run {
         defer { isOver.set() }
@@ -45,11 +52,13 @@ struct GreedyClientTests {
         if attack == .frozenMaster { node.thaw() }
         return clients.count
       }
-      let latencies = try await served
+      let (latencies, atRedis) = try await (served, direct)
       #expect(attackers > 0)
       if attack != .frozenMaster {
         try #require(latencies.count > 100, "others are not served")
-        print("\(attack.rawValue): others wait \(latencies[latencies.count * 99 / 100]) ms at p99")
+        print(
+          "\(attack.rawValue): others wait \(Self.summary(latencies)); "
+            + "at Redis itself \(Self.summary(atRedis))")
       }
       let peak = try #require(daemon.peakKiB)
       #expect(peak - idle < Self.memoryMaxKiB, "\((peak - idle) >> 10) MiB above \(idle >> 10)")
@@ -57,11 +66,16 @@ struct GreedyClientTests {
     }
   }
 
+  private static func summary(_ latencies: [Double]) -> String {
+    guard let longest = latencies.last else { return "for an unknown time" }
+    return "\(Int(latencies[latencies.count * 99 / 100])) ms at p99, \(Int(longest)) at most"
+  }
+
   /// How long an honest client waits for each of its replies, in milliseconds, the shortest first.
   private static func latencies(
-    of daemon: Daemon, until isOver: Flag, noting areServed: Flag
+    at endpoint: Endpoint, until isOver: Flag, noting areServed: Flag
   ) throws -> [Double] {
-    let client = try BlockingClient(daemon.endpoint)
+    let client = try BlockingClient(endpoint)
     var latencies: [Double] = []
     while !isOver.isSet {
       let start = ContinuousClock.now
@@ -117,6 +131,12 @@ struct GreedyClientTests {
         _ = try? client.send([Array("SET".utf8), Array("a".utf8), value])
       }
       return clients
+    case .nearlyReadReplies: return try readNearlyAll(connect(16), redis)
+    case .begunRequests: return try writeMuch(connect(16), then: "*2\r\n")
+    case .blockedBehindRequests:
+      let clients = try connect(16)
+      for client in clients { _ = try client.command(["WATCH", "w"]) }
+      return try writeMuch(clients, then: "UNWATCH\r\nBLPOP nothing 0\r\n")
     case .longAnswers:
       let clients = try connect(2)
       for client in clients {
@@ -124,5 +144,35 @@ struct GreedyClientTests {
       }
       return clients
     }
+  }
+
+  private static func readNearlyAll(
+    _ clients: [BlockingClient], _ redis: BlockingClient
+  ) throws -> [BlockingClient] {
+    _ = try redis.command(["SETRANGE", "large", "\(30 << 20)", "x"])
+    for client in clients {
+      try client.send(["GET", "large"])
+      var left = 29 << 20
+      while left > 0 {
+        let count = try client.read(atMost: left, timeoutMilliseconds: 60_000).count
+        guard count > 0 else { return [] }
+        left -= count
+      }
+    }
+    return clients
+  }
+
+  /// Each client has a large request answered, and leaves a few bytes in the same buffers.
+  private static func writeMuch(
+    _ clients: [BlockingClient], then rest: String
+  ) throws -> [BlockingClient] {
+    let head = Array("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$\(30 << 20)\r\n".utf8)
+    let request = head + [UInt8](repeating: 120, count: 30 << 20)
+    for client in clients {
+      try client.write(request, timeoutMilliseconds: 60_000)
+      try client.write(Array("\r\n\(rest)".utf8), timeoutMilliseconds: 60_000)
+      guard try client.receive(timeoutMilliseconds: 60_000) == .simple("OK") else { return [] }
+    }
+    return clients
   }
 }

@@ -46,8 +46,9 @@ struct LeaderMomentTests {
         let struck = Moment()
         let gone = Moment()
         let neverHistory = Held(History())
-        let history = try await Load.on(early, name: "early") { _ in
-          neverHistory.value = try await Load.on(never, name: "never") { _ in
+        let history = try await Load.on(early, name: "early", sessions: 1, counters: 1) { _ in
+          neverHistory.value = try await Load.on(never, name: "never", sessions: 1, counters: 1) {
+            _ in
             try await Self.failOver(lab, loss, struck, gone)
             try await lab.waitUntilAgreed()
             let master = try await lab.currentMaster()

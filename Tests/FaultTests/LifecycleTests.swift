@@ -39,6 +39,23 @@ struct LifecycleTests {
     }
   }
 
+  @Test("A pop whose client has gone takes nothing that is pushed after that")
+  func abandonedPop() async throws {
+    try await withFixed { lab, daemon in
+      let worker = try await daemon.connect()
+      for number in 0..<100 {
+        let popper = try await daemon.connect()
+        try await popper.send(["BLPOP", "queue", "0"])
+        try await eventually("a blocked client") {
+          try await lab.initialMaster.info("clients")["blocked_clients"] == "1"
+        }
+        popper.close()
+        #expect(try await worker.command("RPUSH", "queue", "\(number)") == .integer(1))
+        #expect(try await worker.command("LPOP", "queue") == .bulk(Array("\(number)".utf8)))
+      }
+    }
+  }
+
   @Test(
     "SIGTERM: what is in flight finishes, what waits for data ends without taking any, then exit 0")
   func drain() async throws {

@@ -46,6 +46,7 @@ struct Nemesis: Sendable {
     _ lab: Topology, _ steady: Daemon, _ shaken: Daemon, _ generator: SimulationRandom
   ) async throws {
     var random = generator
+    let start = ContinuousClock.now
     let loads = [
       try Load(steady, name: "steady", sessions: 3, counters: 1),
       try Load(shaken, name: "shaken", sessions: 2, counters: 1, mayDaemonEnd: true),
@@ -57,7 +58,7 @@ struct Nemesis: Sendable {
     let result: Result<Void, any Error>
     do {
       for _ in 0..<Self.rounds {
-        excused += try await round(lab, steady, &random)
+        excused += try await round(lab, steady, since: start, &random)
         for load in loads { try await load.waitForProgress(50) }
       }
       result = .success(())
@@ -83,7 +84,8 @@ struct Nemesis: Sendable {
   ///   master that is gone; and, where Sentinel itself was disturbed, all that a node took which
   ///   was master in between.
   private func round(
-    _ lab: Topology, _ daemon: Daemon, _ random: inout SimulationRandom
+    _ lab: Topology, _ daemon: Daemon, since start: ContinuousClock.Instant,
+    _ random: inout SimulationRandom
   ) async throws -> [TimeSpan] {
     let master = try await lab.masterAgreed(with: daemon)
     let recorder = try await EventRecorder.start(lab)
@@ -100,7 +102,13 @@ struct Nemesis: Sendable {
     try await lab.waitUntilAgreed()
     try await daemon.waitUntilServing(try await lab.currentMaster())
     let lag = Moment.replicationLag
-    if companion != nil { return [begun - lag...ContinuousClock.now + lag] }
+    if companion != nil {
+      // A replica that had just restarted, with what it had saved, may be the one promoted; or it
+      // is killed as the new master.
+      let history = try await daemon.lastFailover()?.text("history")
+      let isOld = companion == .replicaKilled && history != "continued"
+      return [(isOld ? start : begun - lag)...ContinuousClock.now + lag]
+    }
     switch blow {
     case .killed, .isolated: return [begun - lag...struck + lag]
     case .planned, .frozen, .paused, .busy, .cut:

@@ -38,6 +38,25 @@ struct OptionalPartTests {
     }
   }
 
+  @Test("Who asks for figures again and again, and reads none, is cut off")
+  func unreadFigures() async throws {
+    // Nobody listens there once it is known.
+    let port = try Listener().port
+    try await withFixed(arguments: setting("metrics.listen=127.0.0.1:\(port)")) { _, daemon in
+      try await eventually("figures") { try await scrape(port).contains("holdfast_build_info") }
+      let before = try #require(daemon.rssKiB)
+      try await LabThread.run {
+        let client = try BlockingClient(.tcp("127.0.0.1", port))
+        let requests = Array(
+          String(repeating: "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n", count: 200).utf8)
+        #expect(throws: (any Error).self) {
+          for _ in 0..<2000 { try client.write(requests) }
+        }
+      }
+      #expect(try #require(daemon.rssKiB) - before < 64 << 10)
+    }
+  }
+
   @Test(
     "Other hosts read the figures with TLS and a password, and no others; nobody takes all places")
   func openMetrics() async throws {

@@ -191,23 +191,20 @@ final class SentinelFuzz {
     if random.chance(30) {
       facts.allowedNetworks = ["10.0.0.0/8", "x", "::/200", "any", "1.2.3.4/-1"]
     }
-    facts.sentinels = (0..<random.number(0...4)).map { _ in server(isSentinel: true) }
-    facts.nodes = (0..<random.number(0...4)).map { _ in server(isSentinel: false) }
+    facts.sentinels = (0..<random.number(0...4)).map { _ in server() }
+    facts.nodes = (0..<random.number(0...4)).map { _ in server() }
     return facts
   }
 
-  private func server(isSentinel: Bool) -> DeploymentFacts.Server {
-    var report = ServerReport(address: said.address(), isSentinel: isSentinel)
+  private func server() -> DeploymentFacts.Server {
+    var server = DeploymentFacts.Server(said.address())
     let lines = Self.figures.map { name in
       let value = name == "role" ? random.pick(["master", "slave", "sentinel"]) : text()
       return "\(name):\(value)"
     }
     let reply = random.travelled(.text(lines.joined(separator: "\r\n"))) ?? .null
-    report.read(reply, asked: 1_700_000_000_000, now: 1_700_000_000_002)
-    var server = DeploymentFacts.Server(host: report.address.host, port: report.address.port)
-    server.info = report.info
+    server.readInfo(reply, asked: 1_700_000_000_000, now: 1_700_000_000_002)
     for name in Self.settings where random.chance(80) { server.settings[name] = text() }
-    server.skewMilliseconds = report.skewMilliseconds
     if random.chance(10) { server.failure = "no answer" }
     return server
   }

@@ -22,6 +22,9 @@ import Testing
     let denials = [
       PendingDenial(members: [Self.hash, Array("s:".utf8) + [0, 255, 10]]),
       PendingDenial(members: [], epoch: Self.epoch), handles,
+      PendingDenial(
+        members: [],
+        epoch: PendingDenial.Epoch(user: [1], former: [2], current: [3], spared: Self.hash)),
     ]
     let file = DenialFile(path: path)
     #expect(file.load() == [])

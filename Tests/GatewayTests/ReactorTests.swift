@@ -27,8 +27,11 @@ private final class Rig: ReactorWork, StreamOwner {
   private(set) var socket: StreamSocket?
   private let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 4096, alignment: 16)
 
-  init(_ poller: Poller, _ descriptor: CInt, _ seen: Seen) {
+  private let tickMilliseconds: Int64
+
+  init(_ poller: Poller, _ descriptor: CInt, _ seen: Seen, tickMilliseconds: Int64) {
     self.seen = seen
+    self.tickMilliseconds = tickMilliseconds
     socket = StreamSocket(
       descriptor, poller: poller, buffer: buffer, marks: .init(high: 10_000, low: 1_000),
       owner: self)
@@ -47,7 +50,7 @@ private final class Rig: ReactorWork, StreamOwner {
   }
 
   func woken(eventCount: Int) {}
-  func turn() -> Int64 { 1000 }
+  func turn() -> Int64 { tickMilliseconds }
   var isGathering: Bool { false }
 
   func end() {
@@ -63,19 +66,19 @@ private struct Pair: Sendable {
   /// The other end.
   let other: CInt
 
-  static func make() async throws -> Pair {
+  static func make(tickMilliseconds: Int64 = 1000) async throws -> Pair {
     var ends: [CInt] = [-1, -1]
     let kind = CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue)
     try #require(socketpair(AF_UNIX, kind, 0, &ends) == 0)
-    return await Pair(inner: ends[0], other: ends[1])
+    return await Pair(inner: ends[0], other: ends[1], tickMilliseconds)
   }
 
-  private init(inner: CInt, other: CInt) async {
+  private init(inner: CInt, other: CInt, _ tickMilliseconds: Int64) async {
     self.other = other
     let seen = seen
     let made = await withCheckedContinuation { continuation in
       _ = Reactor.start(named: "test") { reactor, poller in
-        let rig = Rig(poller, inner, seen)
+        let rig = Rig(poller, inner, seen, tickMilliseconds: tickMilliseconds)
         continuation.resume(returning: (reactor, NIOLoopBound(rig, eventLoop: reactor)))
         return rig
       }
@@ -122,6 +125,19 @@ private struct Pair: Sendable {
     try await pair.on { _ in }
     #expect(order.withLock { $0 } == Array(0..<100))
     #expect(!pair.reactor.inEventLoop)
+    pair.reactor.stop()
+  }
+
+  /// Whoever comes while the thread is waking up must not be left to its next tick.
+  @Test(.timeLimit(.minutes(5))) func noTaskIsLeftBehind() async throws {
+    let pair = try await Pair.make(tickMilliseconds: 3_600_000)
+    await withTaskGroup(of: Void.self) { tasks in
+      for _ in 0..<3 {
+        tasks.addTask {
+          for _ in 0..<30_000 { try? await pair.reactor.submit {}.get() }
+        }
+      }
+    }
     pair.reactor.stop()
   }
 

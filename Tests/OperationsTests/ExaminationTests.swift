@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Failover
+import Doctor
 import RESP
 import Testing
 
@@ -11,8 +11,8 @@ struct ExaminationTests {
   @Test(arguments: [
     (9_000, -1_000), (10_000, 0), (11_000, 0), (12_000, 0), (12_700, 700),
   ]) func aSlowAnswerIsNoSkew(server: Int64, skew: Int64) {
-    var report = ServerReport(address: .init(host: "10.0.0.1", port: 6379), isSentinel: false)
-    report.read(.text("server_time_usec:\(server * 1000)\r\n"), asked: 10_000, now: 12_000)
+    var report = DeploymentFacts.Server(host: "10.0.0.1", port: 6379)
+    report.readInfo(.text("server_time_usec:\(server * 1000)\r\n"), asked: 10_000, now: 12_000)
     #expect(report.skewMilliseconds == skew)
   }
 
@@ -30,14 +30,18 @@ struct ExaminationTests {
     let answers = Self.answers([
       "WAIT": Self.denied, "EVALSHA": Self.absent, "SLAVEOF": Self.absent, "CONFIG": Self.denied,
     ])
-    #expect(
-      SentinelMonitor.permissions(answers)
-        == .asked(missing: ["WAIT"], absent: ["EVALSHA", "SLAVEOF"], mayPublishAsSentinel: false))
+    var node = DeploymentFacts.Server(host: "10.0.0.1", port: 6379)
+    node.readPermissions(answers)
+    #expect(node.missingPermissions == ["WAIT"] && node.absentCommands == ["EVALSHA", "SLAVEOF"])
+    #expect(node.mayPublishAsSentinel == false && node.permissionsNotAsked == nil)
   }
 
   @Test func anErrorOfAnotherKindIsNoAnswer() {
     let text = "ERR Unknown subcommand or wrong number of arguments for 'DRYRUN'."
-    #expect(SentinelMonitor.permissions([.error(text), .error(text)]) == .notAsked(text))
-    #expect(SentinelMonitor.permissions([]) == .notAsked("no answer"))
+    for (answers, reason) in [([RESPValue.error(text), .error(text)], text), ([], "no answer")] {
+      var node = DeploymentFacts.Server(host: "10.0.0.1", port: 6379)
+      node.readPermissions(answers)
+      #expect(node.permissionsNotAsked == reason && node.missingPermissions == nil)
+    }
   }
 }

@@ -103,11 +103,19 @@ struct StatusTests {
     #expect(try #require(snapshot.status.dictionary)["replicas"] == .null)
   }
 
-  @Test func replicasAreBehindTheFurthestOfThem() throws {
+  /// What the master had is known a second later, and what replicas have ten seconds later: one
+  /// that follows is not behind for that.
+  @Test func replicasAreBehindTheFurthestOfThemOrTheMaster() throws {
     var snapshot = Snapshot()
-    snapshot.monitor.replicas = [70, 100].map { ReplicaRecord(address: Self.node, offset: $0) }
+    snapshot.monitor.masterOffset = 150
+    snapshot.monitor.replicas = [70, 100, 90, 0].map {
+      ReplicaRecord(address: Self.node, isLinkedToMaster: $0 != 90, offset: $0)
+    }
     let rows = try #require(snapshot.status.dictionary?["replicas"]?.elements)
-    #expect(rows.map { $0.dictionary?["behind-bytes"] } == [.integer(30), .integer(0)])
+    #expect(
+      rows.map { $0.dictionary?["behind-bytes"] } == [
+        .integer(30), .integer(0), .integer(60), .null,
+      ])
   }
 
   /// Else its event says that nobody waited.
@@ -119,7 +127,7 @@ struct StatusTests {
   }
 
   @Test func theLineOfTheServiceManager() {
-    var status = MonitorStatus(sentinelsReachable: 2, sentinelsKnown: 3)
+    var status = TrackerStatus(sentinelsReachable: 2, sentinelsKnown: 3)
     func line(_ state: MasterView.State, fence: Fence? = nil, isFixed: Bool = false) -> String {
       status.view = Self.view(state, fence: fence)
       return StatusService.line(status, waiting: 4, refusedDatabases: [7], isFixed: isFixed)

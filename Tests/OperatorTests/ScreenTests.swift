@@ -186,7 +186,8 @@ struct ScreenTests {
       let text = StatusScreen().text(Self.status([("failovers", .array([failover]))]))
       return text.split(separator: " ").last.map { $0.trimmingPrefix("\n") }.map(String.init) ?? ""
     }
-    #expect(row("broken") == "all\n" && row("unknown") == "?\n" && row("continued") == "0\n")
+    #expect(row("broken") == "all\n" && row("unknown") == "?\n" && row("behind") == "some\n")
+    #expect(row("continued") == "0\n")
   }
 
   @Test func nobodyIsThereToReplaceTheMaster() {
@@ -232,10 +233,10 @@ struct ScreenTests {
         .fields([
           ("number", .integer(3)), ("kind", .text("restart")), ("old", .text("a:1")),
           ("new", .text("a:1")), ("outcome", .text("switched")), ("evidence", .text("new run_id")),
-          ("cut-over-ms", .integer(31_254)), ("history", .text("restarted")),
+          ("cut-over-ms", .integer(31_254)), ("loss", .text("the rest is lost")),
         ])))
     #expect(text.hasPrefix("Restart 3 of a:1: used again after 31.2 s\n"))
-    #expect(!text.contains("replica") && text.contains("what it had not saved is lost"))
+    #expect(!text.contains("replica") && text.contains("the rest is lost"))
   }
 
   @Test func aFailoverThatWasGivenUpLeadsNowhere() {

@@ -146,7 +146,7 @@ package final class Rig {
 
   package func announce(
     _ state: MasterView.State, _ master: FakeMaster? = nil, fence: Fence? = nil,
-    replicaCount: Int = 2, areReplicasAwaited: Bool = false
+    replicaCount: Int = 2, areReplicasAwaited: Bool = false, heardMilliseconds: Int64? = nil
   ) {
     let address = master.map { NodeAddress(host: "127.0.0.1", port: $0.port) }
     shard.masterChanged(
@@ -154,7 +154,7 @@ package final class Rig {
         generation: generation, address: address ?? shard.view.address,
         runID: master?.runID ?? shard.view.runID, state: state, fence: fence,
         replicaCount: replicaCount, areReplicasAwaited: areReplicasAwaited,
-        failoverNumber: failoverNumber),
+        failoverNumber: failoverNumber, heardMilliseconds: heardMilliseconds ?? now),
       nowMilliseconds: now)
   }
 

@@ -42,6 +42,7 @@ struct AccessTests {
   @Test(arguments: [
     ("SESSION.SWEEP", false), ("SESSION.SWEEP REMOVE PATTERN x*", false),
     ("SESSION.SWEEP PATTERN DRYRUN", false), ("SESSION.SWEEP DRYRUN", true),
+    ("SESSION.SWEEP DRYRUN PATTERN x*", false), ("SESSION.SWEEP DRYRUN PATTERN x* DB 5", false),
   ])
   func sweepsAreForAdministrators(command: String, isAllowed: Bool) {
     let rig = Self.rig { _ in }
@@ -219,6 +220,32 @@ struct AccessTests {
     #expect(!rig.connect(Self.other).isClosed)
   }
 
+  @Test func administratorsAreAnsweredBeyondTheirRule() {
+    let rig = Self.rig {
+      $0.uids = [0]
+      $0.connectionsMax = 1
+    }
+    let root = Peer(pid: 3, uid: 0, gid: 0)
+    let first = rig.connect(root)
+    let second = rig.connect(root)
+    #expect(rig.send(second, "HOLDFAST.PING").first?.hasPrefix("-") == false)
+    #expect(rig.send(second, "GET a").first?.hasPrefix("-ERR max number of clients") == true)
+    let third = rig.connect(root)
+    rig.leave(first)
+    #expect(rig.send(third, "GET a") == ["nil"], "those without a place take none from apps")
+  }
+
+  @Test func aLowerLimitOfRequestsIsForOpenConnectionsToo() {
+    let rig = Self.rig { _ in }
+    let client = rig.connect(Self.other)
+    let long = "SET a " + String(repeating: "x", count: 5000)
+    #expect(rig.send(client, long) == ["+OK"])
+    var configuration = rig.shard.configuration
+    configuration.requestLimits.bulkBytesMax = 1024
+    rig.shard.reconfigure(configuration)
+    #expect(rig.send(client, long).first?.hasPrefix("-") == true)
+  }
+
   @Test func aReloadBindsThoseWhoAreConnected() {
     let rig = Self.rig { $0.kinds = [.read] }
     let client = rig.connect(Self.bound)
@@ -255,6 +282,16 @@ struct AccessTests {
     #expect(rig.send(rig.connect(Self.other), command).isEmpty == isAsked, "by its group")
     #expect(rig.send(rig.connect(Peer(pid: 3, uid: 0, gid: 0)), command).isEmpty == isAsked)
     #expect(rig.asks.count == (isAsked ? 2 : 0))
+  }
+
+  /// A rule that names them must not keep them from mending it.
+  @Test func noRuleLocksAdministratorsOut() {
+    let rig = Self.rig { ($0.uids, $0.kinds) = ([0], [.read]) }
+    let root = rig.connect(Peer(pid: 3, uid: 0, gid: 0))
+    #expect(rig.send(root, "HOLDFAST.RELOAD").isEmpty && rig.asks.count == 1)
+    #expect(
+      rig.send(rig.connect(Peer(pid: 3, uid: 0, gid: 0)), "SET a 1").first?.hasPrefix("-DENIED")
+        == true)
   }
 
   @Test func watchersArePushedEvents() {

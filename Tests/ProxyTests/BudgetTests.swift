@@ -32,7 +32,7 @@ import Testing
     let held = greedy.first { !$0.isClosed }
     #expect(rig.shard.statistics.unreadBytes > 0)
     for client in greedy where !client.isClosed {
-      rig.shard.clientTook(client.id, unsentBytes: 0)
+      rig.shard.clientTook(client.id, unsentBytes: 0, nowMilliseconds: rig.now)
     }
     #expect(held != nil && rig.shard.statistics.unreadBytes == 0)
   }

@@ -38,6 +38,32 @@ import Testing
     #expect(rig.connectCount == count)
   }
 
+  /// One that was selected once takes connections again when it is used again.
+  @Test func knownDatabasesAreNotOpenAllAtOnce() {
+    let rig = Rig.serving { $0.groupsMax = 4 }
+    var clients: [FakeClient] = []
+    for number in 1..<12 {
+      let client = rig.connect()
+      #expect(rig.send(client, "SELECT \(number)", "GET a") == ["+OK", "nil"])
+      rig.leave(client)
+      rig.advance(6_000)
+    }
+    for number in 1..<12 {
+      clients.append(rig.connect())
+      rig.send(clients[number - 1], "SELECT \(number)", "GET a")
+    }
+    #expect(rig.shard.links.groupCount <= 4)
+  }
+
+  /// More than are remembered.
+  @Test func thereIsNoLastDatabase() {
+    let master = FakeMaster()
+    master.databasesMax = 2_000
+    let rig = Rig.serving(master) { $0.groupsMax = 2_000 }
+    let client = rig.connect()
+    for number in 1..<1_030 { #expect(rig.send(client, "SELECT \(number)") == ["+OK"]) }
+  }
+
   @Test func anUnknownOneWaitsForTheMaster() {
     let rig = Rig()
     let (client, late) = (rig.connect(), rig.connect())

@@ -118,6 +118,51 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// The view was on its way when this thread got no time: the node may be replaced since then.
+  @Test func anOlderViewDoesNotEndTheDoubtOfAStandstill() {
+    let master = FakeMaster()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    rig.now += 3000
+    rig.shard.stoodStill(nowMilliseconds: rig.now)
+    rig.send(client, "SET a 1")
+    rig.announce(
+      .serving(isProvisional: false), replicaCount: 1, heardMilliseconds: rig.now - 3000)
+    rig.pump()
+    #expect(master.store.executed == [])
+    rig.announce(.serving(isProvisional: false), replicaCount: 1)
+    rig.pump()
+    #expect(master.store.executed == ["SET a 1"])
+    #expect(client.replies() == ["+OK"])
+  }
+
+  /// Nothing happened, or this process stood still for a moment, and missed how a failover began.
+  @Test(arguments: [true, false]) func afterAQuietTimeAWriteWaitsForTheNews(isReplaced: Bool) {
+    let master = FakeMaster()
+    let rig = Rig.serving(master)
+    let (writer, reader) = (rig.connect(), rig.connect())
+    rig.send(writer, "PING")
+    rig.now += 300
+    rig.shard.wasQuiet()
+    #expect(rig.send(reader, "GET a") == ["nil"])
+    #expect(rig.send(writer, "SET a 1") == [], "its reply waits")
+    #expect(master.store.executed == ["GET a", "SET a 1"])
+    if isReplaced {
+      rig.announce(.serving(isProvisional: false), replicaCount: 1, heardMilliseconds: rig.now - 1)
+      rig.pump()
+      #expect(writer.replies() == [], "these news are older")
+      let next = FakeMaster(port: 6380, runID: "run-b")
+      rig.serve(next)
+      #expect(next.store.executed == ["SET a 1"])
+    } else {
+      rig.announce(.serving(isProvisional: false))
+      rig.pump()
+    }
+    #expect(writer.replies() == ["+OK"])
+    #expect(rig.send(writer, "SET a 2") == ["+OK"], "it is asked once")
+    rig.expectNothingHeld()
+  }
+
   @Test(arguments: [
     ("SET a 1", "+OK", 1), ("INCR a", "-UNCERTAIN", 0), ("DEL a", ":0", 1),
   ])
@@ -206,196 +251,5 @@ import Testing
     rig.announce(.serving(isProvisional: false))
     rig.serve(FakeMaster(port: 6380, runID: "run-b"))
     #expect(rig.shard.meter.failover.possiblyLost.count == 0)
-  }
-}
-
-/// Acknowledgements that wait for replicas.
-@Suite struct ReplicatedWrites {
-  private func rig(_ master: FakeMaster) -> Rig {
-    Rig.serving(master) { $0.durability = .replicated(.all, timeoutMilliseconds: 300) }
-  }
-
-  @Test func areAcknowledgedOnceReplicasHaveThem() {
-    let master = FakeMaster()
-    let rig = rig(master)
-    let client = rig.connect()
-    #expect(rig.send(client, "SET a 1", "INCR n", "GET a") == ["+OK", ":1", "1"])
-    #expect(master.log.contains("WAIT 2 50"))
-    #expect(master.log.filter { $0.hasPrefix("WAIT") }.count <= 2, "one question for many writes")
-    rig.expectNothingHeld()
-  }
-
-  @Test func areSaidToBeUnreplicatedInTime() {
-    let master = FakeMaster()
-    master.replicaCount = 1
-    let rig = rig(master)
-    let client = rig.connect()
-    rig.push(client, "SET a 1")
-    master.fault = { line, _ in line.hasPrefix("WAIT") ? .error("UNBLOCKED x") : nil }
-    rig.advance(200)
-    master.fault = nil
-    #expect(client.replies().isEmpty)
-    rig.endTurn()
-    master.isHoldingReplies = true
-    rig.advance(200)
-    master.isHoldingReplies = false
-    #expect(client.replies().map { String($0.prefix(13)) } == ["-UNREPLICATED"])
-    rig.advance(100)
-    rig.expectNothingHeld()
-  }
-
-  /// After a planned failover replicas follow some seconds later: a pause, no error.
-  @Test func replicasHaveTheirTimeOnceTheyFollow() {
-    let master = FakeMaster()
-    let rig = rig(master)
-    let client = rig.connect()
-    rig.announce(.serving(isProvisional: false), replicaCount: 1, areReplicasAwaited: true)
-    master.replicaCount = 0
-    rig.push(client, "SET a 1")
-    rig.advance(2_000)
-    #expect(client.replies().isEmpty)
-    master.replicaCount = 1
-    rig.advance(100)
-    #expect(client.replies() == ["+OK"])
-
-    master.replicaCount = 0
-    rig.push(client, "SET a 2")
-    rig.advance(1_000)
-    rig.announce(.serving(isProvisional: false))
-    rig.advance(200)
-    #expect(client.replies().isEmpty)
-    rig.advance(200)
-    #expect(client.replies().map { String($0.prefix(13)) } == ["-UNREPLICATED"])
-    rig.advance(100)
-    rig.expectNothingHeld()
-  }
-
-  /// Replicas that never follow are waited for as long as a master is; an app's own `WAIT` as long
-  /// as it says.
-  @Test(arguments: [
-    ("SET a 1", 900, 1_100, "-UNREPLICATED"), ("WAIT 1 200", 100, 300, ":0"),
-  ])
-  func theWaitForThemIsBounded(
-    _ command: String, _ waiting: Int64, _ over: Int64, _ reply: String
-  ) {
-    let master = FakeMaster()
-    master.replicaCount = 0
-    let rig = Rig.serving(master) {
-      $0.durability = .replicated(.all, timeoutMilliseconds: 300)
-      $0.waitMilliseconds = 1_000
-    }
-    let client = rig.connect()
-    rig.announce(.serving(isProvisional: false), replicaCount: 1, areReplicasAwaited: true)
-    rig.push(client, command)
-    rig.advance(waiting)
-    #expect(client.replies().isEmpty)
-    rig.advance(over - waiting)
-    #expect(client.replies().map { String($0.prefix(reply.count)) } == [reply])
-    rig.advance(100)
-    rig.expectNothingHeld()
-  }
-
-  @Test func forbiddenPublishNeverSaysYes() {
-    let master = FakeMaster()
-    master.fault = { line, _ in line.hasPrefix("PUBLISH") ? .error("NOPERM channel") : nil }
-    let rig = rig(master)
-    let client = rig.connect()
-    rig.push(client, "SET a 1")
-    rig.advance(500)
-    #expect(client.replies().map { String($0.prefix(13)) } == ["-UNREPLICATED"])
-  }
-
-  @Test func connectionsChooseForThemselves() {
-    let master = FakeMaster()
-    let rig = rig(master)
-    let client = rig.connect()
-    #expect(rig.send(client, "HOLDFAST.DURABILITY") == ["REPLICATED REPLICAS ALL TIMEOUT 300"])
-    #expect(rig.send(client, "HOLDFAST.DURABILITY ASYNC") == ["ASYNC"])
-    master.log = []
-    #expect(rig.send(client, "SET a 1") == ["+OK"])
-    #expect(!master.log.contains { $0.hasPrefix("WAIT") })
-    let chosen = "HOLDFAST.DURABILITY REPLICATED REPLICAS 1 TIMEOUT 70"
-    #expect(rig.send(client, chosen) == ["REPLICATED REPLICAS 1 TIMEOUT 70"])
-    rig.send(client, "SET a 1")
-    #expect(master.log.contains("WAIT 1 50"))
-    #expect(rig.send(client, "RESET", "HOLDFAST.DURABILITY").last?.contains("300") == true)
-    rig.leave(client)
-    #expect(rig.shard.held.replicatedClients == 0)
-  }
-
-  @Test(arguments: [("SET a 1", "+OK"), ("INCR a", "-UNCERTAIN")])
-  func lostBeforeTheAnswer(_ command: String, _ reply: String) {
-    let master = FakeMaster()
-    let rig = rig(master)
-    let client = rig.connect()
-    rig.send(client, "PING")
-    master.fault = { line, _ in line.hasPrefix("WAIT") ? .dropBefore : nil }
-    rig.push(client, command)
-    rig.endTurn()
-    rig.pump()
-    #expect(client.replies().isEmpty)
-    rig.serve(FakeMaster(port: 6380, runID: "run-b"))
-    rig.advance(100)
-    #expect(client.replies().map { String($0.prefix(reply.count)) } == [reply])
-    rig.expectNothingHeld()
-  }
-
-  @Test func aRedisThatDoesNotWaitIsNotAskedWithoutEnd() {
-    let master = FakeMaster()
-    let rig = Rig.serving(master)
-    let client = rig.connect()
-    rig.push(client, "WAIT 3 1000")
-    rig.advance(900)
-    #expect(client.replies().isEmpty)
-    #expect((5...20).contains(master.log.filter { $0.hasPrefix("WAIT") }.count))
-    rig.advance(200)
-    #expect(client.replies() == [":2"])
-    rig.expectNothingHeld()
-  }
-
-  @Test(arguments: [
-    "WAIT 9 31536000000000", "HOLDFAST.DURABILITY REPLICATED REPLICAS 9 TIMEOUT 600000",
-  ])
-  func whatIsHeldGoesWithItsClient(_ command: String) {
-    let master = FakeMaster()
-    let rig = Rig.serving(master)
-    let client = rig.connect()
-    rig.push(client, command, "SET a 1")
-    rig.advance(200)
-    #expect(rig.shard.held.items.count == 1)
-    rig.leave(client)
-    rig.advance(100)
-    rig.expectNothingHeld()
-    let count = master.log.count
-    rig.advance(300)
-    #expect(master.log.count == count, "nothing is asked for the sake of who is gone")
-  }
-
-  @Test func waitOfAnAppIsAnswered() {
-    let master = FakeMaster()
-    let rig = Rig.serving(master)
-    let client = rig.connect()
-    #expect(rig.send(client, "SET a 1", "WAIT 2 1000") == ["+OK", ":2"])
-    #expect(rig.send(client, "WAIT 0 0") == [":2"])
-    master.replicaCount = 1
-    rig.push(client, "WAIT 1 100")
-    rig.pump()
-    #expect(client.replies() == [":1"])
-    rig.serve(FakeMaster(port: 6380, runID: "run-b"))
-    #expect(rig.send(client, "WAIT 1 100") == [":0"], "another master's replicas say nothing")
-    #expect(rig.send(client, "SET a 2", "WAIT 1 100") == ["+OK", ":2"])
-    rig.expectNothingHeld()
-  }
-
-  @Test(arguments: [["MULTI", "SET a 2", "EXEC"], ["WATCH a", "SET a 2"]])
-  func waitCountsWhatWasWrittenOnAConnectionOfOnesOwn(_ commands: [String]) {
-    let rig = Rig.serving()
-    let client = rig.connect()
-    rig.send(client, "SET a 1")
-    rig.serve(FakeMaster(port: 6380, runID: "run-b"))
-    rig.push(client, Rig.bytes(commands))
-    rig.pump()
-    _ = client.replies()
-    #expect(rig.send(client, "WAIT 1 100") == [":2"])
   }
 }

@@ -48,6 +48,23 @@ import Testing
     #expect(rig.handedOver.map(\.id) == [client.id] && rig.shard.isDrained)
   }
 
+  /// Redis has refused it for now, or its master is gone.
+  @Test(arguments: [true, false]) func whoWaitsForAnotherTryGoesOnWithTheNextDaemon(isGone: Bool) {
+    let master = FakeMaster()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    master.isHoldingReplies = true
+    rig.push(client, "GET a", "GET b")
+    rig.pump()
+    if isGone { rig.announce(.waiting(reason: "gone")) }
+    rig.cut(master)
+    Self.drain(rig)
+    rig.advance(300)
+    #expect(rig.handedOver.first?.state.input == Rig.bytes(["GET a", "GET b"]))
+    #expect(rig.shard.isDrained)
+    rig.expectNothingHeld()
+  }
+
   /// There may be no next daemon: what is written already is answered, for a moment.
   @Test func whoHasWrittenMoreIsServedFirst() {
     let rig = Rig.serving()
@@ -146,9 +163,11 @@ import Testing
       same.id, try #require(ConnectionState(state.value)), nowMilliseconds: next.now)
     next.pump()
     #expect(next.endings == [.driverLock(same.id, nil, lock)])
-    next.leave(same)
+    // What the daemon before has answered may lie unread in its socket.
+    next.leave(same, hasUnread: true)
     next.pump()
     #expect(next.endings.contains(.connectionGone(same.id)), "the lock ends with its connection")
+    #expect(next.unread.isEmpty)
   }
 
   @Test func theSettingsOfTheNextDaemonCount() throws {

@@ -195,6 +195,21 @@ private func words(_ replies: [String]) -> [String] {
     #expect(client.replies() == ["+OK", "1"])
   }
 
+  /// Its replies have grown while it waited for one of them.
+  @Test func whoWritesAllAndReadsThenIsServed() {
+    let master = FakeMaster()
+    let rig = Rig.serving(master) { $0.inFlightPerClientMax = 100 }
+    let client = rig.connect()
+    rig.send(rig.connect(), "SET big \(String(repeating: "x", count: 200_000))")
+    rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
+    master.isHoldingReplies = true
+    rig.push(client, Rig.bytes([String](repeating: "GET big", count: 200)))
+    rig.pump()
+    master.isHoldingReplies = false
+    rig.advance(5_000)
+    #expect(master.log.count { $0 == "GET big" } == 200)
+  }
+
   @Test func tooManyClients() {
     let rig = Rig.serving { $0.clientsMax = 1 }
     let first = rig.connect()

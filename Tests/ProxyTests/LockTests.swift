@@ -163,7 +163,7 @@ import Testing
     rig.pump()
     #expect(rig.endings.isEmpty, "its write is still under way")
     master.isHoldingReplies = false
-    rig.pump()
+    rig.advance(100)
     #expect(rig.endings == [.processSettled(9)])
   }
 

@@ -61,6 +61,48 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// Its first call may find that a second one is needed.
+  @Test(arguments: ["SESSION.SET \(id) x", "SESSION.TOUCH \(id)", "SESSION.DESTROY \(id)"])
+  func nothingOvertakesTheSecondCallOfANativeCommand(_ command: String) {
+    let master = Self.master()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    rig.send(client, "SESSION.TOUCH \(Self.id)")
+    for next in ["SESSION.GET \(Self.id)", command, "GET a"] {
+      master.isHoldingReplies = true
+      rig.push(client, command)
+      rig.pump()
+      let sent = master.log.count
+      rig.push(client, next)
+      rig.pump()
+      #expect(master.log.count == sent, "\(next) behind \(command)")
+      master.isHoldingReplies = false
+      rig.pump()
+      #expect(client.replies().count == 2)
+    }
+    rig.expectNothingHeld()
+  }
+
+  /// A driver that shares one connection asks about many sessions at a time.
+  @Test func commandsAboutOtherSessionsDoNotWait() {
+    let master = Self.master()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    rig.send(client, "SESSION.TOUCH \(Self.id)", "SESSION.SET \(Self.id) x")
+    master.isHoldingReplies = true
+    for number in 10..<30 {
+      let id = String(repeating: "\(number)", count: 32)
+      let sent = master.log.count
+      rig.push(client, number.isMultiple(of: 2) ? "SESSION.SET \(id) x" : "SESSION.TOUCH \(id)")
+      rig.pump()
+      #expect(master.log.count > sent)
+    }
+    master.isHoldingReplies = false
+    rig.pump()
+    #expect(client.replies().count == 20)
+    rig.expectNothingHeld()
+  }
+
   /// Both go to the same database, by different connections.
   @Test func commandsOnALeasedConnectionKeepTheirOrderToo() {
     let master = Self.master()
@@ -197,6 +239,28 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// The commands before it are taken again, and it after them.
+  @Test func dataAreCompressedAgainWhereTheClientsConnectionIsLost() {
+    let master = Self.master([.integer(2)])
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    rig.send(client, "WATCH w", "GET x")
+    rig.isPackingHeld = true
+    master.isHoldingReplies = true
+    rig.push(client, "GET x", "SESSION.SET \(Self.id) \(String(repeating: "x", count: 100_000))")
+    rig.pump()
+    #expect(rig.heldPacks.count == 1)
+    rig.cut(master)
+    master.isHoldingReplies = false
+    rig.pump()
+    for _ in 1...3 {
+      rig.pack()
+      rig.advance(200)
+    }
+    #expect(client.replies().count == 2)
+    rig.expectNothingHeld()
+  }
+
   @Test func withoutAMasterNothingIsCompressedForNothing() {
     let rig = Rig { $0.waitMilliseconds = 500 }
     let client = rig.connect()
@@ -293,6 +357,33 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// Data that were written are kept for the replicas, a refusal and a new id are not.
+  @Test(arguments: [
+    ("SESSION.SET \(id) a VERSION 1", "CONFLICT", "-CONFLICT", false),
+    ("SESSION.SET \(id) a VERSION 1", "OK", "-UNREPLICATED", true),
+    ("SESSION.CREATE a USER u", "OK", "[", true),
+    ("SESSION.DESTROY \(id)", "OK", "[:2 pending]", true),
+  ])
+  func withoutReplicasTheTruthIsTold(
+    _ command: String, _ word: String, _ expected: String, waits: Bool
+  ) {
+    let master = Self.master(replicas: 0)
+    master.scriptAnswer = { _ in
+      var bytes: [UInt8] = []
+      bytes.write(.array([.bulk(Array(word.utf8)), .integer(2)]), .two)
+      return bytes
+    }
+    let rig = Rig.serving(master) { $0.durability = .replicated(.all, timeoutMilliseconds: 300) }
+    let client = rig.connect()
+    rig.push(client, command)
+    rig.advance(100)
+    var replies = client.replies()
+    #expect(replies.isEmpty == waits)
+    rig.advance(1_000)
+    replies += client.replies()
+    #expect(replies.count == 1 && replies[0].hasPrefix(expected), "\(replies)")
+  }
+
   @Test func aPendingEndIsTriedUntilAReplicaHasIt() {
     let master = Self.master([.integer(1)], replicas: 0)
     let rig = Rig.serving(master)
@@ -310,6 +401,39 @@ import Testing
     #expect(rig.shard.isDrained == false)
     rig.leave(client)
     #expect(rig.shard.isDrained, "the daemon's own commands keep nobody from stopping")
+  }
+
+  /// A replica that is away must not cost Redis a command for each of them, again and again.
+  @Test func manyPendingEndsAreOneQuestion() throws {
+    let master = Self.master([.integer(1)], replicas: 0)
+    let rig = Rig.serving(master) { $0.denialsMax = 60 }
+    let client = rig.connect()
+    for number in 0..<80 {
+      rig.push(client, "SESSION.DESTROY \(String(repeating: "a", count: 62))\(10 + number)")
+    }
+    rig.advance(20_000)
+    #expect(client.replies().count == 80)
+    #expect(rig.denied.count == 60, "the oldest are left to the master")
+    master.log = []
+    rig.advance(20_000)
+    #expect(master.log.count { $0.hasPrefix("EVALSHA") } <= 4)
+    master.replicaCount = 1
+    master.isHoldingWaits = false
+    rig.advance(15_000)
+    #expect(rig.denied.isEmpty && !rig.shard.hasOwnWork)
+
+    // Another master may know of none of them.
+    master.replicaCount = 0
+    master.isHoldingWaits = true
+    for number in 0..<20 {
+      rig.push(client, "SESSION.DESTROY \(String(repeating: "a", count: 62))\(10 + number)")
+    }
+    rig.advance(20_000)
+    let next = Self.master([.integer(1)])
+    rig.serve(next)
+    rig.advance(1_000)
+    #expect(next.log.count { $0.hasPrefix("EVALSHA") } >= 20)
+    #expect(rig.denied.isEmpty && !rig.shard.hasOwnWork)
   }
 
   @Test func anotherShardsDenialHolds() throws {

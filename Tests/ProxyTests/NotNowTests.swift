@@ -75,9 +75,7 @@ import Testing
   @Test(arguments: [
     "LOADING Redis is loading the dataset in memory",
     "NOREPLICAS Not enough good replicas to write.",
-    "READONLY You can't write against a read only replica. script: 2a, on @user_script:1.",
     "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
-    "ERR Error running script (call to x): @user_script:1: -READONLY You can't write against",
   ])
   func aScriptIsTriedAFewTimes(_ error: String) {
     let master = FakeMaster()
@@ -91,6 +89,44 @@ import Testing
     let count = master.log.filter { $0.hasPrefix("EVALSHA") }.count
     #expect((2...5).contains(count), "\(count)")
     rig.expectNothingHeld()
+  }
+
+  /// Redis refuses a script's first write, or none.
+  @Test(arguments: [
+    "NOREPLICAS Not enough good replicas to write. script: 2a, on @user_script:1.",
+    "MISCONF Redis is configured to save RDB snapshots script: 2a, on @user_script:1.",
+    "READONLY You can't write against a read only replica. script: 2a, on @user_script:1.",
+    "ERR Error running script (call to f_2a): @user_script:1: -NOREPLICAS Not enough good replicas",
+    "ERR Error running script (call to f_2a): @user_script:1: -READONLY You can't write against",
+  ])
+  func aWriteThatIsRefusedInAScriptIsTriedUntilItWorks(_ error: String) {
+    let master = NativeCommands.master([.integer(1)])
+    let rig = Rig.serving(master)
+    let (client, other) = (rig.connect(), rig.connect())
+    let usual = master.scriptAnswer
+    master.scriptAnswer = { _ in Array("-\(error)\r\n".utf8) }
+    rig.send(client, "SCRIPT LOAD x")
+    rig.push(client, "EVALSHA \(master.digest("x")) 0")
+    rig.push(other, "SESSION.DESTROY \(NativeCommands.id)")
+    rig.advance(8_000)
+    #expect(client.replies().isEmpty && other.replies().isEmpty)
+    master.scriptAnswer = usual
+    rig.advance(1_000)
+    #expect(client.replies().count == 1 && other.replies() == ["[:1 confirmed]"])
+    rig.expectNothingHeld()
+  }
+
+  /// Before its first write it may have published something, or it has raised the error itself.
+  @Test(arguments: ["redis.call('publish','c','m')", "return_error({err='noreplicas'})"])
+  func aScriptThatCannotBeRepeatedIsNot(_ script: String) {
+    let master = FakeMaster()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    let error = "NOREPLICAS Not enough good replicas to write. script: 2a, on @user_script:1."
+    master.scriptAnswer = { _ in Array("-\(error)\r\n".utf8) }
+    rig.send(client, "SCRIPT LOAD \(script)")
+    #expect(rig.send(client, "EVALSHA \(master.digest(script)) 0") == ["-\(error)"])
+    #expect(master.log.count { $0.hasPrefix("EVALSHA") } == 1)
   }
 
   @Test func aScriptsOwnReadOnlyIsItsClients() {

@@ -43,6 +43,20 @@ import Testing
     #expect(rig.shardNotes == [.masterRefuses("OOM command not allowed")])
   }
 
+  @Test func thatRedisRefusesNothingAnyMoreIsToldAfterAMinute() {
+    let master = FakeMaster()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    master.fault = { line, _ in line.hasPrefix("SET") ? .error("OOM command not allowed") : nil }
+    rig.send(client, "SET a 1")
+    rig.advance(50_000)
+    #expect(rig.shardNotes == [.masterRefuses("OOM command not allowed")])
+    rig.advance(20_000)
+    #expect(rig.shardNotes == [.masterRefuses("OOM command not allowed"), .masterAccepts])
+    rig.advance(70_000)
+    #expect(rig.shardNotes.count == 2)
+  }
+
   @Test(arguments: [
     ("OOM command not allowed when used memory > 'maxmemory'.", true),
     ("MISCONF Redis is configured to save RDB snapshots", true),

@@ -38,6 +38,17 @@ struct OwnCommandTests {
     rig.expectNothingHeld()
   }
 
+  /// Nothing is lost to a command that Redis does not understand either.
+  @Test func aResetWithTooManyWordsEndsNoTransaction() {
+    let master = FakeMaster()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    let replies = rig.send(client, "MULTI", "SET a 1", "RESET x", "SET a 2", "EXEC")
+    #expect(replies[2].hasPrefix("-ERR wrong number of arguments"))
+    #expect(replies[3] == "+QUEUED" && replies[4].hasPrefix("-EXECABORT"))
+    #expect(rig.send(client, "GET a") == ["nil"])
+  }
+
   /// Their own names are not Redis' to know either.
   @Test func knownOnesOfASubscriber() {
     let master = FakeMaster()

@@ -7,6 +7,27 @@ import Testing
 @testable import Proxy
 
 @Suite struct PassThrough {
+  /// The answer that one client waits for is out of date once another has changed the settings.
+  @Test func whoAsksForSettingsGetsAnAnswer() {
+    let master = FakeMaster()
+    let rig = Rig.serving(master)
+    let (asker, other) = (rig.connect(), rig.connect())
+    master.isHoldingReplies = true
+    rig.send(other, "CONFIG SET notify-keyspace-events Egx")
+    rig.send(asker, "CONFIG GET notify-keyspace-events")
+    master.isHoldingReplies = false
+    rig.advance(100)
+    #expect(asker.replies().count == 1)
+
+    master.isHoldingReplies = true
+    let crowd = (0..<40).map { _ in rig.connect() }
+    for (number, client) in crowd.enumerated() { rig.push(client, "CONFIG GET name\(number)") }
+    rig.pump()
+    master.isHoldingReplies = false
+    rig.advance(500)
+    #expect(crowd.allSatisfy { $0.replies().count == 1 }, "there is room for 16 questions")
+  }
+
   @Test func pipelineIsAnsweredInOrder() {
     let rig = Rig.serving()
     let client = rig.connect()

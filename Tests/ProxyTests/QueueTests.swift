@@ -340,7 +340,7 @@ extension InFlightQueue {
     ("!24\r\nLOADING Redis is loading", .tryLater), ("-LOADING Redis", .passThrough),
     ("-BUSY session is locked", .passThrough), ("-NOSCRIPT nope", .passThrough),
     ("-READONLY mode is on", .passThrough), ("-LOADING page", .passThrough),
-    ("-MISCONF Redis is configured. script: 2a, on @user_script:1.", .passThrough),
+    ("-MISCONF Redis is configured. script: 2a, on @user_script:1.", .tryLater),
     ("-", .passThrough), ("!", .passThrough),
   ])
   func serverReplies(_ frame: String, _ expected: ServerReply) {
@@ -361,6 +361,11 @@ extension InFlightQueue {
       "-ERR Error running script (call to f_2a): @user_script:1: -READONLY You can't write against",
       .notMaster
     ),
+    (
+      "-ERR Error running script (call to f_2a): @user_script:1: -MISCONF Redis is configured",
+      .tryLater
+    ),
+    ("-ERR Error running script (call to f_2a): @user_script:1: -WRONGTYPE", .passThrough),
     ("-LOADING Redis is loading the dataset in memory", .tryLater),
     ("-NOSCRIPT No matching script. Please use EVAL.", .noScript),
   ])

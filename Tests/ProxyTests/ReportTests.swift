@@ -38,6 +38,29 @@ import Testing
     #expect(report.summary.contains("200 requests waited, 100 ms at most"))
   }
 
+  @Test(arguments: [
+    (FailoverTimeline.History.continued, 0, "no acknowledged write is known to be lost"),
+    (.continued, 2, "2 acknowledged writes possibly lost"),
+    (.behind, 0, "lacks at least 512 bytes"), (.broken, 0, "all that was written"),
+    (.unfenced, 0, "too late"), (.unknown, 0, "not known"), (.restarted, 0, "what it had saved"),
+  ])
+  func whatIsLostIsToldAsFarAsItIsKnown(
+    _ history: FailoverTimeline.History, _ writes: Int, _ words: String
+  ) {
+    var timeline = timeline(1)
+    (timeline.history, timeline.possiblyLostBytes) = (history, 512)
+    var figures = FailoverFigures()
+    var lost = ProvisionalWrites()
+    for _ in 0..<writes { lost.add("SET a") }
+    figures.add(lost)
+    let report = FailoverReport(
+      number: 1, beganMilliseconds: 0, timeline: timeline, figures: figures)
+    #expect(report.summary.contains(words), "\(report.summary)")
+    var reports = FailoverReports()
+    reports.record(timeline)
+    #expect(reports.lossyCount == ([.continued, .restarted].contains(history) ? 0 : 1))
+  }
+
   @Test func noSumOfShardsEndsTheDaemon() {
     var traffic = Traffic(commandCount: 1)
     // It came as another command than it is taken again.

@@ -35,6 +35,28 @@ import Testing
     }
   }
 
+  /// More than a thousand steps: no epoch ends a framework's key that the logout does not reach.
+  @Test func aLogoutReachesTheLastOfVeryMany() async throws {
+    try await withSessions { _, runner in
+      let keys = try attach(runner, ["last"])
+      let index = runner.keys.attached(toUser: bytes("u"))
+      let older = (0..<1100 * Fragment.endedEntries).flatMap { [bytes(1), bytes("k1:gone\($0)")] }
+      _ = try runner.client.command([bytes("ZADD"), index] + older)
+      #expect(try runner.run("LOGOUTALL", "u")["count"] == .integer(1))
+      #expect(try runner.redis(bytes("EXISTS"), keys[0]) == .integer(0))
+    }
+  }
+
+  @Test func anUnconfirmedLogoutIsToldAgainInPages() async throws {
+    try await withSessions { _, runner in
+      let keys = try attach(runner, (0..<250).map { "key\($0)" })
+      let denial = PendingDenial(members: keys.map { bytes("k1:") + $0 })
+      try runner.run(.retry(denial, SessionContext(runner.configuration)))
+      #expect(runner.calls.count == 3)
+      #expect(try runner.client.command([bytes("EXISTS")] + keys) == .integer(0))
+    }
+  }
+
   @Test(arguments: [false, true])
   func oneOfThemMayBeKept(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in

@@ -136,4 +136,18 @@ import Testing
       try runner.run([bytes("DESTROY"), successor])
     }
   }
+
+  @Test func whatIsImportedIsEncryptedToo() async throws {
+    let key = try Self.key("a")
+    try await withSessions({ $0.encryptionKeys = EncryptionKeys([key]) }) {
+      rig, runner in
+      let old = bytes(rig.configuration.prefix + "PHPREDIS_SESSION:1")
+      _ = try runner.redis(bytes("SET"), old, bytes("basket"), bytes("EX"), bytes("500"))
+      let id = try runner.run([bytes("IMPORT"), old]).id
+      let data = try runner.redis(bytes("HGET"), try runner.sessionKey(id), bytes("data"))
+      guard case .bulk(let stored) = data else { throw LabError.failed("no data") }
+      #expect(stored.starts(with: EncryptionKeys.mark))
+      #expect(try runner.run([bytes("GET"), id])["data"] == .text("basket"))
+    }
+  }
 }

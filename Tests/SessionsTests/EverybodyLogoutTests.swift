@@ -91,7 +91,7 @@ import Testing
         let other = try rig.connect()
         #expect(try other.run([bytes("GET"), id]).word == (round == 0 ? "answer" : "nil"))
         let retry = SessionOperation.retry(denial, SessionContext(rig.configuration))
-        #expect(SessionOperation.isConfirmed(try runner.run(retry)))
+        #expect(SessionOperation.isConfirmed(try runner.run(retry)) == true)
         #expect(try rig.connect().run([bytes("GET"), id]).word == "nil")
       }
       // A later one must not be undone by the retry of an earlier one.

@@ -57,6 +57,39 @@ import Testing
     }
   }
 
+  /// A parallel request may have written since the login's page read the session.
+  @Test(arguments: [false, true])
+  func aLoginHeedsVersionLockAndBinding(replaying: Bool) async throws {
+    try await withSessions(replaying: replaying) { _, runner in
+      let id = text(try runner.create("1", "BIND", "10.0.0.0/8", "ENFORCE"))
+      try runner.run("SET", id, "2")
+      let login = ["REGENERATE", id, "USER", "u", "DATA", "3"]
+      for (condition, word) in [
+        (["VERSION", "1"], "CONFLICT"), (["TOKEN", "none:1"], "LOCKLOST"),
+        (["IP", "11.1.1.1"], "BINDMISMATCH"),
+      ] {
+        #expect(try runner.run((login + condition).map { bytes($0) }).word == word)
+      }
+      #expect(try runner.run("GET", id, "IP", "10.1.1.1")["data"] == .text("2"))
+      let good = try runner.run((login + ["VERSION", "2", "IP", "10.1.1.1"]).map { bytes($0) })
+      let got = try runner.run([bytes("GET"), try good.id, bytes("IP"), bytes("10.1.1.1")])
+      #expect(got["data"] == .text("3") && got["version"] == .integer(3))
+    }
+  }
+
+  /// The lifetime counts from the login on, not from when a visit began.
+  @Test func aLoginKeepsTheLifetimeThatWasSetLast() async throws {
+    try await withSessions { _, runner in
+      let id = try runner.create("1", "ABSOLUTE", "5000")
+      _ = try runner.redis(
+        bytes("HINCRBY"), try runner.sessionKey(id), bytes("created"), bytes("-3000000"))
+      try runner.run([bytes("TOUCH"), id, bytes("ABSOLUTE"), bytes("600")])
+      let login = try runner.run([bytes("REGENERATE"), id, bytes("USER"), bytes("u")])
+      let got = try runner.run([bytes("GET"), try login.id, bytes("FULL")])
+      #expect(got["absolute"].integerValue == (got["created"].integerValue ?? 0) + 600_000)
+    }
+  }
+
   @Test(arguments: [false, true])
   func touchChangesLifetimesAndMeta(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in
@@ -109,6 +142,16 @@ import Testing
         let ttl = try runner.run([bytes("TOUCH"), try long.id]).value?.integerValue ?? 0
         #expect((seconds * 1000...seconds * 1500).contains(ttl))
       }
+    }
+  }
+
+  @Test func aFrameworksSessionMayBeTooLarge() async throws {
+    try await withSessions({ $0.dataBytesMax = 100 }) { rig, runner in
+      let key = bytes(rig.configuration.prefix + "sess:abcdefghijklmnop")
+      let value = [UInt8](repeating: 120, count: 101)
+      _ = try runner.redis(bytes("SET"), key, value, bytes("EX"), bytes("300"))
+      #expect(try runner.run([bytes("IMPORT"), key]).word == "TOOBIG")
+      #expect(try runner.redis(bytes("EXISTS"), key) == .integer(1), "it is still there")
     }
   }
 

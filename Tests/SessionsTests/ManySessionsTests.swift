@@ -76,11 +76,15 @@ import Testing
     }
   }
 
-  @Test func fewerStayWithEachLogin() async throws {
-    try await withMany { runner, _ in
-      let login = try runner.run("CREATE", "x", "USER", "u", "LIMIT", "5", "EVICT")
-      #expect(login["evicted"].elements?.count == Fragment.pageEntries)
-      for _ in 0..<4 { try runner.run("CREATE", "x", "USER", "u", "LIMIT", "5", "EVICT") }
+  /// Redis ends a page at a time, and the answer comes when all are ended.
+  @Test(arguments: [false, true]) func aLimitHoldsWhenTheAnswerComes(isLogin: Bool) async throws {
+    try await withMany { runner, ids in
+      let visit = text(try runner.create("x"))
+      let words = isLogin ? ["REGENERATE", visit] : ["CREATE", "x"]
+      let login = try runner.run(
+        (words + ["USER", "u", "LIMIT", "5", "EVICT"]).map { bytes($0) })
+      #expect(login["evicted"].elements?.count == ids.count - 4)
+      #expect(try ids.count { try runner.run([bytes("GET"), $0]).word == "answer" } == 4)
       #expect(try runner.run("LIST", "u").rows.count == 5)
     }
   }

@@ -178,6 +178,14 @@ import Testing
     }
   }
 
+  @Test func afterALoginTheOldIDTakesNoLockThoughNoneWasHeld() async throws {
+    try await withSessions { _, runner in
+      let old = try runner.create("1")
+      try runner.run([bytes("REGENERATE"), old, bytes("USER"), bytes("u")])
+      #expect(try change(runner, old, for: "planted").elements?[0].text == "MOVED")
+    }
+  }
+
   @Test func aSealThatWasTamperedWithLeadsNowhere() async throws {
     try await withSessions { _, runner in
       let old = try runner.create("1")

@@ -41,6 +41,22 @@ import Testing
     }
   }
 
+  /// Frameworks choose ids themselves: one may come again once its session has expired.
+  @Test func whatIsKnownOfAFormerSessionIsNotWrittenToTheNext() async throws {
+    try await withSessions({ $0.compressionBytesMin = 1000 }) { rig, runner in
+      let id = bytes("abcdefghijklmnop")
+      let create = [bytes("CREATE"), bytes("small"), bytes("ID"), id]
+      _ = try runner.run(create)
+      let other = try rig.connect()
+      try other.run([bytes("GET"), id])
+      _ = try runner.redis(bytes("DEL"), runner.keys.session(try runner.stored(id)))
+      let large = [UInt8](repeating: 120, count: 4000)
+      _ = try runner.run([bytes("CREATE"), large, bytes("ID"), id])
+      #expect(try Self.set(other, id, "next") == (.value(.integer(2)), ["write", "set"]))
+      #expect(try runner.run([bytes("GET"), id])["data"] == .text("next"))
+    }
+  }
+
   @Test func logoutsAreHeeded() async throws {
     try await withSessions { rig, runner in
       let ids = try (0..<2).map { try runner.create("\($0)", "USER", "u") }

@@ -251,6 +251,35 @@ import Testing
     }
   }
 
+  /// Drivers keep their keys where the app selects it.
+  @Test func aSweepLooksIntoAnotherDatabase() async throws {
+    try await withSessions { rig, runner in
+      let key = bytes(rig.configuration.prefix + "PHPREDIS_SESSION:0123456789abcdef0123")
+      _ = try runner.redis(bytes("SELECT"), bytes("3"))
+      _ = try runner.redis(bytes("SET"), key, bytes("x"))
+      _ = try runner.redis(bytes("SELECT"), bytes("\(rig.configuration.database)"))
+      let words = ["SWEEP", "PATTERN", "*" + "PHPREDIS_SESSION:*", "DB", "3", "RATE", "1000000"]
+      #expect(try runner.run("SWEEP", "PATTERN", "*PHPREDIS*", "DRYRUN")["scanned"] == .integer(0))
+      let found = try runner.run((words + ["DRYRUN"]).map { bytes($0) })
+      #expect(found["without_ttl"] == .integer(1))
+      #expect(found["examples"].elements?.first?.text?.hasSuffix("SESSION:0123****") == true)
+      #expect(try runner.run(words.map { bytes($0) })["repaired"] == .integer(1))
+      _ = try runner.redis(bytes("SELECT"), bytes("3"))
+      #expect(try runner.redis(bytes("TTL"), key).integerValue ?? -1 > 0)
+    }
+  }
+
+  /// An id of base64 has any sign but a colon.
+  @Test(arguments: [
+    ("sess:Kx8mPq2vRt5wYz7nBc3d-Fg9hJk4Lm_Q", "*", "sess:Kx8m****"),
+    ("sess:Kx8mPq2vRt5wYz7nBc3d/Fg9hJk4Lm_Q", "sess:*", "sess:Kx8m****"),
+    ("app_cache_0123456789abcdef0123", "app_cache_*", "app_cache_0123****"),
+    ("app_cache_0123456789abcdef0123", "*cache*", "app_****"), ("a:short", "*", "a:****"),
+  ])
+  func keysAreShownWithoutTheirIDs(_ key: String, _ pattern: String, _ shown: String) {
+    #expect(SessionSweep.masked(bytes(key), foundBy: bytes(pattern)) == shown)
+  }
+
   /// Walks of made-up replies: what a change of the master does.
   @Test func scanBeginsAgainAndCountsOnce() throws {
     var random = SeededGenerator(seed: 1)

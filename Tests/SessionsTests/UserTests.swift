@@ -237,4 +237,26 @@ import Testing
       #expect(try runner.run([bytes("GET"), new]).word == "answer")
     }
   }
+
+  /// The kept session is the user's own: it must outlive the logout on every master.
+  @Test func aRetryLeavesTheKeptSessionAlone() async throws {
+    try await withSessions { rig, runner in
+      let ids = try (0..<2).map { try runner.create("\($0)", "USER", "u") }
+      let epoch = runner.keys.epoch(ofUser: bytes("u"))
+      guard case .bulk(let former) = try runner.redis(bytes("GET"), epoch) else {
+        throw LabError.failed("no epoch")
+      }
+      runner.isConfirming = false
+      try runner.run([bytes("LOGOUTALL"), bytes("u"), bytes("EXCEPT"), ids[0]])
+      let denial = try #require(runner.last?.pendingDenials.first)
+      // As on a master that has not heard of it.
+      _ = try runner.redis(bytes("SET"), epoch, former, bytes("KEEPTTL"))
+      _ = try runner.redis(bytes("HSET"), try runner.sessionKey(ids[0]), bytes("epoch"), former)
+      runner.isConfirming = true
+      try runner.run(SessionOperation.retry(denial, SessionContext(rig.configuration)))
+      #expect(try runner.run([bytes("GET"), ids[0]]).word == "answer")
+      #expect(try runner.run([bytes("GET"), ids[1]]).word == "nil")
+      #expect(try runner.redis(bytes("GET"), epoch) != .bulk(former))
+    }
+  }
 }

@@ -23,6 +23,7 @@ struct OperatorSettingsTests {
 
   @Test(arguments: [
     "", "allow=read", "uid", "uid=", "uid=1 allow=everything", "uid=1 connections=0",
+    "uid=1 connections=9223372036854775807",
     "uid=1 databases=x", "uid=1 nonsense=1", "uid=1 bytes=1+2",
   ]) func noRule(text: String) { #expect(AccessRule(text) == nil) }
 

@@ -41,5 +41,5 @@ spec:
           volumeMounts: [{name: socket, mountPath: /run/holdfast}]
       volumes:
         - {name: socket, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
-        - {name: state, emptyDir: {sizeLimit: 1Mi}}
+        - {name: state, emptyDir: {sizeLimit: 32Mi}}
         - {name: secrets, secret: {secretName: redis, defaultMode: 0440}}

@@ -22,6 +22,7 @@ final class Reactor: EventLoop {
     var tasks: [@Sendable () -> Void] = []
     var timers: [Timer] = []
     var lastTimer: UInt64 = 0
+    /// The descriptor was written to, or will be in a moment, and was not read since.
     var isWoken = false
     var isStopped = false
   }
@@ -57,7 +58,9 @@ final class Reactor: EventLoop {
   // MARK: The thread
 
   private func run(_ poller: Poller, _ work: any ReactorWork) {
-    let alarm = Alarm(descriptor: wakeUp)
+    let alarm = Alarm(descriptor: wakeUp) { [state] in
+      state.withLockedValue { $0.isWoken = false }
+    }
     guard poller.add(wakeUp, alarm, .readable) != nil else { return }
     while true {
       let (timers, isStopped, next) = takeDue()
@@ -94,7 +97,6 @@ final class Reactor: EventLoop {
     let tasks = state.withLockedValue { state in
       let tasks = state.tasks
       if !tasks.isEmpty { state.tasks.removeAll(keepingCapacity: tasks.count <= 256) }
-      state.isWoken = false
       return tasks
     }
     for task in tasks { task() }
@@ -193,11 +195,17 @@ protocol ReactorWork {
 /// Resets the descriptor by which other threads wake this thread.
 private final class Alarm: Watcher {
   private let descriptor: CInt
+  private let onReset: () -> Void
 
-  init(descriptor: CInt) { self.descriptor = descriptor }
+  init(descriptor: CInt, onReset: @escaping () -> Void) {
+    self.descriptor = descriptor
+    self.onReset = onReset
+  }
 
+  /// The thread looks for tasks after this. Whoever has one from now on must write again.
   func ready(_ events: Readiness) {
     var count: eventfd_t = 0
     _ = eventfd_read(descriptor, &count)
+    onReset()
   }
 }

@@ -38,8 +38,7 @@ final class StreamSocket: Watcher {
   /// Nil once the socket is closed.
   private var owner: (any StreamOwner)?
   private var place: Poller.Place?
-  private var pending: [UInt8] = []
-  private var pendingOffset = 0
+  private var pending = UnsentBytes()
   private var isReading = true
   private var isAboveMark = false
   /// The owner has more bytes than the system took.
@@ -71,7 +70,7 @@ final class StreamSocket: Watcher {
   /// system says that it has reset the connection.
   var hasUnread: Bool { wasReset || !isSettled }
   /// Bytes that were written and that the system has not taken yet.
-  var unsentCount: Int { pending.count - pendingOffset }
+  var unsentCount: Int { pending.count }
 
   func ready(_ events: Readiness) {
     if events.contains(.writable) {
@@ -122,7 +121,7 @@ final class StreamSocket: Watcher {
     let sent = send(bytes)
     guard isOpen, sent < bytes.count else { return }
     let wasEmpty = pending.isEmpty
-    pending.append(contentsOf: bytes[sent...])
+    pending.append(UnsafeRawBufferPointer(rebasing: bytes[sent...]))
     noteKept(isFirst: wasEmpty)
   }
 
@@ -131,8 +130,7 @@ final class StreamSocket: Watcher {
     let sent = bytes.withUnsafeBytes { send($0) }
     guard isOpen, sent < bytes.count else { return }
     guard pending.isEmpty else { return bytes.withUnsafeBytes { write($0) } }
-    swap(&pending, &bytes)
-    pendingOffset = sent
+    pending = UnsentBytes(taking: &bytes, sentCount: sent)
     noteKept(isFirst: true)
   }
 
@@ -176,7 +174,7 @@ final class StreamSocket: Watcher {
 
   private func noteKept(isFirst: Bool) {
     if isFirst { updateInterest() }
-    if !isAboveMark, pending.count - pendingOffset > marks.high {
+    if !isAboveMark, pending.count > marks.high {
       isAboveMark = true
       owner?.writable(false)
     }
@@ -185,8 +183,7 @@ final class StreamSocket: Watcher {
   /// Ends the connection. The owner is told by the next event, as at the end of reading.
   private func fail() {
     wasReset = true
-    pending = []
-    pendingOffset = 0
+    pending = UnsentBytes()
     shutdown(descriptor, CInt(SHUT_RDWR))
     isReading = true
     updateInterest()
@@ -194,22 +191,11 @@ final class StreamSocket: Watcher {
 
   private func flush() {
     guard isOpen, !pending.isEmpty else { return }
-    let sent = pending.withUnsafeBytes {
-      sendNow(UnsafeRawBufferPointer(rebasing: $0[pendingOffset...]))
-    }
-    guard let sent else { return fail() }
-    pendingOffset += sent
-    if pendingOffset == pending.count {
-      // An idle connection holds no buffer.
-      pending = []
-      pendingOffset = 0
-      updateInterest()
-    } else if pendingOffset > 1 << 20 {
-      pending.removeFirst(pendingOffset)
-      pendingOffset = 0
-    }
+    guard let sent = pending.withUnsafeBytes({ sendNow($0) }) else { return fail() }
+    pending.removeFirst(sent)
+    if pending.isEmpty { updateInterest() }
     owner?.sent(left: unsentCount)
-    if isAboveMark, pending.count - pendingOffset < marks.low {
+    if isAboveMark, pending.count < marks.low {
       isAboveMark = false
       owner?.writable(true)
     }
@@ -242,7 +228,7 @@ final class StreamSocket: Watcher {
     self.place = nil
     owner = nil
     poller.remove(place, descriptor)
-    return (descriptor, Array(pending[pendingOffset...]))
+    return (descriptor, pending.withUnsafeBytes { Array($0) })
   }
 
   /// Closes at once. `isAborted`: with linger 0, so that unsent bytes are dropped.
@@ -250,7 +236,7 @@ final class StreamSocket: Watcher {
     guard let place else { return }
     self.place = nil
     owner = nil
-    pending = []
+    pending = UnsentBytes()
     poller.forget(place)
     if isAborted {
       var option = linger(l_onoff: 1, l_linger: 0)

@@ -4,8 +4,8 @@ import Sessions
 /// The file that keeps denials across a restart, a line for each. It has no session ids, and only
 /// the daemon's user can read it.
 ///
-/// A line is the user's epoch (three parts of hex, or `-`), then the ended sessions: entries in
-/// hex, or `h` and a handle.
+/// A line is the epoch of a user (three or four parts of hex, or `-`), then what has ended: entries
+/// in hex, or `h` and a handle.
 struct DenialFile: Sendable {
   /// The result of writing a list.
   enum Outcome: Sendable, Equatable {
@@ -82,7 +82,8 @@ struct DenialFile: Sendable {
   ) -> (line: [UInt8], missing: Int) {
     var line: [UInt8] = []
     if let epoch = denial.epoch {
-      for part in [epoch.user, epoch.former, epoch.current] {
+      let spared = epoch.spared.isEmpty ? [] : [epoch.spared]
+      for part in [epoch.user, epoch.former, epoch.current] + spared {
         line += hex(part)
         line.append(colon)
       }
@@ -112,9 +113,11 @@ struct DenialFile: Sendable {
     var denial = PendingDenial(members: [])
     if !first.elementsEqual([nothing]) {
       let parts = first.split(separator: colon, omittingEmptySubsequences: false).map(bytes)
-      guard parts.count == 3, let user = parts[0], let former = parts[1], let current = parts[2]
+      guard 3...4 ~= parts.count, let user = parts[0], let former = parts[1],
+        let current = parts[2], let spared = parts.count == 4 ? parts[3] : []
       else { return nil }
-      denial.epoch = PendingDenial.Epoch(user: user, former: former, current: current)
+      denial.epoch = PendingDenial.Epoch(
+        user: user, former: former, current: current, spared: spared)
     }
     for word in words.dropFirst() {
       if word.first == handleMark {

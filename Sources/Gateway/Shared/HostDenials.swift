@@ -26,9 +26,11 @@ final class HostDenials: Sendable {
 
   /// The pause before a failed write is tried again, even if nothing changes.
   private static let retryMilliseconds = 5_000
-  /// The pause after a write, as a multiple of the write's duration, within bounds.
+  /// The pause after a write, as a multiple of the write's duration, within bounds. It grows with
+  /// the list too, which is written as a whole.
   private static let restFactor = 4
-  private static let restMilliseconds = 10...1_000
+  private static let denialsPerRestMillisecond = 4
+  private static let restMilliseconds = 10...5_000
 
   private let state = NIOLockedValueBox(State())
   /// Never a shard's thread: a disk may be slow.
@@ -127,7 +129,9 @@ final class HostDenials: Sendable {
     let isWritten = write()
     let took = Int((DispatchTime.now().uptimeNanoseconds - began) / 1_000_000)
     let bounds = Self.restMilliseconds
-    let rest = min(max(took * Self.restFactor, bounds.lowerBound), bounds.upperBound)
+    let count = state.withLockedValue { $0.denials.count }
+    let wanted = max(took * Self.restFactor, count / Self.denialsPerRestMillisecond)
+    let rest = min(max(wanted, bounds.lowerBound), bounds.upperBound)
     queue.asyncAfter(
       deadline: .now() + .milliseconds(isWritten ? rest : Self.retryMilliseconds)
     ) { self.writeOnAndOn() }
@@ -178,6 +182,8 @@ private struct DenialList {
   private var last: UInt64 = 0
   /// No denial with a smaller number is there.
   private var oldest: UInt64 = 1
+
+  var count: Int { byNumber.count }
 
   /// The oldest first.
   var all: [PendingDenial] { byNumber.sorted { $0.key < $1.key }.map(\.value) }

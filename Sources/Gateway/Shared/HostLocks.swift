@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import Glibc
 import NIOConcurrencyHelpers
 import NIOCore
 import Proxy
@@ -31,10 +32,12 @@ final class HostLocks: Sendable {
 
   // MARK: Events
 
-  func ask(_ ask: HostAsk, from index: Int) {
-    let client = LockClient(
+  /// - Parameter isInherited: Whether the process that has connected is gone: another one speaks.
+  func ask(_ ask: HostAsk, isInherited: Bool, from index: Int) {
+    var client = LockClient(
       connection: Self.key(ask.client, index), position: ask.position,
       process: ask.peer?.processKey, pid: ask.peer?.pid ?? 0, uid: ask.peer?.uid ?? 0)
+    client.isInherited = isInherited || Self.isGone(client)
     change(near: index) { table, now, random in
       table.execute(ask.arguments, of: client, nowMilliseconds: now, random: &random)
     }
@@ -47,10 +50,23 @@ final class HostLocks: Sendable {
   }
 
   func driverTook(_ lock: HeldLock, _ id: ClientID, _ peer: Peer?, from index: Int) {
+    // No answer of this connection has given the lock.
     let client = LockClient(
-      connection: Self.key(id, index), position: 0, process: peer?.processKey,
+      connection: Self.key(id, index), position: .max, process: peer?.processKey,
       pid: peer?.pid ?? 0, uid: peer?.uid ?? 0)
-    change(near: index) { table, _, _ in table.driverTook(lock, client) }
+    change(near: index) { table, now, random in
+      if Self.isGone(client), !lock.isConnectionScope {
+        table.holderGone(lock, client, nowMilliseconds: now, random: &random)
+      } else {
+        table.driverTook(lock, client)
+      }
+    }
+  }
+
+  /// Whether a process has ended before it could be watched. One in another pid namespace has no id
+  /// here.
+  private static func isGone(_ client: LockClient) -> Bool {
+    client.process == nil && client.pid > 0 && kill(client.pid, 0) != 0 && errno == ESRCH
   }
 
   func held(by id: ClientID, from index: Int) -> [HeldLock] {

@@ -64,6 +64,7 @@ final class ProcessWatch: Sendable {
         }
         // The process id is in use again before the end of its first process was noticed.
         state.replaced[known.key] = known.descriptor
+        state.byPID[pid] = nil
       }
       guard state.pids.count < countMax else { return nil }
       let descriptor = holdfast_open_process(pid, 0)

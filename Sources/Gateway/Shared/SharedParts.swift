@@ -33,4 +33,10 @@ struct SharedParts: Sendable {
     placement = Placement(shardCount: configuration.shards)
     figures = HostFigures(shardCount: configuration.shards)
   }
+
+  /// Passes a lock's command on. If the process that has connected is gone, another one speaks.
+  func askForLock(_ ask: HostAsk, from index: Int) {
+    let isInherited = ask.peer?.processKey.map { processes.pid(of: $0) == nil } ?? false
+    locks.ask(ask, isInherited: isInherited, from: index)
+  }
 }

@@ -15,13 +15,14 @@ extension Console {
   /// cannot see from inside of its unit: how long it may take to stop, and the networks that it may
   /// talk to.
   func doctor(_ words: [String]) async -> RESPValue {
-    var facts = Self.facts(daemon.live.current)
+    var facts = await daemon.monitor.examine()
+    facts.look(at: daemon.live.current)
     var words = words[...]
     if words.first?.uppercased() == "STOP", let milliseconds = words.dropFirst().first {
       facts.stopMilliseconds = Int64(milliseconds)
       words = words.dropFirst(2)
     }
-    facts.outage = Self.outage(await daemon.monitor.status())
+    facts.outage = Self.outage(daemon.monitor.status)
     facts.troubles = daemon.troubles.all.map {
       DeploymentFacts.Trouble(part: $0.part, text: $0.text, advice: $0.advice)
     }
@@ -31,20 +32,13 @@ extension Console {
       }
       facts.allowedNetworks = Array(words.dropFirst())
     }
-    facts.refusedDatabases = daemon.gateway.refusedDatabases.map {
+    facts.refusedDatabases = daemon.refusedDatabases.map {
       .init($0.number, reason: $0.reason)
     }
-    facts.perUserMax = daemon.live.current.gateway.proxy.sessions.perUserMax
     facts.largestUserSessions = await largestUserSessions()
     let clients = (try? await daemon.gateway.connections()) ?? []
     facts.unseenClients = clients.count { $0.peer?.pid == 0 }
-    for report in await daemon.monitor.examine() {
-      if report.isSentinel {
-        facts.sentinels.append(Self.server(report))
-      } else {
-        facts.nodes.append(Self.server(report))
-      }
-    }
+    facts.areReplicasKnown = daemon.monitor.status.areReplicasKnown
     // The last row is no finding: it says what was asked.
     let scope = RESPValue.fields([
       ("severity", .text("ok")), ("code", .text("asked")), ("subject", .text("")),
@@ -55,12 +49,12 @@ extension Console {
 
   /// The sessions of the user who has the most; 0 where Redis cannot be asked.
   private func largestUserSessions() async -> Int64 {
-    guard case .serving = await daemon.monitor.status().view.state else { return 0 }
+    guard case .serving = daemon.monitor.status.view.state else { return 0 }
     let answer = try? await daemon.gateway.ask(["SESSION.STATS", "ACTIVE"])
     return answer?.dictionary?["largest_user"]?.integerValue ?? 0
   }
 
-  private static func outage(_ status: MonitorStatus) -> DeploymentFacts.Outage? {
+  private static func outage(_ status: TrackerStatus) -> DeploymentFacts.Outage? {
     let since = status.availability.sinceMilliseconds ?? SentinelMonitor.nowMilliseconds
     let seconds = (SentinelMonitor.nowMilliseconds - since) / 1000
     switch status.view.state {
@@ -68,41 +62,6 @@ extension Console {
     case .waiting(let reason), .hopeless(let reason):
       return DeploymentFacts.Outage(reason: reason, seconds: seconds)
     }
-  }
-
-  private static func facts(_ settings: Settings) -> DeploymentFacts {
-    var facts = DeploymentFacts()
-    facts.masterName = settings.redis.address == nil ? settings.sentinel.master : nil
-    facts.waitMilliseconds = settings.gateway.proxy.waitMilliseconds
-    facts.drainMilliseconds = settings.drainMilliseconds
-    facts.isHastened = settings.haste != .never
-    facts.isDurabilityReplicated = settings.durability.mode == .replicated
-    facts.isRedisEncrypted = settings.redis.tls.enabled
-    facts.isAuthenticated = settings.redis.passwordFile != nil
-    facts.look(at: settings)
-    return facts
-  }
-
-  private static func server(_ report: ServerReport) -> DeploymentFacts.Server {
-    var server = DeploymentFacts.Server(host: report.address.host, port: report.address.port)
-    server.failure = report.failure
-    server.info = report.info
-    server.settings = report.settings
-    server.skewMilliseconds = report.skewMilliseconds
-    server.settingsRefusal = report.settingsRefusal
-    server.isOpen = report.isOpen
-    server.hasMasterPassword = report.hasMasterPassword
-    server.quorumRefusal = report.quorumRefusal
-    server.certificateDaysLeft = report.certificateEnd.map { DeploymentFacts.daysLeft(until: $0) }
-    switch report.permissions {
-    case nil: break
-    case .asked(let missing, let absent, let mayPublishAsSentinel):
-      server.missingPermissions = missing
-      server.absentCommands = absent
-      server.mayPublishAsSentinel = mayPublishAsSentinel
-    case .notAsked(let reason): server.permissionsNotAsked = reason
-    }
-    return server
   }
 
   private static func row(_ finding: Finding) -> RESPValue {

@@ -1,17 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
+import Failover
 import Gateway
 import Glibc
 import NIOSSL
 import Proxy
+import Sessions
 import Settings
 
 extension DeploymentFacts {
   /// Descriptors beside those of clients: links to Redis, sentinels, logs, certificates.
   private static let otherDescriptors = 200
 
-  /// What this host's files and limits say.
+  /// What this host's settings, files and limits say.
   mutating func look(at settings: Settings) {
+    masterName = settings.redis.address == nil ? settings.sentinel.master : nil
+    seedCount = Set(settings.sentinel.addresses).count
+    waitMilliseconds = settings.gateway.proxy.waitMilliseconds
+    perUserMax = settings.gateway.proxy.sessions.perUserMax
+    drainMilliseconds = settings.drainMilliseconds
+    isHastened = settings.haste != .never
+    isDurabilityReplicated = settings.durability.mode == .replicated
+    isRedisEncrypted = settings.redis.tls.enabled
+    isAuthenticated = settings.redis.passwordFile != nil
     descriptorsMax = OpenFiles.countMax
     descriptorsNeeded = settings.gateway.proxy.clientsMax + Self.otherDescriptors
     memoryBytesMax = HostLimits.memoryBytesMax
@@ -32,12 +43,7 @@ extension DeploymentFacts {
       guard let path, let ends = try? NIOSSLCertificate.fromPEMFile(path).map(\.notValidAfter),
         let end = key.hasSuffix("caFile") ? ends.max() : ends.min()
       else { return nil }
-      return NamedFile(key: key, path: path, daysLeft: Self.daysLeft(until: end))
+      return NamedFile(key: key, path: path, daysLeft: Self.daysLeft(until: end, now: time(nil)))
     }
-  }
-
-  /// Whole days until a moment in seconds since 1970; below 0 where it is past.
-  static func daysLeft(until end: Int) -> Int {
-    Int((Double(end - time(nil)) / 86_400).rounded(.down))
   }
 }

@@ -86,7 +86,7 @@ extension Snapshot {
   /// When the present state, with a master or without one, began.
   private var sinceMilliseconds: Int64? { monitor.availability.sinceMilliseconds }
 
-  private static func row(_ sentinel: MonitorStatus.Sentinel) -> RESPValue {
+  private static func row(_ sentinel: TrackerStatus.Sentinel) -> RESPValue {
     .fields([
       ("address", .text("\(sentinel.address)")), ("id", sentinel.id.map { .text($0) } ?? .null),
       ("reachable", .boolean(sentinel.isReachable)),
@@ -102,7 +102,7 @@ extension Snapshot {
       ("address", .text("\(replica.address)")), ("promotable", .boolean(replica.isPromotable)),
       ("linked", .boolean(replica.isFollowing)), ("priority", .count(replica.priority)),
       ("offset", .integer(Int64(clamping: replica.offset))),
-      ("behind-bytes", .integer(behindBytes(replica))),
+      ("behind-bytes", behindBytes(replica).map { .integer($0) } ?? .null),
     ])
   }
 

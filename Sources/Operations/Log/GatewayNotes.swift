@@ -80,6 +80,8 @@ extension JournalEvent {
       self.init(
         .masterRefuses, "the master answers, and refuses: \(reason)",
         fields: [("HOLDFAST_REASON", reason)])
+    case .masterAccepts:
+      self.init(.masterAccepts, "the master has refused nothing for a minute")
     case .poolExhausted(let leased):
       self.init(
         .poolExhausted,

@@ -42,7 +42,7 @@ extension JournalEvent {
 
   private static func fields(_ note: TrackerNote) -> [(String, String)] {
     switch note {
-    case .masterSwitched(let old, let new, let epoch, let generation, let evidence):
+    case .masterSwitched(let old, let new, let epoch, _, let generation, let evidence):
       [
         ("HOLDFAST_OLD_MASTER", old.map { "\($0)" } ?? ""), ("HOLDFAST_MASTER", "\(new)"),
         ("HOLDFAST_EPOCH", "\(epoch)"), ("HOLDFAST_GENERATION", "\(generation)"),
@@ -62,7 +62,8 @@ extension JournalEvent {
       .sentinelLost(let sentinel, _), .sentinelBack(let sentinel), .tilt(let sentinel, _),
       .masterNameUnknown(let sentinel):
       [("HOLDFAST_SENTINEL", "\(sentinel)")]
-    case .generationConfirmed(let generation): [("HOLDFAST_GENERATION", "\(generation)")]
+    case .generationConfirmed(let generation, let epoch):
+      [("HOLDFAST_GENERATION", "\(generation)"), ("HOLDFAST_EPOCH", "\(epoch)")]
     case .quorumLost(let alive, let needed), .quorumRestored(let alive, let needed):
       [("HOLDFAST_SENTINELS_ALIVE", "\(alive)"), ("HOLDFAST_SENTINELS_NEEDED", "\(needed)")]
     case .sentinelsDisagree(let epoch, let masters):

@@ -46,7 +46,7 @@ extension EventLog {
       troubles.begin(
         key, message,
         advice: "Put files in place that can be read and belong together; they are used within "
-          + "seconds. A restart before that fails.")
+          + "seconds. A restart needs those that the settings name then.")
       post(
         JournalEvent(
           .secretsRefused, message,

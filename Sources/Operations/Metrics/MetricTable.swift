@@ -129,6 +129,12 @@ extension Metric {
     .gauge("holdfast_databases_refused", "Databases that settings name and Redis refuses.") {
       $0.refusedDatabases.count
     },
+    .gauge(
+      "holdfast_master_refuses",
+      "1 where Redis has refused requests in the last minute: a full memory or disk, or a script."
+    ) { snapshot in
+      snapshot.counts.trouble?.isRecent(atMilliseconds: snapshot.nowMilliseconds) == true ? 1 : 0
+    },
   ]
 
   private static let failures: [Metric] = [
@@ -234,10 +240,10 @@ extension Metric {
     },
     Metric(
       name: "holdfast_replica_behind_bytes", kind: .gauge,
-      help: "How far a replica is behind the furthest one, as sentinels say every ten seconds."
+      help: "How far a replica is behind, as sentinels say every ten seconds."
     ) { snapshot in
-      snapshot.monitor.replicas.map {
-        Sample(snapshot.behindBytes($0), ("replica", "\($0.address)"))
+      snapshot.monitor.replicas.compactMap { replica in
+        snapshot.behindBytes(replica).map { Sample($0, ("replica", "\(replica.address)")) }
       }
     },
   ]
@@ -267,6 +273,10 @@ extension Metric {
       "holdfast_possibly_lost_writes_total",
       "Acknowledged writes that failovers may have lost."
     ) { UInt64($0.failovers.possiblyLostCount) },
+    .counter(
+      "holdfast_failovers_lossy_total",
+      "How often the master has changed to one that lacks writes, or may."
+    ) { UInt64($0.failovers.lossyCount) },
   ]
 
   private static let sessions: [Metric] = [

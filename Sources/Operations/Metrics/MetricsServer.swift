@@ -18,7 +18,7 @@ package struct MetricsServer: Service {
   private let group: any EventLoopGroup
 
   private static let connectionsMax = 32
-  private let openCount = OpenCount()
+  private let connections = OpenConnections()
   private static let retryPause = Duration.seconds(3)
   private static let key = "metrics.listen"
 
@@ -83,10 +83,9 @@ package struct MetricsServer: Service {
     let bootstrap = ServerBootstrap(group: group)
       .serverChannelOption(.backlog, value: Int32(Self.connectionsMax))
       .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-      .childChannelInitializer { [access, daemon, openCount] channel in
+      .childChannelInitializer { [access, daemon, connections] channel in
         // A limit of its own, so that scrapers cannot use up the descriptors that apps need.
-        guard openCount.begin(atMost: Self.connectionsMax) else { return channel.close() }
-        channel.closeFuture.whenComplete { _ in openCount.end() }
+        guard connections.add(channel, atMost: Self.connectionsMax) else { return channel.close() }
         return channel.eventLoop.makeCompletedFuture {
           if let tls = access.tls {
             try channel.pipeline.syncOperations.addHandler(NIOSSLServerHandler(context: tls()))
@@ -113,18 +112,36 @@ package struct MetricsServer: Service {
   }
 }
 
-/// Counts open connections.
-private final class OpenCount: Sendable {
-  private let count = Atomic(0)
-
-  /// Counts one more; false where there are `most` already.
-  func begin(atMost most: Int) -> Bool {
-    guard count.add(1, ordering: .relaxed).newValue > most else { return true }
-    end()
-    return false
+/// The open connections.
+private final class OpenConnections: Sendable {
+  private struct State {
+    /// Those that are served, the oldest first.
+    var served: [any Channel] = []
+    /// Those that are closing too: TLS takes its time.
+    var count = 0
   }
 
-  func end() { count.subtract(1, ordering: .relaxed) }
+  private let state = Mutex(State())
+
+  /// Adds one. Where there are `most` already, the oldest is closed: it is the likeliest of those
+  /// that ask nothing. False: there is no room while so many are closing.
+  func add(_ channel: any Channel, atMost most: Int) -> Bool {
+    let (isRoom, oldest) = state.withLock { state -> (Bool, (any Channel)?) in
+      guard state.count < 2 * most else { return (false, nil) }
+      state.count += 1
+      state.served.append(channel)
+      return (true, state.served.count > most ? state.served.removeFirst() : nil)
+    }
+    guard isRoom else { return false }
+    oldest?.close(promise: nil)
+    channel.closeFuture.whenComplete { [self] _ in
+      state.withLock { state in
+        state.count -= 1
+        state.served.removeAll { $0 === channel }
+      }
+    }
+    return true
+  }
 }
 
 /// One connection of a scraper.
@@ -153,6 +170,8 @@ private final class MetricsHandler: ChannelInboundHandler {
   }
 
   private func answer(_ context: ChannelHandlerContext, _ head: HTTPRequestHead) {
+    // A client that asks on and reads nothing would fill the memory.
+    guard context.channel.isWritable else { return context.close(promise: nil) }
     guard access.admits(head.headers) else {
       return send(context, head, WebAnswer(401, "give the password of metrics.passwordFile\n"))
     }
@@ -186,12 +205,12 @@ private final class MetricsHandler: ChannelInboundHandler {
       head.headers.add(name: "www-authenticate", value: "Basic realm=\"holdfastd\"")
     }
     head.headers.add(name: "content-length", value: "\(body.readableBytes)")
-    if !request.isKeepAlive { head.headers.add(name: "connection", value: "close") }
+    let isLast = !request.isKeepAlive || answer.code == 401
+    if isLast { head.headers.add(name: "connection", value: "close") }
     context.write(wrapOutboundOut(.head(head)), promise: nil)
     if request.method != .HEAD {
       context.write(wrapOutboundOut(.body(.byteBuffer(body))), promise: nil)
     }
-    let isLast = !request.isKeepAlive
     context.writeAndFlush(wrapOutboundOut(.end(nil))).assumeIsolated().whenComplete { _ in
       if isLast { context.close(promise: nil) }
     }

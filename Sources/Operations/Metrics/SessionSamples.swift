@@ -35,18 +35,19 @@ final class SessionSamples: Sendable {
   /// scans.
   private static let sharedKey = "holdfast:keys-without-ttl"
 
-  /// A scan that takes longer is taken for abandoned, and another host may begin one.
-  private static let scanSecondsMax = 6 * 3600
+  /// A part of a scan takes so long at most. Without another one soon, the scan is taken for
+  /// abandoned, and another host may begin one.
+  private static let partSeconds = 300
+  private static let abandonedSeconds = 600
 
   /// Scans the whole database of sessions, at the rate of `sessions.scanKeysPerSecond`, if no host
   /// has done so lately. Many hosts are often started at once, and Redis is one for all.
   func lookForKeysWithoutTTL(_ gateway: Gateway) async {
     let lifetime = "\(SampleService.sweepEverySeconds)"
-    let begin = ["SET", Self.sharedKey, "scanning", "NX", "EX", "\(Self.scanSecondsMax)"]
+    let mark = ["SET", Self.sharedKey, "scanning", "EX", "\(Self.abandonedSeconds)"]
     var count: Int64?
-    if (try? await gateway.ask(begin))?.text == "OK" {
-      let answer = try? await gateway.ask(["SESSION.SWEEP", "DRYRUN"])
-      count = answer?.dictionary?["without_ttl"]?.integerValue
+    if (try? await gateway.ask(mark + ["NX"]))?.text == "OK" {
+      count = await countWithoutTTL(gateway, mark)
       // After a failure the key is deleted, so that another host may try.
       let end = count.map { ["SET", Self.sharedKey, "\($0)", "EX", lifetime] }
       _ = try? await gateway.ask(end ?? ["DEL", Self.sharedKey])
@@ -54,6 +55,20 @@ final class SessionSamples: Sendable {
       count = (try? await gateway.ask(["GET", Self.sharedKey]))?.text.flatMap { Int64($0) }
     }
     state.withLock { $0.withoutTTL = count ?? $0.withoutTTL }
+  }
+
+  /// Scans part by part, and renews the mark in between. Nil: it has failed.
+  private func countWithoutTTL(_ gateway: Gateway, _ mark: [String]) async -> Int64? {
+    var (count, cursor): (Int64, String) = (0, "0")
+    repeat {
+      let sweep = ["SESSION.SWEEP", "DRYRUN", "FOR", "\(Self.partSeconds)", "CURSOR", cursor]
+      guard let answer = (try? await gateway.ask(sweep))?.dictionary,
+        let found = answer["without_ttl"]?.integerValue, let next = answer["cursor"]?.text
+      else { return nil }
+      (count, cursor) = (count + found, next)
+      _ = try? await gateway.ask(mark)
+    } while cursor != "0"
+    return count
   }
 }
 

@@ -39,7 +39,7 @@ package actor Reloader {
     do {
       let change = try noting { try live.readDifference() }
       troubles.end(Self.part)
-      let readAgain = try readSecretsAgain()
+      let readAgain = try readSecretsAgain(besides: change.restart)
       try noting { try apply(change.effective) }
       live.adopt(change.effective)
       tell(change, readAgain, asker)
@@ -77,9 +77,15 @@ package actor Reloader {
 
   /// Reads changed files, and returns the keys whose files have changed since the last reload.
   /// Changed files are also read without a reload, a little later.
-  private func readSecretsAgain() throws -> [String] {
+  ///
+  /// - Parameter renamed: Keys that name other files after a restart: those in use may be gone.
+  private func readSecretsAgain(besides renamed: [String]) throws -> [String] {
     let new = Self.states(of: files)
-    for one in files { try one.readAgain() }
+    for one in files {
+      do {
+        try one.readAgain()
+      } catch  where renamed.contains(where: { $0.hasPrefix(one.key) }) {}
+    }
     defer { states = new }
     return new.keys.filter { new[$0] != states[$0] }.sorted()
   }

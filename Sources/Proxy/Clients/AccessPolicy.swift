@@ -51,8 +51,9 @@ public struct AccessPolicy: Sendable, Equatable {
   /// Without rules, and without administrators.
   public init() {}
 
-  /// Whether a rule names a group, so that a client's groups must be known when it connects.
-  public var needsGroups: Bool { rules.contains { !$0.gids.isEmpty } }
+  /// Whether a client's groups must be known when it connects: a rule names one, or is full for all
+  /// but administrators.
+  public var needsGroups: Bool { rules.contains { !$0.gids.isEmpty || $0.connectionsMax != nil } }
 
   /// The index of the rule for a client; nil where no rule names it.
   public func rule(for peer: Peer?, groups: [UInt32]) -> Int? {

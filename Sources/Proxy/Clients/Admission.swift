@@ -46,7 +46,7 @@ struct Admission {
       processCounts[process, default: 1] -= 1
       if processCounts[process] == 0 { processCounts[process] = nil }
     }
-    ruled(client.rule, by: -1)
+    count(client, for: nil)
     leaving.remove(client.id)
     surplus.removeAll { $0 == client.id }
     if client.isLocked, !client.isSurplus { unlocked(client.entrance) }
@@ -58,12 +58,16 @@ struct Admission {
     return processCounts[process, default: 0] > placesMax - placesMax / Self.sharePart
   }
 
-  /// Counts one client more, or less, for a rule with a limit. Returns how many there are.
-  @discardableResult
-  mutating func ruled(_ rule: AccessPolicy.Rule?, by change: Int) -> Int {
-    guard let rule, rule.connectionsMax != nil else { return 0 }
-    ruleCounts[rule.text, default: 0] += change
-    return ruleCounts[rule.text, default: 0]
+  /// Counts a client for this rule, and no more for another one; nil: for none.
+  mutating func count(_ client: Client, for rule: AccessPolicy.Rule?) {
+    if let former = client.countedRule { ruleCounts[former.text, default: 1] -= 1 }
+    client.countedRule = rule
+    if let rule { ruleCounts[rule.text, default: 0] += 1 }
+  }
+
+  /// Whether a rule has as many connections as it allows, or more.
+  func isFull(_ rule: AccessPolicy.Rule) -> Bool {
+    rule.connectionsMax.map { ruleCounts[rule.text, default: 0] >= $0 } ?? false
   }
 
   mutating func toldToGo(_ id: ClientID) { leaving.insert(id) }

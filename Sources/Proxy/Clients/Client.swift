@@ -145,11 +145,15 @@ public final class Client {
   var keysScan: KeysScan?
   /// What it may do; nil: all but administration.
   var rule: AccessPolicy.Rule?
+  /// The rule whose connections it is one of; nil: of none, as it has no place.
+  var countedRule: AccessPolicy.Rule?
   /// How many commands without a reply it may have, and how many bytes they may take.
   var requestsMax: Int
   var bytesMax: Int
   /// Commands it has sent.
   var commandCount: UInt64 = 0
+  /// `HOLDFAST.DURABILITY` has set its durability: other settings do not change that.
+  var hasOwnDurability = false
   /// It has asked for a lock.
   var hasLocks = false
   /// Every event of the daemon is pushed to it.
@@ -212,7 +216,7 @@ public final class Client {
       input.removeAll(keepingCapacity: input.capacity <= 16 << 10)
       inputOffset = 0
     } else if inputOffset > 64 << 10 && inputOffset > input.count / 2 {
-      input.removeFirst(inputOffset)
+      input.releaseFirst(inputOffset)
       inputOffset = 0
     }
   }

@@ -7,7 +7,7 @@ extension Client {
   func mayBeHandedOver(_ configuration: ProxyConfiguration) -> Bool {
     entrance == .socket && !configuration.guarded.contains(.socket) && !isSurplus && !isClosed
       && !hasInputEnded && !isInputEnding && !isWatcher && replyMode == .on
-      && durability == configuration.durability && pinned.isUntouched
+      && !hasOwnDurability && pinned.isUntouched
       && inputCount <= ConnectionState.inputBytesMax && (0...65_535).contains(database)
   }
 }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import DequeModule
 
 /// Keeps one client's replies in the order of its commands, also where some come from Redis and
 /// others from the daemon.
@@ -12,6 +13,8 @@ struct ReplyOrder {
   private(set) var answered: UInt64 = 0
   /// Replies that came before their turn, by rising position.
   private var held: [(position: UInt64, reply: [UInt8])] = []
+  /// Messages, each with the position of the reply that Redis gave before it.
+  private var messages: Deque<(position: UInt64, bytes: [UInt8])> = []
 
   var isSettled: Bool { issued == answered }
   var outstanding: Int { Int(issued - answered) }
@@ -38,14 +41,35 @@ struct ReplyOrder {
     guard position == answered else { return hold(position, Array(reply)) }
     output.append(contentsOf: reply)
     answered += 1
+    if !messages.isEmpty { releaseMessages(into: &output) }
     var due = 0
     while due < held.count, held[due].position == answered {
       output.append(contentsOf: held[due].reply)
       answered += 1
+      releaseMessages(into: &output)
       heldBytes -= held[due].reply.count
       due += 1
     }
     if due > 0 { held.removeFirst(due) }
+  }
+
+  /// Keeps a message until the replies before it are given. False: they are, and it may go now.
+  ///
+  /// - Parameter position: The last reply that is held elsewhere; nil: none is.
+  mutating func append(message: UnsafeRawBufferPointer, behind position: UInt64?) -> Bool {
+    guard let last = [position, held.last?.position].compactMap({ $0 }).max(), last >= answered
+    else { return false }
+    messages.append((last, Array(message)))
+    heldBytes += message.count
+    return true
+  }
+
+  private mutating func releaseMessages(into output: inout [UInt8]) {
+    while let first = messages.first, first.position < answered {
+      output.append(contentsOf: first.bytes)
+      heldBytes -= first.bytes.count
+      messages.removeFirst()
+    }
   }
 
   private mutating func hold(_ position: UInt64, _ reply: [UInt8]) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
+import Failover
 
 /// What became of a command that a client has sent.
 enum Taken: Equatable {
@@ -11,6 +12,19 @@ enum Taken: Equatable {
   case wait(Client.Block)
 }
 
+/// This thread had no turn for a while: another master may have taken over.
+struct Doubt {
+  let sinceMilliseconds: Int64
+  /// Whether it certainly stood still: then nothing is sent before the control plane has looked.
+  /// Else replies to writes wait for a moment.
+  let isStandstill: Bool
+  /// When the control plane was told of it last.
+  var toldMilliseconds: Int64
+
+  /// Whether what the control plane says is newer than the doubt.
+  func isAnswered(by view: MasterView) -> Bool { view.heardMilliseconds >= sinceMilliseconds }
+}
+
 /// Which client waits for what. Nothing else writes ``Client/block``.
 struct Waiting {
   /// Clients by what they wait for, in the order they came. Some may have stopped waiting.
@@ -20,9 +34,10 @@ struct Waiting {
   private var resumable: [ClientID] = []
   /// Clients whose password is not answered yet.
   var guesses = GuessQueue()
-  /// When the control plane was asked last to look at the master, as this thread stood still; nil:
-  /// it has looked.
-  var doubtToldMilliseconds: Int64?
+  /// What the control plane still has to answer.
+  var doubt: Doubt?
+  /// This thread had no turn for a while, and has sent no write since.
+  var hasOldNews = false
   /// When the daemon began to stop; nil: it is not stopping.
   private(set) var drainBeganMilliseconds: Int64?
   /// How many more clients the next daemon takes over.

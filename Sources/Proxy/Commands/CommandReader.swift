@@ -37,6 +37,21 @@ struct CommandReader {
     index(of: command).map { table.facts($0).isWrite } ?? true
   }
 
+  /// Whether a null reply says that a command has written nothing. It may also be the old value of
+  /// what was written, or whatever a script returns.
+  func writesNothingWhereNull(_ command: [UInt8]) -> Bool {
+    withArguments(command) { arguments in
+      guard let index = table.find(arguments), table.facts(index).rule != .script else {
+        return false
+      }
+      return switch table[index].name {
+      case "GETSET": false
+      case "SET": !(3..<max(3, arguments.count)).contains { arguments.matches($0, "GET") }
+      default: true
+      }
+    }
+  }
+
   func isScript(_ command: [UInt8]) -> Bool {
     index(of: command).map { table.facts($0).rule == .script } ?? false
   }

@@ -15,12 +15,17 @@ enum ServerReply: Equatable {
   /// Not executed: this script is not loaded.
   case noScript
 
+  /// Whether a reply is null, in either version of the protocol.
+  static func isNull(_ reply: UnsafeRawBufferPointer) -> Bool {
+    reply.first == UInt8(ascii: "_") || reply.starts(with: "$-1".utf8)
+      || reply.starts(with: "*-1".utf8)
+  }
+
   /// Reads the first words of an error frame. They are from Redis 7.0 (`server.c`,
   /// `createSharedObjects`); Valkey writes its own name in them.
   ///
   /// - Parameter isScript: Whether the command runs a script. A script may return any words, also
-  ///   those of Redis' own errors. Only an error from before the script runs, or a write that a
-  ///   replica refused, means that nothing was executed.
+  ///   those of Redis' own errors (``isRaised(_:)``).
   static func read(_ frame: UnsafeRawBufferPointer, isScript: Bool) -> ServerReply {
     guard let text = errorText(frame) else { return .passThrough }
     func begins(_ word: StaticString) -> Bool { starts(text, with: word) }
@@ -32,11 +37,29 @@ enum ServerReply: Equatable {
       if begins("UNBLOCKED force") { return .demoted }
       if begins("UNBLOCKED client unblocked") { return .unblocked }
     }
-    // An error with " script: <digest>, on @user_script" comes from a script that may have written
-    // before.
-    if refusal(text) != nil { return contains(text, " script: ") ? .passThrough : .tryLater }
+    if refusal(text) != nil || isScript && refusal(unwrapped(text)) != nil { return .tryLater }
     if begins("NOSCRIPT No matching script") { return .noScript }
     return .passThrough
+  }
+
+  /// Whether an error has ended a script, and was not returned by it. Redis refuses a script's
+  /// first write, or none (`script.c`, `scriptVerifyWriteCommandAllow`): nothing was written.
+  static func isRaised(_ frame: UnsafeRawBufferPointer) -> Bool {
+    errorText(frame).map { contains($0, ", on @user_") || isWrapped($0) } ?? false
+  }
+
+  private static func isWrapped(_ text: Slice<UnsafeRawBufferPointer>) -> Bool {
+    starts(text, with: "ERR Error running script")
+  }
+
+  /// The error that has ended a script. Before Redis 7 the script's place stands in front of it.
+  private static func unwrapped(
+    _ text: Slice<UnsafeRawBufferPointer>
+  ) -> Slice<UnsafeRawBufferPointer> {
+    guard isWrapped(text), let end = text.firstRange(of: ": -".utf8)?.upperBound else {
+      return text
+    }
+    return text[end...]
   }
 
   /// Whether the command was refused because the node is a replica: no write before it can have
@@ -50,8 +73,7 @@ enum ServerReply: Equatable {
     // wraps the error.
     return isRefused && contains(text, ", on @user_")
       || starts(text, with: "READONLY Can not run script with write flag")
-      || starts(text, with: "ERR Error running script")
-        && contains(text, "-READONLY You can't write")
+      || isWrapped(text) && contains(text, "-READONLY You can't write")
   }
 
   /// Redis' words where it refuses for a reason of its own: no memory, no disk, a script that does

@@ -25,6 +25,8 @@ struct HeldReply {
   /// Replicas that must have the write, and until when; nil: none need to.
   let replicas: Durability.Replicas?
   let deadlineMilliseconds: Int64
+  /// Whether it waits for more than an answer of this process itself.
+  let isWait: Bool
   /// How many replicas have the write, as far as is known.
   fileprivate(set) var replicasReached = -1
   /// The reply's number among all that were held: a barrier covers those with lower numbers.
@@ -53,8 +55,8 @@ struct HeldReplies {
   private(set) var provisional = ProvisionalWrites()
   /// Whether writes wait, and with them the replies to writes in flight.
   private(set) var isFenced = false
-  /// This process stood still. Another master may have taken over meanwhile, and writes that this
-  /// one still answered are lost then.
+  /// Perhaps this process stood still. Another master may have taken over meanwhile, and writes
+  /// that this one still answered are lost then.
   private(set) var isDoubtful = false
   /// Whether the reply to any write may have to be held or remembered: under a fence, in doubt, or
   /// while no sentinel has confirmed the generation.
@@ -65,12 +67,16 @@ struct HeldReplies {
   private static let notYet = Int64.max / 2
 
   var isEmpty: Bool { items.isEmpty }
+  /// The position of the last reply to this client that is held; nil: none is.
+  func lastPosition(of client: ClientID) -> UInt64? {
+    items.lazy.filter { $0.due.client == client }.map(\.due.position).max()
+  }
   /// Whether replies are looked at one by one.
   var isInspecting: Bool { isViewUncertain || replicatedClients > 0 }
   /// Whether replicas are asked, or will be.
   var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty }
 
-  mutating func follow(_ view: MasterView, at now: Int64) {
+  mutating func follow(_ view: MasterView, isDoubted: Bool, at now: Int64) {
     isFenced = view.isFenced
     if view.areReplicasAwaited {
       replicatingMilliseconds = Self.notYet
@@ -78,11 +84,11 @@ struct HeldReplies {
       replicatingMilliseconds = now
     }
     // A master is used only after the control plane has looked at it.
-    if view.isServing { isDoubtful = false }
+    if view.isServing, !isDoubted { isDoubtful = false }
     isViewUncertain = isFenced || isDoubtful || view.isProvisional
   }
 
-  /// Holds the replies to writes until there is a master that was looked at.
+  /// Holds the replies to writes until there is news of the master.
   mutating func doubt() {
     isDoubtful = true
     isViewUncertain = true

@@ -30,6 +30,12 @@ public struct FailoverReport: Sendable, Equatable {
   /// Whether another node, or another process, has become the master.
   var hasSwitched: Bool { timeline.kind != .outage && timeline.cutOverMilliseconds != nil }
 
+  /// Whether the new master lacks writes, or nobody knows. A master that was only restarted has
+  /// what it was set to save.
+  var isLossy: Bool {
+    hasSwitched && timeline.history != .continued && timeline.history != .restarted
+  }
+
   /// How long it took so far, or in all; nil: it has not ended.
   var durationMilliseconds: Int64? {
     timeline.endedMilliseconds.map { $0 - (timeline.startMilliseconds ?? $0) }
@@ -55,11 +61,20 @@ public struct FailoverReport: Sendable, Equatable {
       + loss
   }
 
+  /// What became of the old master's writes.
   private var loss: String {
     switch timeline.history {
+    case .continued where figures.possiblyLost.count == 0:
+      "no acknowledged write is known to be lost"
+        + (timeline.kind == .crash ? ", but replicas may not have had the last ones" : "")
     case .continued: "\(figures.possiblyLost.count) acknowledged writes possibly lost"
+    case .behind:
+      "the new master lacks at least \(timeline.possiblyLostBytes ?? 0) bytes of the old one's "
+        + "replication stream: acknowledged writes may be among them"
+    case .unfenced:
+      "this host heard of the failover too late: acknowledged writes of the last second may be lost"
     case .broken:
-      "the new master has other data: all that was written to the old one since it took over is lost"
+      "the new master began with other data, or none: all that was written to the old one may be lost"
     case .unknown: "it is not known what was lost, as failovers in between were not seen"
     case .restarted: "it has what it had saved, the rest is lost"
     }
@@ -86,7 +101,7 @@ public struct FailoverReport: Sendable, Equatable {
       ("resent", .count(figures.resent)), ("uncertain", .count(figures.uncertain)),
       ("nomaster", .count(figures.noMaster)), ("overloaded", .count(figures.overloaded)),
       ("unreplicated", .count(figures.unreplicated)), ("closed", .count(figures.closedBlocked)),
-      ("history", .text(timeline.history.rawValue)),
+      ("history", .text(timeline.history.rawValue)), ("loss", .text(loss)),
       ("possibly-lost-bytes", timeline.possiblyLostBytes.map { .integer($0) } ?? .null),
       ("possibly-lost-writes", .count(figures.possiblyLost.count)),
       ("possibly-lost", .array(figures.possiblyLost.list.map { .text($0) })),
@@ -107,7 +122,7 @@ public struct FailoverReports: Sendable {
   private let lastEarlierNumber: UInt64
   private var figures: [UInt64: [Int: FailoverFigures]] = [:]
   /// What the reports that are no longer kept had counted.
-  private var forgotten = (failovers: 0, outages: 0, lostWrites: 0)
+  private var forgotten = (failovers: 0, outages: 0, lostWrites: 0, lossy: 0)
 
   /// How often the master has changed in this daemon's life. A failover that was given up has
   /// changed nothing.
@@ -122,6 +137,9 @@ public struct FailoverReports: Sendable {
   public var possiblyLostCount: Int {
     forgotten.lostWrites + all.reduce(0) { $0 + $1.figures.possiblyLost.count }
   }
+  /// How often the master has changed to one that lacks writes, or may, beside those that are
+  /// counted one by one.
+  public var lossyCount: Int { forgotten.lossy + all.count(where: \.isLossy) }
   /// When the last failover began, in milliseconds since 1970; nil: there was none in this daemon's
   /// life.
   public var lastFailoverMilliseconds: Int64? {
@@ -198,6 +216,7 @@ public struct FailoverReports: Sendable {
     if report.timeline.kind == .outage { forgotten.outages += 1 }
     if report.hasSwitched { forgotten.failovers += 1 }
     forgotten.lostWrites += report.figures.possiblyLost.count
+    if report.isLossy { forgotten.lossy += 1 }
   }
 
   private func sum(_ number: UInt64) -> FailoverFigures {

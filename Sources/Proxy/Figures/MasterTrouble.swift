@@ -24,6 +24,11 @@ public struct MasterTrouble: Sendable, Equatable {
     lastMilliseconds = now
   }
 
+  /// Whether something was refused in the last minute: a site at night writes seldom.
+  public func isRecent(atMilliseconds now: Int64) -> Bool {
+    now - lastMilliseconds < Self.sameMilliseconds
+  }
+
   /// Whether it goes on, for all that is known: nobody may have asked for a while.
   public func lasts(atMilliseconds now: Int64) -> Bool {
     now - lastMilliseconds < Self.pauseMilliseconds

@@ -101,6 +101,13 @@ struct Meter {
     return false
   }
 
+  /// Forgets a trouble that has not come back for a minute; true: there was one.
+  mutating func endTrouble(atMilliseconds now: Int64) -> Bool {
+    guard let trouble = counts.trouble, !trouble.isRecent(atMilliseconds: now) else { return false }
+    counts.trouble = nil
+    return true
+  }
+
   /// Another master has none of the last one's troubles.
   mutating func forgetTrouble() { counts.trouble = nil }
 

@@ -14,6 +14,8 @@ public enum ShardNote: Sendable, Equatable {
   case passwordRefused(entrance: Entrance, pid: Int32, total: UInt64)
   /// Redis refuses for a reason of its own, in these words; told when it begins.
   case masterRefuses(String)
+  /// Redis has refused nothing for a minute, after ``masterRefuses(_:)``.
+  case masterAccepts
   /// All connections that may be leased are leased.
   case poolExhausted(leased: Int)
   /// Connections can be leased again.

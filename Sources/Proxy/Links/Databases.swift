@@ -61,7 +61,7 @@ struct Databases {
   /// it knows of a refusal.
   mutating func recordSelection(_ key: LinkGroupKey) -> Bool {
     if selected.count < Self.selectedMax { selected.insert(key.database) }
-    guard !refusals.isEmpty else { return false }
+    guard !refusals.isEmpty || !told.isEmpty else { return false }
     refusals[key] = nil
     // The limit that these refusals showed was wrong, or is gone.
     for (other, refusal) in refusals where refusal.isOutOfRange && other.database <= key.database {

@@ -209,7 +209,7 @@ struct InFlightQueue {
       sentOffset = 0
       firstOffset = 0
     } else if firstOffset > Self.compactAbove && firstOffset > bytes.count / 2 {
-      bytes.removeFirst(firstOffset)
+      bytes.releaseFirst(firstOffset)
       sentOffset -= firstOffset
       firstOffset = 0
     }

@@ -17,8 +17,8 @@ struct LinkFacts: Equatable {
 /// Many hosts connect at once after a failover, so it takes few commands. `HELLO` needs no
 /// permission (`acl.c`, `ACLCheckAllUserCommandPerm`), and tells the connection's id and the role.
 ///
-/// `CLIENT KILL ID` is sent only once the run_id is known: ids start again when Redis restarts, and
-/// might name another client's connection.
+/// `CLIENT KILL ID` comes after the check of the run_id, where Redis tells that: ids start again
+/// when Redis restarts, and might name another client's connection.
 struct LinkHandshake {
   enum Failure: Error, Equatable {
     case authentication(String)

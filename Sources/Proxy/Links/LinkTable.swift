@@ -92,6 +92,11 @@ struct LinkTable {
     return idle.keys.flatMap { removeGroup($0) }.sorted { $0.slot < $1.slot }
   }
 
+  /// Whether a connection has selected the database, or need not select it.
+  func isSelectable(_ key: LinkGroupKey) -> Bool {
+    databases.isSelectable(key.database) || groups[key]?.contains(where: \.isReady) ?? false
+  }
+
   /// Whether a link may connect. Where no connection has selected the database yet, only the
   /// group's first link tries: if Redis refuses, that costs one connection.
   func mayConnect(_ link: Link) -> Bool {

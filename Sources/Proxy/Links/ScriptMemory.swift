@@ -37,7 +37,12 @@ struct ScriptMemory {
   /// Remembers the command that loaded a script.
   mutating func remember(_ digest: String, command: [UInt8]) {
     let digest = digest.lowercased()
-    guard bodies[digest] == nil, command.count <= bytesMax else { return }
+    if let place = order.firstIndex(of: digest) {
+      // Somebody still wants it.
+      order.append(order.remove(at: place))
+      return
+    }
+    guard command.count <= bytesMax else { return }
     bodies[digest] = command
     order.append(digest)
     bytes += command.count

@@ -23,8 +23,8 @@ public struct DriverLocks: Sendable, Equatable {
       return isKey(arguments[1]) && Self.grant(arguments) != nil ? .driverLock : nil
     case "DEL", "UNLINK": return isKey(arguments[1]) ? .driverRelease : nil
     case "EVAL", "EVALSHA":
-      guard arguments.count > 3, isKey(arguments[3]) else { return nil }
-      return .driverRelease
+      // Drivers free a lock by a script with its key and token alone; one with more extends it.
+      return arguments.count == 5 && isKey(arguments[3]) ? .driverRelease : nil
     default: return nil
     }
   }

@@ -20,7 +20,13 @@ struct OwnerExits {
 
   private var exits: [Exit] = []
 
+  private var lookedMilliseconds = Int64.min
+
   var isEmpty: Bool { exits.isEmpty }
+
+  /// Whether replies that have come may settle one. A look goes through all clients: once in a
+  /// millisecond is enough.
+  func mustLook(at now: Int64) -> Bool { !exits.isEmpty && lookedMilliseconds != now }
 
   mutating func add(_ owner: Owner, deadlineMilliseconds: Int64) {
     exits.append(Exit(owner: owner, deadlineMilliseconds: deadlineMilliseconds))
@@ -30,6 +36,7 @@ struct OwnerExits {
   /// connection closed has come. Commands that waited to be sent again are dropped with their
   /// client.
   mutating func takeSettled(_ links: [Link], _ clients: [Client], at now: Int64) -> [Owner] {
+    lookedMilliseconds = now
     var settled: [Owner] = []
     var kept: [Exit] = []
     for var exit in exits {

@@ -53,10 +53,3 @@ struct Denials {
     }
   }
 }
-
-/// A denial that is to be made certain later, by another attempt.
-struct DenialRetry {
-  let denial: PendingDenial
-  let failures: Int
-  var dueMilliseconds: Int64
-}

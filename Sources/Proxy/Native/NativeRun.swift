@@ -8,7 +8,7 @@ final class NativeRun {
     /// A client, which gets the reply.
     case client(isSilent: Bool)
     /// The daemon: it makes certain that sessions stay ended, as a client was told.
-    case denial(PendingDenial, failures: Int)
+    case end(PendingEnds.Attempt)
     /// The daemon: it tidies up what a client's command has left.
     case tidying
     /// The queue of locks: one call, whose reply it gets with this ticket.
@@ -34,6 +34,8 @@ final class NativeRun {
   /// Decides what comes next; nil where that is decided outside of the shard.
   var operation: SessionOperation?
   let purpose: Purpose
+  /// Nil where nothing of the same client may be sent before it is answered.
+  let scope: SessionScope?
   /// The words of a command that the host answers.
   var arguments: [[UInt8]] = []
   /// The call that is under way, or is to be sent.
@@ -47,8 +49,9 @@ final class NativeRun {
   /// The generation that the call's script was loaded in for this command.
   var loadedGeneration: UInt64?
 
-  init(operation: SessionOperation?, purpose: Purpose) {
+  init(operation: SessionOperation?, purpose: Purpose, scope: SessionScope? = nil) {
     self.operation = operation
+    self.scope = scope
     self.purpose = purpose
   }
 

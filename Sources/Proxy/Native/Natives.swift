@@ -12,7 +12,8 @@ struct Natives {
   /// Compressed data of clients' next commands, each with its command's number.
   private var packed: [ClientID: (command: UInt64, data: StoredData)] = [:]
   private var denials: Denials
-  private var retries: [DenialRetry] = []
+  /// What makes these ends certain.
+  var pendingEnds = PendingEnds()
   /// What clients' commands have left to be tidied up. What is beyond a few is met and dropped
   /// later.
   private var remainders: [SessionOperation] = []
@@ -34,13 +35,10 @@ struct Natives {
 
   mutating func learn(_ hint: SessionHint) { hints.learn(hint) }
 
-  /// Another master may have other versions of what is known, and may not have heard of what was
-  /// ended last: it is told at once.
+  /// Another master may have other versions of what is known.
   mutating func masterChanged(at now: Int64) {
     hints = SessionHints()
-    for place in retries.indices where retries[place].denial.delayMilliseconds == 0 {
-      retries[place].dueMilliseconds = now
-    }
+    pendingEnds.masterChanged(at: now)
   }
 
   // MARK: Waiting
@@ -82,7 +80,7 @@ struct Natives {
   mutating func allow(_ denial: PendingDenial) { denials.remove(denial.handles) }
 
   /// Whether the daemon has commands of its own to run.
-  var hasOwnWork: Bool { !retries.isEmpty || !remainders.isEmpty }
+  var hasOwnWork: Bool { !pendingEnds.isEmpty || !remainders.isEmpty }
 
   private static let remaindersMax = 64
 
@@ -92,19 +90,5 @@ struct Natives {
 
   mutating func takeRemainder() -> SessionOperation? {
     remainders.isEmpty ? nil : remainders.removeFirst()
-  }
-
-  /// Makes a denial certain later; the delay grows with each failure.
-  mutating func retry(_ denial: PendingDenial, failures: Int, countMax: Int, at now: Int64) {
-    guard denial.isRetryable, retries.count < countMax else { return }
-    let backoff: Int64 = min(60_000, Int64(1000) << Int64(min(failures, 6)))
-    retries.append(
-      DenialRetry(
-        denial: denial, failures: failures,
-        dueMilliseconds: now + max(backoff, denial.delayMilliseconds)))
-  }
-
-  mutating func takeDueRetry(at now: Int64) -> DenialRetry? {
-    retries.firstIndex { $0.dueMilliseconds <= now }.map { retries.remove(at: $0) }
   }
 }

@@ -11,6 +11,8 @@ struct Outbox {
   private static let buffersMax = 64
   private static let bufferBytesMax = 64 << 10
   private var scratch: [UInt8] = []
+  /// The reply that is being delivered, where it was collected in a buffer of its own.
+  private var collected: [UInt8] = []
 
   var isEmpty: Bool { actions.isEmpty && clients.isEmpty && links.isEmpty }
 
@@ -67,6 +69,23 @@ struct Outbox {
   /// Gives a client without a buffer one that others have used before.
   mutating func provideBuffer(to client: Client) {
     if client.output.capacity == 0, let buffer = buffers.popLast() { client.output = buffer }
+  }
+
+  /// Offers the buffer of the reply that is delivered next; an empty one ends the offer.
+  mutating func offer(collected reply: [UInt8]) { collected = reply }
+
+  /// Gives a client the buffer that a large reply was collected in, or else room for the reply.
+  /// Returns what is still to be copied.
+  func place(large reply: UnsafeRawBufferPointer, at client: Client) -> UnsafeRawBufferPointer {
+    let isCollected = collected.withUnsafeBytes {
+      $0.baseAddress == reply.baseAddress && $0.count == reply.count
+    }
+    guard isCollected, client.output.isEmpty else {
+      client.output.makeRoom(for: reply.count)
+      return reply
+    }
+    client.output = collected
+    return UnsafeRawBufferPointer(start: nil, count: 0)
   }
 
   /// Keeps a used buffer for other clients, since idle clients hold none. Large buffers go back to

@@ -19,8 +19,9 @@ extension Shard {
   func answer(_ client: Client, _ position: UInt64, _ reply: UnsafeRawBufferPointer) {
     client.activeMilliseconds = now
     outbox.provideBuffer(to: client)
-    if position == client.order.answered { makeRoom(for: reply.count, in: &client.output) }
-    client.order.answer(position, with: reply, into: &client.output)
+    let isLargeAndDue = reply.count >= [UInt8].largeBytes && position == client.order.answered
+    let rest = isLargeAndDue ? outbox.place(large: reply, at: client) : reply
+    client.order.answer(position, with: rest, into: &client.output)
     budget.outputChanged(client)
     outbox.queue(client)
     limitOutput(client)
@@ -28,25 +29,18 @@ extension Shard {
     if client.hasInputEnded { closeIfSettled(client) }
   }
 
-  /// Reserves room for a large reply and for what comes right behind it: growing step by step would
-  /// copy the reply again and again.
-  func makeRoom(for byteCount: Int, in buffer: inout [UInt8]) {
-    let needed = buffer.count + min(byteCount, Self.reservedBytesMax) + Self.largeBytes
-    guard byteCount >= Self.largeBytes, needed > buffer.capacity else { return }
-    // Many large replies in a row must not copy all earlier ones each time.
-    buffer.reserveCapacity(max(needed, 2 * buffer.capacity))
-  }
-
-  static let largeBytes = 64 << 10
-
-  private static let reservedBytesMax = 64 << 20
-
   /// Gives a client bytes that answer none of its commands, such as a message.
   func passPush(_ client: Client, _ reply: UnsafeRawBufferPointer) {
-    outbox.provideBuffer(to: client)
-    client.output.append(contentsOf: reply)
+    // A cache that hears of a change before it has the old value would keep that.
+    let isKept =
+      !client.order.isSettled
+      && client.order.append(message: reply, behind: held.lastPosition(of: client.id))
+    if !isKept {
+      outbox.provideBuffer(to: client)
+      client.output.append(contentsOf: reply)
+      outbox.queue(client)
+    }
     budget.outputChanged(client)
-    outbox.queue(client)
     limitOutput(client)
   }
 

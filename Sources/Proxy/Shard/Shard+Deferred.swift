@@ -24,7 +24,7 @@ extension Shard {
   func resend(_ command: DeferredCommand, on link: Link) {
     guard let client = clients[command.due.client] else { return refund(command) }
     client.deferred.removeOne()
-    client.writeGeneration = view.generation
+    noteWrite(client)
     if command.isReplyLost, command.due.kind != .driverLock { meter.resent() }
     // One that Redis refuses is tried again and again, and has waited once.
     if command.due.tries == 0 { noteWait(command) }
@@ -122,11 +122,22 @@ extension Shard {
       if let refusal = command.refusal, view.isServing {
         endRefused(command, refusal)
       } else {
-        end(
-          command,
-          command.isUnknown ? .uncertain : .unexecuted(ErrorReply.noMaster(waitReason)))
+        giveUp(command, ErrorReply.noMaster(waitReason))
       }
     }
+  }
+
+  /// Answers all commands that wait to be sent again with an error: they never will be.
+  func refuseDeferred(_ link: Link, _ text: String) {
+    for command in link.deferred.take(where: { _ in true }) {
+      noteWait(command)
+      giveUp(command, text)
+    }
+  }
+
+  /// - Parameter text: The error, unless the command may have been executed.
+  private func giveUp(_ command: DeferredCommand, _ text: String) {
+    end(command, command.isUnknown ? .uncertain : .unexecuted(text))
   }
 
   /// The daemon stops: drivers that wait for a lock are told that it is not theirs.
@@ -173,7 +184,7 @@ extension Shard {
     reconsider(client)
   }
 
-  private func refund(_ command: DeferredCommand) {
+  func refund(_ command: DeferredCommand) {
     guard command.due.kind.hasPosition else { return }
     budget.refund(clients[command.due.client], command.bytes.count)
   }

@@ -64,8 +64,9 @@ extension Shard {
   }
 
   /// A client's connection still holds `unsentBytes` that the kernel has not taken.
-  public func clientTook(_ id: ClientID, unsentBytes: Int) {
+  public func clientTook(_ id: ClientID, unsentBytes: Int, nowMilliseconds: Int64) {
     guard let client = clients[id] else { return }
+    now = nowMilliseconds
     if unsentBytes < client.unsentBytes { client.unwritableMilliseconds = now }
     client.unsentBytes = unsentBytes
     budget.outputChanged(client)
@@ -177,32 +178,20 @@ extension Shard {
     guard let link = links[id] else { return }
     now = nowMilliseconds
     link.progressMilliseconds = nowMilliseconds
-    if link.input.isEmpty {
-      let taken = read(link, bytes)
-      if taken < bytes.count {
-        if !link.isDiscarding { makeRoom(for: link.scanner.bytesNeeded, in: &link.input) }
-        link.input.append(contentsOf: bytes[taken...])
-      }
-    } else {
-      // The input is moved out, so that nothing changes it while it is read.
-      var input: [UInt8] = []
-      swap(&input, &link.input)
-      budget.upstreamChanged(link)
-      input.append(contentsOf: bytes)
-      let taken = input.withUnsafeBytes { read(link, $0) }
-      if link.id == id {
-        if taken == input.count { input = [] } else { input.removeFirst(taken) }
-        swap(&input, &link.input)
-      }
+    var taken = link.input.isEmpty ? 0 : continueReply(link, bytes)
+    if taken < bytes.count { taken = read(link, bytes, from: taken) }
+    if taken < bytes.count {
+      if !link.isDiscarding { link.input.makeRoom(for: link.scanner.bytesNeeded) }
+      link.input.append(contentsOf: bytes[taken...])
     }
     budget.upstreamChanged(link)
-    if link.isDiscarding || link.input.count >= Self.largeBytes {
+    if link.isDiscarding || link.input.count >= [UInt8].largeBytes {
       limitReply(link)
       budget.upstreamChanged(link)
     }
     // Once for all replies that came together.
     if !held.isEmpty { askReplicas() }
-    settleExits()
+    if exits.mustLook(at: now) { settleExits() }
     runResumeQueue()
   }
 
@@ -270,7 +259,7 @@ extension Shard {
   public func deny(_ denial: PendingDenial, isOwner: Bool, nowMilliseconds: Int64) {
     now = nowMilliseconds
     natives.deny(denial, at: now)
-    if isOwner { retryLater(denial, failures: 0) }
+    if isOwner { makeCertain(denial) }
   }
 
   /// Stops denying sessions: a replica has confirmed their end.
@@ -296,7 +285,9 @@ extension Shard {
   /// A connection that has taken locks is gone.
   private func noteConnectionEnd(_ client: Client, hasUnread: Bool) {
     guard client.hasLocks else { return }
-    if hasUnread || !client.order.isSettled || client.unreadBytes > 0 {
+    // What the daemon before has answered is not counted here.
+    let isUnread = hasUnread || !client.order.isSettled || client.unreadBytes > 0
+    if isUnread, client.order.issued > 0 {
       outbox.append(.answerUnread(client.id, position: client.order.issued - 1))
     }
     outbox.append(.connectionGone(client.id))
@@ -345,9 +336,10 @@ extension Shard {
     let needsGroups = configuration.access?.needsGroups ?? false
     for client in clients.all where !client.isInternal {
       applyRule(client, groups: needsGroups ? host.groupsOf(client.id) : [])
+      if !client.isLocked { client.scanner.setLimits(configuration.requestLimits) }
     }
     guard configuration.durability != former else { return }
-    for client in clients.all where client.durability == former {
+    for client in clients.all where !client.hasOwnDurability {
       setDurability(client, configuration.durability)
     }
   }

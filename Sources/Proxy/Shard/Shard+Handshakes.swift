@@ -22,6 +22,8 @@ extension Shard {
   func activateLink(_ link: Link, _ facts: LinkFacts) {
     memory.connected(version: facts.redisVersion)
     link.facts = facts
+    // A busy Redis does not tell it.
+    link.facts.runID = facts.runID ?? view.runID
     link.handshake = nil
     link.state = .ready
     links.refusal = nil
@@ -86,14 +88,18 @@ extension Shard {
   /// Gives up a link whose database Redis refuses. The node itself is well, and is not reported.
   private func failDatabase(_ link: Link, _ text: String) {
     refuseDatabase(link.prepared, text)
-    if case .shared(let key) = link.purpose { dropGroup(key) } else { closeLink(link, event: nil) }
+    if case .shared(let key) = link.purpose {
+      dropGroup(key, text)
+    } else {
+      closeLink(link, event: nil)
+    }
   }
 
-  /// Ends a group whose database Redis refuses; its clients are told so.
-  private func dropGroup(_ key: LinkGroupKey) {
+  /// Ends a group whose database Redis refuses by this text; its clients are told so.
+  private func dropGroup(_ key: LinkGroupKey, _ text: String) {
     for link in links.removeGroup(key) {
       closeLink(link, event: nil)
-      expire(link, all: true)
+      refuseDeferred(link, text)
     }
     for client in clients.all where client.database == key.database { client.link = nil }
     wakeMasterWaiters()

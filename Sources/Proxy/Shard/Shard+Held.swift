@@ -36,10 +36,28 @@ extension Shard {
   ) {
     guard let write else { return answer(client, due, reply) }
     if view.isProvisional { held.acknowledgedProvisionally(reader.summary(of: write)) }
-    guard isFenced || held.isDoubtful || client.durability.isReplicated else {
-      return answer(client, due, reply)
-    }
+    guard isFenced || held.isDoubtful || client.durability.isReplicated,
+      !hasWrittenNothing(due, reply, write)
+    else { return answer(client, due, reply) }
     hold(client, due, reply, write)
+  }
+
+  /// Whether the reply itself says that nothing was written: there is nothing to hold it for.
+  private func hasWrittenNothing(
+    _ due: DueReply, _ reply: UnsafeRawBufferPointer, _ write: [UInt8]
+  ) -> Bool {
+    guard due.kind == .native else {
+      return ServerReply.isNull(reply) && reader.writesNothingWhereNull(write)
+    }
+    guard operation(of: due) != nil,
+      let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    else { return false }
+    return SessionOperation.isRefusal(value)
+  }
+
+  /// The `SESSION` command that waits for a reply.
+  private func operation(of due: DueReply) -> SessionCommand? {
+    clients[due.client]?.natives[due.position]?.operation?.command
   }
 
   func hold(
@@ -56,7 +74,8 @@ extension Shard {
       HeldReply(
         due: due, purpose: .write, command: write, reply: Array(reply),
         generation: view.generation, arrivedMilliseconds: now,
-        replicas: replicas, deadlineMilliseconds: deadline))
+        replicas: replicas, deadlineMilliseconds: deadline,
+        isWait: isFenced || waiting.doubt?.isStandstill ?? true))
   }
 
   /// Gives out every reply whose reason to be held has ended.
@@ -67,7 +86,7 @@ extension Shard {
   func release(_ item: HeldReply) {
     refund(item)
     guard let client = clients[item.due.client] else { return }
-    if item.replicas == nil {
+    if item.replicas == nil, item.isWait {
       meter.waited(milliseconds: now - item.arrivedMilliseconds, for: .fence)
     }
     switch item.purpose {
@@ -112,6 +131,10 @@ extension Shard {
           client, item.due, ErrorReply.heldTooLong(configuration.waitMilliseconds))
       case .write:
         meter.unreplicated()
+        if operation(of: item.due)?.answersUnconfirmed == true {
+          item.reply.withUnsafeBytes { answer(client, item.due, $0) }
+          break
+        }
         answerError(client, item.due, ErrorReply.unreplicated(max(0, item.replicasReached)))
       }
       finishHeld(client)

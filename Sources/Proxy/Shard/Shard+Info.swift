@@ -197,7 +197,11 @@ extension Shard {
         failNoMaster(client, waitReason)
         return .done
       }
-      return askMaster(client, words) ? .wait(.answer) : awaitMaster(client)
+      if askMaster(client, words) { return .wait(.answer) }
+      guard linkForQuestions(of: client) != nil else { return awaitMaster(client) }
+      // As many questions are under way as there may be.
+      client.retryMilliseconds = now + 20
+      return .wait(.retry)
     }
   }
 

@@ -52,9 +52,19 @@ extension Shard {
     case .holdfastPing: reply(client) { $0.writeSimple(self.isUsable ? "READY" : "WAITING") }
     case .command, .commandCount, .commandInfo, .commandList:
       describeCommands(client, command, arguments)
-    case .clientID, .clientInfo, .clientGetName, .clientSetName, .clientSetInfo, .clientReply,
-      .clientCapa, .clientNoEvict, .clientNoTouch, .clientUnpause:
-      takeClientCommand(client, command, arguments)
+    case .clientID: reply(client) { $0.writeInteger(client.number) }
+    case .clientInfo: reply(client) { $0.writeVerbatim(self.clientLine(client), client.version) }
+    case .clientGetName:
+      reply(client) { out in
+        if client.name.isEmpty { out.writeNull(client.version) } else { out.writeBulk(client.name) }
+      }
+    case .clientSetName: setName(client, arguments)
+    case .clientSetInfo: setLibrary(client, arguments)
+    case .clientReply: setReplyMode(client, arguments)
+    case .clientNoEvict, .clientNoTouch:
+      let isKnown = arguments.matches(2, "ON") || arguments.matches(2, "OFF")
+      reply(client) { isKnown ? $0.writeSimple("OK") : $0.writeError("ERR syntax error") }
+    case .clientCapa, .clientUnpause: reply(client) { $0.writeSimple("OK") }
     }
     return .done
   }
@@ -91,51 +101,31 @@ extension Shard {
     // A `SKIP` is for this command's own reply (`networking.c`, `resetClient`).
     if client.replyMode == .off { client.replyMode = .on }
     setDurability(client, configuration.durability)
+    client.hasOwnDurability = false
     client.version = .two
     client.database = configuration.database
     client.link = nil
     client.name = []
+    client.isWatcher = false
     reply(client) { $0.writeSimple("RESET") }
   }
 
-  private func takeClientCommand(
-    _ client: Client, _ command: LocalCommand, _ arguments: RequestArguments
-  ) {
-    let version = client.version
-    if command == .clientReply { return setReplyMode(client, arguments) }
-    if command == .clientSetName {
-      guard isName(arguments[2]) else {
-        return reply(client) { $0.writeError(ErrorReply.badName) }
-      }
-      client.name = Array(arguments[2])
-    }
-    if command == .clientSetInfo {
-      guard isName(arguments[3]) else {
-        return reply(client) {
-          $0.writeError(
-            "ERR \(String(decoding: arguments[2].prefix(16), as: UTF8.self)) cannot contain spaces, newlines or special characters."
-          )
-        }
-      }
-      if arguments.matches(2, "LIB-NAME") { client.libraryName = Array(arguments[3]) }
-      if arguments.matches(2, "LIB-VER") { client.libraryVersion = Array(arguments[3]) }
-    }
-    if command == .clientNoEvict || command == .clientNoTouch {
-      guard arguments.matches(2, "ON") || arguments.matches(2, "OFF") else {
-        return reply(client) { $0.writeError("ERR syntax error") }
+  private func setName(_ client: Client, _ arguments: RequestArguments) {
+    guard isName(arguments[2]) else { return reply(client) { $0.writeError(ErrorReply.badName) } }
+    client.name = Array(arguments[2])
+    reply(client) { $0.writeSimple("OK") }
+  }
+
+  private func setLibrary(_ client: Client, _ arguments: RequestArguments) {
+    guard isName(arguments[3]) else {
+      let field = String(decoding: arguments[2].prefix(16), as: UTF8.self)
+      return reply(client) {
+        $0.writeError("ERR \(field) cannot contain spaces, newlines or special characters.")
       }
     }
-    reply(client) { out in
-      if command == .clientID {
-        out.writeInteger(client.number)
-      } else if command == .clientInfo {
-        out.writeVerbatim(self.clientLine(client), version)
-      } else if command == .clientGetName {
-        if client.name.isEmpty { out.writeNull(version) } else { out.writeBulk(client.name) }
-      } else {
-        out.writeSimple("OK")
-      }
-    }
+    if arguments.matches(2, "LIB-NAME") { client.libraryName = Array(arguments[3]) }
+    if arguments.matches(2, "LIB-VER") { client.libraryVersion = Array(arguments[3]) }
+    reply(client) { $0.writeSimple("OK") }
   }
 
   private func setReplyMode(_ client: Client, _ arguments: RequestArguments) {
@@ -160,9 +150,11 @@ extension Shard {
       return .done
     }
     let database = Int(clamping: arguments.integer(1) ?? 0)
-    guard links.databases.isSelectable(database) else {
-      return askForDatabase(client, LinkGroupKey(database: database, version: client.version))
+    let key = LinkGroupKey(database: database, version: client.version)
+    guard links.isSelectable(key), links.group(key) != nil || hasRoomForGroup(isKnown: true) else {
+      return askForDatabase(client, key)
     }
+    if links.group(key) == nil { addGroup(key) }
     if client.database != database {
       client.database = database
       client.link = nil
@@ -201,10 +193,11 @@ extension Shard {
   }
 
   /// Whether links for another database may be opened. If there are too many, unused ones are
-  /// closed, but only now and then: a client that goes through all databases must not open many.
-  private func hasRoomForGroup() -> Bool {
+  /// closed. For databases that nobody has selected yet that is done only now and then: a client
+  /// that goes through all numbers must not open many.
+  private func hasRoomForGroup(isKnown: Bool = false) -> Bool {
     if links.groupCount >= configuration.groupsMax,
-      now - links.groupsCheckedMilliseconds >= Databases.retryMilliseconds
+      isKnown || now - links.groupsCheckedMilliseconds >= Databases.retryMilliseconds
     {
       closeIdleGroups()
     }
@@ -245,7 +238,7 @@ extension Shard {
         purpose: .wait, command: [], reply: [], generation: view.generation,
         arrivedMilliseconds: now,
         replicas: .count(Int(min(max(0, asked), Int64(Int32.max)))),
-        deadlineMilliseconds: now + limit))
+        deadlineMilliseconds: now + limit, isWait: true))
     askReplicas()
     return .doneBefore(.settle)
   }
@@ -261,6 +254,7 @@ extension Shard {
         }
       }
       setDurability(client, wanted)
+      client.hasOwnDurability = true
     }
     let text = client.durability.text
     reply(client) { $0.writeBulk(text) }
@@ -308,9 +302,22 @@ extension Shard {
     return .doneBefore(.reply)
   }
 
+  /// So many names are answered in one piece: nobody else is served meanwhile.
+  static let namesMax = 10_000
+
+  /// Answers an error where a command has too many names.
+  func refusesNames(_ client: Client, _ arguments: RequestArguments) -> Bool {
+    guard arguments.count - 1 > Self.namesMax else { return false }
+    reply(client) {
+      $0.writeError("ERR at most \(Self.namesMax) names at a time; send the rest later")
+    }
+    return true
+  }
+
   private func describeCommands(
     _ client: Client, _ command: LocalCommand, _ arguments: RequestArguments
   ) {
+    if refusesNames(client, arguments) { return }
     let version = client.version
     let tops = table.tops
     reply(client) { out in

@@ -50,7 +50,7 @@ extension Shard {
   /// Before anything is sent again to the same process, that connection must be ended.
   private func rememberPredecessor(_ link: Link) {
     guard link.queue.sentOffset > link.queue.firstOffset else { return }
-    link.predecessors.add(link.facts.clientID, runID: link.facts.runID ?? view.runID)
+    link.predecessors.add(link.facts.clientID, runID: link.facts.runID)
   }
 
   /// Goes through the queue of a lost link in order: what is safe waits to be sent again, the rest

@@ -4,8 +4,8 @@ import Failover
 // What happens when there is another master, or more is known about the present one.
 extension Shard {
   /// The control plane has another view of the master.
-  public func masterChanged(_ view: MasterView, nowMilliseconds: Int64) {
-    waiting.doubtToldMilliseconds = nil
+  public func masterChanged(_ news: MasterView, nowMilliseconds: Int64) {
+    let view = settlingDoubt(news)
     guard view != self.view else { return }
     now = nowMilliseconds
     noteCalm()
@@ -70,23 +70,10 @@ extension Shard {
   /// until the control plane has looked, and has published a view. So do replies to writes.
   public func stoodStill(nowMilliseconds: Int64) {
     held.doubt()
-    guard view.isServing else { return }
-    var doubtful = view
-    doubtful.state = .waiting(reason: "this process stood still, the master is looked at again")
-    masterChanged(doubtful, nowMilliseconds: nowMilliseconds)
+    waiting.doubt = Doubt(
+      sinceMilliseconds: nowMilliseconds, isStandstill: true, toldMilliseconds: nowMilliseconds)
+    masterChanged(view, nowMilliseconds: nowMilliseconds)
     reportDoubt(isRepeated: false)
-  }
-
-  /// A report may be lost in a crowd of others: it is repeated until there is a view.
-  func repeatDoubt() {
-    guard let told = waiting.doubtToldMilliseconds, now - told >= 1_000 else { return }
-    reportDoubt(isRepeated: true)
-  }
-
-  private func reportDoubt(isRepeated: Bool) {
-    waiting.doubtToldMilliseconds = now
-    let event = LinkEvent.stoodStill(isRepeated: isRepeated)
-    outbox.append(.report(LinkReport(generation: view.generation, event: event)))
   }
 
   /// The view of the same generation has changed: more may be certain now.

@@ -8,11 +8,11 @@ import Sessions
 extension Shard {
   func beginNative(
     _ client: Client, _ operation: consuming SessionOperation?, _ step: SessionStep,
-    _ purpose: NativeRun.Purpose, on link: Link? = nil
+    _ purpose: NativeRun.Purpose, _ scope: SessionScope? = nil, on link: Link? = nil
   ) {
     let position = client.order.issue()
     meter.sent()
-    let run = NativeRun(operation: operation, purpose: purpose)
+    let run = NativeRun(operation: operation, purpose: purpose, scope: scope)
     client.natives.append(run, at: position)
     carryOut(step, client, position, run, on: link)
   }
@@ -59,7 +59,7 @@ extension Shard {
     }
     run.wait = .reply
     client.nativeLink = link
-    if call.isWrite { client.writeGeneration = view.generation }
+    if call.isWrite { noteWrite(client) }
     budget.charge(client, call.byteCount)
     noteSender(client.id, on: link)
     run.leadReplies = 0
@@ -103,7 +103,7 @@ extension Shard {
       HeldReply(
         due: due, purpose: .confirmation, command: [], reply: [], generation: view.generation,
         arrivedMilliseconds: now, replicas: .count(1),
-        deadlineMilliseconds: now + timeoutMilliseconds))
+        deadlineMilliseconds: now + timeoutMilliseconds, isWait: true))
     askReplicas()
   }
 
@@ -164,12 +164,14 @@ extension Shard {
       // Taken out: each look at it there would copy it.
       if let operation = run.operation.take() { learn(from: operation, answer) }
       if !isSilent { answer.write(into: &bytes, client.version) }
-    case .denial(let denial, let failures):
-      if SessionOperation.isConfirmed(answer) {
-        natives.allow(denial)
-        outbox.append(.allow(denial))
+    case .end(let attempt):
+      let isConfirmed = SessionOperation.isConfirmed(answer)
+      if isConfirmed == true {
+        for denial in natives.pendingEnds.confirmed(attempt) { endDenial(denial) }
       } else {
-        retryLater(denial, failures: failures + 1)
+        let oldest = natives.pendingEnds.failed(
+          attempt, isWritten: isConfirmed != nil, countMax: configuration.denialsMax, at: now)
+        if let oldest { endDenial(oldest) }
       }
     case .asked(let isSilent):
       if case .error(let text) = answer, ErrorWord(of: text) == .noMaster { meter.noMaster() }
@@ -186,7 +188,7 @@ extension Shard {
     for note in operation.notes { self.note(note) }
     for denial in operation.pendingDenials {
       natives.deny(denial, at: now)
-      retryLater(denial, failures: 0)
+      makeCertain(denial)
       outbox.append(.deny(denial))
     }
     if let remainder = operation.remainder { natives.tidyLater(remainder) }
@@ -257,8 +259,16 @@ extension Shard {
 
   // MARK: Ends of sessions that no replica has confirmed
 
-  func retryLater(_ denial: PendingDenial, failures: Int) {
-    natives.retry(denial, failures: failures, countMax: configuration.denialsMax, at: now)
+  /// Sees to it that a replica gets the end of sessions. Where too many wait for that, the oldest
+  /// is left to the master alone.
+  func makeCertain(_ denial: PendingDenial) {
+    let oldest = natives.pendingEnds.add(denial, countMax: configuration.denialsMax, at: now)
+    if let oldest { endDenial(oldest) }
+  }
+
+  private func endDenial(_ denial: PendingDenial) {
+    natives.allow(denial)
+    outbox.append(.allow(denial))
   }
 
   /// Tries again to get the end of sessions confirmed by a replica, and tidies up, a few at a time.
@@ -268,9 +278,9 @@ extension Shard {
     while client.natives.count < 16 {
       var operation: SessionOperation
       let purpose: NativeRun.Purpose
-      if let due = natives.takeDueRetry(at: now) {
-        operation = .retry(due.denial, natives.context)
-        purpose = .denial(due.denial, failures: due.failures)
+      if let attempt = natives.pendingEnds.take(at: now) {
+        operation = .retry(attempt.denial, natives.context)
+        purpose = .end(attempt)
       } else if let remainder = natives.takeRemainder() {
         operation = remainder
         purpose = .tidying
@@ -293,6 +303,7 @@ extension Shard {
     client.isInternal = true
     // A lock that no replica has could be given twice. Ends of sessions ask for replicas anyway.
     if work == .locks { held.setDurability(client, configuration.durability) }
+    client.hasOwnDurability = work == .ends
     natives.ownClients[work] = client.id
     return client
   }

@@ -96,7 +96,8 @@ extension Shard {
     }
     client.unread(bytes)
     budget.inputChanged(client)
-    if client.block == nil { waiting.end(client) }
+    // What is being compressed belongs to a command behind these, which is taken again after them.
+    if client.block == nil || client.block == .packing { waiting.end(client) }
   }
 
   private static let skipReply: [UInt8] = {

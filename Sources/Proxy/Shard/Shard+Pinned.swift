@@ -42,7 +42,7 @@ extension Shard {
     }
     guard let lease = client.lease, let link = links[lease] else { return .done }
     if isFenced, writesOnLease(index, arguments) { return awaitFence(client) }
-    if index.map({ table.facts($0).isWrite }) ?? true { client.writeGeneration = view.generation }
+    if index.map({ table.facts($0).isWrite }) ?? true { noteWrite(client) }
     if client.pinned.stream != .none,
       let taken = takeWhileSubscribed(client, link, index, arguments, frame)
     {
@@ -209,6 +209,7 @@ extension Shard {
 
   /// Answers `UNSUBSCRIBE` and its variants for a client without subscriptions.
   private func answerUnsubscribe(_ client: Client, _ kind: String, _ arguments: RequestArguments) {
+    if refusesNames(client, arguments) { return }
     let version = client.version
     reply(client) { out in
       for index in 1..<max(2, arguments.count) {

@@ -24,6 +24,11 @@ extension Shard {
     }
     guard isOverfull(client.entrance), !makeRoom(for: client) else { return }
     guard client.entrance == .socket else { return refuseForWantOfRoom(client) }
+    keepAsSurplus(client)
+  }
+
+  /// Lets a client in without a place: it may ask what operators ask.
+  private func keepAsSurplus(_ client: Client) {
     if client.isLocked { budget.places.unlocked(client.entrance) }
     client.isSurplus = true
     client.isLocked = true
@@ -36,6 +41,11 @@ extension Shard {
     entrance != .inside
       && budget.places.isOverfull(
         entrance, of: configuration.clientsMax, isShared: configuration.guarded.contains(.tcp))
+  }
+
+  /// Whether a client without a place has to go on without one.
+  func isWithoutPlace(_ client: Client) -> Bool {
+    isOverfull(client.entrance) || client.rule.map(budget.places.isFull) ?? false
   }
 
   /// Closes clients that have not given the password until there is a place. False: there are too
@@ -119,19 +129,31 @@ extension Shard {
 
   /// Finds a new client's access rule. Returns an error if the client may not connect.
   func admit(_ client: Client) -> String? {
-    applyRule(client, groups: client.peer?.groups ?? [])
-    guard let rule = client.rule, let most = rule.connectionsMax else { return nil }
-    return budget.places.ruled(rule, by: 0) > most
-      ? noteAccessRefused(client, rule, "more than \(most) connections") : nil
+    findRule(client, groups: client.peer?.groups ?? [])
+    guard let rule = client.rule, let most = rule.connectionsMax, !client.isSurplus else {
+      return nil
+    }
+    guard budget.places.isFull(rule) else {
+      budget.places.count(client, for: rule)
+      return nil
+    }
+    guard isOpenToOperators(client, .console) else {
+      return noteAccessRefused(client, rule, "more than \(most) connections")
+    }
+    keepAsSurplus(client)
+    return nil
   }
 
   /// Applies the access rule that names a client, if there is one.
   func applyRule(_ client: Client, groups: [UInt32]) {
+    findRule(client, groups: groups)
+    if !client.isSurplus { budget.places.count(client, for: client.rule) }
+  }
+
+  private func findRule(_ client: Client, groups: [UInt32]) {
     let policy = configuration.access
     let index = policy?.rule(for: client.peer, groups: groups)
-    budget.places.ruled(client.rule, by: -1)
     client.rule = index.flatMap { policy?.rules[$0] }
-    budget.places.ruled(client.rule, by: 1)
     client.requestsMax = min(configuration.inFlightPerClientMax, client.rule?.requestsMax ?? .max)
     client.bytesMax = min(configuration.inFlightBytesPerClientMax, client.rule?.bytesMax ?? .max)
   }

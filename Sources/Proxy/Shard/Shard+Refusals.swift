@@ -27,7 +27,8 @@ extension Shard {
     case .passThrough: return false
     case .notMaster:
       report(link, .readOnly)
-      guard let pause = pause(link, entry, isScript, usual: 50) else { return false }
+      let mayHaveWritten = isScript && self.mayHaveWritten(link, entry, reply)
+      guard let pause = pause(link, entry, mayHaveWritten, usual: 50) else { return false }
       return deferFirst(link, retryMilliseconds: now + pause)
     case .demoted:
       report(link, .readOnly)
@@ -36,8 +37,10 @@ extension Shard {
       return deferFirst(link, retryMilliseconds: now + 50)
     case .unblocked: return receiveUnblocked(link)
     case .tryLater:
+      let mayHaveWritten = isScript && self.mayHaveWritten(link, entry, reply)
+      if mayHaveWritten, ServerReply.isRaised(reply) { return false }
       report(link, reply.dropFirst().starts(with: "LOADING".utf8) ? .loading : .busy)
-      guard let pause = pause(link, entry, isScript, usual: 100) else { return false }
+      guard let pause = pause(link, entry, mayHaveWritten, usual: 100) else { return false }
       return deferFirst(link, refusal: reply, retryMilliseconds: now + pause)
     case .noScript: return loadScript(link, entry, reply)
     }
@@ -45,13 +48,32 @@ extension Shard {
 
   /// How long to wait until a refused command is sent again, in milliseconds; nil: it is not sent
   /// again.
-  func pause(
-    _ link: Link, _ entry: InFlightEntry, _ isScript: Bool, usual: Int64
+  private func pause(
+    _ link: Link, _ entry: InFlightEntry, _ mayHaveWritten: Bool, usual: Int64
   ) -> Int64? {
-    // The daemon's own scripts can be repeated, and no client has written them.
-    guard isScript, entry.kind != .native else { return usual }
+    guard mayHaveWritten else { return usual }
     guard link.isShared, entry.tries < Self.scriptTriesMax else { return nil }
     return (0..<entry.tries).reduce(usual) { pause, _ in pause * 5 }
+  }
+
+  /// Whether a script that Redis has refused may have changed something before. The daemon's own
+  /// scripts can be repeated, and no client has written them.
+  private func mayHaveWritten(
+    _ link: Link, _ entry: InFlightEntry, _ reply: UnsafeRawBufferPointer
+  ) -> Bool {
+    entry.kind != .native && !(ServerReply.isRaised(reply) && isRepeatableScript(link))
+  }
+
+  /// Whether a script can be run again that Redis has ended at its first write: before that it may
+  /// have published something, or have raised the error itself.
+  private func isRepeatableScript(_ link: Link) -> Bool {
+    guard let command = reader.first(of: link) else { return false }
+    let text = reader.withArguments(command) { arguments in
+      arguments.matches(0, "EVAL") ? arguments.argument(1).map { Array($0) } : nil
+    }
+    guard let source = text ?? scriptOfFirst(link) else { return false }
+    let words = String(decoding: source, as: UTF8.self).lowercased()
+    return !words.contains("publish") && !words.contains("error")
   }
 
   private func isScriptFirst(_ link: Link, _ entry: InFlightEntry) -> Bool {
@@ -176,7 +198,7 @@ extension Shard {
   /// no reply yet.
   func mustWaitForDriverLock(_ link: Link, _ reply: UnsafeRawBufferPointer) -> Bool {
     guard let locks = configuration.driverLocks, locks.waitMilliseconds > 0,
-      let entry = link.queue.entries.first, entry.kind == .driverLock, isNull(reply),
+      let entry = link.queue.entries.first, entry.kind == .driverLock, ServerReply.isNull(reply),
       let client = clients[entry.client], let command = reader.first(of: link),
       let name = name(command, client)
     else { return false }
@@ -190,10 +212,6 @@ extension Shard {
     return deferFirst(
       link, refusal: reply, retryMilliseconds: isFirst ? now + pause : .max,
       deadlineMilliseconds: deadline)
-  }
-
-  private func isNull(_ reply: UnsafeRawBufferPointer) -> Bool {
-    reply.first == UInt8(ascii: "_") || reply.starts(with: "$-1".utf8)
   }
 
   /// A driver has taken or freed a lock.

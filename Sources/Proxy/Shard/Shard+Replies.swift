@@ -6,27 +6,56 @@ import Sessions
 // A reply's way up: whose it is, what it says of its connection, and whether its client may have it
 // yet.
 extension Shard {
-  /// Takes whole replies; returns how many bytes were taken.
-  func read(_ link: Link, _ bytes: UnsafeRawBufferPointer) -> Int {
+  /// Takes whole replies; returns where an unfinished one begins.
+  func read(_ link: Link, _ bytes: UnsafeRawBufferPointer, from start: Int) -> Int {
     let id = link.id
-    var offset = 0
+    var offset = start
     while link.id == id {
       do throws(ProtocolError) {
         guard let frame = try link.scanner.next(in: bytes, from: offset) else { return offset }
         let reply = UnsafeRawBufferPointer(rebasing: bytes[offset..<offset + frame.byteCount])
         offset += frame.byteCount
-        switch link.state {
-        case .ready:
-          if link.isDiscarding { deliverTooLarge(link) } else { deliver(link, frame, reply) }
-        // A message that Redis still sent to the connection's last client answers nothing.
-        case .handshake: if !frame.isPush { shakeHands(link, reply) }
-        case .idle, .connecting: return bytes.count
-        }
+        receive(link, frame, reply)
       } catch {
         closeLink(link, event: .closed, isReplyBad: true)
       }
     }
     return bytes.count
+  }
+
+  /// Adds bytes to the link's unfinished reply, and delivers the reply once it is whole. Returns
+  /// where the next reply begins.
+  func continueReply(_ link: Link, _ bytes: UnsafeRawBufferPointer) -> Int {
+    let (id, formerCount) = (link.id, link.input.count)
+    // The input is moved out, so that nothing changes it while it is read.
+    var reply: [UInt8] = []
+    swap(&reply, &link.input)
+    budget.upstreamChanged(link)
+    reply.makeRoom(for: bytes.count)
+    reply.append(contentsOf: bytes)
+    do {
+      guard let frame = try reply.withUnsafeBytes({ try link.scanner.next(in: $0, from: 0) }) else {
+        swap(&reply, &link.input)
+        return bytes.count
+      }
+      reply.removeLast(reply.count - frame.byteCount)
+      outbox.offer(collected: reply)
+      reply.withUnsafeBytes { receive(link, frame, $0) }
+      outbox.offer(collected: [])
+    } catch {
+      closeLink(link, event: .closed, isReplyBad: true)
+    }
+    return link.id == id ? reply.count - formerCount : bytes.count
+  }
+
+  @inline(__always)
+  private func receive(_ link: Link, _ frame: Frame, _ reply: UnsafeRawBufferPointer) {
+    switch link.state {
+    case .ready: if link.isDiscarding { deliverTooLarge(link) } else { deliver(link, frame, reply) }
+    // A message that Redis still sent to the connection's last client answers nothing.
+    case .handshake: if !frame.isPush { shakeHands(link, reply) }
+    case .idle, .connecting: break
+    }
   }
 
   /// - Parameter isExecuted: The command was executed, though its answer is an error of the
@@ -147,6 +176,8 @@ extension Shard {
   private func rememberKeyspaceEvents(_ link: Link, _ reply: UnsafeRawBufferPointer) {
     guard reply.first == UInt8(ascii: "+"), let command = reader.first(of: link) else { return }
     memory.setEvents(reader.withArguments(command) { $0.argument(3).map { Array($0) } })
+    // Their questions were forgotten.
+    wakeAskers()
   }
 
   /// Remembers the keyspace events that are set at the master.
@@ -267,7 +298,7 @@ extension Shard {
       refuseByLimit(link, size)
     }
     guard link.isDiscarding else { return }
-    link.input.removeFirst(link.scanner.discard(of: link.input.count))
+    link.input.releaseFirst(link.scanner.discard(of: link.input.count))
     if link.input.isEmpty { link.input = [] }
   }
 

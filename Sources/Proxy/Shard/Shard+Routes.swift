@@ -135,7 +135,12 @@ extension Shard {
     guard let kind = accessKind(index, arguments) else {
       return selectRefusal(client, rule, index, arguments)
     }
-    guard isNamed || rule.kinds.contains(kind) else { return noteAccessRefused(client, rule, name) }
+    // Whoever administers the daemon must be able to mend the rules.
+    let mayAlways =
+      kind == .admin && configuration.access.map { isAdministrator(client, $0) } ?? true
+    guard isNamed || mayAlways || rule.kinds.contains(kind) else {
+      return noteAccessRefused(client, rule, name)
+    }
     switch kind {
     case .session:
       guard let command = sessionCommand(index), command.keyPlace != nil else { return nil }
@@ -213,7 +218,7 @@ extension Shard {
     _ arguments: RequestArguments
   ) -> String? {
     guard !rule.databases.isEmpty, let index, table[index].name == "SELECT",
-      let database = arguments.argument(1) == nil ? nil : arguments.integer(1),
+      let database = arguments.integer(1),
       !rule.databases.contains(Int(clamping: database))
     else { return nil }
     return noteAccessRefused(client, rule, "database \(database)")
@@ -261,7 +266,7 @@ extension Shard {
 
   /// Whether a client may administer. The kernel is asked for its groups only where they decide.
   func isAdministrator(_ client: Client, _ policy: AccessPolicy) -> Bool {
-    policy.isAdministrator(client.peer, groups: [])
+    policy.isAdministrator(client.peer, groups: client.peer?.groups ?? [])
       || policy.isAdministrator(client.peer, groups: host.groupsOf(client.id))
   }
 
@@ -292,13 +297,13 @@ extension Shard {
     arguments.argument(1)?.elementsEqual(SessionCommand.everybody.utf8) ?? false
   }
 
-  /// Whether a client may send `SESSION.SWEEP`, which may change keys that are no sessions.
+  /// Whether a client may send `SESSION.SWEEP`, which may change keys that are no sessions. By a
+  /// pattern, what it counts tells of keys that the client may not see.
   func maySweep(_ client: Client, _ arguments: RequestArguments) -> Bool {
-    var index = 1
-    while index < arguments.count {
-      if arguments.matches(index, "DRYRUN") { return true }
-      index += arguments.matches(index, "PATTERN") || arguments.matches(index, "RATE") ? 2 : 1
-    }
-    return mayAdminister(client, arguments)
+    let words = 1..<max(1, arguments.count)
+    let isHarmless =
+      words.contains { arguments.matches($0, "DRYRUN") }
+      && !words.contains { arguments.matches($0, "PATTERN") || arguments.matches($0, "DB") }
+    return isHarmless || mayAdminister(client, arguments)
   }
 }

@@ -47,9 +47,8 @@ extension Shard {
     let link = nativeLink(of: client)
     // On another link the command might overtake what was sent before it.
     let isThere = link != nil && (client.nativeLink === link || client.link === link)
-    // It must not change either what an earlier read still has to look at again.
-    let mayFollow =
-      isThere && client.lease == nil && !isHeldBack(client) && (kind == .get || !isReading(client))
+    let scope = SessionScope(kind, arguments)
+    let mayFollow = isThere && client.lease == nil && isApart(scope, from: client.natives)
     guard client.order.isSettled || mayFollow else { return .wait(.settle) }
     guard !mayStillExecute(client) else { return awaitMaster(client) }
     guard hasRoom(client, 0) else { return .wait(.inFlight) }
@@ -79,7 +78,8 @@ extension Shard {
           .everybodyLoggedOut(uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0),
           about: "LOGOUTALL")
       }
-      beginNative(client, operation, step, .client(isSilent: consumeReplyMode(client)), on: link)
+      beginNative(
+        client, operation, step, .client(isSilent: consumeReplyMode(client)), scope, on: link)
       return .done
     }
   }
@@ -100,19 +100,18 @@ extension Shard {
     return .wait(.retry)
   }
 
-  /// Whether a native command of the client has a call that is not sent yet.
-  private func isHeldBack(_ client: Client) -> Bool {
-    !client.natives.isEmpty && client.natives.all.contains { $0.isHeldBack }
-  }
-
-  /// Whether a native command of the client may look again at what its next command changes.
-  private func isReading(_ client: Client) -> Bool {
-    !client.natives.isEmpty && client.natives.all.contains { $0.call?.mayBeFollowed ?? false }
+  /// Whether a native command may be sent behind these: each may need another call first.
+  private func isApart(_ scope: SessionScope?, from natives: NativeRuns) -> Bool {
+    if natives.isEmpty { return true }
+    guard let scope else { return false }
+    return natives.all.allSatisfy { run in
+      !run.isHeldBack && run.scope.map(scope.isApart) ?? false
+    }
   }
 
   /// A plain command behind native ones must not overtake them. False: it waits for all replies.
   func leaveNativeLink(_ client: Client, for link: Link) -> Bool {
-    guard client.nativeLink !== link || isHeldBack(client) || isReading(client) else { return true }
+    guard client.nativeLink !== link || !client.natives.isEmpty else { return true }
     guard client.order.isSettled else { return false }
     client.nativeLink = nil
     return true

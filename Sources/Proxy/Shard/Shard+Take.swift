@@ -7,6 +7,7 @@ extension Shard {
   /// Keeps bytes that cannot be taken yet. The limit on a request's length is the scanner's.
   func bufferInput(_ client: Client, _ bytes: UnsafeRawBufferPointer) {
     guard client.block != .closing else { return }
+    client.input.makeRoom(for: bytes.count)
     client.input.append(contentsOf: bytes)
     budget.inputChanged(client)
     if budget.isInputOver(configuration) { refuseLargestInput() }
@@ -26,8 +27,8 @@ extension Shard {
 
   /// Takes what a client has sent so far.
   func resume(_ client: Client) {
-    guard client.block == nil, client.inputCount > 0, !budget.holdsBack(client, configuration)
-    else { return }
+    guard client.block == nil, client.inputCount > 0 else { return }
+    guard !budget.holdsBack(client, configuration) else { return budget.noteHeldBack(client) }
     // The input is moved out, so that nothing changes it while it is read.
     var input: [UInt8] = []
     var offset = 0
@@ -166,7 +167,7 @@ extension Shard {
     case .pass:
       if facts.isWrite {
         if isFenced { return awaitFence(client) }
-        client.writeGeneration = view.generation
+        noteWrite(client)
       }
       if let kind = configuration.driverLocks?.kind(of: table[index].name, arguments) {
         return withRepairs(index, arguments, frame) { forwardDriver(client, $0, kind) }
@@ -227,7 +228,7 @@ extension Shard {
       return .done
     }
     if isFenced { return awaitFence(client) }
-    client.writeGeneration = view.generation
+    noteWrite(client)
     return forward(client, frame, .client)
   }
 
@@ -294,8 +295,9 @@ extension Shard {
     _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments
   ) -> Taken? {
     budget.places.removeSurplus(client.id)
-    guard isOverfull(client.entrance) else {
+    guard isWithoutPlace(client) else {
       client.isSurplus = false
+      budget.places.count(client, for: client.rule)
       client.isLocked = configuration.guarded.contains(client.entrance)
       client.lockedMilliseconds = now
       if client.isLocked {

@@ -73,6 +73,9 @@ extension Shard {
     endInputs()
   }
 
+  /// Whether the daemon is stopping.
+  public var isDraining: Bool { waiting.isDraining }
+
   /// Whether no client is left.
   public var isDrained: Bool { connectedCount == 0 }
 
@@ -97,8 +100,30 @@ extension Shard {
   /// perhaps there is no next daemon, and then all that it has written should be answered. Later it
   /// gets the replies that are due, and the rest is for the next daemon.
   private func handOver(_ client: Client) {
-    if waiting.isDrainLate(at: now) { _ = leaveToNextDaemon(client) }
+    if waiting.isDrainLate(at: now), leaveToNextDaemon(client) { leaveDeferred(client) }
     if client.order.isSettled { outbox.append(.handOver(client.id)) }
+  }
+
+  /// Leaves the next daemon the commands that a client alone waits for, where they are to be sent
+  /// again and Redis has certainly not executed them, or they only read.
+  private func leaveDeferred(_ client: Client) {
+    let count = client.deferred.count
+    guard count > 0, client.order.outstanding == count else { return }
+    func isIts(_ command: DeferredCommand) -> Bool { command.due.client == client.id }
+    let mayLeave = links.all.allSatisfy { link in
+      link.deferred.commands.allSatisfy { command in
+        !isIts(command)
+          || command.due.kind == .client && !(command.isUnknown && isWrite(command, of: client))
+      }
+    }
+    guard mayLeave else { return }
+    let commands = links.all.flatMap { $0.deferred.take(where: isIts) }
+      .sorted { $0.due.position < $1.due.position }
+    for command in commands {
+      refund(command)
+      client.deferred.removeOne()
+    }
+    unreadLast(client, commands.map { ($0.due, $0.bytes) })
   }
 
   /// Says goodbye to a client between two requests, and after a while lets it send nothing more.
@@ -115,6 +140,7 @@ extension Shard {
     let isBusy = !client.order.isSettled && client.pinned.blocking == nil
     let mayStay =
       waiting.handOversLeft > 0 && client.pinned.isInUse && client.pinned.stream == .none
+      && !client.pinned.isTracking
     guard !isNew, !isBusy || isLate,
       !(client.pinned.isMidway || mayStay)
         || waiting.drainedMilliseconds(at: now) >= Self.midwayPatienceMilliseconds
@@ -147,6 +173,7 @@ extension Shard {
   /// Reports what requests went through in the failover; the host adds up all shards.
   private func reportFigures() {
     meter.rotate(nowMilliseconds: now)
+    if meter.endTrouble(atMilliseconds: now) { outbox.append(.note(.masterAccepts)) }
     noteCalm()
     guard view.failoverNumber > 0, let news = meter.news() else { return }
     outbox.append(.figures(view.failoverNumber, news))

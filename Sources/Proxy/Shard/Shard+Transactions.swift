@@ -31,7 +31,7 @@ extension Shard {
     case .pinnedOnly(.exec) where client.pinned.isPoisoned: return discardPoisoned(client, link)
     case .pinnedOnly(.exec) where isFenced && client.pinned.isWriting: return awaitFence(client)
     case .pinnedOnly(.exec), .pinnedOnly(.discard):
-      if client.pinned.isWriting { client.writeGeneration = view.generation }
+      if client.pinned.isWriting { noteWrite(client) }
       client.pinned.sentEnd()
       send(client, frame, .transactionEnd, on: link)
       return .done
@@ -47,6 +47,10 @@ extension Shard {
       .pinned(.interrupt):
       withRepairs(index, arguments, frame) { send(client, $0, .client, on: link) }
     case .local(.reset), .local(.quit):
+      guard hasArity(client, index, arguments) else {
+        client.pinned.refusedOne()
+        return .done
+      }
       return takeLocal(
         client, table.facts(index).route == .local(.reset) ? .reset : .quit, arguments)
     // There, `WAIT` does not wait.

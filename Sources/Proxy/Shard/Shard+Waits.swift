@@ -81,7 +81,8 @@ extension Shard {
   /// Whether no master is known since the start, and one may be any moment.
   var isFirstMasterAwaited: Bool { view.generation == 0 && !view.isHopeless }
 
-  /// How long `INFO` waits for a connection to the master, and it and locks for the first master.
+  /// How long `INFO` waits for a connection to the master, and how long `INFO` and locks wait for
+  /// the first master after the start.
   private static let patienceMilliseconds: Int64 = 1_000
 
   /// Lets a client's next command be taken again soon, for what comes in a moment or not at all.
@@ -151,6 +152,6 @@ extension Shard {
   private func isReady(awaitedBy client: Client) -> Bool {
     guard let key = client.awaitedGroup else { return sharedLink(of: client)?.isReady ?? true }
     if key == nativeGroup { return nativeLink(of: client)?.isReady ?? true }
-    return links.databases.isSelectable(key.database) || links.group(key) == nil
+    return links.isSelectable(key) || links.group(key) == nil
   }
 }

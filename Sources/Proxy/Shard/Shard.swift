@@ -45,7 +45,7 @@ public final class Shard {
 
   func follow(_ view: MasterView) {
     self.view = view
-    held.follow(view, at: now)
+    held.follow(view, isDoubted: waiting.doubt != nil, at: now)
   }
 
   /// The clock of latencies, in microseconds; set by the I/O layer with each event.

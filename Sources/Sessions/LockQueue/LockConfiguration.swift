@@ -73,6 +73,9 @@ public struct LockClient: Sendable, Equatable {
   public var pid: Int32
   /// For the operator's eyes.
   public var uid: UInt32
+  /// The process that has opened the connection is gone, and another one uses it: what that takes
+  /// is the connection's.
+  public var isInherited = false
 
   /// A client of these.
   public init(

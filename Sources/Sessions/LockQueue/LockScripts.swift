@@ -65,7 +65,7 @@ enum LockScript {
         local own = ARGV[2] .. ':'
         if string.sub(held, 1, #own) ~= own then
           if isLate then return {'MOVED', freed} end
-          if ARGV[6] ~= '' then redis.call('SET', key .. ':wanted', '', 'PX', 500) end
+          if ARGV[6] ~= '' then redis.pcall('SET', key .. ':wanted', '', 'PX', 500) end
           return {'NONE', freed, redis.call('PTTL', key)}
         end
         if ARGV[1] ~= '' then freed = 1 end

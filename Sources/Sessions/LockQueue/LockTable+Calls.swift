@@ -13,6 +13,7 @@ extension LockTable {
       let attempt = entry.attempt, attempt.ticket == ticket
     else { return }
     entry.attempt = nil
+    let held = entry.holder?.token
     let answer = ScriptAnswer(reply)
     if let reply = answer {
       if name.database != nil { actions.append(.freed(name)) }
@@ -25,7 +26,7 @@ extension LockTable {
     switch attempt.task {
     // Where Redis could not be asked, the holder still is one.
     case .release(let client?, let token, _):
-      if answer != nil { _ = takeHolder(token, of: client, now, &random) }
+      if answer != nil, held != token { _ = takeHolder(token, of: client, now, &random) }
     case .extend(let client, let token, let milliseconds):
       guard answer?.integer(0) == 1, entries[name]?.holder?.token != token,
         var holder = takeHolder(token, of: client, now, &random)
@@ -122,6 +123,7 @@ extension LockTable {
     statistics.granted += 1
     if entry.handOvers > 0 { statistics.handedOver += 1 }
     statistics.waits.add(now - waiter.beganMilliseconds)
+    forgetHolder(&entry)
     heldCounts[waiter.owner, default: 0] += 1
     entry.holder = Holder(
       token: token, owner: waiter.owner, client: waiter.client, expiryMilliseconds: expiry)

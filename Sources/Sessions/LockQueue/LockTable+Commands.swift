@@ -122,13 +122,15 @@ extension LockTable {
   }
 
   private func isHeld(_ entry: Entry, _ now: Int64) -> Bool {
-    if let holder = entry.holder, holder.expiryMilliseconds > now { return true }
+    if let holder = entry.holder, holder.expiryMilliseconds > now, !holder.isHearsay {
+      return true
+    }
     // Others of this host are before it.
     return entry.waiters.contains { !$0.isImmediate }
   }
 
   func owner(of client: LockClient, isConnectionScope: Bool) -> LockOwner {
-    if isConnectionScope { return .connection(client.connection) }
+    if isConnectionScope || client.isInherited { return .connection(client.connection) }
     return client.process.map { .process($0) } ?? .nobody
   }
 }

@@ -8,6 +8,9 @@ extension LockTable {
     let owner: LockOwner
     let client: LockClient
     var expiryMilliseconds: Int64
+    /// It was not given here: others may have freed it, or have it by now. Redis is asked as if
+    /// another host held it.
+    var isHearsay = false
   }
 
   /// Someone who wants a lock.

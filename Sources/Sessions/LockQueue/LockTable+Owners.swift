@@ -88,8 +88,21 @@ extension LockTable {
     note(
       Holder(
         token: lock.token, owner: owner, client: client,
-        expiryMilliseconds: lock.expiryMilliseconds),
+        expiryMilliseconds: lock.expiryMilliseconds, isHearsay: true),
       of: lock.name)
+  }
+
+  /// The daemon before has given a lock to a process that has ended since: it is freed.
+  public mutating func holderGone(
+    _ lock: HeldLock, _ client: LockClient, nowMilliseconds now: Int64,
+    random: inout some RandomNumberGenerator
+  ) {
+    statistics.freedByDeath += 1
+    let holder = Holder(
+      token: lock.token, owner: .nobody, client: client,
+      expiryMilliseconds: lock.expiryMilliseconds)
+    note(holder, of: lock.name)
+    free(lock.name, holder, now, &random)
   }
 
   /// Somebody holds a lock, or holds it by another name.

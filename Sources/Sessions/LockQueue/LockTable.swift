@@ -203,7 +203,7 @@ public struct LockTable: Sendable {
     if let task = entry.tasks.first, task.isAsked || !isPaused {
       entry.tasks.removeFirst()
       begin(&entry, name, task, now)
-    } else if isVerified, !isPaused, entry.holder == nil, !entry.waiters.isEmpty {
+    } else if isVerified, !isPaused, entry.holder?.isHearsay ?? true, !entry.waiters.isEmpty {
       begin(&entry, name, nil, now)
     }
   }

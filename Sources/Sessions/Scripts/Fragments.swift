@@ -165,12 +165,15 @@ enum Fragment {
   /// So many sessions of a user are looked at in one step, since Redis answers nobody else
   /// meanwhile: each takes 10 to 40 us.
   static let pageEntries = 100
+  /// Of more than a page, so many are ended in one step: each takes 40 to 100 us.
+  static let endedEntries = 25
 
   /// Room for one more session of a user; needs ``load``, ``bury`` and ``handle``.
   static let room = """
     -- A user may have `limit` sessions (0: no limit but `most`). Returns the handles of those that
     -- were ended for the new one; or nil and a word: LIMIT, or MORE where so many are to be looked at
-    -- that the dead are to be dropped first, in steps of their own. `own` is left out of it.
+    -- that the dead are to be dropped first, in steps of their own. Where so many are to end that it
+    -- takes several steps, MORE comes with those that this one has ended. `own` is left out of it.
     local function room(user, own, limit, policy, isTidy, most, tomb)
       local index, ended = p .. 'user:' .. user .. ':sessions', {}
       local function count()
@@ -215,11 +218,14 @@ enum Fragment {
           finish(all, #all - limit + 1)
         end
       end
-      -- Those that end soonest go, the dead before the living; of very many, a page at each login.
+      -- Those that end soonest go, the dead before the living; of very many, a few at a time.
       local excess = count() + 1 - most
       if excess > 0 then
-        local first = living(math.min(excess + 20, \(pageEntries)) - 1)
+        local first = living(math.min(excess + 20, \(endedEntries)) - 1)
         finish(first, count() + 1 - most)
+        if limit > 0 and count() >= limit and count() + 1 - most < excess then
+          return nil, 'MORE', table.concat(ended, ',')
+        end
       end
       return ended
     end

@@ -29,6 +29,10 @@ enum SessionScript {
           local value = elsewhere(db, home, 'GET', old)
           if not value then return {'NONE'} end
           local ttl = elsewhere(db, home, 'PTTL', old)
+          if #value > tonumber(ARGV[26]) then
+            return redis.error_reply('TOOBIG the key has ' .. #value .. ' bytes; at most '
+              .. ARGV[26] .. ' are kept')
+          end
           data = value
           -- It lives on for at least as long as it would have, but for what was said of it here.
           if ARGV[22] == '0' then idle = math.max(idle, ttl) end
@@ -36,12 +40,14 @@ enum SessionScript {
         end
         local evicted = {}
         if user ~= '' then
-          local why
-          evicted, why = room(user, nil, limit, policy, ARGV[25] == '1', tonumber(ARGV[21]), tomb)
-          if not evicted then return {why} end
+          local why, ended
+          evicted, why, ended = room(user, nil, limit, policy, ARGV[25] == '1', tonumber(ARGV[21]),
+            tomb)
+          if not evicted then return {why, ended} end
         end
         local absolute = now + life
-        local fields = {'data', data, 'version', 1, 'idle', idle, 'absolute', absolute,
+        -- A host may know an ended session of the same id: see the script `write`.
+        local fields = {'data', data, 'version', isGiven and '001' or 1, 'idle', idle, 'absolute', absolute,
           'created', now, 'seen', now}
         local function add(name, value)
           if value ~= '' then fields[#fields + 1] = name; fields[#fields + 1] = value end
@@ -173,7 +179,7 @@ enum SessionScript {
         end
         if ARGV[6] ~= '' then
           s.absolute = now + ARGV[6]
-          redis.call('HSET', key, 'absolute', s.absolute)
+          redis.call('HSET', key, 'absolute', s.absolute, 'life', ARGV[6])
           if s.user then enrol(s.user, h, s.absolute, s.epoch) end
         end
         if ARGV[7] ~= '' then redis.call('HSET', key, 'meta', ARGV[7]) end
@@ -247,7 +253,7 @@ enum SessionScript {
   static let regenerate = Script(
     "regenerate",
     Fragment.clock + Fragment.extend + Fragment.load + Fragment.touch + Fragment.enrol
-      + Fragment.bury + Fragment.handle + Fragment.room + """
+      + Fragment.bury + Fragment.handle + Fragment.room + Fragment.bound + """
         local key, h, nonce, new, newh = KEYS[1], ARGV[2], ARGV[3], KEYS[2], ARGV[4]
         local sealed, grace, user, candidate = ARGV[5], tonumber(ARGV[6]), ARGV[7], ARGV[8]
         local tomb, idle, life, limit = ARGV[9], ARGV[14], ARGV[15], tonumber(ARGV[18])
@@ -257,12 +263,21 @@ enum SessionScript {
           if done[1] == nonce then return {'OK', tonumber(done[2]), done[3] or ''} end
           return successor and {'MOVED', successor} or {'NONE'}
         end
+        if ARGV[27] ~= '' and s.mode == 'ENFORCE' and not bound(s, ARGV[27]) then
+          return {'MISMATCH'}
+        end
+        if ARGV[26] ~= '' and redis.call('GET', p .. 'lock:session:' .. h) ~= ARGV[26] then
+          return {'LOCKLOST'}
+        end
+        if ARGV[25] ~= '' and tonumber(ARGV[25]) ~= tonumber(s.version) then
+          return {'CONFLICT', tonumber(s.version)}
+        end
         local evicted = {}
         if user ~= '' then
-          local why
-          evicted, why = room(user, 's:' .. h, limit, ARGV[19], ARGV[20] == '1', tonumber(ARGV[21]),
-            tomb)
-          if not evicted then return {why} end
+          local why, ended
+          evicted, why, ended = room(user, 's:' .. h, limit, ARGV[19], ARGV[20] == '1',
+            tonumber(ARGV[21]), tomb)
+          if not evicted then return {why, ended} end
         end
         evicted = table.concat(evicted, ',')
         -- Before anything is changed: what is no lock is an error.
@@ -278,10 +293,13 @@ enum SessionScript {
         if user ~= '' and user ~= s.user then
           -- A planted id must never lead anyone here; and a login begins the absolute lifetime anew.
           grace = 0
-          s.user, s.absolute = user, now + (life ~= '' and life or s.absolute - s.created)
+          if life == '' then life = redis.call('HGET', new, 'life') or s.absolute - s.created end
+          s.user = user
           redis.call('HSET', new, 'user', user, 'created', now)
-        elseif life ~= '' then
+        end
+        if life ~= '' then
           s.absolute = now + life
+          if ARGV[15] ~= '' then redis.call('HSET', new, 'life', life) end
         end
         redis.call('HSET', new, 'idle', s.idle, 'absolute', s.absolute)
         if user ~= '' then redis.call('HSET', new, 'login', now) end
@@ -292,12 +310,11 @@ enum SessionScript {
           if ARGV[24] ~= '' then redis.call('HSET', new, 'size', ARGV[24])
           else redis.call('HDEL', new, 'size') end
         end
-        -- Its lock moves with it; the old id leads there for as long as anyone may use it.
+        -- Its lock moves with it; the old id leads there for as long as anyone may use it, and takes
+        -- none of its own.
         if held and left > 0 then redis.call('SET', newLock, held, 'PX', left) else left = 0 end
-        if left > 0 or grace > 0 then
-          redis.call('SET', lock, string.format('moved-until:%.0f:', now + grace) .. newLock,
-            'PX', math.max(left, grace))
-        end
+        redis.call('SET', lock, string.format('moved-until:%.0f:', now + grace) .. newLock,
+          'PX', math.max(left, grace, tonumber(tomb)))
         redis.call('HSET', key, 'grace', grace)
         if grace > 0 then redis.call('HSET', key, 'sealed', sealed, 'until', now + grace) end
         if s.user then

@@ -121,26 +121,33 @@ enum StatisticsScript {
       return result
       """)
 
+  /// `ARGV[1]` is another database than that of sessions, or empty.
+  private static let select = "if ARGV[1] ~= '' then redis.call('SELECT', ARGV[1]) end\n"
+
+  /// A batch of the keys of another database: a cursor, a pattern and a count.
+  static let scan = Script(
+    "scan", select + "return redis.call('SCAN', ARGV[2], 'MATCH', ARGV[3], 'COUNT', ARGV[4])")
+
   /// The places of keys that have no TTL.
   static let lasting = Script(
     "lasting",
-    """
-    local result = {'OK'}
-    for i, key in ipairs(KEYS) do
-      if redis.call('PTTL', key) == -1 then result[#result + 1] = i end
-    end
-    return result
-    """)
+    select + """
+      local result = {'OK'}
+      for i, key in ipairs(KEYS) do
+        if redis.call('PTTL', key) == -1 then result[#result + 1] = i end
+      end
+      return result
+      """)
 
   /// Gives them one, or removes them: those that still have none.
   static let mend = Script(
     "mend",
-    """
-    for _, key in ipairs(KEYS) do
-      if redis.call('PTTL', key) == -1 then
-        if ARGV[2] == '' then redis.call('UNLINK', key) else redis.call('PEXPIRE', key, ARGV[2]) end
+    select + """
+      for _, key in ipairs(KEYS) do
+        if redis.call('PTTL', key) == -1 then
+          if ARGV[2] == '' then redis.call('UNLINK', key) else redis.call('PEXPIRE', key, ARGV[2]) end
+        end
       end
-    end
-    return {'OK'}
-    """)
+      return {'OK'}
+      """)
 }

@@ -75,7 +75,9 @@ enum UserScript {
     -- Ends the first entries of KEYS[1] but those that are spared. Adds them to a result of `OK`, how
     -- many lived, and how many entries are left.
     local function finishPage(result, spared, user, nonce, tomb, home, mark)
-      for _, member in ipairs(redis.call('ZRANGE', KEYS[1], 0, \(Fragment.pageEntries - 1))) do
+      local isPage = redis.call('ZCARD', KEYS[1]) <= \(Fragment.pageEntries)
+      local last = isPage and -1 or \(Fragment.endedEntries - 1)
+      for _, member in ipairs(redis.call('ZRANGE', KEYS[1], 0, last)) do
         if not spared[member] and finish(member, user, 'logout', nonce, tomb, home, mark) == 1 then
           result[2] = result[2] + 1
           result[#result + 1] = member
@@ -100,7 +102,7 @@ enum UserScript {
       local once = p .. 'once:' .. nonce
       local done = redis.call('GET', once)
       if done then return {'OK', 1, done} end
-      local page = redis.call('ZSCAN', KEYS[place], cursor, 'COUNT', 500)
+      local page = redis.call('ZSCAN', KEYS[place], cursor, 'COUNT', 250)
       for i = 1, #page[2], 2 do
         local member = page[2][i]
         if handle(member) == wanted
@@ -182,7 +184,8 @@ enum UserScript {
     "page",
     Fragment.clock + Fragment.load + Fragment.bury + Fragment.day + """
       local user, cursor, drop, tomb = ARGV[2], ARGV[4], ARGV[5] == '1', ARGV[6]
-      local page = redis.call('ZSCAN', KEYS[1], cursor, 'COUNT', \(Fragment.pageEntries))
+      local page = redis.call('ZSCAN', KEYS[1], cursor, 'COUNT',
+        drop and \(Fragment.endedEntries) or \(Fragment.pageEntries))
       local count, seen = 0, 0
       for i = 1, #page[2], 2 do
         local member = page[2][i]
@@ -211,8 +214,9 @@ enum UserScript {
     "retry",
     Fragment.clock + Fragment.load + Fragment.bury + Fragment.attached + """
       local user, home, mark, tomb, former, current = ARGV[2], ARGV[3], ARGV[4], ARGV[5], ARGV[6], ARGV[7]
+      local spared = ARGV[8]
       \(Fragment.despiteFullMemory)
-      for i = 8, #ARGV do
+      for i = 9, #ARGV do
         local member = ARGV[i]
         if member:sub(1, 2) == 's:' then
           local s = load(p .. 'session:' .. member:sub(3))
@@ -231,7 +235,11 @@ enum UserScript {
       end
       local epoch = p .. 'user:' .. user .. ':epoch'
       if former ~= '' and redis.call('GET', epoch) == former then
+        local kept = spared ~= '' and load(p .. 'session:' .. spared)
         redis.call('SET', epoch, current, 'KEEPTTL')
+        if kept and kept.user == user then
+          redis.call('HSET', p .. 'session:' .. spared, 'epoch', current)
+        end
       end
       return {'OK'}
       """)

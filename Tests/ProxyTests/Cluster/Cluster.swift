@@ -208,7 +208,8 @@ final class Cluster {
     let record = MasterRecord(
       configEpoch: sentinel.stale?.epoch ?? sentinel.configEpoch, flags: flags,
       failoverState: sentinel.step?.rawValue, quorum: 2, otherSentinels: 2,
-      downAfterMilliseconds: downAfterMilliseconds)
+      downAfterMilliseconds: downAfterMilliseconds,
+      runID: nodes.first { $0.port == sentinel.master }?.server.runID)
     let replicas = nodes.filter { $0.port != sentinel.master }.map { node in
       var flags: InstanceFlags = []
       if sentinel.beliefs[node.port]?.isDown == true { flags.insert(.subjectivelyDown) }

@@ -46,6 +46,9 @@ final class ClusterSentinel {
   /// It tells an older state of things than it knows.
   var stale: (epoch: UInt64, master: Int)?
 
+  /// Called once, just before it reads that its replica is promoted.
+  var beforePromotion: (() -> Void)?
+
   init(number: Int, master: Int, cluster: Cluster) {
     self.number = number
     member = Member(number)
@@ -178,6 +181,10 @@ final class ClusterSentinel {
 
   private func informed(_ port: Int, _ isMaster: Bool, _ follows: Int?, _ offset: Int) {
     guard var belief = beliefs[port] else { return }
+    if isMaster, belief.isPromoted, let strike = beforePromotion.take() {
+      strike()
+      return arrive { self.informed(port, isMaster, follows, offset) }
+    }
     belief.isAsked = false
     belief.informedAt = now
     // A master tells no offset as a replica.

@@ -19,6 +19,7 @@ final class ClusterSimulation {
   let cluster: Cluster
   private var clients: [SimulatedClient] = []
   private let isCrashing: Bool
+  private let earlyCutOver: EarlyCutOver
   private var lastEpoch: UInt64 = 0
   private var hasAbandoned = false
   private var hasForgotten = false
@@ -29,9 +30,10 @@ final class ClusterSimulation {
 
   init(seed: UInt64) {
     isCrashing = seed % 3 != 0
+    earlyCutOver = seed % 4 == 0 ? .never : .always
     cluster = Cluster(
       seed: seed, lagMilliseconds: isCrashing ? 0 : Int64(seed % 60),
-      earlyCutOver: seed % 4 == 0 ? .never : .always, haste: seed % 5 < 2 ? .refused : .never
+      earlyCutOver: earlyCutOver, haste: seed % 5 < 2 ? .refused : .never
     ) {
       $0.linksPerGroup = 1 + Int(seed % 2)
       $0.sparesMax = 2
@@ -55,6 +57,7 @@ final class ClusterSimulation {
   /// What a promoted replica has acknowledged before it was given up is lost; nothing else is.
   private func forgive(since: Int64) {
     hasAbandoned = true
+    guard earlyCutOver != .never else { return }
     for client in clients {
       client.receive()
       if let last = client.forgive(since: since), last - since > Self.exposedMilliseconds {
@@ -65,7 +68,27 @@ final class ClusterSimulation {
 
   func run() {
     for _ in 0..<3 { plan() }
-    let end = cluster.now + 9_000
+    run(milliseconds: 9_000)
+  }
+
+  /// One failover, whose leader stands still as it writes the promotion into its file, or right
+  /// after it has announced it.
+  func runStalledLeader(isCrash: Bool, isAnnounced: Bool, pauseMilliseconds: Int64) {
+    for sentinel in cluster.sentinels {
+      sentinel.beforePromotion = { [unowned cluster, unowned sentinel] in
+        for other in cluster.sentinels { other.beforePromotion = nil }
+        if isAnnounced { cluster.after(20...20) { sentinel.pause() } } else { sentinel.pause() }
+        cluster.after(pauseMilliseconds...pauseMilliseconds) { sentinel.resume() }
+      }
+    }
+    cluster.after(1_500...1_500) { [unowned cluster] in
+      if isCrash { cluster.master?.kill() } else { cluster.sentinels[0].commandFailover() }
+    }
+    run(milliseconds: 6_000 + pauseMilliseconds)
+  }
+
+  private func run(milliseconds: Int64) {
+    let end = cluster.now + milliseconds
     while cluster.now < end, problems.isEmpty { step(isTalking: true) }
     heal()
     check()
@@ -264,6 +287,16 @@ final class ClusterSimulation {
         \(simulation.cluster.trace.suffix(40).joined(separator: "\n"))
         """)
     }
+  }
+
+  /// Seed 2 follows promotions early, seed 4 never does.
+  @Test(arguments: [UInt64(2), 4], [(false, false), (false, true), (true, false), (true, true)])
+  func aLeaderThatStallsCostsNoLaterWrite(seed: UInt64, moment: (isCrash: Bool, isAnnounced: Bool))
+  {
+    let simulation = ClusterSimulation(seed: seed)
+    simulation.runStalledLeader(
+      isCrash: moment.isCrash, isAnnounced: moment.isAnnounced, pauseMilliseconds: 12_000)
+    #expect(Array(simulation.problems.prefix(3)) == [])
   }
 
   /// Sentinel waits for 5 s, the requests for half of one.

@@ -379,6 +379,36 @@ import Testing
     #expect(rig.table.entries.isEmpty && rig.table.heldCounts.isEmpty)
   }
 
+  /// While the daemon restarted, another connection may have freed it.
+  @Test(arguments: [false, true]) func aLockOfBeforeARestartIsAskedFor(isStillHeld: Bool) {
+    var former = LockRig()
+    former.send(1, "SESSION.LOCK \(LockRig.id) TTL 30000")
+    let lock = former.table.held(by: 1)[0]
+    var rig = LockRig(seed: 2)
+    if isStillHeld { rig.model = former.model }
+    rig.table.driverTook(lock, LockClient(connection: 1, position: .max, process: 50))
+    rig.send(2, "SESSION.LOCK \(LockRig.id)")
+    #expect(rig.holds(2) == !isStillHeld)
+  }
+
+  /// A process that has ended has left its connection to a child.
+  @Test func whatAChildTakesIsItsConnections() {
+    var rig = LockRig()
+    var client = LockClient(connection: 1, position: 0, process: 50)
+    client.isInherited = true
+    let words = ["SESSION.LOCK", LockRig.id].map { Array($0.utf8) }
+    rig.table.execute(words, of: client, nowMilliseconds: rig.now, random: &rig.random)
+    rig.settle()
+    rig.gone(.process(50))
+    rig.settled(.process(50))
+    rig.send(2, "SESSION.LOCK \(LockRig.id)")
+    #expect(rig.holds(1) && rig.last(2) == "LOCKBUSY")
+    rig.gone(.connection(1))
+    rig.settled(.connection(1))
+    rig.send(3, "SESSION.LOCK \(LockRig.id)")
+    #expect(rig.holds(3))
+  }
+
   @Test func aDriversLockThatIsAnothersByNowIsLeftAlone() {
     var rig = LockRig()
     let name = LockName(Array("S_LOCK".utf8), database: 0)
