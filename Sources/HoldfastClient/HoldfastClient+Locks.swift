@@ -12,8 +12,7 @@ extension HoldfastClient {
       return try await withTaskCancellationHandler {
         try await asking.valueOrLeave
       } onCancel: {
-        // Without a wait the answer comes soon, on the connection that all tasks share.
-        if wait > .zero { asking.cancel() }
+        asking.cancel()
       }
     } catch let error as CancellationError {
       Task { try await unlock(id, asking.value.token) }
@@ -26,14 +25,7 @@ extension HoldfastClient {
   ) async throws -> SessionLock {
     let words = Words(
       "SESSION.LOCK", id.text, "TTL", "\(ttl.milliseconds)", "WAIT", "\(wait.milliseconds)")
-    let reply: RESPValue
-    if wait > .zero {
-      reply = try await observed(words.all) {
-        try await lockConnections.send(words.all, waiting: wait)
-      }
-    } else {
-      reply = try await command(words.all)
-    }
+    let reply = try await observed(words.all) { try await send(words.all, false, waiting: wait) }
     guard let fields = reply.dictionary, let token = fields["token"]?.text,
       let fencing = fields["fencing"]?.integerValue
     else { throw HoldfastError.unexpectedAnswer }

@@ -3,7 +3,8 @@ import NIOCore
 import NIOPosix
 import RESP
 
-/// Sessions of a Holdfast daemon on this host, over one connection that all tasks share.
+/// Sessions of a Holdfast daemon on this host. All tasks share one connection for reads; a command
+/// that the daemon answers step by step has a connection to itself meanwhile.
 ///
 /// A task that is cancelled ends at once; what it has sent may be done all the same.
 ///
@@ -25,9 +26,11 @@ public final class HoldfastClient: SessionStore {
     /// (`failover.waitMilliseconds`). A daemon that is silent for longer is taken for hung, and its
     /// connection closed.
     public var replyTimeout = Duration.seconds(25)
-    /// Requests under way on the shared connection.
+    /// Requests under way on the shared connection, and tasks that wait for one of their own.
     public var requestsMax = 10_000
-    /// Tasks that wait for locks at a time: each has a connection of its own meanwhile.
+    /// Connections for changes of sessions: each has one to itself.
+    public var connectionsMax = 96
+    /// Connections for tasks that wait for locks.
     public var lockWaitersMax = 64
     /// Largest value in a reply.
     public var replyBytesMax = 64 << 20
@@ -42,7 +45,9 @@ public final class HoldfastClient: SessionStore {
 
   let configuration: Configuration
   private let connector: Connector
-  let lockConnections: LockConnections
+  private let changes: ConnectionPool
+  /// Apart, so that whoever holds a lock can free it however many wait.
+  private let lockWaits: ConnectionPool
 
   /// A client that connects when it is first used.
   public init(
@@ -51,12 +56,13 @@ public final class HoldfastClient: SessionStore {
   ) {
     self.configuration = configuration
     connector = Connector(configuration, group)
-    lockConnections = LockConnections(configuration, group)
+    changes = ConnectionPool(configuration, group, countMax: configuration.connectionsMax)
+    lockWaits = ConnectionPool(configuration, group, countMax: configuration.lockWaitersMax)
   }
 
   /// Sends any command that has one reply; throws ``HoldfastError`` for an error reply.
   ///
-  /// All tasks share the connection: none that changes it (`SELECT`, `MULTI`, `SUBSCRIBE`,
+  /// Other tasks use the same connections: none that changes one (`SELECT`, `MULTI`, `SUBSCRIBE`,
   /// `CLIENT REPLY`), and none that waits (`BLPOP`).
   ///
   /// - Parameter isRepeatable: Whether it may be sent once more where the connection broke before
@@ -66,15 +72,30 @@ public final class HoldfastClient: SessionStore {
     try await observed(words) { try await send(words, isRepeatable) }
   }
 
-  private func send(_ words: [[UInt8]], _ isRepeatable: Bool) async throws -> RESPValue {
+  /// A reply. `wait` is how much longer than usual the daemon may take.
+  func send(
+    _ words: [[UInt8]], _ isRepeatable: Bool, waiting wait: Duration = .zero
+  ) async throws -> RESPValue {
     let begin = ContinuousClock.now
     do {
-      return try await connector.connection().send(words)
+      return try await ask(words, wait)
     } catch HoldfastError.connectionLost(let mayHaveRun)
       where (isRepeatable || !mayHaveRun) && begin.duration(to: .now) < configuration.replyTimeout
     {
-      return try await connector.connection().send(words)
+      return try await ask(words, wait)
     }
+  }
+
+  private func ask(_ words: [[UInt8]], _ wait: Duration) async throws -> RESPValue {
+    guard isAnsweredInSteps(words) else { return try await connector.connection().send(words) }
+    return try await (wait > .zero ? lockWaits : changes).send(words, waiting: wait)
+  }
+
+  /// Whether the daemon answers what comes behind the command on its connection only after it: all
+  /// other tasks would wait.
+  private func isAnsweredInSteps(_ words: [[UInt8]]) -> Bool {
+    guard let name = words.first else { return false }
+    return name.starts(with: "SESSION.".utf8) && !name.elementsEqual("SESSION.GET".utf8)
   }
 
   static func value(_ reply: RESPValue) throws -> RESPValue {
@@ -85,62 +106,7 @@ public final class HoldfastClient: SessionStore {
   /// Closes its connections, for good. What is under way fails.
   public func close() async {
     await connector.close()
-    await lockConnections.close()
-  }
-}
-
-/// Connections on which tasks wait for locks. On a shared connection replies come in order, so that
-/// one wait would hold up all other tasks.
-actor LockConnections {
-  private let configuration: HoldfastClient.Configuration
-  private let group: any EventLoopGroup
-  private var idle: [Connection] = []
-  private var busy: [Int: Connection] = [:]
-  private var used = 0
-  private var count = 0
-  private var isClosed = false
-
-  init(_ configuration: HoldfastClient.Configuration, _ group: any EventLoopGroup) {
-    self.configuration = configuration
-    self.group = group
-  }
-
-  func send(_ words: [[UInt8]], waiting wait: Duration) async throws -> RESPValue {
-    guard !isClosed else { throw configuration.closedError }
-    guard used < configuration.lockWaitersMax else {
-      throw HoldfastError.overloaded("\(configuration.lockWaitersMax) tasks wait for locks")
-    }
-    used += 1
-    defer { used -= 1 }
-    let connection: Connection
-    if let known = idle.popLast(), known.isOpen {
-      connection = known
-    } else {
-      connection = try await Connection.open(configuration, group)
-    }
-    guard !isClosed else {
-      connection.close()
-      throw configuration.closedError
-    }
-    count += 1
-    let number = count
-    busy[number] = connection
-    defer { busy[number] = nil }
-    let reply: RESPValue
-    do {
-      reply = try await connection.sendOrClose(words, waiting: wait)
-    } catch {
-      // The next task must not wait for a late answer to this one.
-      connection.close()
-      throw error
-    }
-    if idle.count < 4, !isClosed { idle.append(connection) } else { connection.close() }
-    return reply
-  }
-
-  func close() {
-    isClosed = true
-    for connection in idle + busy.values { connection.close() }
-    idle = []
+    await changes.close()
+    await lockWaits.close()
   }
 }

@@ -48,6 +48,17 @@ public enum HoldfastError: Error, Sendable, Equatable {
     }
   }
 
+  /// Whether the command may have been done: whoever repeats it may do it twice.
+  public var mayHaveRun: Bool {
+    switch self {
+    case .uncertain, .unreplicated, .connectionLost(mayHaveRun: true), .unexpectedAnswer: true
+    case .noSession, .conflict, .lockLost, .lockBusy, .bindingMismatch, .sessionLimit, .idTaken,
+      .tooBig, .noMaster, .overloaded, .denied, .other, .unreachable,
+      .connectionLost(mayHaveRun: false):
+      false
+    }
+  }
+
   /// Whether something is broken or forbidden, and not just an answer about a session.
   var isFailure: Bool {
     switch self {

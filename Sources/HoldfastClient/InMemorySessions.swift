@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Sessions in this process' memory, for apps' unit tests: they answer as a daemon does, and end
-/// with the process. Nothing of them expires.
+/// with the process. Nothing of them expires, and neither addresses nor sizes are checked.
 public actor InMemorySessions: SessionStore {
   private struct Entry {
     var data: [UInt8]
     var version: Int64 = 1
     var user: String?
+    let number: UInt64
   }
 
   private var entries: [SessionID: Entry] = [:]
@@ -34,8 +35,10 @@ public actor InMemorySessions: SessionStore {
   ) async throws -> NewSession {
     let new = try id ?? nextID()
     guard entries[new] == nil, ends[new] == nil else { throw HoldfastError.idTaken }
-    entries[new] = Entry(data: data, user: options.user)
-    return session(new)
+    let ended = try makeRoom(options)
+    made += 1
+    entries[new] = Entry(data: data, user: options.user, number: made)
+    return session(new, ended)
   }
 
   /// See ``SessionStore/get(_:address:isTouching:)``.
@@ -79,15 +82,18 @@ public actor InMemorySessions: SessionStore {
   public func regenerate(
     _ id: SessionID, data: [UInt8]?, grace: Duration?, countsLogin: Bool, _ options: SessionOptions
   ) async throws -> NewSession {
+    guard !countsLogin || options.user != nil else {
+      throw HoldfastError.other(word: "ERR", message: "a login that is counted needs its user")
+    }
     let old = living(id)
     if old != id, entries[old] != nil, options.user == nil {
       var winner = session(old)
       winner.hasWon = false
       return winner
     }
-    guard var entry = entries.removeValue(forKey: old) else {
-      throw HoldfastError.noSession(.unknown)
-    }
+    guard var entry = entries[old] else { throw HoldfastError.noSession(.unknown) }
+    let ended = try makeRoom(options, besides: old)
+    entries[old] = nil
     if countsLogin, let user = options.user { _ = try await countLogin(of: user, isGood: true) }
     let new = try nextID()
     entry.data = data ?? entry.data
@@ -98,7 +104,7 @@ public actor InMemorySessions: SessionStore {
     successors[old] = new
     // After a login the old id leads nowhere.
     if options.user == nil, grace != .zero { graces.insert(old) }
-    return session(new)
+    return session(new, ended)
   }
 
   /// See ``SessionStore/destroy(_:)``.
@@ -115,6 +121,8 @@ public actor InMemorySessions: SessionStore {
   public func lock(
     _ id: SessionID, ttl: Duration = .seconds(10), wait: Duration = .zero
   ) async throws -> SessionLock {
+    // After a login the old id leads nowhere.
+    if ends[living(id)] == .regenerated { throw HoldfastError.noSession(.regenerated) }
     let end = ContinuousClock.now + wait
     while locks[latest(id)] != nil {
       guard ContinuousClock.now < end else {
@@ -175,7 +183,25 @@ public actor InMemorySessions: SessionStore {
     return id
   }
 
-  private func session(_ id: SessionID) -> NewSession {
-    NewSession(id: id, handle: String(id.text.suffix(24)), ended: [])
+  /// Ends a user's oldest sessions, or refuses another one, as the options say.
+  private func makeRoom(
+    _ options: SessionOptions, besides known: SessionID? = nil
+  ) throws -> [String] {
+    guard let limit = options.limit, let user = options.user else { return [] }
+    let others = entries.filter { $0.value.user == user && $0.key != known }
+      .sorted { $0.value.number < $1.value.number }.map(\.key)
+    guard others.count >= limit.count else { return [] }
+    guard limit.policy == .evict else { throw HoldfastError.sessionLimit }
+    return others.prefix(others.count - max(0, limit.count - 1)).map { id in
+      entries[id] = nil
+      ends[id] = .evicted
+      return handle(of: id)
+    }
   }
+
+  private func session(_ id: SessionID, _ ended: [String] = []) -> NewSession {
+    NewSession(id: id, handle: handle(of: id), ended: ended)
+  }
+
+  private func handle(of id: SessionID) -> String { String(id.text.suffix(24)) }
 }

@@ -29,6 +29,10 @@ public actor RequestScope {
   /// The session got another id by a login, or ended, while this request went on: the browser has
   /// another cookie by now, which this request must not replace.
   private var isOver = false
+  /// The request itself has ended the session.
+  private var isDestroyed = false
+  /// The id is one that this request was given for the session, not one that it has learnt.
+  private var isOwnID = false
   /// The id that the cookie should carry; nil: there is no session.
   public private(set) var id: SessionID?
   /// The id that the request came with.
@@ -63,6 +67,8 @@ public actor RequestScope {
   enum CookieChange {
     case none
     case new(SessionID)
+    /// A parallel request has given the session this id.
+    case learnt(SessionID)
     /// The session was used, so that it lives longer.
     case renewal(SessionID)
     case deletion
@@ -70,8 +76,9 @@ public actor RequestScope {
 
   var cookieChange: CookieChange {
     if isOver { return .none }
-    guard let id else { return givenID == nil ? .none : .deletion }
-    if id != givenID { return .new(id) }
+    // Where the session has ended by itself, a parallel request may have logged in.
+    guard let id else { return isDestroyed && givenID != nil ? .deletion : .none }
+    if id != givenID { return isOwnID ? .new(id) : .learnt(id) }
     // A session that this request did not read may have another id by now.
     return if case .session = loaded { .renewal(id) } else { .none }
   }
@@ -118,6 +125,8 @@ public actor RequestScope {
       found = try await task.valueOrLeave
     } catch HoldfastError.noSession(let why) {
       end = why
+    } catch HoldfastError.bindingMismatch {
+      // Used from elsewhere it is no session: its user can log in again.
     } catch {
       // Where only this caller was cancelled, others still wait for the session.
       if loading == task, !Task.isCancelled { loading = nil }
@@ -129,11 +138,18 @@ public actor RequestScope {
     loading = nil
     if let found {
       loaded = .session(found)
-      self.id = found.newID ?? id
+      follow(found.newID)
     } else {
       loseSession(isOver: end == .regenerated)
     }
     return found
+  }
+
+  /// A parallel request has given the session another id.
+  private func follow(_ newID: SessionID?) {
+    guard let newID else { return }
+    id = newID
+    isOwnID = false
   }
 
   private func loseSession(isOver: Bool) {
@@ -159,6 +175,7 @@ public actor RequestScope {
       return
     }
     id = result.id
+    isOwnID = true
     loading = nil
     // Data and version stay: what others write meanwhile is still a conflict.
     guard case .session(var known) = loaded else { return }
@@ -171,22 +188,26 @@ public actor RequestScope {
   private func renewed(
     _ options: SessionOptions, _ countsLogin: Bool
   ) async throws -> NewSession? {
+    // A parallel login may end the session in the next step: what a visitor had stays.
+    let data = try await session().flatMap { $0.user == nil ? $0.data : nil }
     guard let id else { return nil }
     do {
       return try await store.regenerate(
         id, data: nil, grace: nil, countsLogin: countsLogin, options)
     } catch HoldfastError.noSession {
-      self.id = nil
-      loaded = .none
-      loading = nil
-      return nil
-    }
+      change = change ?? data
+    } catch HoldfastError.bindingMismatch {}
+    self.id = nil
+    loaded = .none
+    loading = nil
+    return nil
   }
 
   /// Ends the session.
   public func destroy() async throws {
     if let id { try await store.destroy(id) }
     id = nil
+    isDestroyed = true
     change = nil
     loaded = .none
     loading = nil
@@ -199,7 +220,11 @@ public actor RequestScope {
     _ body: @escaping @Sendable (RequestScope) async throws -> Value
   ) async throws -> Value {
     try await finish()
-    guard let id else { throw HoldfastError.noSession(.unknown) }
+    guard let id else {
+      // A first visitor's session does not exist before it is written: nobody else can change it.
+      guard !isOver else { throw HoldfastError.noSession(.regenerated) }
+      return try await outcome(of: body).get()
+    }
     return try await store.withLock(id, ttl: ttl, wait: wait) { lock in
       // What was read before may be old.
       await self.setLockToken(lock.token)
@@ -243,6 +268,8 @@ public actor RequestScope {
       try await overwrite(known, with: data)
     } else if isForced || !(data.isEmpty || isOver) {
       try await create(data, options)
+    } else if isOver, token != nil {
+      throw HoldfastError.noSession(.regenerated)
     }
     // What was set meanwhile is written by the next call.
     if change == data { change = nil }
@@ -260,14 +287,17 @@ public actor RequestScope {
         known.version = try await store.set(
           id, data, version: known.version, token: token, keepingTTL: false)
         known.data = data
-      } catch HoldfastError.noSession {
-        return loseSession(isOver: true)
+      } catch HoldfastError.noSession(let end) {
+        loseSession(isOver: true)
+        // Under a lock the caller relies on its write.
+        guard token == nil else { throw HoldfastError.noSession(end) }
+        return
       } catch HoldfastError.conflict where merge != nil {
         guard let merge, let theirs = try await store.get(id, address: address, isTouching: true)
         else { return loseSession(isOver: true) }
         data = try merge(known.data, data, theirs.data)
         known = theirs
-        self.id = theirs.newID ?? id
+        follow(theirs.newID)
       }
     }
     guard data == known.data else { throw HoldfastError.conflict(version: nil) }
@@ -276,6 +306,8 @@ public actor RequestScope {
 
   private func create(_ data: [UInt8], _ options: SessionOptions) async throws {
     id = try await store.create(data, options).id
+    isOwnID = true
+    isDestroyed = false
     // A lock that is held belongs to the session before this one.
     token = nil
     isOver = false

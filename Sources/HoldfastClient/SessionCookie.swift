@@ -101,6 +101,7 @@ public struct SessionCookie: Sendable {
     switch await scope.cookieChange {
     case .none: nil
     case .new(let id): header(for: id)
+    case .learnt(let id): await scope.isCurrent(id) ? header(for: id) : nil
     case .renewal(let id):
       if maxAgeSeconds != nil, await scope.isCurrent(id) { header(for: id) } else { nil }
     case .deletion: deletion

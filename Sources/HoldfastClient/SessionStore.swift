@@ -95,7 +95,7 @@ extension SessionStore {
   /// Changes a session's data. Where others have written meanwhile, `change` is called again with
   /// their data. Returns what was written; nil: there is no such session.
   ///
-  /// - Throws: ``HoldfastError/conflict(version:)`` where others were faster 20 times.
+  /// - Throws: ``HoldfastError/conflict(version:)`` where others were faster 21 times.
   @discardableResult
   public func update(
     _ id: SessionID, _ change: (inout [UInt8]) throws -> Void

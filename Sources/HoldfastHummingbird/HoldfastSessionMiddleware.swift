@@ -73,7 +73,10 @@
         try (cause as? any HTTPResponseError)?.response(from: request, context: context)
         ?? Response(status: status)
       response.headers.append(contentsOf: headers)
-      if isTemporary { response.headers[.retryAfter] = "1" }
+      // Whoever repeats a request that may have been done does it twice.
+      if isTemporary, (cause as? HoldfastError)?.mayHaveRun == false {
+        response.headers[.retryAfter] = "1"
+      }
       return response
     }
   }

@@ -233,15 +233,7 @@ struct DaemonTests {
       while try await commands(daemon) == before { try await Task.sleep(for: .milliseconds(5)) }
       waiting.cancel()
       await #expect(throws: CancellationError.self) { try await waiting.value }
-      let deadline = ContinuousClock.now + .seconds(20)
-      while true {
-        do {
-          _ = try await other.lock(free, wait: .seconds(5))
-          break
-        } catch HoldfastError.overloaded where ContinuousClock.now < deadline {
-          try await Task.sleep(for: .milliseconds(5))
-        }
-      }
+      _ = try await other.lock(free, wait: .seconds(5))
       await other.close()
     }
   }

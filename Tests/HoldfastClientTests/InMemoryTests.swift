@@ -89,6 +89,58 @@ import Testing
     #expect(await cookie.header(after: second) == cookie.header(for: id))
   }
 
+  @Test func anEndedSessionsCookieStaysForAParallelLogin() async throws {
+    let sessions = InMemorySessions()
+    let cookie = try SessionCookie()
+    let expired = try #require(SessionID(String(repeating: "cd", count: 32)))
+    let reader = RequestScope(sessions, id: expired)
+    #expect(try await reader.data() == nil)
+    #expect(await cookie.header(after: reader) == nil, "its answer may come after the login's")
+    let leaver = RequestScope(sessions, id: expired)
+    try await leaver.destroy()
+    #expect(await cookie.header(after: leaver) == cookie.deletion)
+  }
+
+  @Test func aDoubleLoginKeepsWhatTheVisitorHad() async throws {
+    let sessions = InMemorySessions()
+    let old = try await sessions.create([5]).id
+    let scopes = [RequestScope(sessions, id: old), RequestScope(sessions, id: old)]
+    for scope in scopes { _ = try await scope.data() }
+    for scope in scopes {
+      try await scope.regenerate(SessionOptions(user: "ann"))
+      try await scope.finish()
+      let id = try #require(await scope.id)
+      #expect(try await sessions.get(id)?.data == [5])
+    }
+  }
+
+  @Test func underALockAWriteIsMadeOrRefused() async throws {
+    let sessions = InMemorySessions()
+    let id = try await sessions.create([1]).id
+    await #expect(throws: HoldfastError.noSession(.unknown)) {
+      try await RequestScope(sessions, id: id).withLock(ttl: Self.long) { scope in
+        _ = try await scope.data()
+        _ = try await sessions.regenerate(id, SessionOptions(user: "ann"))
+        await scope.set([2])
+      }
+    }
+    let visitor = RequestScope(sessions, id: nil)
+    try await visitor.withLock { await $0.set([3]) }
+    let new = try #require(await visitor.id)
+    #expect(try await sessions.get(new)?.data == [3], "a first visitor has nothing to lock")
+  }
+
+  @Test func aUsersSessionsAreLimited() async throws {
+    let sessions = InMemorySessions()
+    let first = try await sessions.create([1], SessionOptions(user: "ann")).id
+    await #expect(throws: HoldfastError.sessionLimit) {
+      try await sessions.create([2], SessionOptions(user: "ann", limit: (1, .reject)))
+    }
+    let second = try await sessions.create([2], SessionOptions(user: "ann", limit: (1, .evict)))
+    #expect(second.ended.count == 1)
+    #expect(try await sessions.end(of: first) == .evicted)
+  }
+
   @Test func aCookieIsRenewedWithItsSession() async throws {
     let sessions = InMemorySessions()
     let cookie = try SessionCookie(maxAgeSeconds: 60)
