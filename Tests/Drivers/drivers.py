@@ -134,7 +134,11 @@ def all_drivers():
             (("Django", sys.executable, "py"), {"DRIVER_FRAMEWORK": "django"}),
             (("Django, locking", sys.executable, "py"), {"DRIVER_FRAMEWORK": "django", "DRIVER_LOCKING": "1"}),
             (("Flask", sys.executable, "py"), {"DRIVER_FRAMEWORK": "flask"}),
+            (("Flask, locking", sys.executable, "py"), {"DRIVER_FRAMEWORK": "flask", "DRIVER_LOCKING": "1"}),
             (("PHP", "php", "php"), {}), (("Express", "node", "js"), node), (("Rack", "ruby", "rb"), {}))],
+        # Debian's are older than PyPI's, and their redis-py too.
+        *[replace(shipped(f"{name}, Debian's", "/usr/bin/python3", "py", DRIVER_FRAMEWORK=name.lower()), loops=False)
+          for name in ("Django", "Flask")],
         replace(php("Holdfast's own, Laravel", "holdfast_laravel"), needs_holdfastd=True, loops=False),
         # Hardly a driver, and alone with the daemon: it may wear it out.
         Driver("bad input", [sys.executable, "bad_input.py"], {}, BAD_INPUT_SECONDS, loops=False),

@@ -17,8 +17,7 @@ plain Redis' Unix socket and through Holdfast's, and then in a loop through Hold
 `systemctl restart holdfastd` does it. In the end every write that a client was told is done is looked for on the new
 master. The clients are set as their pages here say.
 
-The frameworks' own tests of sessions, with Holdfast's drivers in the place of theirs, are on
-[the drivers' page](drivers/README.md#what-was-tried).
+What else was tried with Holdfast's own drivers is on [their page](drivers/README.md#what-was-tried).
 
 With {holdfast}, {redis} and three sentinels (`down-after-milliseconds` 1000),
 on {system}, {cores} cores. The clients are those of the system's packages and of PyPI.

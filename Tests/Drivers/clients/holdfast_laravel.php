@@ -49,6 +49,37 @@ function session(string $socket, string $name): void
     check('what another worker wrote', page($one, $id, fn ($session) => $session->get('cart'))[1], 1);
     page($other, $id, fn ($session) => $session->invalidate());
     check('ended by another worker', page($one, $id, fn ($session) => $session->get('user'))[1], null);
+    // Laravel makes a login's new id itself, and its events say whose it is.
+    $logIn = function ($session) use ($name) {
+        $session->migrate(true);
+        $session->getHandler()->belongsTo($name);
+    };
+    [$mine] = page($one, null, fn ($session) => $session->put('a', 1));
+    [$mine] = page($one, $mine, $logIn);
+    $devices = fn ($session) => count($session->getHandler()->devices($name));
+    check('devices', page($other, $mine, $devices)[1], 1);
+    [$mine] = page($one, $mine, function ($session) use ($name) {
+        $session->getHandler()->belongsTo($name); // As each page says that knows its user.
+        $session->migrate(true);
+    });
+    check('devices with another id', page($other, $mine, $devices)[1], 1);
+    [$shared] = page($one, null, fn ($session) => $session->put('a', 1));
+    page($one, $shared, function ($session) use ($other, $shared) {
+        $session->put('b', 1);
+        $session->save();
+        page($other, $shared, fn ($session) => $session->put('theirs', 1));
+    });
+    check('saved twice', page($other, $shared, fn ($session) => $session->get('theirs'))[1], 1);
+    page($one, $shared, function ($session) use ($other, $shared) {
+        $session->put('b', 2);
+        $session->save();
+        page($other, $shared, fn ($session) => $session->put('theirs', 2));
+        $session->put('b', 3); // The last one wins, as with Laravel's own.
+    });
+    check('changed after it was saved', page($other, $shared, fn ($session) => $session->get('b'))[1], 3);
+    check('a visitor\'s session', page($one, null, fn ($session) => $session->put('b', 1) ?? $devices($session))[1], 1);
+    check('devices beside a visitor', page($other, $mine, $devices)[1], 1);
+    check('all ended', page($other, null, fn ($session) => $session->getHandler()->logOutEverywhere($name))[1], 1);
     // The form of the login page carries a token: it must still be there when the form comes back.
     [$next, $token] = page($one, $id, fn ($session) => $session->token());
     check('another id', $next !== $id, true);

@@ -81,6 +81,13 @@ async function lostConnection() {
     uncertain.destroy('id', (error) => (error ? reject(error) : resolve()));
   }), /UNCERTAIN/);
   assert.deepStrictEqual(uncertain.client.sent, ['SESSION.DESTROY']);
+  const milliseconds = HoldfastStore.ANSWER_MILLISECONDS;
+  HoldfastStore.ANSWER_MILLISECONDS = 50;
+  const silent = new HoldfastStore({ sendCommand: () => new Promise(() => {}) });
+  await assert.rejects(new Promise((resolve, reject) => {
+    silent.get('id', (error) => (error ? reject(error) : resolve()));
+  }), /TIMEOUT/);
+  HoldfastStore.ANSWER_MILLISECONDS = milliseconds;
 }
 
 async function session(path, name) {
@@ -90,14 +97,14 @@ async function session(path, name) {
   first.session.n = 0;
   await end(first);
   const id = first.sessionID;
-  await Promise.all([...Array(10).keys()].map(async (number) => {
+  await Promise.all([...Array(50).keys()].map(async (number) => {
     const request = await begin(id);
     request.session[`key${number}`] = number;
     await end(request);
   }));
-  await Promise.all([...Array(10)].map(async () => store.update(await begin(id), (each) => { each.n += 1; })));
+  await Promise.all([...Array(50)].map(async () => store.update(await begin(id), (each) => { each.n += 1; })));
   const now = (await begin(id)).session;
-  assert.deepStrictEqual([Object.keys(now).length, now.n], [12, 10], 'what parallel requests changed');
+  assert.deepStrictEqual([Object.keys(now).length, now.n], [52, 50], 'what parallel requests changed');
 
   const [twice, other] = [await begin(id), await begin(id)];
   other.session.theirs = 1;
@@ -111,9 +118,18 @@ async function session(path, name) {
   const { theirs, x, y } = (await begin(id)).session;
   assert.deepStrictEqual([theirs, x, y], [1, undefined, 1], 'saved twice beside another request');
 
+  const raw = await ask('get', id);
+  for (let n = 0; n < 3; n += 1) await ask('set', id, Object.assign(await ask('get', id), { raw: n }));
+  const size = JSON.stringify({ ...raw, raw: 0 }).length;
+  assert.strictEqual(JSON.stringify(await ask('get', id)).length, size, 'what is saved as it was read');
+
   const beside = await begin(id);
   const login = await begin(id);
+  const quick = await begin(id);
+  quick.session.quick = 1;
+  await end(quick);
   await store.login(login, name);
+  assert.strictEqual(login.session.quick, 1, 'written beside the login');
   beside.session.late = 1;
   await end(beside);
   const late = await begin(id);

@@ -12,11 +12,12 @@ foreach (['use_strict_mode' => '1', 'use_cookies' => '0', 'use_only_cookies' => 
     ini_set("session.$name", $value);
 }
 
-// One page: $work gets the handler. Returns the session's id afterwards and what $work returned.
-function page(string $socket, ?string $id, callable $work): array
+// One page: $work gets the handler. Returns the session's id afterwards and what $work returned. $proxy: a class that
+// stands between PHP and the handler.
+function page(string $socket, ?string $id, callable $work, ?string $proxy = null): array
 {
     $handler = new HoldfastSessionHandler($socket);
-    session_set_save_handler($handler, false);
+    session_set_save_handler($proxy === null ? $handler : new $proxy($handler), false);
     session_id($id ?? '');
     session_start();
     try {
@@ -66,8 +67,41 @@ function session(string $socket, string $name): void
     check('devices', page($socket, $next, fn ($handler) => count($handler->devices($user)))[1], 1);
     [$last] = page($socket, $next, fn () => session_regenerate_id(true));
     check('with another id', [$exists($next), page($socket, $last, fn () => $_SESSION['cart'])[1]], [false, 1]);
-    page($socket, $last, fn () => session_destroy());
+    check('still the user\'s', page($socket, $last, fn ($handler) => count($handler->devices($user)))[1], 1);
+    // Who is under way with the old id keeps its cookie.
+    check('with an id that was renewed', page($socket, $next, fn () => $_SESSION['late'] = 1)[0], $next);
+    check('not written either', $exists($next), false);
+    if (is_file('/usr/share/php/Symfony/Component/HttpFoundation/autoload.php')) {
+        require_once '/usr/share/php/Symfony/Component/HttpFoundation/autoload.php';
+        $proxy = Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy::class;
+        [$last] = page($socket, $last, fn () => session_regenerate_id(true), $proxy);
+        check('still the user\'s with Symfony', page($socket, $last, fn ($handler) => count($handler->devices($user)))[1], 1);
+    }
+    // Else PHP would give the visitor another id: nobody is logged out by an outage.
+    $handler = new HoldfastSessionHandler('/nowhere.sock');
+    check('an id in an outage', $handler->validateId($last), true);
+    try {
+        check('a page in an outage', $handler->read($last), 'an error');
+    } catch (RedisException) {
+    }
+    [$visit] = page($socket, $last, function () {
+        session_destroy();
+        session_start();
+        $_SESSION = ['note' => 1];
+    });
     check('gone', $exists($last), false);
+    check('nobody\'s after the logout', page($socket, $visit, fn ($handler) => $handler->devices($user))[1], []);
+
+    [$last] = page($socket, null, function ($handler) use ($user) {
+        $_SESSION['a'] = 1;
+        $handler->login($user);
+    });
+    [$visit] = page($socket, $last, function () {
+        $_SESSION = [];
+        session_regenerate_id(true);
+        $_SESSION['note'] = 1;
+    });
+    check('nobody\'s after another logout', page($socket, $visit, fn ($handler) => $handler->devices($user))[1], []);
 
     // Ten processes add one each.
     [$id] = page($socket, null, fn () => $_SESSION['n'] = 0);

@@ -1,19 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """The drivers for Django and Flask in config/frameworks/drivers, through the frameworks' own test clients.
 DRIVER_FRAMEWORK is django or flask."""
+import contextlib
 import datetime
 import os
 import sys
 import threading
 import time
+import uuid
 
 import session as common
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../../config/frameworks/drivers"))
 LOCKED = bool(os.environ.get("DRIVER_LOCKING"))
 BESIDE = 0 if LOCKED else 5  # Requests beside the login: they have read before it, and end after it.
-has_read, has_logged_in = threading.Semaphore(0), threading.Event()
-USER = sys.argv[3]  # Its own: other drivers log their users in at the same time.
+has_read, has_logged_in, has_written = threading.Semaphore(0), threading.Event(), threading.Event()
+USER_KEY = uuid.uuid4()  # Its own: other drivers log their users in at the same time.
+USER = str(USER_KEY)
 
 
 def visit(store, path, login, logout):
@@ -33,8 +36,25 @@ def visit(store, path, login, logout):
         has_logged_in.wait(20)
     elif page == "until":
         store.set_expiry(datetime.timedelta(seconds=int(name)))
+    elif page == "late":  # Another request writes between its page's read and its login.
+        store["nothing"] = None
+        has_read.release()
+        has_written.wait(0 if LOCKED else 20)
+        login()
+    elif page == "take":  # The last thing that is there, such as a message; another request writes meanwhile.
+        store.pop(name)
+        has_read.release()
+        has_written.wait(0 if LOCKED else 20)
+    elif page == "bug":
+        store["n"] = 1 / 0
+    elif page == "long":
+        store["paid"] = 1
+        time.sleep(0.5)
     elif page == "login":
         login()
+    elif page == "renew":  # As a login does that is not the framework's.
+        store.cycle_key()
+        store["member"] = 1
     elif page == "logout":
         logout()
         if name:
@@ -49,14 +69,23 @@ class NoMaster:
         raise redis.ResponseError("NOMASTER no verified master within 15000 ms; nothing was executed")
 
 
+def early_reader(get_response):
+    """A middleware that asks for the session before the view does."""
+    def answer(request):
+        if request.path == "/early":
+            request.session.get("n")
+        return get_response(request)
+    return answer
+
+
 def django_browser(socket):
     import django
     from django.conf import settings
     settings.configure(
         DEBUG=True, ROOT_URLCONF=__name__, SECRET_KEY="for tests", ALLOWED_HOSTS=["*"], USE_TZ=True,
         INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth", "django.contrib.sessions"],
-        MIDDLEWARE=["holdfast_django.SessionMiddleware"], SESSION_ENGINE="holdfast_django", HOLDFAST_SOCKET=socket,
-        HOLDFAST_SESSION_LOCK=LOCKED)
+        MIDDLEWARE=["holdfast_django.SessionMiddleware", f"{__name__}.early_reader"],
+        SESSION_ENGINE="holdfast_django", HOLDFAST_SOCKET=socket, HOLDFAST_SESSION_LOCK=LOCKED)
     django.setup()
     import holdfast_django
     from django.http import HttpResponse
@@ -72,7 +101,7 @@ def django_browser(socket):
     urlpatterns = [path("<name>", page)]
 
     class User:
-        pk = USER
+        pk = USER_KEY
 
     class Browser:
         def __init__(self, cookie=None):
@@ -111,19 +140,15 @@ def flask_browser(socket):
 
     class Browser:
         def __init__(self, cookie=None):
-            self.client = app.test_client()
-            if cookie:
-                self.client.set_cookie("session", cookie)
+            self.client, self.cookie = app.test_client(use_cookies=False), cookie
 
         def get(self, name):
-            response = self.client.get("/" + name)
-            self.is_given_cookie = "Set-Cookie" in response.headers
+            response = self.client.get("/" + name, headers={"Cookie": f"session={self.cookie}"} if self.cookie else {})
+            given = response.headers.get("Set-Cookie")
+            self.is_given_cookie = given is not None
+            if given:
+                self.cookie = given.partition(";")[0].partition("=")[2] or None
             return response.text
-
-        @property
-        def cookie(self):
-            found = self.client.get_cookie("session")
-            return found.value if found else None
 
     def outage(is_on, connection=holdfast.redis):
         holdfast.redis = NoMaster() if is_on else connection
@@ -198,9 +223,67 @@ def session(_, name):
     check("begun anew with the old id", (late.cookie != old, late.get("look")), (True, "token=1"))
     browser.get("logout-note")
     check("a message after the logout", (browser.get("look"), len(devices())), ("note=1", 0))
-    {"django": check_set_end, "flask": check_cookie}[os.environ["DRIVER_FRAMEWORK"]]()
+    check_login_beside_a_write()
+    check_last_key_beside_a_write()
+    if LOCKED:
+        check_lock_that_ends()
+    {"django": check_django, "flask": check_cookie}[os.environ["DRIVER_FRAMEWORK"]]()
     browser.get("logout")
     check("after the logout", (browser.get("look"), browser.cookie or None), ("", None))
+
+
+def check_login_beside_a_write():
+    browser = Browser()
+    browser.get("put-a")
+    old = browser.cookie
+
+    def beside(number):
+        if number == 0:
+            return browser.get("late")
+        has_read.acquire(timeout=20)
+        if not LOCKED:
+            Browser(old).get("put-beside")
+        return has_written.set()
+    at_once(2, beside)
+    common.check("written beside the login", browser.get("look"),
+                 "a=[1]," + ("" if LOCKED else "beside=[1],") + "nothing=None")
+    browser.get("logout")
+
+
+def check_last_key_beside_a_write():
+    browser = Browser()
+    browser.get("put-a")
+    has_written.clear()
+
+    def beside(number):
+        if number == 0:
+            return browser.get("take-a")
+        has_read.acquire(timeout=20)
+        Browser(old).get("put-beside")
+        return has_written.set()
+    old = browser.cookie
+    at_once(2, beside)
+    common.check("written beside who took the last key", Browser(old).get("look"), "beside=[1]")
+
+
+def check_lock_that_ends():
+    """A page that takes longer than its lock keeps what it has changed, where nobody else has written."""
+    module = sys.modules["holdfast_" + os.environ["DRIVER_FRAMEWORK"]]
+    browser, module.LOCK_MILLISECONDS = Browser(), 50
+    browser.get("put-a")
+    browser.get("long")
+    module.LOCK_MILLISECONDS = 30_000
+    common.check("after a page that was longer than its lock", browser.get("look"), "a=[1],paid=1")
+    old, wait = browser.cookie, module.WAIT_MILLISECONDS
+    module.WAIT_MILLISECONDS = 400  # One is not enough.
+    at_once(2, lambda _: Browser(old).get("long"))
+    module.WAIT_MILLISECONDS = wait
+    began = time.monotonic()
+    with contextlib.suppress(ZeroDivisionError):
+        browser.get("bug")
+    browser.get("look")
+    common.check("a lock after a bug in a view", time.monotonic() - began < 10, True)
+    browser.get("logout")
 
 
 def check_cookie():
@@ -225,6 +308,27 @@ def check_cookie():
         words = client.get("/" + name, base_url="https://localhost").headers.get("Set-Cookie", "").split("; ")
         common.check(f"the cookie's words at {name}", wanted - set(words), set())
         common.check(f"an end at {name}", any(word.startswith("Expires=") for word in words), is_kept)
+
+
+def check_django():
+    import django
+    if django.VERSION >= (4, 1):  # Before, it cannot store a time.
+        check_set_end()
+    planted = Browser()
+    planted.get("put-a")
+    victim = Browser(planted.cookie)
+    victim.get("renew")
+    common.check("with an id that was renewed", (planted.get("look"), victim.get("look")), ("", "a=[1],member=1"))
+    began, store = time.monotonic(), victim.client.session  # As Django's page about tests has it.
+    store["b"] = 2
+    store.save()
+    common.check("written by a test", victim.get("look"), "a=[1],b=2,member=1")
+    common.check("without a lock", time.monotonic() - began < 10, True)
+    victim.client.raise_request_exception = False
+    outage(True)
+    common.check("an outage in a middleware", "still logged in" in victim.get("early"), True)
+    outage(False)
+    victim.get("logout")
 
 
 def check_set_end():

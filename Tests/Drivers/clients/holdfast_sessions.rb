@@ -3,6 +3,12 @@
 
 # HoldfastSession of config/frameworks/drivers, through Rack's own mock requests.
 begin
+  require 'action_dispatch' # Rails' sessions are tried where it is there.
+  require 'action_dispatch/middleware/flash'
+rescue LoadError
+  puts 'note without Rails: apt-get install ruby-actionpack'
+end
+begin
   require 'rack'
   require_relative '../../../config/frameworks/drivers/holdfast_rack'
 rescue LoadError => e
@@ -27,6 +33,15 @@ APP = lambda do |env|
     session['slow'] = 1
     sleep 0.2
   when '/login' then HoldfastSession.login(env, USER)
+  when '/late' # Another request writes between its page's read and its login.
+    session['late'] = 1
+    Browser.new(HoldfastSession.new(APP, socket: HoldfastSession.socket), session.id.public_id).get('/put/beside')
+    HoldfastSession.login(env, USER)
+  when '/renew' then session.options[:renew] = true
+  when '/flash'
+    page = ActionDispatch::Request.new(env)
+    page.flash[:note] = 'hello'
+    page.commit_flash
   when '/end' then session.destroy
   end
   [200, {}, [session.to_hash.keys.sort.join(' ')]]
@@ -57,6 +72,18 @@ def session(socket, _name)
   check 'after the login', browser.get('/look'), "#{everything} user"
   check 'with the old id', Browser.new(app, old).get('/look'), ''
   check 'devices', HoldfastSession.devices(USER).size, 1
+  renewed = browser.id
+  browser.get('/renew')
+  check 'with an id that was renewed', Browser.new(app, renewed).get('/look'), ''
+  check 'still the user\'s with another id', HoldfastSession.devices(USER).size, 1
+  double = Browser.new(app)
+  double.get('/put/a')
+  again = Browser.new(app, double.id)
+  double.get('/late')
+  check 'written beside the login', double.get('/look'), 'a beside late user'
+  again.get('/login')
+  check 'a second click', [again.get('/look'), HoldfastSession.devices(USER).size], ['user', 3]
+  [double, again].each { |other| other.get('/end') }
   browser.get('/end')
   check 'ended', [browser.get('/look'), HoldfastSession.devices(USER)], ['', []]
   kept = Browser.new(HoldfastSession.new(APP, socket: socket, expire_after: 86_400))
@@ -71,6 +98,20 @@ def session(socket, _name)
   HAS_LOGGED_IN << true
   check 'a cookie for who only reads beside a login', reader.value.is_given_cookie, false
   kept.get('/end')
+  rails_session(socket) if defined?(HoldfastRailsSession)
+end
+
+def rails_session(socket)
+  options = { socket: socket, key: 'rack.session' }.freeze
+  browser = Browser.new(ActionDispatch::Cookies.new(HoldfastRailsSession.new(APP, options)))
+  browser.get('/put/a')
+  browser.get('/flash')
+  check 'Rails\' flash', browser.get('/look'), 'a flash'
+  old = browser.id
+  browser.get('/login')
+  check 'a login with Rails', [browser.id == old, browser.get('/look')], [false, 'a flash user']
+  browser.get('/end')
+  check 'ended with Rails', HoldfastSession.devices(USER), []
 end
 
 def loop_of(socket)

@@ -14,14 +14,7 @@
  *     $sessions->devices('ann');               // the user's sessions; end('ann', $handle) ends one
  *     $sessions->logOutEverywhere('ann', session_id());
  *
- * Laravel, in a service provider's boot(), with SESSION_DRIVER=holdfast:
- *
- *     Session::extend('holdfast', fn () => new HoldfastSessionHandler(
- *         idleSeconds: 60 * config('session.lifetime'),
- *         onUnknownID: fn () => Session::setId(null), // The visitor gets another one, as in PHP's strict mode.
- *     ));
- *
- * Symfony: `framework: { session: { handler_id: HoldfastSessionHandler } }`, and the class as a service.
+ * For Laravel and Symfony see config/frameworks/laravel.md and symfony.md.
  *
  * A session that nobody uses ends after $idleSeconds, whatever `session.gc_maxlifetime` says.
  * Requests of one session wait for each other, as with PHP's files; $isLocking = false: the last one that writes wins.
@@ -46,6 +39,12 @@ final class HoldfastSessionHandler implements
     private ?string $made = null;
     /** The id that `validateId` has just read, for the `read` that follows it. */
     private ?string $validated = null;
+    /** Why `validateId` could not read it. */
+    private ?Exception $failure = null;
+    /** Whose session it is; null: a visitor's. */
+    private ?string $user = null;
+    /** The app has said whose it is. */
+    private bool $isTold = false;
     /** Another request has logged in or out meanwhile: what this one changes is dropped. */
     private bool $isOver = false;
 
@@ -74,19 +73,26 @@ final class HoldfastSessionHandler implements
     public function validateId(string $id): bool
     {
         // PHP asks for a made id too, while another session is open: what is known of that one must stay.
-        if ($id === '' || $id === $this->made) {
+        if ($id === '' || $id === $this->made || self::isRenewing()) {
+            $this->made = $id; // Symfony lets PHP make its ids.
             return false;
         }
-        $this->find($id);
         $this->validated = $id;
-        return $this->data !== null || $this->isOver;
+        try {
+            $this->find($id);
+        } catch (Exception $failure) {
+            // PHP would take the id for unknown and give the visitor another one: `read` throws it.
+            $this->failure = $failure;
+        }
+        return $this->failure !== null || $this->data !== null || $this->isOver;
     }
 
     public function read(string $id): string
     {
         // A worker that serves many requests (Octane) keeps this object, and what it knows is of the last one.
         $this->validated === $id || $this->find($id);
-        $this->validated = null;
+        [$failure, $this->failure, $this->validated] = [$this->failure, null, null];
+        $failure === null || throw $failure;
         if ($this->data === null && $this->onUnknownID !== null) {
             $this->isOver = false; // What comes now is written under the new id.
             ($this->onUnknownID)();
@@ -96,7 +102,8 @@ final class HoldfastSessionHandler implements
 
     public function write(string $id, string $data): bool
     {
-        if ($this->isOver) {
+        if ($this->isOver || $this->id === $id && $this->data === $data) {
+            $this->unlock();
             return true;
         }
         if ($this->id !== $id || $this->data === null) {
@@ -104,15 +111,20 @@ final class HoldfastSessionHandler implements
                 return true; // An empty session is none.
             }
             // A made id is new; an old one is not given out again.
-            $this->isOver = $this->ask('SESSION.CREATE', $data, 'ID', $id, ...$this->times()) === 'IDTAKEN';
+            $options = [...$this->times(), ...($this->user === null ? [] : ['USER', $this->user])];
+            $this->isOver = $this->ask('SESSION.CREATE', $data, 'ID', $id, ...$options) === 'IDTAKEN';
+            $this->version = '1';
         } else {
-            $token = $this->token === null ? [] : ['TOKEN', $this->token];
-            $answer = $this->ask('SESSION.SET', $id, $data, ...$token);
+            $answer = $this->token === null ? 'LOCKLOST' : $this->ask('SESSION.SET', $id, $data, 'TOKEN', $this->token);
             if ($answer === 'LOCKLOST') {
-                // A restart of the daemon frees it. Where nobody has written since, nothing is lost; else an error says so.
-                $answer = $this->ask('SESSION.SET', $id, $data, 'VERSION', $this->version);
+                // A restart of the daemon frees it, as an earlier write of this request does. Where nobody has written
+                // since, nothing is lost; else an error says so. Laravel goes on after `save`: there the last one wins.
+                $version = $this->isLocking && $this->onUnknownID === null ? ['VERSION', $this->version] : [];
+                $answer = $this->ask('SESSION.SET', $id, $data, ...$version);
             }
             $this->isOver = $answer === 'NOSESSION';
+            // Without a replica in time the master has it all the same: no page fails for that.
+            $this->version = (string) ($answer === 'UNREPLICATED' ? (int) $this->version + 1 : $answer);
         }
         [$this->id, $this->data] = [$id, $data];
         $this->unlock(); // Laravel closes nothing.
@@ -127,8 +139,15 @@ final class HoldfastSessionHandler implements
 
     public function destroy(string $id): bool
     {
+        if (self::isRenewing()) {
+            // Requests that still have the old id hear that it was replaced, and leave the new cookie alone. Should the
+            // answer be lost, the successor ends by itself.
+            $made = $this->ask('SESSION.REGENERATE', $id, 'GRACE', '0', 'IDLE', '1');
+            $id = is_array($made) ? $made[0] : $id;
+        }
         $this->ask('SESSION.DESTROY', $id);
         $this->data = null;
+        $this->user = $this->isTold || self::isRenewing() ? $this->user : null;
         return true;
     }
 
@@ -136,6 +155,7 @@ final class HoldfastSessionHandler implements
     {
         $this->unlock();
         $this->id = $this->data = $this->made = null;
+        [$this->user, $this->isTold] = self::isRenewing() ? [$this->user, $this->isTold] : [null, false];
         $this->isOver = false;
         return true;
     }
@@ -155,12 +175,20 @@ final class HoldfastSessionHandler implements
         $made = $this->data === null
             ? $this->ask('SESSION.CREATE', $data, ...$options)
             : $this->ask('SESSION.REGENERATE', session_id(), 'DATA', $data, 'LOGIN', ...$options);
+        // It has ended meanwhile, as by a second click: whoever logs in gets a session.
+        $made = $made === 'NOSESSION' ? $this->ask('SESSION.CREATE', $data, ...$options) : $made;
         if (!is_array($made)) {
             throw new RuntimeException("$made: the session has ended meanwhile");
         }
         session_abort();
         session_id($made[0]);
         session_start();
+    }
+
+    /** Whose is what will be written under a new id; null: nobody's. For frameworks that make ids themselves. */
+    public function belongsTo(int|string|null $user): void
+    {
+        [$this->user, $this->isTold] = [$user === null ? null : (string) $user, true];
     }
 
     /** The user's sessions: arrays of handle, created, seen, ttl, ip, meta (times in ms). */
@@ -197,14 +225,28 @@ final class HoldfastSessionHandler implements
         }
         if ($this->isLocking && $this->token === null) {
             // Freed with the connection, which ends with the request, whatever happens to it.
-            $times = ['TTL', self::LOCK_MILLISECONDS, 'WAIT', self::WAIT_MILLISECONDS];
-            $lock = $this->ask('SESSION.LOCK', $id, ...$times, ...['SCOPE', 'CONNECTION']);
+            $options = ['TTL', self::LOCK_MILLISECONDS, 'WAIT', self::WAIT_MILLISECONDS, 'SCOPE', 'CONNECTION'];
+            // A slow page may hold it for longer than one wait. After three this one goes on without.
+            for ($try = 0, $lock = 'LOCKBUSY'; $try < 3 && $lock === 'LOCKBUSY'; $try++) {
+                $lock = $this->ask('SESSION.LOCK', $id, ...$options);
+            }
             [$this->token, $this->locked] = is_array($lock) ? [$lock[0], $id] : [null, null];
         }
         $found = $this->ask('SESSION.GET', $id, 'REASON');
         $this->id = $id;
         [$this->data, $this->version] = is_array($found) ? [$found[0], (string) $found[1]] : [null, ''];
+        [$this->user, $this->isTold] = [is_array($found) && is_string($found[2]) ? $found[2] : null, false];
         $this->isOver = $found === 'NOSESSION regenerated';
+    }
+
+    /** Whether PHP goes on with the session under another id: it stays its user's. An emptied one is a logout. */
+    private static function isRenewing(): bool
+    {
+        if (empty($_SESSION)) {
+            return false;
+        }
+        $callers = array_column(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 5), 'function');
+        return in_array('session_regenerate_id', $callers, true);
     }
 
     private function unlock(): void
@@ -256,6 +298,7 @@ final class HoldfastSessionHandler implements
             return 'NOSESSION regenerated';
         }
         $word = strstr($error, ' ', true);
-        return in_array($word, ['NOSESSION', 'IDTAKEN', 'LOCKLOST'], true) ? $word : throw new RuntimeException($error);
+        $known = ['NOSESSION', 'IDTAKEN', 'LOCKBUSY', 'LOCKLOST', 'UNREPLICATED'];
+        return in_array($word, $known, true) ? $word : throw new RuntimeException($error);
     }
 }

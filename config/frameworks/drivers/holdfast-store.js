@@ -18,8 +18,17 @@
  * What parallel requests changed is put together key by key. A session that nobody uses ends after its cookie's `maxAge`,
  * or after two hours where it has none; `new HoldfastStore(client, { idleSeconds: 900 })` sets one time for all.
  */
+
+/** A cookie as it was saved, with what is known of its session: that is not saved. */
+class SavedCookie {
+  constructor(fields, holdfast) { Object.assign(this, fields, { holdfast }); }
+
+  toJSON() { return { ...this, holdfast: undefined }; }
+}
+
 module.exports = ({ Store }) => class HoldfastStore extends Store {
-  static MERGES_MAX = 20;
+  static MERGES_MAX = 200;
+  static ANSWER_MILLISECONDS = 25_000;
 
   constructor(client, { idleSeconds, days = 30 } = {}) {
     super();
@@ -55,25 +64,25 @@ module.exports = ({ Store }) => class HoldfastStore extends Store {
       this.generate(request); // For a cookie as the app's settings want it.
       HoldfastStore.#copy(before, request.session);
     }
-    const text = JSON.stringify(request.session);
     const options = ['USER', `${user}`, ...this.#times(request.session.cookie)];
     const known = request.session.cookie.holdfast;
-    const create = () => this.client.sendCommand(['SESSION.CREATE', text, ...options]);
+    const answer = known && await this.#change(
+      request.sessionID, request.session,
+      (data) => ['SESSION.REGENERATE', request.sessionID, 'DATA', data, 'LOGIN', ...options],
+    );
+    const text = JSON.stringify(request.session);
     // Whoever logs in gets a session, also where the old one has ended.
-    const [id] = await (!known ? create() : this.client.sendCommand(
-      ['SESSION.REGENERATE', request.sessionID, 'DATA', text, 'LOGIN', ...options],
-    ).catch((error) => {
-      if (error.message.startsWith('NOSESSION')) return create();
-      throw error;
-    }));
+    const [id] = answer ?? await this.#send(['SESSION.CREATE', text, ...options]);
     const { cookie } = request.session;
     request.sessionID = id;
-    this.createSession(request, this.#read(text));
+    this.createSession(request, this.#read(text, answer ? known.version + 1 : 1));
     request.session.cookie = Object.assign(cookie, { holdfast: request.session.cookie.holdfast });
   }
 
   /** Changes the session as it is now, again where somebody else was quicker. */
   async update(request, change) {
+    // What the request has changed so far is part of it.
+    await this.#write(request.sessionID, request.session);
     for (let tries = 0; tries < HoldfastStore.MERGES_MAX * 10; tries += 1) {
       const session = await this.#find(request.sessionID);
       if (!session || session.cookie.holdfast.isOver) throw new Error('NOSESSION');
@@ -81,7 +90,7 @@ module.exports = ({ Store }) => class HoldfastStore extends Store {
       change(session);
       const text = JSON.stringify({ ...session, cookie: request.session.cookie });
       try {
-        const now = await this.client.sendCommand(['SESSION.SET', request.sessionID, text, 'VERSION', `${version}`]);
+        const now = await this.#send(['SESSION.SET', request.sessionID, text, 'VERSION', `${version}`]);
         HoldfastStore.#copy(session, request.session);
         Object.assign(request.session.cookie.holdfast, { version: now, text });
         return;
@@ -96,30 +105,43 @@ module.exports = ({ Store }) => class HoldfastStore extends Store {
   async devices(user) {
     const rows = [];
     for (let cursor = '0', page; ;) {
-      [cursor, page] = await this.client.sendCommand(['SESSION.LIST', `${user}`, 'CURSOR', cursor]);
+      [cursor, page] = await this.#send(['SESSION.LIST', `${user}`, 'CURSOR', cursor]);
       rows.push(...page.map(([handle, created, seen, ttl, ip, meta]) => ({ handle, created, seen, ttl, ip, meta })));
       if (cursor === '0') return rows;
     }
   }
 
   async end(user, handle) {
-    return (await this.client.sendCommand(['SESSION.KILL', `${user}`, handle]))[0] === 1;
+    return (await this.#send(['SESSION.KILL', `${user}`, handle]))[0] === 1;
   }
 
   /** Ends all of them, but for one. Answers how many. */
   async logOutEverywhere(user, exceptID) {
     const kept = exceptID ? ['EXCEPT', exceptID] : [];
-    return (await this.client.sendCommand(['SESSION.LOGOUTALL', `${user}`, ...kept]))[0];
+    return (await this.#send(['SESSION.LOGOUTALL', `${user}`, ...kept]))[0];
   }
 
   // Holdfast.
 
+  /** While there is no daemon, node-redis keeps what it is given, and the page would hang for as long. */
+  async #send(words) {
+    let timer;
+    const end = new Promise((_, reject) => {
+      timer = setTimeout(() => reject(new Error('TIMEOUT no answer')), HoldfastStore.ANSWER_MILLISECONDS);
+    });
+    try {
+      return await Promise.race([this.client.sendCommand(words), end]);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
   /** Sends a command that may be carried out twice: again where its connection was lost (a restart, a crash). */
   #ask(...words) {
-    return this.client.sendCommand(words).catch((error) => {
+    return this.#send(words).catch((error) => {
       // What Holdfast and Redis answer begins with a word in capitals.
       if (/^[A-Z]{2}/.test(error.message)) throw error;
-      return this.client.sendCommand(words);
+      return this.#send(words);
     });
   }
 
@@ -143,7 +165,7 @@ module.exports = ({ Store }) => class HoldfastStore extends Store {
   #read(text, version) {
     const session = JSON.parse(text);
     const age = HoldfastStore.#age(session.cookie);
-    session.cookie = { ...session.cookie, holdfast: { version, text, age } };
+    session.cookie = new SavedCookie(session.cookie, { version, text, age });
     // Its time has begun anew with this use.
     if (age) session.cookie.expires = new Date(Date.now() + session.cookie.originalMaxAge);
     return session;
@@ -157,45 +179,59 @@ module.exports = ({ Store }) => class HoldfastStore extends Store {
       if (!error.message.startsWith('NOSESSION')) throw error;
       if (!error.message.startsWith('NOSESSION regenerated')) return undefined;
       // Another request has logged in meanwhile: this one sees no session, sets no cookie and writes nothing.
-      return { cookie: { expires: null, originalMaxAge: null, holdfast: { isOver: true } } };
+      return { cookie: new SavedCookie({ expires: null, originalMaxAge: null }, { isOver: true }) };
     }
   }
 
   async #write(id, session) {
     const known = session.cookie.holdfast;
     const age = HoldfastStore.#age(session.cookie);
-    let text = JSON.stringify(session);
     if (known?.isOver) return;
     if (!known) {
+      const text = JSON.stringify(session);
       try {
         await this.#ask('SESSION.CREATE', text, 'ID', id, ...this.#times(session.cookie));
         session.cookie.holdfast = { version: 1, text, age };
-        return;
       } catch (error) {
-        // It ended while the request went on; or the request saves for a second time.
-        if (error.message.startsWith('IDTAKEN')) return;
-        throw error;
+        if (!error.message.startsWith('IDTAKEN')) throw error;
+        // It is written without having been read. One that has ended stays so.
+        await this.#ask('SESSION.SET', id, text).catch((refusal) => {
+          if (!refusal.message.startsWith('NOSESSION')) throw refusal;
+        });
       }
+      return;
     }
+    const version = await this.#change(id, session, (text) => ['SESSION.SET', id, text]);
+    if (!version) return;
+    known.version = version;
+    if (age !== known.age) {
+      await this.#ask('SESSION.TOUCH', id, ...this.#times(session.cookie).slice(0, 2));
+      known.age = age;
+    }
+  }
+
+  /** Writes over what was read; where somebody else has written since, over that. Undefined: the session has ended. */
+  async #change(id, session, command) {
+    const known = session.cookie.holdfast;
+    let text = JSON.stringify(session);
     let merged;
     for (let tries = 0; tries < HoldfastStore.MERGES_MAX; tries += 1) {
-      const version = known.version ? ['VERSION', `${known.version}`] : [];
       try {
-        known.version = await this.#ask('SESSION.SET', id, text, ...version);
+        const answer = await this.#ask(...command(text), 'VERSION', `${known.version}`).catch((error) => {
+          // The master has it: no page fails for a replica that is down.
+          if (error.message.startsWith('UNREPLICATED')) return known.version + 1;
+          throw error;
+        });
         known.text = text;
         // What others wrote is part of this session now: the next save must not take it away.
         if (merged) HoldfastStore.#copy(merged, session);
-        if (age !== known.age) {
-          await this.#ask('SESSION.TOUCH', id, ...this.#times(session.cookie).slice(0, 2));
-          known.age = age;
-        }
-        return;
+        return answer;
       } catch (error) {
-        if (error.message.startsWith('NOSESSION')) return;
+        if (error.message.startsWith('NOSESSION')) return undefined;
         if (!error.message.startsWith('CONFLICT')) throw error;
       }
       const found = await this.#find(id);
-      if (!found || found.cookie.holdfast.isOver) return;
+      if (!found || found.cookie.holdfast.isOver) return undefined;
       const [mine, before, theirs] = [text, known.text, found.cookie.holdfast.text].map((each) => JSON.parse(each));
       for (const key of Object.keys({ ...mine, ...before })) {
         if (JSON.stringify(mine[key]) === JSON.stringify(before[key])) continue;

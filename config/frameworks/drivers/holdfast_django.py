@@ -11,6 +11,7 @@ A session is read at its first use and written once, if it changed. Without the 
 put together key by key. A login (`django.contrib.auth.login`) gives the session another id, counts it as its user's, and
 costs the user's parallel requests nothing. Settings that Django has for sessions hold.
 """
+import contextlib
 import functools
 
 import redis
@@ -25,12 +26,15 @@ from redis.retry import Retry
 MERGES_MAX = 10
 LOCK_MILLISECONDS = 30_000
 WAIT_MILLISECONDS = 15_000
+MISSING = object()
+# Debian 12 has redis-py 4, which knows no other.
+PROTOCOL = {"protocol": 2} if int(redis.__version__.partition(".")[0]) >= 5 else {}
 
 
 @functools.cache
 def _redis():
     return redis.Redis(unix_socket_path=getattr(settings, "HOLDFAST_SOCKET", "/run/holdfast/holdfast.sock"),
-                       socket_timeout=25, protocol=2, retry=Retry(NoBackoff(), 0))
+                       socket_timeout=25, retry=Retry(NoBackoff(), 0), **PROTOCOL)
 
 
 def call(*words):
@@ -46,10 +50,22 @@ def _word(error):
     return str(error).partition(" ")[0]
 
 
+def _lock(key, tries=3):
+    """Answers the lock's token. A slow page may hold it for longer than one wait."""
+    try:
+        return call("SESSION.LOCK", key, "TTL", LOCK_MILLISECONDS, "WAIT", WAIT_MILLISECONDS)[0]
+    except redis.ResponseError as error:
+        if _word(error) != "LOCKBUSY" or tries == 1:
+            raise
+        return _lock(key, tries - 1)
+
+
 class SessionStore(SessionBase):
     def __init__(self, session_key=None):
         super().__init__(session_key)
         self._version = self._read = self._user = None
+        self.is_locking = False
+        self.failure = None  # Why it could not be read.
         self._lock = None  # The id that is locked, and by which token.
         self._renews = False  # The next save gives it another id.
         self._is_over = False  # Another request has logged in or out meanwhile: what this one changes is dropped.
@@ -57,17 +73,13 @@ class SessionStore(SessionBase):
     def load(self):
         if not self.session_key:
             return {}
-        if getattr(settings, "HOLDFAST_SESSION_LOCK", False) and not self._lock:
-            try:
-                token = call("SESSION.LOCK", self.session_key, "TTL", LOCK_MILLISECONDS, "WAIT", WAIT_MILLISECONDS)[0]
-                self._lock = (self.session_key, token)
-            except redis.ResponseError as error:
-                if _word(error) != "NOSESSION":
-                    raise
         try:
+            if self.is_locking and not self._lock:
+                self._lock = (self.session_key, _lock(self.session_key))
             found = call("SESSION.GET", self.session_key, "REASON")
-        except redis.ResponseError as error:
+        except redis.RedisError as error:
             if _word(error) != "NOSESSION":
+                self.failure = error
                 raise
             # The cookie of a request beside a login must not replace the new one.
             self._is_over = str(error).startswith("NOSESSION regenerated")
@@ -107,35 +119,40 @@ class SessionStore(SessionBase):
             self._version = 1
         elif self._renews or user != self._user:
             login = ["LOGIN"] if user and user != self._user else []
+            # A repeated command finds the successor: a lost answer to a new password logs nobody out. Where this may be
+            # a login, also one that is not Django's, the old id ends at once: somebody may have planted it.
+            new = ["GRACE", 5000 if user and not login else 0, *login, *options]
             try:
-                made = call("SESSION.REGENERATE", self.session_key, "GRACE", 0, "DATA", data, *login, *options)
-            except redis.ResponseError as error:
-                if _word(error) != "NOSESSION":
-                    raise
+                data, made = self._write(data, lambda data: ["SESSION.REGENERATE", self.session_key, "DATA", data, *new])
+                self._version += 1
+            except UpdateError:
                 if not login:
-                    raise UpdateError from error
-                made = call("SESSION.CREATE", data, *options)
-            self._session_key, self._version = made[0].decode(), None
+                    raise
+                made, self._version = call("SESSION.CREATE", data, *options), 1
+            self._session_key = made[0].decode()
         else:
             before = self.serializer().loads(self._read) if self._read else {}
-            data = self._write(data)
+            data, self._version = self._write(data, lambda data: ["SESSION.SET", self.session_key, data])
             if before.get("_session_expiry") != values.get("_session_expiry"):
                 call("SESSION.TOUCH", self.session_key, *options[:2])
         self._read, self._user, self._renews = data, user, False
 
-    def _write(self, data):
-        """Writes over what it has read; where somebody else has written since, over that."""
-        options = ["TOKEN", self._lock[1]] if self._lock else []
+    def _write(self, data, command):
+        """Writes over what it has read; where somebody else has written since, over that. Returns what was written, and
+        the answer."""
         for _ in range(MERGES_MAX):
-            version = ["VERSION", self._version] if self._version else []
+            token = ["TOKEN", self._lock[1]] if self._lock else []
             try:
-                self._version = call("SESSION.SET", self.session_key, data, *version, *options)
-                return data
+                return data, call(*command(data), "VERSION", self._version, *token)
             except redis.ResponseError as error:
                 if _word(error) == "CONFLICT":
                     data = self._merged(data)
-                elif _word(error) in ("NOSESSION", "LOCKLOST"):
+                elif _word(error) == "LOCKLOST":
+                    self._lock = None  # Its time was over, or the daemon was restarted: the version tells the rest.
+                elif _word(error) == "NOSESSION":
                     raise UpdateError from error
+                elif _word(error) == "UNREPLICATED":
+                    return data, self._version + 1  # The master has it: no page fails for a replica that is down.
                 else:
                     raise
         raise UpdateError
@@ -148,7 +165,7 @@ class SessionStore(SessionBase):
             raise UpdateError
         theirs = self._take(found)
         for key in mine.keys() | before.keys():
-            if mine.get(key) != before.get(key):
+            if mine.get(key, MISSING) != before.get(key, MISSING):
                 theirs.pop(key, None)
                 if key in mine:
                     theirs[key] = mine[key]
@@ -163,6 +180,10 @@ class SessionStore(SessionBase):
         self._get_session()
         self._renews = self.modified = True
 
+    async def acycle_key(self):
+        await self._aget_session()
+        self._renews = self.modified = True
+
     def exists(self, session_key):
         return bool(session_key) and call("SESSION.GET", session_key, "NOTOUCH") is not None
 
@@ -173,10 +194,8 @@ class SessionStore(SessionBase):
     def release(self):
         """Lets the next request of this session go on."""
         if self._lock:
-            try:
+            with contextlib.suppress(redis.RedisError):  # It ends by itself.
                 call("SESSION.UNLOCK", *self._lock)
-            except redis.RedisError:
-                pass  # It ends by itself.
             self._lock = None
 
     @classmethod
@@ -185,34 +204,41 @@ class SessionStore(SessionBase):
 
 
 class SessionMiddleware(DjangoMiddleware):
+    def process_request(self, request):
+        super().process_request(request)
+        # Only here: outside of a request, as in tests, nobody would release the lock.
+        request.session.is_locking = getattr(settings, "HOLDFAST_SESSION_LOCK", False)
+
     def process_response(self, request, response):
         try:
+            # Where another middleware has asked for the session, its error does not come to `process_exception`.
+            failure = getattr(getattr(request, "session", None), "failure", None)
+            if response.status_code == 500 and (sorry := self.process_exception(request, failure)):
+                return sorry
             return super().process_response(request, response)
         except SessionInterrupted:
             return response  # As it is, and without a cookie.
-        except redis.ResponseError as error:
-            return self.process_exception(request, error) or self._fail(error)
+        except (redis.ResponseError, redis.ConnectionError) as error:
+            if sorry := self.process_exception(request, error):
+                return sorry
+            raise
         finally:
             if hasattr(request, "session"):
                 request.session.release()
 
     def process_exception(self, _, exception):
         """While there is no master nobody is logged out: the page comes a moment later."""
-        if isinstance(exception, redis.ResponseError) and _word(exception) in ("NOMASTER", "OVERLOADED"):
+        if isinstance(exception, redis.ConnectionError) or _word(exception) in ("NOMASTER", "OVERLOADED"):
             return HttpResponse("Back in a moment, please reload. You are still logged in.", status=503,
                                 headers={"Retry-After": "2"})
         return None
-
-    @staticmethod
-    def _fail(error):
-        raise error
 
 
 def devices(user):
     """The user's sessions: dictionaries of handle, created, seen, ttl, ip, meta (times in ms)."""
     rows, cursor = [], 0
     while True:
-        cursor, page = call("SESSION.LIST", user.pk, "CURSOR", cursor)
+        cursor, page = call("SESSION.LIST", str(user.pk), "CURSOR", cursor)
         names = ("handle", "created", "seen", "ttl", "ip", "meta")
         rows += [dict(zip(names, (v.decode() if isinstance(v, bytes) else v for v in row))) for row in page]
         if cursor in (b"0", "0"):
@@ -221,9 +247,9 @@ def devices(user):
 
 def end(user, handle):
     """Ends one of them."""
-    return call("SESSION.KILL", user.pk, handle)[0] == 1
+    return call("SESSION.KILL", str(user.pk), handle)[0] == 1
 
 
 def log_out_everywhere(user, but=None):
     """Ends all of them, but for one session, such as `request.session`."""
-    return call("SESSION.LOGOUTALL", user.pk, *(["EXCEPT", but.session_key] if but else []))[0]
+    return call("SESSION.LOGOUTALL", str(user.pk), *(["EXCEPT", but.session_key] if but else []))[0]

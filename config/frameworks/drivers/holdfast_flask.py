@@ -12,6 +12,8 @@
 `flask.session` is read at its first use and written once, if it changed. Without the lock, what parallel requests changed
 is put together key by key. A login costs the user's parallel requests nothing. Flask's settings for the cookie hold.
 """
+import contextlib
+
 import flask
 import redis
 from flask.json.tag import TaggedJSONSerializer
@@ -22,6 +24,9 @@ from redis.retry import Retry
 MERGES_MAX = 10
 LOCK_MILLISECONDS = 30_000
 WAIT_MILLISECONDS = 15_000
+MISSING = object()
+# Debian 12 has redis-py 4, which knows no other.
+PROTOCOL = {"protocol": 2} if int(redis.__version__.partition(".")[0]) >= 5 else {}
 
 
 def _word(error):
@@ -36,6 +41,7 @@ class Session(SessionMixin):
         self.was_permanent = False  # As its cookie says.
         self.lock = None  # The id that is locked, and by which token.
         self.user = None  # To be logged in as, when it is written.
+        self.is_cleared = False  # This ends it. Taking out the last message does not: others may have written.
         self.is_over = False  # Another request has logged in or out meanwhile: what this one changes is dropped.
 
     def _loaded(self):
@@ -64,6 +70,10 @@ class Session(SessionMixin):
     def __len__(self):
         return len(self._loaded())
 
+    def clear(self):
+        self._loaded().clear()
+        self.is_cleared = True
+
     @property
     def accessed(self):
         return self.values is not None
@@ -75,12 +85,15 @@ class Session(SessionMixin):
 
 class Holdfast(SessionInterface):
     def __init__(self, app, socket="/run/holdfast/holdfast.sock", lock=False, days=30):
-        self.redis = redis.Redis(unix_socket_path=socket, socket_timeout=25, protocol=2, retry=Retry(NoBackoff(), 0))
+        self.redis = redis.Redis(unix_socket_path=socket, socket_timeout=25, retry=Retry(NoBackoff(), 0), **PROTOCOL)
         self.lock, self.days = lock, days
         self.dumps = lambda values: TaggedJSONSerializer().dumps(values).encode()
         self.loads = TaggedJSONSerializer().loads
         app.session_interface = self
         app.register_error_handler(redis.ResponseError, self._unavailable)
+        app.register_error_handler(redis.ConnectionError, self._unavailable)
+        # In debug mode a bug in a view goes on to the debugger, and no session is saved.
+        app.teardown_request(lambda _: self._unlock(flask.session))
 
     def call(self, *words):
         """One `SESSION` command. A connection that a restart of the daemon has closed is opened again, once: each
@@ -93,7 +106,7 @@ class Holdfast(SessionInterface):
     @staticmethod
     def _unavailable(error):
         """While there is no master nobody is logged out: the page comes a moment later."""
-        if _word(error) not in ("NOMASTER", "OVERLOADED"):
+        if not isinstance(error, redis.ConnectionError) and _word(error) not in ("NOMASTER", "OVERLOADED"):
             raise error
         return flask.Response(
             "Back in a moment, please reload. You are still logged in.", 503, {"Retry-After": "2"}, mimetype="text/plain")
@@ -107,7 +120,7 @@ class Holdfast(SessionInterface):
         try:
             if session.accessed or session.user:
                 self._save(app, session, response)
-        except redis.ResponseError as error:
+        except (redis.ResponseError, redis.ConnectionError) as error:
             sorry = self._unavailable(error)
             response.set_data(sorry.get_data())
             response.status_code = sorry.status_code
@@ -115,12 +128,20 @@ class Holdfast(SessionInterface):
         finally:
             self._unlock(session)
 
+    def _lock(self, key, tries=3):
+        """Answers the lock's token. A slow page may hold it for longer than one wait."""
+        try:
+            return self.call("SESSION.LOCK", key, "TTL", LOCK_MILLISECONDS, "WAIT", WAIT_MILLISECONDS)[0]
+        except redis.ResponseError as error:
+            if _word(error) != "LOCKBUSY" or tries == 1:
+                raise
+            return self._lock(key, tries - 1)
+
     def _unlock(self, session):
         if session.lock:
-            try:
+            with contextlib.suppress(redis.RedisError):  # It ends by itself.
                 self.call("SESSION.UNLOCK", *session.lock)
-            except redis.RedisError:
-                pass  # It ends by itself.
+            session.lock = None
 
     def _save(self, app, session, response):
         response.vary.add("Cookie")
@@ -143,8 +164,7 @@ class Holdfast(SessionInterface):
     def load(self, session):
         try:
             if self.lock:
-                token = self.call("SESSION.LOCK", session.key, "TTL", LOCK_MILLISECONDS, "WAIT", WAIT_MILLISECONDS)[0]
-                session.lock = (session.key, token)
+                session.lock = (session.key, self._lock(session.key))
             self._take(session, self.call("SESSION.GET", session.key, "REASON"))
         except redis.ResponseError as error:
             if _word(error) != "NOSESSION":
@@ -169,43 +189,42 @@ class Holdfast(SessionInterface):
         if session.key is None:
             if session.values or session.user:
                 session.key = self.call("SESSION.CREATE", data, *options)[0].decode()
-        elif not session.values and not session.user:
+        elif session.is_cleared and not session.values and not session.user:
             self.call("SESSION.DESTROY", session.key)
             session.key = None
         elif session.user:
-            try:
-                made = self.call("SESSION.REGENERATE", session.key, "DATA", data, "LOGIN", *options)
-            except redis.ResponseError as error:
-                if _word(error) != "NOSESSION":
-                    raise
-                made = self.call("SESSION.CREATE", data, *options)
-            session.key = made[0].decode()
+            login = ["LOGIN", *options]
+            made = self._change(session, data, lambda data: ["SESSION.REGENERATE", session.key, "DATA", data, *login])
+            session.key = (made or self.call("SESSION.CREATE", data, *options))[0].decode()
         elif data != session.read:
-            self._change(session, data)
+            session.is_over = not self._change(session, data, lambda data: ["SESSION.SET", session.key, data])
         elif session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"]:
             # The cookie is to be sent again: not where a login has replaced it meanwhile.
             found = self.call("SESSION.GET", session.key, "NOTOUCH")
             session.is_over = found is None or found[4] is not None
 
-    def _change(self, session, data):
-        """Writes over what it has read; where somebody else has written since, over that."""
-        token = ["TOKEN", session.lock[1]] if session.lock else []
+    def _change(self, session, data, command):
+        """Writes over what it has read; where somebody else has written since, over that. None: it has ended."""
         for _ in range(MERGES_MAX):
+            token = ["TOKEN", session.lock[1]] if session.lock else []
             try:
-                return self.call("SESSION.SET", session.key, data, "VERSION", session.version, *token)
+                return self.call(*command(data), "VERSION", session.version, *token)
             except redis.ResponseError as error:
-                if _word(error) in ("NOSESSION", "LOCKLOST"):
-                    session.is_over = True
+                if _word(error) == "NOSESSION":
                     return None
+                if _word(error) == "LOCKLOST":
+                    session.lock = None  # Its time was over, or the daemon was restarted: the version tells the rest.
+                    continue
+                if _word(error) == "UNREPLICATED":
+                    return session.version + 1  # The master has it: no page fails for a replica that is down.
                 if _word(error) != "CONFLICT":
                     raise
             mine, before = session.values, self.loads(session.read)
             if not (found := self.call("SESSION.GET", session.key)):
-                session.is_over = True
                 return None
             self._take(session, found)
             for key in mine.keys() | before.keys():
-                if mine.get(key) != before.get(key):
+                if mine.get(key, MISSING) != before.get(key, MISSING):
                     session.values.pop(key, None)
                     session.values.update({key: mine[key]} if key in mine else {})
             data = self.dumps(session.values)

@@ -6,12 +6,16 @@
 #     require_relative "holdfast_rack"
 #     use HoldfastSession, socket: "/run/holdfast/holdfast.sock", secure: true, same_site: :lax
 #
-#     Rails: config.session_store HoldfastSession, socket: "/run/holdfast/holdfast.sock"
+#     Rails: config.session_store HoldfastRailsSession, socket: "/run/holdfast/holdfast.sock"
 #
 #     HoldfastSession.login(env, "ann")     # when the password was right: the session gets another id
 #     env["rack.session"].destroy           # logout
 #     HoldfastSession.devices("ann")        # the user's sessions; .end("ann", handle) ends one
 #     HoldfastSession.log_out_everywhere("ann", but: env)
+#
+# Devise and Warden log users in by themselves. This tells whose the session is:
+#
+#     Warden::Manager.after_set_user(except: :fetch) { |user, auth, _| HoldfastSession.login(auth.env, user.id) }
 #
 # A session that nobody uses ends after `expire_after`, or two hours; `idle_seconds: 900` sets another time.
 # It is read at its first use and written once, if it changed. What parallel requests changed is put together key by
@@ -66,7 +70,8 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   end
 
   def initialize(app, options = {})
-    self.class.socket = options.delete(:socket) || '/run/holdfast/holdfast.sock'
+    options = options.dup # Rack may build the app again from the same ones.
+    HoldfastSession.socket = options.delete(:socket) || '/run/holdfast/holdfast.sock'
     idle = options.delete(:idle_seconds) || options[:expire_after] || 7200
     absolute = (options.delete(:days) || 30) * 86_400
     @times = ['IDLE', [idle.to_i, absolute].min, 'ABSOLUTE', absolute]
@@ -78,7 +83,8 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   def find_session(request, session_id)
     return [generate_sid, {}] unless session_id
 
-    data, version = ask('SESSION.GET', session_id.public_id, 'REASON')
+    data, version, _, _, successor = ask('SESSION.GET', session_id.public_id, 'REASON')
+    session_id = Rack::Session::SessionId.new(successor) if successor
     request.set_header(KNOWN, Known.new(data, version))
     [session_id, JSON.parse(data)]
   rescue Redis::CommandError => e
@@ -104,12 +110,8 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
 
   # At a logout, and where the session gets another id: then Rack writes it under that.
   def delete_session(request, session_id, options)
-    user = request.get_header(USER)
-    if options[:renew] && user && request.get_header(KNOWN)&.data
-      id, = ask('SESSION.REGENERATE', session_id.public_id, 'USER', user, 'LOGIN', *@times)
-      request.set_header(KNOWN, Known.new('', nil))
-      return Rack::Session::SessionId.new(id)
-    end
+    return renew(request, session_id) if options[:renew] && request.get_header(KNOWN)&.data
+
     ask('SESSION.DESTROY', session_id.public_id)
     request.delete_header(KNOWN)
     generate_sid unless options[:drop]
@@ -118,7 +120,21 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   private
 
   def ask(*words)
-    self.class.ask(*words)
+    HoldfastSession.ask(*words)
+  end
+
+  # It stays its user's, or becomes the user's who logs in. Rack's `renew` alone may be a login too: the old id, which
+  # somebody may have planted, ends at once.
+  def renew(request, session_id)
+    user = request.get_header(USER)
+    id, = ask('SESSION.REGENERATE', session_id.public_id, *(user ? ['USER', user, 'LOGIN', *@times] : ['GRACE', 0]))
+    Rack::Session::SessionId.new(id)
+  rescue Redis::CommandError => e
+    raise unless e.message.start_with?('NOSESSION')
+
+    # It has ended meanwhile: whoever logs in gets a new one, and nobody else does.
+    request.set_header(KNOWN, Known.new(nil, nil, !user))
+    user ? generate_sid : session_id
   end
 
   # With `expire_after` the cookie is sent each time; where a login has replaced it meanwhile, it must not be.
@@ -142,6 +158,8 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
       return session_id
     rescue Redis::CommandError => e
       return false if e.message.start_with?('NOSESSION')
+      # The master has it: no page fails for a replica that is down.
+      return session_id if e.message.start_with?('UNREPLICATED')
       raise unless e.message.start_with?('CONFLICT')
 
       found = ask('SESSION.GET', session_id.public_id) or return false
@@ -158,5 +176,26 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
       mine.key?(key) ? theirs[key] = mine[key] : theirs.delete(key)
     end
     JSON.generate(theirs)
+  end
+end
+
+if defined?(ActionDispatch)
+  require 'action_dispatch/middleware/session/abstract_store'
+
+  # Rails wants sessions of its own kind, for its flashes and CSRF tokens, and cookies in its own jar.
+  class HoldfastRailsSession < HoldfastSession
+    include ActionDispatch::Session::Compatibility
+    include ActionDispatch::Session::StaleSessionCheck
+    include ActionDispatch::Session::SessionObject
+
+    def generate_sid
+      Rack::Session::SessionId.new(super)
+    end
+
+    private
+
+    def set_cookie(request, _response, cookie)
+      request.cookie_jar[key] = cookie
+    end
   end
 end
