@@ -31,15 +31,25 @@ extension MasterTracker {
   private func address(of runID: String) -> NodeAddress? {
     guard let generation else { return nil }
     let known = nodes[generation.address]?.identity
-    if known?.runID ?? generation.runID == runID, known?.isMaster != false {
-      return generation.address
-    }
-    return runID == generation.previousRunID ? generation.previous : nil
+    let isInUse = known?.runID ?? generation.runID == runID && known?.isMaster != false
+    let address =
+      isInUse ? generation.address : runID == generation.previousRunID ? generation.previous : nil
+    return address.flatMap { isLeft($0) ? nil : $0 }
   }
 
-  /// The node that a sentinel means by an address: a master may have another name there.
+  /// Whether a process may have moved away from an address: nothing answers there, and no sentinel
+  /// calls the master by it.
+  private func isLeft(_ address: NodeAddress) -> Bool {
+    guard case .failed = nodes[address]?.verdict else { return false }
+    return !sentinels.contains { $0.isReachable && $0.spelling?.master == address }
+  }
+
+  /// The node that a sentinel means by an address: a master may have another name there. The
+  /// address in use stands for itself, since writes go to whichever process answers there.
   func node(calledBy sentinel: SentinelRecord, _ address: NodeAddress) -> NodeAddress {
-    guard let spelling = sentinel.spelling, spelling.master == address else { return address }
+    guard let spelling = sentinel.spelling, spelling.master == address,
+      address != generation?.address
+    else { return address }
     return self.address(of: spelling.runID) ?? address
   }
 
@@ -51,7 +61,7 @@ extension MasterTracker {
       guard let word = sentinels[index].word, word.master == address, word.masterRunID == nil,
         word.failoverState == nil
       else { continue }
-      sentinels[index].spelling = (address, identity.runID)
+      sentinels[index].spelling = (address, identity.runID, word.epoch)
       sentinels[index].word?.master = known
     }
   }

@@ -151,8 +151,12 @@ extension MasterTracker {
     record.knowsMaster = true
     record.seesObjectivelyDown = said.flags.contains(.objectivelyDown)
     let runID = said.failoverState == nil ? said.runID : nil
+    // After a failover the same name may stand for another process.
+    if said.failoverState == nil, record.spelling?.epoch != said.configEpoch {
+      record.spelling = nil
+    }
     if let runID {
-      record.spelling = (master, runID)
+      record.spelling = (master, runID, said.configEpoch)
     } else if let generation, said.failoverState == nil, master != generation.address,
       record.spelling?.master != master, record.word?.master != master,
       said.configEpoch >= generation.epoch, !isStranger(record)

@@ -87,8 +87,9 @@ struct SentinelRecord {
   /// It takes the master for objectively down; as announced or polled, whichever came last.
   var seesObjectivelyDown = false
   var word: SentinelWord?
-  /// What it called the master last while it led no failover, and that node's `run_id`.
-  var spelling: (master: NodeAddress, runID: String)?
+  /// What it called the master last while it led no failover, that node's `run_id`, and the config
+  /// epoch then.
+  var spelling: (master: NodeAddress, runID: String, epoch: UInt64)?
   /// Who the others are, or what one is called, has changed since the lists came.
   var areListsOld = false
   /// Another sentinel has heard it at another address.

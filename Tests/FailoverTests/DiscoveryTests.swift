@@ -101,6 +101,47 @@ import Testing
     #expect(driver.view.fence != nil && driver.view.generation == generation)
   }
 
+  /// The name has moved to another node, and no sentinel tells that node's `run_id`.
+  @Test func aNameIsLearnedAgainAfterAFailover() {
+    let name = NodeAddress(host: "redis1.example", port: 6379)
+    var driver = Driver.withReplicas()
+    for number in 1...3 { driver.poll(number, names: name, runID: "run-a") }
+    driver.nodes[name] = .master("run-b")
+    driver.change(Driver.a, to: .replica("run-a"))
+    driver.nodes[Driver.c] = .master("run-c")
+    driver.announce(1, "+switch-master", "sessions 10.0.0.1 6379 10.0.0.3 6379")
+    driver.poll(1, names: Driver.c, epoch: 2)
+    #expect(driver.view.address == Driver.c)
+    driver.change(Driver.c, to: .replica("run-c"))
+    driver.pass(1000) { driver in for number in 2...3 { driver.poll(number, names: name, epoch: 3) }
+    }
+    #expect(driver.isServing && driver.view.runID == "run-b")
+  }
+
+  /// The address of the master in use was the former master's when the sentinel asked last.
+  @Test func aFailoverOfTheAddressInUseFencesWhateverRunIDWasKnownOfIt() {
+    var driver = Driver.withReplicas()
+    driver.change(Driver.a, to: .replica("run-a"))
+    driver.nodes[Driver.b] = .master("run-b")
+    driver.pollAll(names: Driver.b, epoch: 2)
+    driver.poll(1, names: Driver.b, runID: "run-a", epoch: 2)
+    driver.announce(1, "+try-failover", "master sessions 10.0.0.2 6379")
+    #expect(driver.view.address == Driver.b && driver.view.fence != nil)
+  }
+
+  /// The master's process stays and its address does not, as when it moves to its `tls-port`.
+  @Test(arguments: [UInt64(1), 2]) func aMasterThatMovesIsFollowed(epoch: UInt64) {
+    let moved = NodeAddress(host: "10.0.0.1", port: 6380)
+    var driver = Driver.settled()
+    driver.nodes[Driver.a] = .dead
+    driver.nodes[moved] = .master("run-a")
+    driver.report(.closed)
+    driver.pass(3000, tick: 500) { driver in
+      for number in 1...3 { driver.poll(number, names: moved, runID: "run-a", epoch: epoch) }
+    }
+    #expect(driver.isServing && driver.view.address == moved)
+  }
+
   @Test func watchedSentinelsAreBounded() {
     var driver = Driver.settled()
     let peers = (0..<500).map {
