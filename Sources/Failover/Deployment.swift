@@ -9,14 +9,16 @@ struct Deployment {
   /// Seeds among the members, and those of them that answer.
   private(set) var seedCount: Int
   private(set) var answeringSeedCount: Int
+  /// Whether any member answers.
+  private(set) var isAnswering: Bool
   private var known: Set<String>
   private var runIDs: Set<String>
 
   /// What one sentinel has told, also if it is silent now; nil: not enough to judge by.
   init?(_ record: SentinelRecord) {
-    guard let id = record.id, let peers = record.peers, let replicas = record.replicas else {
-      return nil
-    }
+    guard record.knowsMaster, let id = record.id, let peers = record.peers,
+      let replicas = record.replicas
+    else { return nil }
     members = [id]
     known = Set(peers.map(\.id)).union([id])
     let masters = [record.word?.master, record.replicasMaster].compactMap { $0 }
@@ -24,6 +26,7 @@ struct Deployment {
     runIDs = record.word?.masterRunID.map { [$0] } ?? []
     seedCount = record.isSeed ? 1 : 0
     answeringSeedCount = record.isSeed && record.isReachable ? 1 : 0
+    isAnswering = record.isReachable
   }
 
   /// Takes in another group, if they have anything in common. Returns whether they have.
@@ -38,6 +41,7 @@ struct Deployment {
     runIDs.formUnion(other.runIDs)
     seedCount += other.seedCount
     answeringSeedCount += other.answeringSeedCount
+    isAnswering = isAnswering || other.isAnswering
     return true
   }
 }

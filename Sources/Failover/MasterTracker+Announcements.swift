@@ -30,7 +30,8 @@ struct AnnouncedInstance: Equatable {
 // answers alone.
 extension MasterTracker {
   mutating func announced(by sentinel: NodeAddress, name: String, payload: String, _ now: Int64) {
-    guard let index = speaker(at: sentinel), name.hasPrefix("+") || name.hasPrefix("-"),
+    guard let index = speaker(at: sentinel), !isStranger(sentinels[index]),
+      name.hasPrefix("+") || name.hasPrefix("-"),
       name.utf8.count <= 64, payload.utf8.count <= 1024
     else { return }
     let sentinel = sentinels[index].address

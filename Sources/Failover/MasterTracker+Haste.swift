@@ -159,7 +159,7 @@ extension MasterTracker {
     if fresh.count * 2 <= knownIDs.count {
       return "\(fresh.count) of \(knownIDs.count) sentinels answer"
     }
-    if sentinels.contains(where: { $0.isReachable && now < $0.tiltedUntil }) {
+    if ownSentinels.contains(where: { $0.isReachable && now < $0.tiltedUntil }) {
       return "a sentinel is in TILT"
     }
     if fresh.count < votes.count || fresh.contains(where: { $0.master != generation.address }) {

@@ -52,7 +52,7 @@ extension MasterTracker {
   /// reason.
   var awaited: String? {
     guard !view.isServing else { return nil }
-    let reachable = sentinels.filter(\.isReachable)
+    let reachable = ownSentinels.filter(\.isReachable)
     let old = generation.map { "\($0.address) to be usable again, or " } ?? ""
     guard !reachable.isEmpty else { return "\(old)a sentinel that can be asked" }
     if let named = candidate?.claim.address, named != generation?.address {
@@ -111,7 +111,7 @@ extension MasterTracker {
   }
 
   var shortOfReplicas: String? {
-    let lists = sentinels.lazy.filter(\.isReachable).compactMap(\.replicas)
+    let lists = ownSentinels.lazy.filter(\.isReachable).compactMap(\.replicas)
     return !lists.isEmpty && !lists.contains { $0.contains(where: \.isPromotable) }
       ? "no replica can be promoted" : nil
   }

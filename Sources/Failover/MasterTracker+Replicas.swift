@@ -18,7 +18,7 @@ extension MasterTracker {
   /// The replicas by the list of a sentinel that names our master; until there is one, by any list.
   /// Where no sentinel can be reached, their last lists count.
   var replicaList: (of: NodeAddress?, replicas: [ReplicaRecord]) {
-    let known = sentinels.filter { $0.replicas != nil }
+    let known = ownSentinels.filter { $0.replicas != nil }
     let listing = known.contains(where: \.isReachable) ? known.filter(\.isReachable) : known
     let ours = listing.filter { $0.replicasMaster == generation?.address }
     let list = fullest(ours.isEmpty ? listing : ours)
@@ -73,7 +73,7 @@ extension MasterTracker {
   /// A replica counts as promotable while any reachable sentinel thinks so.
   mutating func noteReplicas() {
     var now: [NodeAddress: Bool] = [:]
-    for record in sentinels where record.isReachable {
+    for record in ownSentinels where record.isReachable {
       for replica in record.replicas ?? [] {
         now[replica.address] = replica.isPromotable || now[replica.address] ?? false
       }

@@ -50,8 +50,13 @@ extension MasterTracker {
   }
 
   /// Whether a sentinel watches another deployment.
-  private func isStranger(_ record: SentinelRecord) -> Bool {
+  func isStranger(_ record: SentinelRecord) -> Bool {
     record.id.map(strangers.contains) ?? false
+  }
+
+  /// The watched sentinels of this deployment.
+  var ownSentinels: [SentinelRecord] {
+    strangers.isEmpty ? sentinels : sentinels.filter { !isStranger($0) }
   }
 
   /// Sentinels that are alive, as far as this host or a reachable sentinel knows.
@@ -62,7 +67,7 @@ extension MasterTracker {
   /// Finds ``listedPeers``. A peer at whose address another sentinel answers is left out: a
   /// sentinel that lost its file has a new id, and the others hear of that two seconds later.
   private mutating func updateListedPeers() {
-    let answering = sentinels.filter { $0.isReachable && !isStranger($0) }
+    let answering = ownSentinels.filter(\.isReachable)
     listedPeers = answering.flatMap { $0.peers ?? [] }.filter { peer in
       !answering.contains { $0.address == peer.address && $0.id != peer.id }
     }
@@ -82,11 +87,13 @@ extension MasterTracker {
   }
 
   /// The deployment that is ours: that of the master in use, unless more seeds answer for another
-  /// one than this one has. At the start it is that with the most seeds; nil: nobody can say.
+  /// one than this one has. Sentinels that answer weigh as one seed at least. At the start it is
+  /// that with the most seeds; nil: nobody can say.
   private func home(among groups: [Deployment]) -> Deployment? {
     if let generation, let known = groups.first(where: { $0.nodes.contains(generation.address) }) {
       let other = groups.max { $0.answeringSeedCount < $1.answeringSeedCount }
-      return other.flatMap { $0.answeringSeedCount > known.seedCount ? $0 : nil } ?? known
+      let weight = max(known.seedCount, known.isAnswering ? 1 : 0)
+      return other.flatMap { $0.answeringSeedCount > weight ? $0 : nil } ?? known
     }
     let most = groups.map(\.seedCount).max()
     let homes = groups.filter { $0.seedCount == most }
@@ -101,6 +108,11 @@ extension MasterTracker {
     if record.isAnswerOld {
       sentinels[index].isAnswerOld = false
       sentinels[index].isPollWanted = true
+      return
+    }
+    if record.needsLists(toJudge: poll) {
+      sentinels[index].word = nil
+      sentinels[index].becomeAnother()
       return
     }
     record.failures = 0
@@ -134,7 +146,7 @@ extension MasterTracker {
     if poll.replicas != nil { record.replicasMaster = record.word?.master }
     sentinels[index] = record
     strangers = findStrangers()
-    failoverPolled(index, now)
+    if !isStranger(record) { failoverPolled(index, now) }
     if reset != nil { reset?.polls += 1 }
     noteReplicas()
   }
@@ -214,16 +226,19 @@ extension MasterTracker {
     // A seed's name may stand for an address that others list: no address is added before all seeds
     // were tried.
     if sentinels.allSatisfy({ !$0.isSeed || $0.wasTried }) {
-      for record in sentinels where record.isReachable && !isStranger(record) {
+      for record in ownSentinels where record.isReachable {
         for peer in record.peers ?? [] { listed(peer, now) }
       }
     }
     // A sentinel that is polled and heard at a seed's address needs no second address.
     var answering = Set(
       sentinels.lazy.filter { $0.isSeed && $0.isReachable && $0.isHeardAsPolled }.compactMap(\.id))
-    sentinels.removeAll { [strangers] record in
+    sentinels.removeAll { [strangers, configuration] record in
       if record.isSeed { return false }
-      if let id = record.id, strangers.contains(id) { return true }
+      // A stranger at an address that ours list would be added again at once.
+      if let id = record.id, strangers.contains(id) {
+        return now - record.listedAt > configuration.forgetMilliseconds
+      }
       if record.isReachable, let id = record.id { return !answering.insert(id).inserted }
       let lastSign = max(record.listedAt, record.answeredAt ?? .min)
       return now - lastSign > configuration.forgetMilliseconds

@@ -178,7 +178,7 @@ extension MasterTracker {
   /// Why no failover can come; nil when one can.
   private func whyNoFailover(_ votes: [String: SentinelWord], _ now: Int64) -> String? {
     // Silent sentinels prove nothing: this host may be cut off, or all of them may be restarting.
-    guard sentinels.contains(where: \.isReachable) else { return nil }
+    guard ownSentinels.contains(where: \.isReachable) else { return nil }
     if votes.isEmpty { return nameUnknown }
     if votes.values.contains(where: { $0.flags.contains(.failoverInProgress) }) { return nil }
     // The master itself may be well: nobody has asked it yet.
@@ -242,7 +242,7 @@ extension MasterTracker {
     case .serving(isProvisional: false): break
     case .serving(isProvisional: true), .waiting, .hopeless: return true
     }
-    return sentinels.contains { record in
+    return ownSentinels.contains { record in
       guard record.isReachable, let word = record.word else { return false }
       // Only questions tell in time of a failover that it leads.
       if !record.isHeard { return true }

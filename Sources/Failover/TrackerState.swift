@@ -118,6 +118,14 @@ struct SentinelRecord {
   /// Whether polls and events are of the same sentinel, for all that is known.
   var isHeardAsPolled: Bool { heardID == nil || heardID == id }
 
+  /// Whether another sentinel answers here and names a node that the former one did not know. Only
+  /// the new one's own lists tell whether it belongs to this deployment.
+  func needsLists(toJudge poll: SentinelPoll) -> Bool {
+    guard poll.id != id, poll.replicas == nil, !areListsOld, let replicas, let master = poll.master
+    else { return false }
+    return master != replicasMaster && !replicas.contains { $0.address == master }
+  }
+
   /// Another sentinel answers here than before: the one that did has lost its file or moved, or one
   /// address stands for several. What it did is not the new one's doing.
   mutating func becomeAnother() {
