@@ -90,11 +90,11 @@ extension MasterTracker {
     nodes = nodes.mapValues { node in
       var node = node
       node.isAnswerOld = node.isProbing
+      if node.identity != nil { (node.verdict, node.isWanted) = (.unknown, true) }
       return node
     }
     for index in sentinels.indices { sentinels[index].isAnswerOld = true }
     wantPolls()
-    if nodes[generation.address]?.identity != nil { nodes[generation.address]?.verdict = .unknown }
     wantProbe(generation.address, urgently: true)
     becomeUrgent(now)
     // The log is told once: each shard reports this, and repeats it until it gets a view. Where a

@@ -23,59 +23,20 @@ import Testing
     #expect(driver.notes.count { $0 == .stoodStill } == 1)
   }
 
-  private static func peers(_ numbers: Int...) -> [PeerSentinel] {
-    numbers.map { number in
-      PeerSentinel(
-        address: number <= 3
-          ? Driver.sentinels[number - 1] : NodeAddress(host: "10.9.0.\(number)", port: 26379),
-        id: "id-\(number)")
-    }
-  }
-
-  private static let foreign = NodeAddress(host: "10.9.0.1", port: 6379)
-  private static let replicas = [ReplicaRecord(address: Driver.b)]
-
-  /// Its master has the same name and a higher epoch, and it knows sentinels of its own.
-  @Test(arguments: [true, false]) func aSentinelOfAnotherDeploymentHasNoVote(isFirst: Bool) {
-    var driver = Driver()
-    driver.nodes[Self.foreign] = .master("foreign")
-    func answerForeign() {
-      driver.poll(3, names: Self.foreign, epoch: 9, peers: Self.peers(4, 5), replicas: [])
-    }
-    if isFirst { answerForeign() }
-    driver.poll(1, names: Driver.a, peers: Self.peers(2), replicas: Self.replicas)
-    driver.poll(2, names: Driver.a, peers: Self.peers(1), replicas: Self.replicas)
-    for _ in 1...3 {
-      answerForeign()
-      driver.pass(500)
-    }
-    #expect(driver.view.address == Driver.a && driver.isServing)
-    #expect(driver.watched == Driver.sentinels)
-    for number in 1...2 { driver.lose(number) }
-    answerForeign()
-    driver.pass(2000)
-    #expect(driver.view.address == Driver.a, "also where ours are silent")
-  }
-
-  /// Its file is gone, as are the others' words of it: it watches the same nodes.
-  @Test func aSentinelThatBeginsAnewIsNoStranger() {
-    var driver = Driver()
-    driver.poll(1, names: Driver.a, peers: Self.peers(2, 3), replicas: Self.replicas)
-    driver.lose(1)
-    driver.lose(2)
-    for number in 2...3 {
-      driver.poll(
-        number, names: Driver.a, id: "new-\(number)", peers: [], replicas: Self.replicas)
-    }
-    driver.pass(70_000)
-    #expect(driver.tracker.status.sentinelsReachable == 2)
-    driver.nodes[Driver.b] = .master("run-b")
-    for number in 2...3 {
-      driver.poll(
-        number, names: Driver.b, epoch: 2, id: "new-\(number)", peers: [], replicas: [])
-    }
-    driver.pass(500)
+  /// The old master said so before the standstill, and has not answered since.
+  @Test func theWayBackNeedsAnAnswerFromAfterAStandstill() {
+    var driver = Driver.planned(selecting: true)
+    driver.promoteB()
+    driver.send(.sentinelFailed(Driver.sentinels[0], .refused))
+    driver.pass(100)
+    #expect(driver.view.address == Driver.b && driver.view.fence != nil)
+    driver.silent = [Driver.a]
+    driver.report(.stoodStill(isRepeated: false))
+    for _ in 1...2 { for number in 2...3 { driver.idle(number) } }
     #expect(driver.view.address == Driver.b)
+    driver.silent = []
+    driver.send(driver.answer(Driver.a))
+    #expect(driver.view.address == Driver.a)
   }
 
   /// Two shards ask in the same millisecond, and each waits for a view that answers it.

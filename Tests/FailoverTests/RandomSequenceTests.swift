@@ -17,7 +17,9 @@ struct SeededGenerator: RandomNumberGenerator {
 
 /// Any events in any order: nothing crashes, and what must always hold holds after each.
 @Suite struct RandomSequenceTests {
-  static let seeds = Array(UInt64(1)...20) + [UInt64.random(in: .min ... .max)]
+  /// Those that found a fault once.
+  private static let telling: [UInt64] = [32, 85, 342, 11_326_416_536_090_908_427]
+  static let seeds = telling + Array(1...20) + [UInt64.random(in: .min ... .max)]
 
   @Test(arguments: seeds) func invariantsHold(seed: UInt64) {
     var run = RandomRun(seed: seed)
