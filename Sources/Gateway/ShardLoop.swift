@@ -72,21 +72,22 @@ final class ShardLoop: ReactorWork {
   // MARK: The thread's turns
 
   func woken(eventCount: Int) {
-    let lastMilliseconds = nowMilliseconds
     readClock()
-    if nowMilliseconds - dueMilliseconds > LinkEvent.standstillMilliseconds {
-      shard.stoodStill(nowMilliseconds: nowMilliseconds)
-    } else if nowMilliseconds - lastMilliseconds > LinkEvent.quietMilliseconds {
-      shard.wasQuiet()
-    }
     turnMicroseconds = shard.nowMicroseconds
     if eventCount > 0 { ticks.disturbed(nowMilliseconds: nowMilliseconds) }
   }
 
+  /// Also notices a gap since the last reading: a thread may be held up in the middle of a turn.
   private func readClock() {
-    let now = NIODeadline.now().uptimeNanoseconds
+    let (now, lastMilliseconds) = (NIODeadline.now().uptimeNanoseconds, nowMilliseconds)
     shard.nowMicroseconds = Int64(now / 1000)
     nowMilliseconds = Int64(now / 1_000_000)
+    if nowMilliseconds - dueMilliseconds > LinkEvent.standstillMilliseconds {
+      shard.stoodStill(nowMilliseconds: nowMilliseconds)
+    } else if nowMilliseconds - lastMilliseconds > LinkEvent.quietMilliseconds {
+      shard.wasQuiet(nowMilliseconds: nowMilliseconds)
+    }
+    dueMilliseconds = nowMilliseconds
   }
 
   func turn() -> Int64 {

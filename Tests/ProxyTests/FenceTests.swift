@@ -136,6 +136,22 @@ import Testing
     #expect(client.replies() == ["+OK"])
   }
 
+  /// The thread is held up between taking a write and sending it.
+  @Test func aWriteThatIsUnderWayAtAQuietTimeWaitsForTheNews() {
+    let rig = Rig.serving(FakeMaster())
+    let writer = rig.connect()
+    rig.send(writer, "GET a")
+    rig.push(writer, "SET a 1")
+    rig.now += 300
+    rig.shard.wasQuiet(nowMilliseconds: rig.now)
+    rig.pump()
+    #expect(writer.replies() == [])
+    rig.announce(.serving(isProvisional: false))
+    rig.pump()
+    #expect(writer.replies() == ["+OK"])
+    rig.expectNothingHeld()
+  }
+
   /// Nothing happened, or this process stood still for a moment, and missed how a failover began.
   @Test(arguments: [true, false]) func afterAQuietTimeAWriteWaitsForTheNews(isReplaced: Bool) {
     let master = FakeMaster()
@@ -143,7 +159,7 @@ import Testing
     let (writer, reader) = (rig.connect(), rig.connect())
     rig.send(writer, "PING")
     rig.now += 300
-    rig.shard.wasQuiet()
+    rig.shard.wasQuiet(nowMilliseconds: rig.now)
     #expect(rig.send(reader, "GET a") == ["nil"])
     #expect(rig.send(writer, "SET a 1") == [], "its reply waits")
     #expect(master.store.executed == ["GET a", "SET a 1"])

@@ -38,6 +38,8 @@ struct Waiting {
   var doubt: Doubt?
   /// This thread had no turn for a while, and has sent no write since.
   var hasOldNews = false
+  /// When the last write was put into a link's queue.
+  var lastWriteMilliseconds = Int64.min / 2
   /// When the daemon began to stop; nil: it is not stopping.
   private(set) var drainBeganMilliseconds: Int64?
   /// How many more clients the next daemon takes over.

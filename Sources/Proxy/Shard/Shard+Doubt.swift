@@ -4,13 +4,25 @@ import Failover
 // What a thread knows of the master may be old: it asks before it believes.
 extension Shard {
   /// This thread had no turn for a while. Perhaps nothing happened; perhaps it stood still, and has
-  /// not heard of a failover. The next write finds out.
-  public func wasQuiet() { waiting.hasOldNews = true }
+  /// not heard of a failover. A write that is under way finds out, or else the next one.
+  public func wasQuiet(nowMilliseconds: Int64) {
+    // A write that was taken just before may have left only afterwards.
+    let isWriteUnderWay =
+      budget.commands > 0 && now - waiting.lastWriteMilliseconds < LinkEvent.quietMilliseconds
+    now = nowMilliseconds
+    waiting.hasOldNews = true
+    if isWriteUnderWay { askForNews() }
+  }
 
   /// A client's write is about to be sent.
   func noteWrite(_ client: Client) {
     client.writeGeneration = view.generation
-    guard waiting.hasOldNews else { return }
+    waiting.lastWriteMilliseconds = now
+    if waiting.hasOldNews { askForNews() }
+  }
+
+  /// Holds the replies to writes until the control plane has told what it knows by now.
+  private func askForNews() {
     waiting.hasOldNews = false
     guard view.isServing, waiting.doubt == nil else { return }
     held.doubt()
