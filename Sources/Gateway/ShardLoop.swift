@@ -316,10 +316,12 @@ final class ShardLoop: ReactorWork {
     case .deny(let denial): shared.denials.add(denial, from: index)
     case .allow(let denial): shared.denials.remove(denial, from: index)
     case .pack(let id, let command, let data): pack(data, of: id, command)
-    case .lock(let ask): shared.askForLock(ask, from: index)
+    case .lock(let ask): shared.locks.ask(ask, isInherited: shared.hasEnded(ask.peer), from: index)
     case .console(let ask): askConsole(ask)
     case .driverLock(let id, let peer, let lock):
-      shared.locks.driverTook(lock, id, peer, from: index)
+      shared.locks.driverTook(lock, id, peer, isInherited: shared.hasEnded(peer), from: index)
+    case .handedOverLock(let id, let peer, let lock):
+      shared.locks.takeOver(lock, id, peer, from: index)
     case .driverFreed(let name): shared.locks.driverFreed(name, from: index)
     case .callAnswered(let ticket, let reply): shared.locks.callAnswered(ticket, reply, from: index)
     case .answerUnread(let id, let position): shared.locks.answerUnread(id, position, from: index)

@@ -124,7 +124,7 @@ final class FuzzHost {
     case .console(let ask): answerConsole(ask)
     case .callAnswered(let ticket, let reply):
       locks.answered(ticket, reply, nowMilliseconds: now, random: &random)
-    case .driverLock(let id, let peer, var lock):
+    case .driverLock(let id, let peer, var lock), .handedOverLock(let id, let peer, var lock):
       lock.isConnectionScope = random.chance(50)
       locks.driverTook(
         lock, LockClient(connection: key(id), position: 0, process: peer?.processKey))

@@ -294,7 +294,7 @@ package final class Rig {
     case .lock(let ask), .console(let ask): asks.append(ask)
     case .note(let note): shardNotes.append(note)
     case .database(let number, let refusal): databaseNews.append((number, refusal))
-    case .driverLock, .driverFreed: endings.append(action)
+    case .driverLock, .handedOverLock, .driverFreed: endings.append(action)
     case .callAnswered(let ticket, let reply): callAnswers.append((ticket, FakeClient.text(reply)))
     case .answerUnread(_, let position): unread.append(position)
     case .connectionGone, .connectionSettled, .processSettled: endings.append(action)

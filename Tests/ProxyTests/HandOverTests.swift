@@ -162,7 +162,7 @@ import Testing
     next.shard.clientTakenOver(
       same.id, try #require(ConnectionState(state.value)), nowMilliseconds: next.now)
     next.pump()
-    #expect(next.endings == [.driverLock(same.id, nil, lock)])
+    #expect(next.endings == [.handedOverLock(same.id, nil, lock)])
     // What the daemon before has answered may lie unread in its socket.
     next.leave(same, hasUnread: true)
     next.pump()

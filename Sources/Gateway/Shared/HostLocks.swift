@@ -34,9 +34,7 @@ final class HostLocks: Sendable {
 
   /// - Parameter isInherited: Whether the process that has connected is gone: another one speaks.
   func ask(_ ask: HostAsk, isInherited: Bool, from index: Int) {
-    var client = LockClient(
-      connection: Self.key(ask.client, index), position: ask.position,
-      process: ask.peer?.processKey, pid: ask.peer?.pid ?? 0, uid: ask.peer?.uid ?? 0)
+    var client = Self.client(ask.client, ask.peer, at: ask.position, from: index)
     client.isInherited = isInherited || Self.isGone(client)
     change(near: index) { table, now, random in
       table.execute(ask.arguments, of: client, nowMilliseconds: now, random: &random)
@@ -49,11 +47,18 @@ final class HostLocks: Sendable {
     }
   }
 
-  func driverTook(_ lock: HeldLock, _ id: ClientID, _ peer: Peer?, from index: Int) {
-    // No answer of this connection has given the lock.
-    let client = LockClient(
-      connection: Self.key(id, index), position: .max, process: peer?.processKey,
-      pid: peer?.pid ?? 0, uid: peer?.uid ?? 0)
+  /// - Parameter isInherited: As for ``ask(_:isInherited:from:)``.
+  func driverTook(
+    _ lock: HeldLock, _ id: ClientID, _ peer: Peer?, isInherited: Bool, from index: Int
+  ) {
+    var client = Self.client(id, peer, from: index)
+    client.isInherited = isInherited || Self.isGone(client)
+    change(near: index) { table, _, _ in table.driverTook(lock, client) }
+  }
+
+  /// Takes a lock over from the daemon before. If its process has ended meanwhile, it is freed.
+  func takeOver(_ lock: HeldLock, _ id: ClientID, _ peer: Peer?, from index: Int) {
+    let client = Self.client(id, peer, from: index)
     change(near: index) { table, now, random in
       if Self.isGone(client), !lock.isConnectionScope {
         table.holderGone(lock, client, nowMilliseconds: now, random: &random)
@@ -61,6 +66,15 @@ final class HostLocks: Sendable {
         table.driverTook(lock, client)
       }
     }
+  }
+
+  /// - Parameter position: Of the answer that gives the lock; by default no answer does.
+  private static func client(
+    _ id: ClientID, _ peer: Peer?, at position: UInt64 = .max, from index: Int
+  ) -> LockClient {
+    LockClient(
+      connection: key(id, index), position: position, process: peer?.processKey,
+      pid: peer?.pid ?? 0, uid: peer?.uid ?? 0)
   }
 
   /// Whether a process has ended before it could be watched. One in another pid namespace has no id

@@ -34,9 +34,8 @@ struct SharedParts: Sendable {
     figures = HostFigures(shardCount: configuration.shards)
   }
 
-  /// Passes a lock's command on. If the process that has connected is gone, another one speaks.
-  func askForLock(_ ask: HostAsk, from index: Int) {
-    let isInherited = ask.peer?.processKey.map { processes.pid(of: $0) == nil } ?? false
-    locks.ask(ask, isInherited: isInherited, from: index)
+  /// Whether the process that has made a connection was watched, and has ended.
+  func hasEnded(_ peer: Peer?) -> Bool {
+    peer?.processKey.map { processes.pid(of: $0) == nil } ?? false
   }
 }

@@ -39,9 +39,10 @@ public enum Action: Equatable, Sendable {
   case lock(HostAsk)
   /// Ask the operator's console.
   case console(HostAsk)
-  /// Tell the queue of locks that a client holds a lock which the queue has not given: its
-  /// framework's driver has taken it, or the daemon before has given it.
+  /// Tell the queue of locks that a client's framework has taken a lock by its own driver.
   case driverLock(ClientID, Peer?, HeldLock)
+  /// Tell the queue of locks that a client holds a lock from the daemon before.
+  case handedOverLock(ClientID, Peer?, HeldLock)
   /// Tell the queue of locks that a driver has freed this lock.
   case driverFreed(LockName)
   /// Tell the queue of locks what Redis has replied to its call.

@@ -131,7 +131,7 @@ extension Shard {
     state.restore(client)
     for lock in state.locks where lock.expiryMilliseconds > nowMilliseconds {
       client.hasLocks = true
-      outbox.append(.driverLock(id, client.peer, lock))
+      outbox.append(.handedOverLock(id, client.peer, lock))
     }
     state.input.withUnsafeBytes { clientReceived(id, $0, nowMilliseconds: nowMilliseconds) }
   }
