@@ -188,8 +188,9 @@ public actor RequestScope {
   private func renewed(
     _ options: SessionOptions, _ countsLogin: Bool
   ) async throws -> NewSession? {
-    // A parallel login may end the session in the next step: what a visitor had stays.
-    let data = try await session().flatMap { $0.user == nil ? $0.data : nil }
+    // A parallel login may end the session in the next step: what a visitor had stays. Only at a
+    // login, since otherwise the data may be all that says who was logged in before a logout.
+    let data = try await session().flatMap { $0.user == nil && options.user != nil ? $0.data : nil }
     guard let id else { return nil }
     do {
       return try await store.regenerate(

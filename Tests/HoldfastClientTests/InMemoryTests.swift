@@ -130,6 +130,17 @@ import Testing
     #expect(try await sessions.get(new)?.data == [3], "a first visitor has nothing to lock")
   }
 
+  /// The app keeps its login in the data, and names no user.
+  @Test func anotherIDDoesNotUndoALogout() async throws {
+    let sessions = InMemorySessions()
+    let id = try await sessions.create([1]).id
+    let scope = RequestScope(sessions, id: id)
+    _ = try await scope.data()
+    try await sessions.destroy(id)
+    try await scope.regenerate()
+    #expect(try await sessions.get(#require(await scope.id))?.data == [])
+  }
+
   @Test func aUsersSessionsAreLimited() async throws {
     let sessions = InMemorySessions()
     let first = try await sessions.create([1], SessionOptions(user: "ann")).id

@@ -319,6 +319,12 @@ def check_django():
     victim = Browser(planted.cookie)
     victim.get("renew")
     common.check("with an id that was renewed", (planted.get("look"), victim.get("look")), ("", "a=[1],member=1"))
+    member = Browser()
+    member.get("login")
+    thief = Browser(member.cookie)
+    member.get("renew")  # As a change of the password does.
+    common.check("a stolen cookie after a renewed id", (thief.get("look"), member.get("look")), ("", "member=1"))
+    member.get("logout")
     began, store = time.monotonic(), victim.client.session  # As Django's page about tests has it.
     store["b"] = 2
     store.save()

@@ -119,9 +119,8 @@ class SessionStore(SessionBase):
             self._version = 1
         elif self._renews or user != self._user:
             login = ["LOGIN"] if user and user != self._user else []
-            # A repeated command finds the successor: a lost answer to a new password logs nobody out. Where this may be
-            # a login, also one that is not Django's, the old id ends at once: somebody may have planted it.
-            new = ["GRACE", 5000 if user and not login else 0, *login, *options]
+            # The old id ends at once. Somebody may have planted it before a login, or stolen it before a new password.
+            new = ["GRACE", 0, *login, *options]
             try:
                 data, made = self._write(data, lambda data: ["SESSION.REGENERATE", self.session_key, "DATA", data, *new])
                 self._version += 1
