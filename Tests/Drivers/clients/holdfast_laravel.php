@@ -77,9 +77,26 @@ function session(string $socket, string $name): void
         $session->put('b', 3); // The last one wins, as with Laravel's own.
     });
     check('changed after it was saved', page($other, $shared, fn ($session) => $session->get('b'))[1], 3);
+    try {
+        page($one, $shared, function ($session) use ($other, $shared) {
+            // The lock ends with its connection, as at a restart of the daemon.
+            (fn () => $this->redis = null)->call($session->getHandler());
+            page($other, $shared, fn ($session) => $session->put('theirs', 3));
+            $session->put('b', 4);
+        });
+    } catch (RuntimeException) {
+    }
+    check('written after a lock was lost', page($other, $shared, fn ($session) => $session->get('theirs'))[1], 3);
     check('a visitor\'s session', page($one, null, fn ($session) => $session->put('b', 1) ?? $devices($session))[1], 1);
     check('devices beside a visitor', page($other, $mine, $devices)[1], 1);
     check('all ended', page($other, null, fn ($session) => $session->getHandler()->logOutEverywhere($name))[1], 1);
+    [$mine] = page($one, null, fn ($session) => $logIn($session) ?? $session->put('a', 1));
+    [$mine] = page($one, $mine, function ($session) use ($name) {
+        $session->getHandler()->belongsTo($name);
+        $session->getHandler()->logOutEverywhere($name);
+        $session->migrate(true);
+    });
+    check('renewed after a logout elsewhere', page($other, $mine, fn ($session) => $session->get('a'))[1], null);
     // The form of the login page carries a token: it must still be there when the form comes back.
     [$next, $token] = page($one, $id, fn ($session) => $session->token());
     check('another id', $next !== $id, true);

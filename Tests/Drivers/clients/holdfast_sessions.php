@@ -103,6 +103,27 @@ function session(string $socket, string $name): void
     });
     check('nobody\'s after another logout', page($socket, $visit, fn ($handler) => $handler->devices($user))[1], []);
 
+    [$last] = page($socket, null, function ($handler) use ($user) {
+        $_SESSION['a'] = 1;
+        $handler->login($user);
+    });
+    [$renewed] = page($socket, $last, function () use ($redis, $user) {
+        $redis->rawCommand('SESSION.LOGOUTALL', $user);
+        session_regenerate_id(true);
+    });
+    check('renewed after a logout elsewhere', $exists($renewed), false);
+    [$last] = page($socket, null, function ($handler) use ($user) {
+        $_SESSION['a'] = 1;
+        $handler->login($user);
+    });
+    [$renewed] = page($socket, $last, function ($handler) use ($redis, $user) {
+        $redis->rawCommand('SESSION.LOGOUTALL', $user);
+        session_regenerate_id(true);
+        $handler->login($user);
+    });
+    check('a login after a logout elsewhere', page($socket, $renewed, fn () => $_SESSION)[1], ['a' => 1]);
+    page($socket, $renewed, fn () => session_destroy());
+
     // Ten processes add one each.
     [$id] = page($socket, null, fn () => $_SESSION['n'] = 0);
     $add = [PHP_BINARY, __FILE__, 'add', $socket, $id];

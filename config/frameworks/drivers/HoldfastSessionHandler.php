@@ -47,6 +47,10 @@ final class HoldfastSessionHandler implements
     private bool $isTold = false;
     /** Another request has logged in or out meanwhile: what this one changes is dropped. */
     private bool $isOver = false;
+    /** The user's session was ended elsewhere before this request gave it another id: only a login begins a new one. */
+    private bool $isEnded = false;
+    /** This request has written the session, and has given its lock back. */
+    private bool $isSaved = false;
 
     public function __construct(
         private string $socket = '/run/holdfast/holdfast.sock',
@@ -102,7 +106,8 @@ final class HoldfastSessionHandler implements
 
     public function write(string $id, string $data): bool
     {
-        if ($this->isOver || $this->id === $id && $this->data === $data) {
+        [$wasSaved, $this->isSaved] = [$this->isSaved, true];
+        if ($this->isOver || $this->isEnded || $this->id === $id && $this->data === $data) {
             $this->unlock();
             return true;
         }
@@ -119,7 +124,8 @@ final class HoldfastSessionHandler implements
             if ($answer === 'LOCKLOST') {
                 // A restart of the daemon frees it, as an earlier write of this request does. Where nobody has written
                 // since, nothing is lost; else an error says so. Laravel goes on after `save`: there the last one wins.
-                $version = $this->isLocking && $this->onUnknownID === null ? ['VERSION', $this->version] : [];
+                $isLastWinning = !$this->isLocking || $wasSaved && $this->onUnknownID !== null;
+                $version = $isLastWinning ? [] : ['VERSION', $this->version];
                 $answer = $this->ask('SESSION.SET', $id, $data, ...$version);
             }
             $this->isOver = $answer === 'NOSESSION';
@@ -139,6 +145,11 @@ final class HoldfastSessionHandler implements
 
     public function destroy(string $id): bool
     {
+        $staysTheUsers = $this->user !== null && ($this->isTold || self::isRenewing());
+        if ($staysTheUsers && $this->data !== null) {
+            // A logout elsewhere does not wait for the lock.
+            $this->isEnded = $this->ask('SESSION.GET', $id, 'REASON') === 'NOSESSION';
+        }
         if (self::isRenewing()) {
             // Requests that still have the old id hear that it was replaced, and leave the new cookie alone. Should the
             // answer be lost, the successor ends by itself.
@@ -147,7 +158,7 @@ final class HoldfastSessionHandler implements
         }
         $this->ask('SESSION.DESTROY', $id);
         $this->data = null;
-        $this->user = $this->isTold || self::isRenewing() ? $this->user : null;
+        $this->user = $staysTheUsers ? $this->user : null;
         return true;
     }
 
@@ -155,7 +166,9 @@ final class HoldfastSessionHandler implements
     {
         $this->unlock();
         $this->id = $this->data = $this->made = null;
-        [$this->user, $this->isTold] = self::isRenewing() ? [$this->user, $this->isTold] : [null, false];
+        if (!self::isRenewing()) {
+            [$this->user, $this->isTold, $this->isEnded] = [null, false, false];
+        }
         $this->isOver = false;
         return true;
     }
@@ -188,7 +201,7 @@ final class HoldfastSessionHandler implements
     /** Whose is what will be written under a new id; null: nobody's. For frameworks that make ids themselves. */
     public function belongsTo(int|string|null $user): void
     {
-        [$this->user, $this->isTold] = [$user === null ? null : (string) $user, true];
+        [$this->user, $this->isTold, $this->isEnded] = [$user === null ? null : (string) $user, true, false];
     }
 
     /** The user's sessions: arrays of handle, created, seen, ttl, ip, meta (times in ms). */
@@ -237,6 +250,7 @@ final class HoldfastSessionHandler implements
         [$this->data, $this->version] = is_array($found) ? [$found[0], (string) $found[1]] : [null, ''];
         [$this->user, $this->isTold] = [is_array($found) && is_string($found[2]) ? $found[2] : null, false];
         $this->isOver = $found === 'NOSESSION regenerated';
+        $this->isEnded = $this->isSaved = false;
     }
 
     /** Whether PHP goes on with the session under another id: it stays its user's. An emptied one is a logout. */
