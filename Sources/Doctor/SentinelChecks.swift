@@ -13,8 +13,11 @@ extension Doctor {
     guard let master = facts.master, let used = master.info["run_id"],
       (master.infoNumber("uptime_in_seconds") ?? 0) > 15
     else { return [] }
-    let watched = Set(
-      facts.reachableSentinels.compactMap { $0.settings["runid"] }.filter { !$0.isEmpty })
+    // In a failover sentinels still tell of the old master.
+    let naming = facts.reachableSentinels.filter {
+      $0.settings["ip"] == master.host && $0.number("port") == Int64(master.port)
+    }
+    let watched = Set(naming.compactMap { $0.settings["runid"] }.filter { !$0.isEmpty })
     guard !watched.isEmpty, !watched.contains(used) else { return [] }
     return [
       Finding(

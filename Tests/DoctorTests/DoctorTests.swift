@@ -41,7 +41,9 @@ struct DoctorTests {
     (
       "master-another", .critical,
       { facts in
-        facts.sentinels[0].settings["runid"] = "watched"
+        facts.sentinels[0].settings.merge(["ip": "10.0.0.1", "port": "6379", "runid": "watched"]) {
+          $1
+        }
         facts.nodes[0].info["run_id"] = "another"
         facts.nodes[0].info["uptime_in_seconds"] = "60"
       }
@@ -332,6 +334,18 @@ struct DoctorTests {
       }
     ),
   ]
+
+  /// The sentinels still name the dead master, and tell its `run_id`.
+  @Test func aReplicaThatWasJustPromotedIsNotAnotherRedis() {
+    var facts = DeploymentFacts.healthy
+    for index in 0..<3 {
+      facts.sentinels[index].settings.merge(["ip": "10.0.0.9", "port": "6379", "runid": "old"]) {
+        $1
+      }
+    }
+    facts.nodes[0].info.merge(["run_id": "promoted", "uptime_in_seconds": "60"]) { $1 }
+    #expect(!Doctor.examine(facts).contains { $0.code == "master-another" })
+  }
 
   @Test(arguments: lone.indices) func whatFollowsFromAFaultIsNotSaid(index: Int) {
     let (code, change) = Self.lone[index]
