@@ -76,6 +76,13 @@ function session(string $socket, string $name): void
         $proxy = Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy::class;
         [$last] = page($socket, $last, fn () => session_regenerate_id(true), $proxy);
         check('still the user\'s with Symfony', page($socket, $last, fn ($handler) => count($handler->devices($user)))[1], 1);
+        $leaving = $redis->rawCommand('SESSION.CREATE', 'a|i:1;', 'USER', "$user-leaving")[0];
+        page($socket, $leaving, function ($handler) {
+            $_SESSION = ['_sf2_attributes' => [], '_sf2_meta' => ['c' => 1]]; // As `invalidate` leaves it.
+            session_regenerate_id(true);
+            $handler->belongsTo(null);
+        }, $proxy);
+        check('nobody\'s after Symfony\'s logout', page($socket, $last, fn ($handler) => $handler->devices("$user-leaving"))[1], []);
     }
     // Else PHP would give the visitor another id: nobody is logged out by an outage.
     $handler = new HoldfastSessionHandler('/nowhere.sock');
