@@ -104,9 +104,12 @@ struct Nemesis: Sendable {
     let lag = Moment.replicationLag
     if companion != nil {
       // A replica that had just restarted, with what it had saved, may be the one promoted; or it
-      // is killed as the new master.
+      // is killed as the new master. A thawed replica may copy what a killed master had saved, and
+      // be promoted by a second failover. In both cases the report must tell of the loss.
       let history = try await daemon.lastFailover()?.text("history")
-      let isOld = companion == .replicaKilled && history != "continued"
+      let isOld =
+        companion == .replicaKilled && history != "continued"
+        || companion == .replicaFrozen && blow == .killed && history == "broken"
       return [(isOld ? start : begun - lag)...ContinuousClock.now + lag]
     }
     switch blow {
