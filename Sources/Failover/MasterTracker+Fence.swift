@@ -145,7 +145,8 @@ extension MasterTracker {
       self.failover?.coverage.masterSaid(identity, beganAt: node.verdictOf)
     } else if address == failover.selected {
       if identity.isMaster { self.failover?.wasPromoted = true }
-      self.failover?.coverage.replicaSaid(identity)
+      // With two leaders the other one's replica may win, and that may be promoted already.
+      if !failover.isContested { self.failover?.coverage.replicaSaid(identity) }
     }
   }
 

@@ -268,7 +268,7 @@ final class ClusterSimulation {
 @Suite struct ClusterSimulator {
   /// Those that found a fault once.
   private static let telling: [UInt64] = [
-    13_874_200_311_418_207_633, 5_676_415_340_186_465_525,
+    13_874_200_311_418_207_633, 5_676_415_340_186_465_525, 10_475_802_822_224,
   ]
 
   /// Fixed seeds, and fresh ones on each run.
