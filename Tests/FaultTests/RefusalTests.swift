@@ -125,9 +125,14 @@ struct RefusalTests {
     try await Self.withRedis(arguments: setting("failover.waitMilliseconds=1000")) { node, daemon in
       try await node.order(["CONFIG", "SET", "min-replicas-to-write", "1"])
       let client = try await daemon.connect()
-      for command in [
-        ["SET", "a", "v"], ["INCR", "n"], ["EVAL", "return redis.call('INCR', 'n')", "0"],
-      ] {
+      var commands = [["SET", "a", "v"], ["INCR", "n"]]
+      // Before 6.2.7 Redis lets scripts write without replicas (redis/redis#10160).
+      let version = try #require(try await node.info("server")["redis_version"])
+      if !version.split(separator: ".").compactMap({ Int($0) }).lexicographicallyPrecedes([6, 2, 7])
+      {
+        commands.append(["EVAL", "return redis.call('INCR', 'n')", "0"])
+      }
+      for command in commands {
         let start = ContinuousClock.now
         // Redis 6 puts it into the script's own error.
         let reply = try await client.command(command)
