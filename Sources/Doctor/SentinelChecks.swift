@@ -14,9 +14,7 @@ extension Doctor {
       (master.infoNumber("uptime_in_seconds") ?? 0) > 15
     else { return [] }
     // In a failover sentinels still tell of the old master.
-    let naming = facts.reachableSentinels.filter {
-      $0.settings["ip"] == master.host && $0.number("port") == Int64(master.port)
-    }
+    let naming = facts.reachableSentinels.filter { $0.names(master) }
     let watched = Set(naming.compactMap { $0.settings["runid"] }.filter { !$0.isEmpty })
     guard !watched.isEmpty, !watched.contains(used) else { return [] }
     return [
@@ -154,8 +152,7 @@ extension Doctor {
     let blind = facts.reachableSentinels.filter { sentinel in
       sentinel.settings["flags"]?.split(separator: ",").contains("s_down") ?? false
         && facts.reachableNodes.contains {
-          $0.role == "master" && $0.host == sentinel.settings["ip"]
-            && Int64($0.port) == sentinel.number("port")
+          $0.role == "master" && sentinel.names($0)
         }
     }
     let isMajority = blind.count * 2 > facts.sentinels.count
@@ -340,5 +337,12 @@ extension Doctor {
 
   static func isLoopback(_ host: String) -> Bool {
     host.hasPrefix("127.") || host == "::1" || host == "localhost"
+  }
+}
+
+extension DeploymentFacts.Server {
+  /// Whether this sentinel names the node as master, by the node's own address.
+  fileprivate func names(_ node: Self) -> Bool {
+    settings["ip"] == node.host && number("port") == Int64(node.port)
   }
 }
