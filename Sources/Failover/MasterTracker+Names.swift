@@ -31,10 +31,11 @@ extension MasterTracker {
   private func address(of runID: String) -> NodeAddress? {
     guard let generation else { return nil }
     let known = nodes[generation.address]?.identity
-    let isInUse = known?.runID ?? generation.runID == runID && known?.isMaster != false
-    let address =
-      isInUse ? generation.address : runID == generation.previousRunID ? generation.previous : nil
-    return address.flatMap { isLeft($0) ? nil : $0 }
+    if known?.runID ?? generation.runID == runID, known?.isMaster != false {
+      return isLeft(generation.address) ? nil : generation.address
+    }
+    guard runID == generation.previousRunID, let previous = generation.previous else { return nil }
+    return isLeft(previous) ? nil : previous
   }
 
   /// Whether a process may have moved away from an address: nothing answers there, and no sentinel
