@@ -20,14 +20,19 @@ import Testing
     (.always, true, true), (.always, false, true),
   ]
 
-  @Test(arguments: modes)
-  func theSettingDecides(_ row: (mode: EarlyCutOver, isPlanned: Bool, isEarly: Bool)) {
-    let mode = row.mode
+  /// `b` was promoted a moment ago, and no sentinel has announced it.
+  private static func promoted(_ mode: EarlyCutOver, isPlanned: Bool) -> Driver {
     var driver =
-      row.isPlanned
+      isPlanned
       ? Driver.planned(selecting: true) { $0.earlyCutOver = mode }
       : Driver.crashed { $0.earlyCutOver = mode }
     driver.promoteB()
+    return driver
+  }
+
+  @Test(arguments: modes)
+  func theSettingDecides(_ row: (mode: EarlyCutOver, isPlanned: Bool, isEarly: Bool)) {
+    let driver = Self.promoted(row.mode, isPlanned: row.isPlanned)
     #expect((driver.view.address == Self.b) == row.isEarly)
     guard row.isEarly else {
       #expect(driver.view.fence != nil)
@@ -42,12 +47,7 @@ import Testing
   /// The leader may die before it has told another sentinel.
   @Test(arguments: modes.filter { !$0.isEarly })
   func elseTheLeadersWordIsNotEnough(_ row: (mode: EarlyCutOver, isPlanned: Bool, isEarly: Bool)) {
-    let mode = row.mode
-    var driver =
-      row.isPlanned
-      ? Driver.planned(selecting: true) { $0.earlyCutOver = mode }
-      : Driver.crashed { $0.earlyCutOver = mode }
-    driver.promoteB()
+    var driver = Self.promoted(row.mode, isPlanned: row.isPlanned)
     let flags: InstanceFlags =
       row.isPlanned ? [.failoverInProgress, .forcedFailover] : .failoverInProgress
     driver.poll(1, names: Self.b, epoch: 2, flags: flags, state: "reconf_slaves")
