@@ -97,7 +97,7 @@ extension SentinelMonitor {
     let named = [status.view.address] + status.sentinels.map(\.master)
     for node in named.compactMap({ $0 }) + status.replicas.map(\.address)
     where !addresses.contains(node) { addresses.append(node) }
-    // No password goes where a sentinel of another deployment points.
+    // No node's `masterauth` is tried where a sentinel of another deployment points.
     let own = [status.view.address].compactMap { $0 } + status.replicas.map(\.address)
     let nodes = addresses
     async let askedNodes = inOrder(nodes) { node in
