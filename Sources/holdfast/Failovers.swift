@@ -104,7 +104,7 @@ struct Timeline {
 
   private func figures(_ failover: Fields) -> String {
     let bad =
-      ["broken", "behind"].contains(failover.text("history"))
+      failover.text("history") != "continued"
       || ["uncertain", "nomaster", "overloaded", "possibly-lost-writes"]
         .contains { failover.number($0) > 0 }
     let soFar = failover.text("outcome") == "underway" ? " and wait no more" : ""

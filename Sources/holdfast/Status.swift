@@ -256,11 +256,11 @@ struct StatusScreen {
   /// The number of acknowledged writes that are missing, or what is known instead of it.
   private static func loss(_ failover: Fields) -> String {
     switch failover.text("history") {
+    case "continued": failover.text("possibly-lost-writes")
     case "broken": "all"
     case "behind": "some"
-    case "unknown": "?"
     case "restarted": "unsaved"
-    default: failover.text("possibly-lost-writes")
+    default: "?"
     }
   }
 
