@@ -15,7 +15,8 @@ extension MasterTracker {
         .init(
           address: $0.address, id: $0.id, isReachable: $0.isReachable, master: $0.word?.master,
           configEpoch: $0.word?.epoch, opinion: $0.opinion, failure: $0.trouble,
-          isHeard: $0.isHeard, isForgotten: $0.isSeed && $0.id != nil && $0.unlistedSince != nil)
+          isHeard: $0.isHeard, isForgotten: $0.isSeed && $0.id != nil && $0.unlistedSince != nil,
+          isStranger: isStranger($0))
       },
       sentinelsReachable: reachableIDs.count,
       // A seed that never answered may be one of those that others list.

@@ -97,6 +97,8 @@ public struct TrackerStatus: Sendable, Equatable {
     /// It is named in the settings, has answered once, is silent, and the others list it no more:
     /// it was replaced.
     public var isForgotten: Bool
+    /// It watches another deployment, whose master has the same name.
+    public var isStranger: Bool
 
     /// What a sentinel thinks of a master.
     public enum Opinion: String, Sendable, Equatable {
@@ -119,8 +121,9 @@ public struct TrackerStatus: Sendable, Equatable {
     public init(
       address: NodeAddress, id: String?, isReachable: Bool, master: NodeAddress?,
       configEpoch: UInt64?, opinion: Opinion? = nil, failure: String? = nil,
-      isHeard: Bool = false, isForgotten: Bool = false
+      isHeard: Bool = false, isForgotten: Bool = false, isStranger: Bool = false
     ) {
+      self.isStranger = isStranger
       self.isHeard = isHeard
       self.isForgotten = isForgotten
       self.opinion = opinion
@@ -175,9 +178,9 @@ public struct TrackerStatus: Sendable, Equatable {
   /// Sentinels that may be told to fail over, the first to ask first: all hosts ask the same one.
   ///
   /// Not one that has just lost its file: it would begin by an epoch that the others have passed,
-  /// and they would not follow.
+  /// and they would not follow. Not a stranger: its master is another deployment's.
   public var sentinelsToCommand: [Sentinel] {
-    let answering = sentinels.filter(\.isReachable)
+    let answering = sentinels.filter { $0.isReachable && !$0.isStranger }
     let newest = answering.compactMap(\.configEpoch).max()
     return answering.filter { $0.configEpoch == newest }
       .sorted { $0.id ?? "~" < $1.id ?? "~" }

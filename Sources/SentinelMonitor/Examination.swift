@@ -93,11 +93,12 @@ extension SentinelMonitor {
   public func examine() async -> DeploymentFacts {
     let status = status
     var addresses: [NodeAddress] = []
-    // A node that sentinels name and nobody uses yet may be the reason for an outage.
-    let named = [status.view.address] + status.sentinels.map(\.master)
+    // A node that sentinels name and nobody uses yet may be the reason for an outage. A
+    // stranger's node gets no password of ours.
+    let named = [status.view.address] + status.sentinels.filter { !$0.isStranger }.map(\.master)
     for node in named.compactMap({ $0 }) + status.replicas.map(\.address)
     where !addresses.contains(node) { addresses.append(node) }
-    // No node's `masterauth` is tried where a sentinel of another deployment points.
+    // No node's `masterauth` is tried where only a sentinel's word leads.
     let own = [status.view.address].compactMap { $0 } + status.replicas.map(\.address)
     let nodes = addresses
     async let askedNodes = inOrder(nodes) { node in

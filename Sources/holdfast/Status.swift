@@ -193,7 +193,8 @@ struct StatusScreen {
           + rows.map {
             $0.isNull("failure")
               ? [
-                $0.text("address"), $0.text("master"), $0.text("epoch"), $0.text("sees-it"),
+                $0.text("address"), $0.text("master"), $0.text("epoch"),
+                $0.isTrue("stranger") ? "another deployment" : $0.text("sees-it"),
                 String($0.text("id").prefix(8)),
               ] : [$0.text("address"), $0.text("failure")]
           })

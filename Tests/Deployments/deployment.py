@@ -73,6 +73,7 @@ class Deployment(topology.Topology):
         super().__init__()
         self.nodes = [self.node(host) for host in HOSTS]
         self.sentinels = [Server("sentinel.conf.example", host, 26379) for host in HOSTS]
+        self.strangers = []  # those of them that know only each other
         self.password = self.secret("password", PASSWORD)
         self.settings = {
             # A busy machine is none of the faults.
@@ -125,9 +126,12 @@ class Deployment(topology.Topology):
                           for line in sentinel.lines]
         sentinel.set("sentinel announce-ip", sentinel.host)
         sentinel.set("sentinel myid", self._id(sentinel))
-        sentinel.lines += [f"sentinel known-replica {NAME} {node.host} {node.port}" for node in self.replicas]
+        if sentinel in self.strangers:
+            return
+        sentinel.lines += [f"sentinel known-replica {NAME} {node.host} {node.port}"
+                           for node in self.replicas if node not in self.strangers]
         sentinel.lines += [f"sentinel known-sentinel {NAME} {other.host} {other.port} {self._id(other)}"
-                           for other in self.sentinels if other is not sentinel]
+                           for other in self.sentinels if other is not sentinel and other not in self.strangers]
 
     def _id(self, sentinel):
         return f"{self.sentinels.index(sentinel) + 1:040x}"

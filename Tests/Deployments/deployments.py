@@ -46,6 +46,7 @@ def examine(fault):
             if not wrong or time.monotonic() > deadline:
                 break
             time.sleep(0.1)
+        wrong = fault.harm(bad, doctor) or wrong
     except (RuntimeError, OSError) as error:
         wrong, text = str(error), ""
     finally:

@@ -22,6 +22,7 @@ class Fault:
     advice: str  # words of what to do
     before: typing.Callable = lambda deployment: None
     after: typing.Callable = lambda deployment: None
+    harm: typing.Callable = lambda deployment, doctor: ""  # runs doctor, and says what it did and must not
 
 
 def everywhere(servers, name, value):
@@ -39,12 +40,26 @@ def quorum(number):
         deployment.sentinels, "sentinel monitor", f"{NAME} 10.0.0.1 6379 {number}")
 
 
-def stranger(deployment):
-    """The third sentinel was set up for another deployment, whose master has the same name."""
+def other_master(deployment):
+    """The third sentinel was told another master of the same name."""
     other = deployment.node("10.0.9.9")
     other.set("replicaof", "no one")
     deployment.nodes.append(other)
     deployment.sentinels[2].set("sentinel monitor", f"{NAME} 10.0.9.9 6379 2")
+
+
+def stranger(deployment):
+    """That sentinel and its master have never had anything to do with the others."""
+    other_master(deployment)
+    deployment.strangers = [deployment.sentinels[2], deployment.nodes[-1]]
+
+
+def login_at_stranger(deployment, doctor):
+    other = deployment.nodes[-1]
+    other.ask("CONFIG", "RESETSTAT")
+    doctor(deployment)
+    asked = other.ask("INFO", "commandstats")
+    return "doctor has logged in at the other deployment's node" if b"cmdstat_acl" in asked else ""
 
 
 def redis_for_sentinel(deployment):
@@ -159,7 +174,9 @@ FAULTS = (
     Fault("quorum 1", ("quorum-one",), "quorum 2", quorum(1)),
     Fault("quorum 4 of 3", ("quorum-unreachable",), "quorum 2", quorum(4)),
     Fault("a sentinel with another master of this name", ("masters-differ", "masters-many"), "SENTINEL REMOVE",
-          stranger),
+          other_master),
+    Fault("a sentinel of another deployment", ("masters-differ", "sentinel-alone"), "SENTINEL REMOVE", stranger,
+          harm=login_at_stranger),
     Fault("sentinel.addresses that name Redis", ("not-serving", "not-a-sentinel"), "Mend sentinel.addresses",
           redis_for_sentinel),
     Fault("a wrong sentinel.master", ("not-serving", "master-unknown"), "Mend sentinel.master",

@@ -72,6 +72,12 @@ import Testing
     return driver
   }
 
+  /// Its epoch is the highest, and it would fail over a master that is none of ours.
+  @Test func aStrangerIsNotToldToFailOver() {
+    let commanded = Self.besideAStranger().tracker.status.sentinelsToCommand
+    #expect(!commanded.isEmpty && !commanded.contains { $0.master == Self.foreign })
+  }
+
   @Test func aStrangersFailoverMovesNoWrite() {
     var driver = Self.besideAStranger()
     let promoted = NodeAddress(host: "10.9.0.2", port: 6379)

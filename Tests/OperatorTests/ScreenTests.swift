@@ -124,7 +124,8 @@ struct ScreenTests {
   @Test func anOutageThatGoesOnCountsThoseWhoWait() {
     let outage = RESPValue.fields([
       ("kind", .text("outage")), ("outcome", .text("underway")), ("waited", .integer(1)),
-      ("wait-max-ms", .integer(200)), ("possibly-lost-writes", .integer(0)),
+      ("wait-max-ms", .integer(200)), ("history", .text("continued")),
+      ("possibly-lost-writes", .integer(0)),
     ])
     let text = StatusScreen().text(
       Self.status([
@@ -187,7 +188,23 @@ struct ScreenTests {
       return text.split(separator: " ").last.map { $0.trimmingPrefix("\n") }.map(String.init) ?? ""
     }
     #expect(row("broken") == "all\n" && row("unknown") == "?\n" && row("behind") == "some\n")
-    #expect(row("continued") == "0\n")
+    #expect(row("continued") == "0\n" && row("unfenced") == "?\n")
+    #expect(row("of a later daemon") == "?\n")
+  }
+
+  @Test(arguments: ["continued", "behind", "unfenced", "broken", "unknown", "restarted"])
+  func onlyAContinuedHistoryIsPaintedAsGood(_ history: String) {
+    let timeline = Timeline(drawing: Drawing(isColoured: true))
+    let text = timeline.text(Fields(.fields([("history", .text(history))])))
+    #expect(text.contains("\u{1B}[\(Tone.good.rawValue)m") == (history == "continued"))
+  }
+
+  @Test func aStrangerHasNoOpinionOfOurMaster() {
+    let stranger = RESPValue.fields([
+      ("sees-it", .text("down")), ("stranger", .boolean(true)), ("failure", .null),
+    ])
+    let text = StatusScreen().text(Self.status([("sentinels", .array([stranger]))]))
+    #expect(text.contains("another deployment") && !text.contains("down"))
   }
 
   @Test func nobodyIsThereToReplaceTheMaster() {

@@ -93,6 +93,7 @@ extension Snapshot {
       ("master", sentinel.master.map { .text("\($0)") } ?? .null),
       ("epoch", sentinel.configEpoch.map { .integer(Int64($0)) } ?? .null),
       ("sees-it", sentinel.opinion.map { .text($0.rawValue) } ?? .null),
+      ("stranger", .boolean(sentinel.isStranger)),
       ("failure", sentinel.failure.map { .text($0) } ?? .null),
     ])
   }
