@@ -192,7 +192,7 @@ let package = Package(
       name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions"],
       path: "Tests/ProxyTestKit", swiftSettings: strict),
 
-    // The project's files, and folders of tests' own.
+    // The project's files, folders of tests' own, and choices that a seed repeats.
     .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: strict),
 
     .testTarget(
@@ -204,11 +204,14 @@ let package = Package(
         .product(name: "NIOEmbedded", package: "swift-nio"),
       ],
       swiftSettings: strict),
-    .testTarget(name: "FailoverTests", dependencies: ["Failover"], swiftSettings: strict),
     .testTarget(
-      name: "SessionsTests", dependencies: ["RESP", "RedisLab", "Sessions"], swiftSettings: strict),
+      name: "FailoverTests", dependencies: ["Failover", "TestSupport"], swiftSettings: strict),
     .testTarget(
-      name: "ProxyTests", dependencies: ["Failover", "Proxy", "ProxyTestKit", "RESP", "Sessions"],
+      name: "SessionsTests", dependencies: ["RESP", "RedisLab", "Sessions", "TestSupport"],
+      swiftSettings: strict),
+    .testTarget(
+      name: "ProxyTests",
+      dependencies: ["Failover", "Proxy", "ProxyTestKit", "RESP", "Sessions", "TestSupport"],
       exclude: ["Fixtures"],
       swiftSettings: strict),
     .testTarget(name: "ResolverTests", dependencies: ["Resolver"] + nio, swiftSettings: strict),

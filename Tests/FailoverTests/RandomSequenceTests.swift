@@ -1,19 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 import Failover
 import Testing
-
-/// SplitMix64: the same seed gives the same run everywhere.
-struct SeededGenerator: RandomNumberGenerator {
-  var state: UInt64
-  mutating func next() -> UInt64 {
-    state &+= 0x9e37_79b9_7f4a_7c15
-    var z = state
-    z = (z ^ (z >> 30)) &* 0xbf58_476d_1ce4_e5b9
-    z = (z ^ (z >> 27)) &* 0x94d0_49bb_1331_11eb
-    return z ^ (z >> 31)
-  }
-}
 
 /// Any events in any order: nothing crashes, and what must always hold holds after each.
 @Suite struct RandomSequenceTests {
@@ -74,7 +63,7 @@ private struct RandomRun {
   /// Events that come next: by chance alone a whole failover is rare.
   var plot: [TrackerEvent] = []
 
-  init(seed: UInt64) { random = SeededGenerator(state: seed) }
+  init(seed: UInt64) { random = SeededGenerator(seed: seed) }
 
   /// One random event; returns what broke.
   mutating func step() -> String? {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 import Foundation
 import RESP
 import Testing
@@ -36,19 +37,6 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
   Array(name.utf8).withUnsafeBytes { name in
     guard let subcommand else { return table.find(name: name, subcommand: nil) }
     return Array(subcommand.utf8).withUnsafeBytes { table.find(name: name, subcommand: $0) }
-  }
-}
-
-/// A generator with a seed, so that a failure can be had again.
-struct SeededGenerator: RandomNumberGenerator {
-  var state: UInt64
-
-  mutating func next() -> UInt64 {
-    state &+= 0x9E37_79B9_7F4A_7C15
-    var mixed = state
-    mixed = (mixed ^ mixed >> 30) &* 0xBF58_476D_1CE4_E5B9
-    mixed = (mixed ^ mixed >> 27) &* 0x94D0_49BB_1331_11EB
-    return mixed ^ mixed >> 31
   }
 }
 
@@ -286,7 +274,7 @@ struct SeededGenerator: RandomNumberGenerator {
 
   /// Random bytes are compared with a plain search by string.
   @Test func randomNames() {
-    var random = SeededGenerator(state: 7)
+    var random = SeededGenerator(seed: 7)
     let names = Set(table.specs.map(\.name).filter { !$0.contains("|") })
     let alphabet = Array("acegstxzACEGSTXZ_-\0\u{7F}@[`{".utf8) + [0x80, 0xE1, 0xFF]
     for _ in 0..<100_000 {
@@ -320,7 +308,7 @@ struct SeededGenerator: RandomNumberGenerator {
 
   /// Arguments that make no sense must not trap, whatever the rule.
   @Test func randomArgumentsAreHarmless() throws {
-    var random = SeededGenerator(state: 11)
+    var random = SeededGenerator(seed: 11)
     let words = [
       "STORE", "NX", "GET", "BLOCK", "STREAMS", "COUNT", "KEYS", "REPLACE", "9223372036854775807",
       "-9223372036854775808", "-1", "0", "3", "", "a", "b", "ON", "OFF", "FIELDS", "BY", "LIMIT",

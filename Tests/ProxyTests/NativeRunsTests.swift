@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 import Testing
 
 @testable import Proxy
@@ -7,7 +8,7 @@ import Testing
 struct NativeRunsTests {
   @Test("Each is found until it is removed, in whatever order; the others keep theirs")
   func anyOrder() {
-    var random = SeededGenerator(state: 4)
+    var random = SeededGenerator(seed: 4)
     for count in 1...12 {
       var runs = NativeRuns()
       var expected: [UInt64: NativeRun] = [:]

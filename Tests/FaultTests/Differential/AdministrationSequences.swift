@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 /// What only an operator or a test rig does: for a daemon with `commands.profile: permissive`,
 /// which is to let all of it through as it is.

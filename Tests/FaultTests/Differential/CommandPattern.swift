@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 /// Forms of a command, written in one line: words in capitals, digits and what stands in quotes are
 /// sent as they are; a word in small letters is replaced by a value of that kind; `( a | b )` is

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 /// What a connection says of itself and of its server.
 enum ConnectionSequences {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 /// Commands on data: every type, options in many combinations, mistakes of all kinds.
 enum DataSequences {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 /// A client that subscribes, while another one publishes between its batches. It publishes nothing
 /// itself: where its own messages stand among its replies is not promised.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 /// `MULTI` to `EXEC` and `WATCH`, in any order, with mistakes inside; another connection changes
 /// what is watched. What Holdfast refuses inside `MULTI` (`SELECT`, `HELLO`, `CLIENT`,

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 /// What the words of a ``CommandPattern`` stand for. Few values of each kind, so that commands meet
 /// the same keys, members and ids again.

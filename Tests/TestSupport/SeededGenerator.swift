@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// SplitMix64: the same choices for the same seed, on every machine.
-struct SeededGenerator: RandomNumberGenerator {
+package struct SeededGenerator: RandomNumberGenerator, Sendable {
   private var state: UInt64
 
-  init(seed: UInt64) { state = seed }
+  package init(seed: UInt64) { state = seed }
 
-  mutating func next() -> UInt64 {
+  package mutating func next() -> UInt64 {
     state &+= 0x9E37_79B9_7F4A_7C15
     var mixed = state
     mixed = (mixed ^ mixed >> 30) &* 0xBF58_476D_1CE4_E5B9
@@ -15,14 +15,14 @@ struct SeededGenerator: RandomNumberGenerator {
   }
 
   /// True once in so many times.
-  mutating func oneIn(_ count: Int) -> Bool { number(in: 0..<count) == 0 }
+  package mutating func oneIn(_ count: Int) -> Bool { number(in: 0..<count) == 0 }
 
   /// Multiplication instead of division: no bias that matters here, and cheap in a debug build.
-  mutating func number(in range: Range<Int>) -> Int {
+  package mutating func number(in range: Range<Int>) -> Int {
     range.lowerBound + Int(next().multipliedFullWidth(by: UInt64(range.count)).high)
   }
 
-  mutating func pick<Element>(_ elements: [Element]) -> Element {
+  package mutating func pick<Element>(_ elements: [Element]) -> Element {
     elements[number(in: 0..<elements.count)]
   }
 }
