@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 import RESP
 import Testing
 
@@ -105,6 +106,45 @@ extension InFlightQueue {
     }
     #expect(queue.firstEntryBytes { $0.last } == UInt8(ascii: "9"))
     #expect(queue.replyCount == 1)
+  }
+
+  @Test(arguments: 0..<20 as Range<UInt64>)
+  func largeCommandsKeepTheirPlace(seed: UInt64) {
+    var random = SeededGenerator(seed: seed)
+    var queue = InFlightQueue()
+    var (added, sent, answered): ([[UInt8]], [UInt8], Int) = ([], [], 0)
+    func send(atMost most: Int) {
+      queue.takeUnsent {
+        sent += $0.prefix(most)
+        return min(most, $0.count)
+      }
+    }
+    for position in 0..<200 as Range<UInt64> {
+      let command = [UInt8](repeating: UInt8(position), count: .random(in: 1...9, using: &random))
+      added.append(command)
+      if Int.random(in: 0..<4, using: &random) == 0 {
+        let entry = InFlightEntry(
+          client: alice, position: position, byteCount: command.count, count: 1, answered: 0,
+          kind: .client, isSilent: false)
+        queue.append(large: ([255] + command + [255])[1...command.count], as: entry)
+      } else {
+        command.withUnsafeBytes {
+          queue.append($0, client: alice, position: position, kind: .client)
+        }
+      }
+      send(atMost: .random(in: 0...12, using: &random))
+      while Bool.random(using: &random), let first = queue.entries.first {
+        let commands = added[Int(first.position)...].prefix(Int(first.count))
+        #expect(queue.firstEntryBytes { Array($0) } == Array(commands.joined()))
+        guard let due = queue.takeReply() else { break }
+        #expect(due.position == answered)
+        answered += 1
+      }
+    }
+    send(atMost: .max)
+    #expect(sent == Array(added.joined()))
+    while queue.takeReply() != nil { answered += 1 }
+    #expect(answered == added.count && queue.retainedBytes == 0 && !queue.hasLargeCommand)
   }
 
   @Test func removeAllForgetsEverything() {

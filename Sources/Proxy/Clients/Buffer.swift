@@ -9,8 +9,8 @@ extension [UInt8] {
   /// gives memory only to the pages that are written.
   private static var copiedBytesMax: Int { 2 << 20 }
   private static var reservedBytesMax: Int { 64 << 20 }
-  /// A buffer keeps so much room for later use.
-  private static var keptBytesMax: Int { 256 << 10 }
+  /// A buffer keeps so much room for later use. A command above this size takes its buffer along.
+  static var keptBytesMax: Int { 256 << 10 }
 
   /// Reserves room for `byteCount` more bytes, and for what comes right behind large ones.
   mutating func makeRoom(for byteCount: Int) {

@@ -107,7 +107,7 @@ struct CommandReader {
     for entry in queue.entries {
       defer { offset += entry.byteCount }
       var index = 0
-      forEachCommand(queue.bytes, offset..<offset + entry.byteCount) { start, frame, arguments in
+      forEachCommand(queue, offset..<offset + entry.byteCount) { start, frame, arguments in
         defer { index += 1 }
         guard index >= Int(entry.answered) else { return }
         let due = DueReply(
@@ -128,11 +128,11 @@ struct CommandReader {
 
   /// - Parameter body: Takes where a command starts in the entry, and its bytes.
   private func forEachCommand(
-    _ bytes: [UInt8], _ entry: Range<Int>,
+    _ queue: InFlightQueue, _ entry: Range<Int>,
     _ body: (_ start: Int, _ frame: UnsafeRawBufferPointer, RequestArguments) -> Void
   ) {
-    bytes.withUnsafeBytes { all in
-      let entry = UnsafeRawBufferPointer(rebasing: all[entry])
+    queue.withBytes(from: entry.lowerBound) { bytes in
+      let entry = UnsafeRawBufferPointer(rebasing: bytes[..<entry.count])
       var start = 0
       storage.scanner.reset()
       while start < entry.count, let request = try? storage.scanner.next(in: entry, from: start) {

@@ -107,7 +107,13 @@ struct DueReply {
 
 /// A link's retransmission queue: bytes stay until their reply has come.
 struct InFlightQueue {
+  /// The first bytes, up to the end of the last large command. A large command stays in the buffer
+  /// in which it was collected. No entry reaches from one piece into the next.
+  private var pieces: Deque<ArraySlice<UInt8>> = []
+  /// The bytes behind ``pieces``: all of them, where no command is large.
   private(set) var bytes: [UInt8] = []
+  /// Where ``bytes`` begins. Offsets count from the start of the first piece.
+  private var bytesOffset = 0
   private(set) var entries: Deque<InFlightEntry> = []
   /// Where the first entry's bytes begin.
   private(set) var firstOffset = 0
@@ -127,8 +133,9 @@ struct InFlightQueue {
   var isEmpty: Bool { entries.isEmpty }
   /// The kind of the entry that the next reply is for.
   var firstKind: EntryKind? { entries.isEmpty ? nil : entries[entries.startIndex].kind }
-  var retainedBytes: Int { bytes.count - firstOffset }
-  var unsentBytes: Int { bytes.count - sentOffset }
+  var retainedBytes: Int { bytesOffset + bytes.count - firstOffset }
+  var unsentBytes: Int { bytesOffset + bytes.count - sentOffset }
+  var hasLargeCommand: Bool { bytesOffset > 0 }
 
   /// Notes how often the command added last was refused. That command has an entry of its own.
   mutating func noteTries(_ tries: UInt8) {
@@ -144,9 +151,10 @@ struct InFlightQueue {
     isSilent: Bool = false, isSingle: Bool = false, traffic: TrafficClass? = nil,
     nowMicroseconds: Int64 = 0
   ) {
+    let isBehindOthers = !bytes.isEmpty
     bytes.append(contentsOf: command)
     replyCount += 1
-    if kind == .client, !isSingle, let last = entries.indices.last,
+    if kind == .client, !isSingle, isBehindOthers, let last = entries.indices.last,
       entries[last].client == client, entries[last].kind == .client, entries[last].count < 512,
       entries[last].isSilent == isSilent, entries[last].traffic == traffic,
       entries[last].sentMicroseconds == nowMicroseconds,
@@ -162,11 +170,43 @@ struct InFlightQueue {
         kind: kind, isSilent: isSilent, traffic: traffic, sentMicroseconds: nowMicroseconds))
   }
 
-  /// Hands over the unsent bytes; `send` returns how many of them the connection has taken.
+  /// Adds a large command without a copy, which would hold up every client of the shard.
+  mutating func append(large command: ArraySlice<UInt8>, as entry: InFlightEntry) {
+    precondition(entry.count == 1 && entry.byteCount == command.count)
+    if !bytes.isEmpty { pieces.append(bytes[...]) }
+    pieces.append(command)
+    bytesOffset += bytes.count + command.count
+    bytes = []
+    replyCount += 1
+    entries.append(entry)
+  }
+
+  /// Hands over the unsent bytes, piece by piece; `send` returns how many of them the connection
+  /// has taken. It is not called again once it has left some.
   mutating func takeUnsent(_ send: (UnsafeRawBufferPointer) -> Int) {
-    sentOffset += bytes.withUnsafeBytes {
-      send(UnsafeRawBufferPointer(rebasing: $0[sentOffset...]))
+    while unsentBytes > 0 {
+      let (offered, taken) = withBytes(from: sentOffset) { ($0.count, send($0)) }
+      sentOffset += taken
+      if taken < offered { return }
     }
+  }
+
+  /// The bytes from an offset to the end of its piece.
+  @inline(__always)
+  func withBytes<Result>(from offset: Int, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+    guard offset >= bytesOffset else { return piece(from: offset).withUnsafeBytes(body) }
+    return bytes.withUnsafeBytes {
+      body(UnsafeRawBufferPointer(rebasing: $0[(offset - bytesOffset)...]))
+    }
+  }
+
+  private func piece(from offset: Int) -> ArraySlice<UInt8> {
+    var rest = offset
+    for piece in pieces {
+      if rest < piece.count { return piece.dropFirst(rest) }
+      rest -= piece.count
+    }
+    preconditionFailure("an offset before the last bytes is in a piece")
   }
 
   /// Takes out the command that the next reply answers. Nil: nothing was sent that it could answer.
@@ -193,8 +233,8 @@ struct InFlightQueue {
   /// Bytes of the first entry, for a look at the command that is being answered.
   func firstEntryBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result? {
     guard let first = entries.first else { return nil }
-    return bytes.withUnsafeBytes {
-      body(UnsafeRawBufferPointer(rebasing: $0[firstOffset..<firstOffset + first.byteCount]))
+    return withBytes(from: firstOffset) {
+      body(UnsafeRawBufferPointer(rebasing: $0[..<first.byteCount]))
     }
   }
 
@@ -204,7 +244,13 @@ struct InFlightQueue {
   }
 
   private mutating func releaseAnswered() {
-    if firstOffset == bytes.count {
+    if hasLargeCommand {
+      guard let piece = pieces.first, firstOffset == piece.count else { return }
+      pieces.removeFirst()
+      bytesOffset -= firstOffset
+      sentOffset -= firstOffset
+      firstOffset = 0
+    } else if firstOffset == bytes.count {
       bytes.removeAll(keepingCapacity: bytes.capacity <= Self.capacityKept)
       sentOffset = 0
       firstOffset = 0

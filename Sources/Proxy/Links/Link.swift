@@ -82,8 +82,11 @@ final class Link {
   var id: LinkID { LinkID(slot: slot, connection: connection) }
   var isReady: Bool { state == .ready }
 
-  /// Whether a new command would wait noticeably: behind many commands, or a large reply.
-  var isBusy: Bool { queue.replyCount >= 64 || input.count >= 64 << 10 || isDiscarding }
+  /// Whether a new command would wait noticeably: behind many commands, a large one, or a large
+  /// reply.
+  var isBusy: Bool {
+    queue.replyCount >= 64 || queue.hasLargeCommand || input.count >= 64 << 10 || isDiscarding
+  }
 
   var isShared: Bool {
     switch purpose {

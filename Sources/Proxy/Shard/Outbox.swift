@@ -11,7 +11,7 @@ struct Outbox {
   private static let buffersMax = 64
   private static let bufferBytesMax = 64 << 10
   private var scratch: [UInt8] = []
-  /// The reply that is being delivered, where it was collected in a buffer of its own.
+  /// The buffer of the input that is being taken, or of the reply that is being delivered.
   private var collected: [UInt8] = []
 
   var isEmpty: Bool { actions.isEmpty && clients.isEmpty && links.isEmpty }
@@ -71,8 +71,20 @@ struct Outbox {
     if client.output.capacity == 0, let buffer = buffers.popLast() { client.output = buffer }
   }
 
-  /// Offers the buffer of the reply that is delivered next; an empty one ends the offer.
-  mutating func offer(collected reply: [UInt8]) { collected = reply }
+  /// Offers the buffer in which the next commands, or the next reply, were collected; an empty one
+  /// ends the offer.
+  mutating func offer(collected bytes: [UInt8]) { collected = bytes }
+
+  /// A command as a part of the offered buffer; nil: it is elsewhere, or most of the buffer is
+  /// other bytes, whose memory the part would keep.
+  func part(_ command: UnsafeRawBufferPointer) -> ArraySlice<UInt8>? {
+    let start = collected.withUnsafeBytes {
+      Int(bitPattern: command.baseAddress) - Int(bitPattern: $0.baseAddress)
+    }
+    guard start >= 0, start + command.count <= collected.count, 2 * command.count > collected.count
+    else { return nil }
+    return collected[start..<start + command.count]
+  }
 
   /// Gives a client the buffer that a large reply was collected in, or else room for the reply.
   /// Returns what is still to be copied.

@@ -162,6 +162,17 @@ extension Shard {
 
   // MARK: Sending
 
+  /// Calls `body` with the command as it is sent to Redis (``Repairs``).
+  func withRepairs<Result>(
+    _ index: CommandIndex, _ arguments: RequestArguments, _ frame: UnsafeRawBufferPointer,
+    _ body: (UnsafeRawBufferPointer) -> Result
+  ) -> Result {
+    guard let repairs = configuration.repairs,
+      let repaired = repairs.repaired(table[index].name, arguments)
+    else { return body(frame) }
+    return repaired.withUnsafeBytes(body)
+  }
+
   /// Queues a command that takes a position in its client's order.
   func send(
     _ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind, on link: Link
@@ -182,10 +193,19 @@ extension Shard {
     on link: Link, isSilent: Bool = false, isSingle: Bool = false, traffic: TrafficClass? = nil
   ) {
     if link.queue.isEmpty { link.progressMilliseconds = now }
-    link.queue.append(
-      frame, client: client, position: position, kind: kind, isSilent: isSilent,
-      isSingle: isSingle || held.isInspecting, traffic: traffic,
-      nowMicroseconds: meter.nowMicroseconds)
+    if frame.count > [UInt8].keptBytesMax, let command = outbox.part(frame) {
+      link.queue.append(
+        large: command,
+        as: InFlightEntry(
+          client: client, position: position, byteCount: command.count, count: 1, answered: 0,
+          kind: kind, isSilent: isSilent, traffic: traffic, sentMicroseconds: meter.nowMicroseconds)
+      )
+    } else {
+      link.queue.append(
+        frame, client: client, position: position, kind: kind, isSilent: isSilent,
+        isSingle: isSingle || held.isInspecting, traffic: traffic,
+        nowMicroseconds: meter.nowMicroseconds)
+    }
     outbox.queue(link)
   }
 

@@ -53,10 +53,10 @@ extension Shard {
         ? answerUnknownOwn(client, arguments) : forward(client, frame, .client, on: link)
     }
     let facts = table.facts(index)
-    switch route(of: index, facts, arguments) {
+    switch reader.route(of: index, facts, arguments, configuration) {
     case .pass:
       return withRepairs(index, arguments, frame) {
-        forward(client, $0, kind(of: index, arguments), on: link)
+        forward(client, $0, reader.kind(of: index, arguments, configuration), on: link)
       }
     case .local(.hello), .local(.select):
       guard hasArity(client, index, arguments) else { return .done }
@@ -101,7 +101,7 @@ extension Shard {
   private func writesOnLease(_ index: CommandIndex?, _ arguments: RequestArguments) -> Bool {
     guard let index else { return true }
     let facts = table.facts(index)
-    guard case .pinned(let reason) = route(of: index, facts, arguments) else {
+    guard case .pinned(let reason) = reader.route(of: index, facts, arguments, configuration) else {
       return facts.isWrite
     }
     return mayWrite(reason, facts)
@@ -305,7 +305,7 @@ extension Shard {
     let name = index.map { table[$0].name } ?? ""
     let isOwn = arguments.isOwnCommand
     let route: Route =
-      index.map { self.route(of: $0, table.facts($0), arguments) }
+      index.map { reader.route(of: $0, table.facts($0), arguments, configuration) }
       ?? (isOwn ? .local(.unknownSubcommand) : .pass)
     switch route {
     case .pinned(.subscription): return sendWithMarker(client, link, frame)

@@ -35,9 +35,11 @@ extension Shard {
     swap(&input, &client.input)
     swap(&offset, &client.inputOffset)
     budget.inputChanged(client)
+    outbox.offer(collected: input)
     let taken = input.withUnsafeBytes {
       process(client, UnsafeRawBufferPointer(rebasing: $0[offset...]))
     }
+    outbox.offer(collected: [])
     swap(&input, &client.input)
     client.inputOffset = offset
     client.consumeInput(taken)
@@ -163,7 +165,7 @@ extension Shard {
   ) -> Taken {
     let facts = table.facts(index)
     meter.takenClass = facts.isWrite ? .write : .read
-    switch route(of: index, facts, arguments) {
+    switch reader.route(of: index, facts, arguments, configuration) {
     case .pass:
       if facts.isWrite {
         if isFenced { return awaitFence(client) }
@@ -173,7 +175,7 @@ extension Shard {
         return withRepairs(index, arguments, frame) { forwardDriver(client, $0, kind) }
       }
       return withRepairs(index, arguments, frame) {
-        forward(client, $0, kind(of: index, arguments))
+        forward(client, $0, reader.kind(of: index, arguments, configuration))
       }
     case .local(let command):
       guard hasArity(client, index, arguments) else { return .done }

@@ -39,7 +39,7 @@ extension Shard {
     }
     guard budget.admits(frame.count, configuration) else { return refuseOverload(client) }
     client.pinned.queued(isWrite: table.facts(index).isWrite)
-    switch route(of: index, table.facts(index), arguments) {
+    switch reader.route(of: index, table.facts(index), arguments, configuration) {
     // Redis answers `UNSUBSCRIBE` with messages, and nothing says which of them end the reply.
     case .pinnedOnly(.unsubscribe):
       poison(client, refusalInTransaction(index))

@@ -2,61 +2,8 @@
 import RESP
 import Sessions
 
-// Where a command goes, with these arguments and these settings, and who may send it.
+// Who may send a command, and what is told to those who may not.
 extension Shard {
-  /// Where a command goes, with these arguments and these settings.
-  func route(
-    of index: CommandIndex, _ facts: CommandFacts, _ arguments: RequestArguments
-  ) -> Route {
-    let route =
-      facts.isRoutedByArguments ? table.route(of: index, arguments: arguments) : facts.route
-    switch route {
-    case .refused where isOpened(index) || isKeyspaceEvents(index, arguments):
-      return table.openedRoute(of: index, arguments: arguments)
-    case .local(let command) where isRedisOwn(command, index, arguments): return .pass
-    case .pass, .local, .session, .pinned, .pinnedOnly, .refused, .forbidden: return route
-    }
-  }
-
-  /// Whether the settings leave to Redis what the daemon otherwise answers itself. A client that
-  /// may change Redis' settings also reads them from Redis.
-  private func isRedisOwn(
-    _ command: LocalCommand, _ index: CommandIndex, _ arguments: RequestArguments
-  ) -> Bool {
-    guard !configuration.opened.isEmpty else { return false }
-    switch command {
-    case .info:
-      return isOpened(index) && !(arguments.count == 2 && arguments.matches(1, "HOLDFAST"))
-    case .configGet: return isOpened(index) || reader.configSet.map(isOpened) ?? false
-    case .role, .time, .keys, .command, .commandCount, .commandInfo, .commandList:
-      return isOpened(index)
-    case .ping, .echo, .hello, .auth, .select, .reset, .quit, .clientID, .clientInfo,
-      .clientGetName, .clientSetName, .clientSetInfo, .clientReply, .clientCapa, .clientNoEvict,
-      .clientNoTouch, .clientUnpause, .clientList, .noCluster, .unknownSubcommand, .wait, .waitAOF,
-      .holdfastPing, .holdfastDurability, .holdfastFailovers, .holdfastLocks, .console:
-      return false
-    }
-  }
-
-  private func isOpened(_ index: CommandIndex) -> Bool {
-    !configuration.opened.isEmpty && configuration.opened.contains(table[index].name)
-  }
-
-  /// Why a command is refused, with these arguments and these settings.
-  func refusal(of index: CommandIndex, _ arguments: RequestArguments) -> String {
-    switch route(of: index, table.facts(index), arguments) {
-    case .forbidden(let reason): ErrorReply.forbidden(reader.displayName(index), reason)
-    case .refused(let alternative):
-      if index == reader.configSet, arguments.matches(2, "NOTIFY-KEYSPACE-EVENTS") {
-        ErrorReply.keyspaceEventsRefused
-      } else {
-        ErrorReply.refused(reader.displayName(index), alternative)
-      }
-    case .pass, .local, .session, .pinned, .pinnedOnly:
-      ErrorReply.refused(reader.displayName(index), "")
-    }
-  }
-
   /// Answers a command that nobody may send with these settings.
   func refuse(_ client: Client, _ index: CommandIndex, _ arguments: RequestArguments) {
     let name = reader.displayName(index)
@@ -65,7 +12,7 @@ extension Shard {
       .accessRefused(
         rule: "commands.open", uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0,
         what: name), about: "commands.open \(name)")
-    reply(client) { $0.writeError(self.refusal(of: index, arguments)) }
+    reply(client) { $0.writeError(reader.refusal(of: index, arguments, configuration)) }
   }
 
   func hasFittingArity(_ index: CommandIndex, _ arguments: RequestArguments) -> Bool {
@@ -80,30 +27,6 @@ extension Shard {
     if hasFittingArity(index, arguments) { return true }
     reply(client) { $0.writeError(ErrorReply.arity(self.table[index].name)) }
     return false
-  }
-
-  /// Calls `body` with the command as it is sent to Redis (``Repairs``).
-  func withRepairs<Result>(
-    _ index: CommandIndex, _ arguments: RequestArguments, _ frame: UnsafeRawBufferPointer,
-    _ body: (UnsafeRawBufferPointer) -> Result
-  ) -> Result {
-    guard let repairs = configuration.repairs,
-      let repaired = repairs.repaired(table[index].name, arguments)
-    else { return body(frame) }
-    return repaired.withUnsafeBytes(body)
-  }
-
-  func kind(of index: CommandIndex, _ arguments: RequestArguments) -> EntryKind {
-    // A cheap look first: this is asked for every command.
-    guard arguments.count == 3 || arguments.count == 4 else { return .client }
-    if index == reader.scriptLoad { return .scriptLoad }
-    return index == reader.configSet && isKeyspaceEvents(index, arguments) ? .configSet : .client
-  }
-
-  /// Whether a command is the `CONFIG SET notify-keyspace-events` that the settings open.
-  private func isKeyspaceEvents(_ index: CommandIndex, _ arguments: RequestArguments) -> Bool {
-    configuration.areKeyspaceEventsOpen && index == reader.configSet && arguments.count == 4
-      && arguments.matches(2, "NOTIFY-KEYSPACE-EVENTS")
   }
 
   /// Whether a fence holds back a command that needs a connection of its own. A transaction that
@@ -192,7 +115,7 @@ extension Shard {
   ) -> AccessPolicy.Kind? {
     guard let index else { return .write }
     let facts = table.facts(index)
-    switch route(of: index, facts, arguments) {
+    switch reader.route(of: index, facts, arguments, configuration) {
     case .session: return .session
     case .local(let command):
       switch command {
