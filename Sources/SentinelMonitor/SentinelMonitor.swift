@@ -42,8 +42,13 @@ public final class SentinelMonitor: Sendable {
 
   /// Watches until the task is cancelled, then closes every connection. Call once.
   public func run() async {
+    let eventLoop = group.next()
+    await withTaskExecutorPreference(LoopExecutor(eventLoop)) { await watch(on: eventLoop) }
+  }
+
+  private func watch(on eventLoop: any EventLoop) async {
     await withDiscardingTaskGroup { tasks in
-      var clock = TickClock(loop: group.next(), inbox: inbox)
+      var clock = TickClock(loop: eventLoop, inbox: inbox)
       clock.arm(milliseconds: 0)
       var loop = MonitorLoop(
         configuration: configuration, group: group, inbox: inbox, onView: onView, onNote: onNote,
