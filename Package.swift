@@ -228,7 +228,7 @@ let package = Package(
       dependencies: [
         "Failover", "Operations", "Proxy", "RESP", "SentinelMonitor", "Settings", "Systemd",
         "TestSupport", .product(name: "NIOHTTP1", package: "swift-nio"),
-      ],
+      ] + nio,
       swiftSettings: strict),
     .testTarget(
       name: "GatewayTests",

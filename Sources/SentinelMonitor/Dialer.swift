@@ -26,6 +26,8 @@ struct Dialer {
   private let group: any EventLoopGroup
   private let name: String
 
+  /// What the last connection was opened with.
+  private var used: Credentials?
   private var refusal:
     (credentials: Credentials?, error: ConnectionError, until: ContinuousClock.Instant)?
 
@@ -69,7 +71,11 @@ struct Dialer {
     onPush: (@Sendable (RESPValue) -> Bool)? = nil,
     onClose: @escaping @Sendable () -> Void = {}
   ) async throws(ConnectionError) -> RESPConnection {
-    let credentials = credentials()
+    // A password's file is looked at, and a slow disk must not hold up the connections' thread.
+    let credentials = await withTaskExecutorPreference(globalConcurrentExecutor) {
+      [credentials = self.credentials] in credentials()
+    }
+    used = credentials
     if let refusal, refusal.credentials == credentials, refusal.until > .now {
       var error = refusal.error
       error.isRemembered = true
@@ -94,7 +100,7 @@ struct Dialer {
   mutating func remember(_ error: ConnectionError) {
     guard case .authentication = error.failure, !error.isRemembered else { return }
     let pause = Duration.milliseconds(timings.refusedBackoffMilliseconds)
-    refusal = (credentials(), error, .now + pause)
+    refusal = (used, error, .now + pause)
   }
 
   /// Authenticates, and gives the connection a name for those who look at the server's clients.

@@ -14,6 +14,8 @@ public final class SentinelMonitor: Sendable {
   private let onNote: @Sendable (TrackerNote) -> Void
   private let onTimeline: @Sendable (FailoverTimeline) -> Void
   private let inbox = Inbox()
+  /// Answers a shard that asks for all that sentinels have said by now.
+  private let barrier: ReadBarrier
   private let turn: AsyncStream<Void>.Continuation
   /// Fires when the monitor has looked at what came in: every 2 seconds at least, and four times
   /// a second at most. For one reader.
@@ -21,7 +23,7 @@ public final class SentinelMonitor: Sendable {
   private let livenessChecks = Mutex<[@Sendable () -> Void]>([])
   private let lastStatus = Mutex(TrackerStatus())
 
-  /// Makes a monitor; nothing happens before `run`. `onView`, `onNote` and `onTimeline` (each
+  /// Makes a monitor; nothing happens before `run`. `group` has one loop. `onView`, `onNote` and `onTimeline` (each
   /// change of a failover's record) are called one at a time, in order, and must not block.
   public init(
     configuration: MonitorConfiguration,
@@ -36,6 +38,10 @@ public final class SentinelMonitor: Sendable {
     self.onView = onView
     self.onNote = onNote
     self.onTimeline = onTimeline
+    barrier = ReadBarrier(on: group.next()) { [inbox] in
+      // The question is not about a generation.
+      inbox.post(.linkReported(LinkReport(generation: 0, event: .wasQuiet)))
+    }
   }
 
   private static let toldMilliseconds: Int64 = 250
@@ -81,8 +87,7 @@ public final class SentinelMonitor: Sendable {
     // No tracker learns from it, and every new master brings one for each link.
     guard report.event != .ready else { return }
     guard report.event == .wasQuiet else { return inbox.post(.linkReported(report)) }
-    // Behind all that has come from sentinels by now: their connections are read first.
-    group.next().execute { [inbox] in inbox.post(.linkReported(report)) }
+    barrier.raise()
   }
 
   /// Takes another `failover.waitMilliseconds`: how long requests wait decides when a failover is
