@@ -39,7 +39,7 @@ extension MasterTracker {
   /// replica.
   private var replicasOfMaster: [ReplicaRecord]? {
     fullest(
-      sentinels.filter { record in
+      ownSentinels.filter { record in
         guard record.isReachable, let replicas = record.replicas else { return false }
         guard let generation else { return true }
         return record.replicasMaster == generation.address
@@ -89,7 +89,7 @@ extension MasterTracker {
   /// Why nobody would replace the master if it failed now; nil: somebody would, for all that is
   /// known.
   var risk: String? {
-    guard sentinels.contains(where: \.isReachable) else { return "no sentinel answers" }
+    guard ownSentinels.contains(where: \.isReachable) else { return "no sentinel answers" }
     return shortOfSentinels(votes) ?? shortOfReplicas
   }
 

@@ -32,7 +32,7 @@ extension MasterTracker {
   /// no reachable one has told its list, all that were ever met. A sentinel that was replaced for
   /// good is listed no more.
   var knownIDs: Set<String> {
-    guard sentinels.contains(where: { $0.isReachable && $0.peers != nil }) else {
+    guard ownSentinels.contains(where: { $0.isReachable && $0.peers != nil }) else {
       return Set(sentinels.compactMap(\.id)).subtracting(strangers)
     }
     return reachableIDs.union(listedPeers.map(\.id))

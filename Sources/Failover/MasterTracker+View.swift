@@ -84,8 +84,8 @@ extension MasterTracker {
 
   /// What is added to the reason where no sentinel answers, and none could name another master.
   private var silence: String {
-    guard !sentinels.contains(where: \.isReachable) else { return "" }
-    let failures = sentinels.compactMap { record in record.failure.map { (record.address, $0) } }
+    guard !ownSentinels.contains(where: \.isReachable) else { return "" }
+    let failures = ownSentinels.compactMap { record in record.failure.map { (record.address, $0) } }
     guard let first = failures.first else { return "; no sentinel was asked yet" }
     // As a rule all sentinels fail for the same reason: said once, it leaves room for the rest.
     let isSame = failures.count > 1 && failures.allSatisfy { $0.1 == first.1 }
@@ -97,7 +97,7 @@ extension MasterTracker {
   }
 
   private func whyNone(_ votes: [String: SentinelWord]) -> String {
-    if !sentinels.contains(where: \.isReachable) { return String(silence.dropFirst(2)) }
+    if !ownSentinels.contains(where: \.isReachable) { return String(silence.dropFirst(2)) }
     if votes.isEmpty { return nameUnknown }
     guard let candidate else { return "the sentinels name different masters by the same epoch" }
     return why(candidate.claim.address) ?? "\(candidate.claim.address) is being verified"

@@ -99,6 +99,26 @@ import Testing
     #expect(Array(driver.notes[told...]) == [])
   }
 
+  /// Doctor logs in at the replicas that the status names.
+  @Test func aStrangersReplicasAreNotOursBeforeTheFirstMaster() {
+    var driver = Driver()
+    driver.nodes[Driver.a] = .replica("run-a")
+    driver.poll(1, names: Driver.a, peers: Self.peers(2), replicas: Self.replicas)
+    driver.poll(2, names: Driver.a, peers: Self.peers(1), replicas: Self.replicas)
+    let more = (2...9).map { ReplicaRecord(address: .init(host: "10.9.0.\($0)", port: 6379)) }
+    driver.poll(3, names: Self.foreign, epoch: 9, peers: Self.peers(4, 5), replicas: more)
+    #expect(driver.tracker.status.replicas == Self.replicas)
+  }
+
+  @Test func aStrangerThatAnswersDoesNotHideThatOursAreSilent() {
+    var driver = Self.besideAStranger()
+    driver.lose(1)
+    driver.lose(2)
+    let status = driver.tracker.status
+    #expect(status.sentinelsReachable == 0 && status.sentinelsKnown == 2)
+    #expect(status.risk == "no sentinel answers")
+  }
+
   /// The only seed has lost its file: it watches nothing, or what its template names.
   @Test(arguments: [nil, NodeAddress(host: "127.0.0.1", port: 6379)])
   func oneSeedDoesNotOutweighSentinelsThatAnswer(placeholder: NodeAddress?) {
