@@ -172,6 +172,8 @@ public struct DeploymentFacts: Sendable, Equatable {
   public var sentinels: [Server] = []
   /// Those of `sentinel.addresses` that are silent, and that the others list no more.
   public var forgottenSentinels: [Server] = []
+  /// Those that watch another deployment's master of the same name. They are asked nothing.
+  public var strangerSentinels: [Server] = []
   /// How many sentinels `sentinel.addresses` names.
   public var seedCount = 0
   /// The master and its replicas.

@@ -3,7 +3,7 @@
 // Whether the sentinels can do their work.
 extension Doctor {
   static let sentinelChecks: [Check] = [
-    sentinelCount, sentinelReach, forgotten, unheard, sentinelAnswers, sentinelMasters,
+    sentinelCount, sentinelReach, forgotten, strangers, unheard, sentinelAnswers, sentinelMasters,
     otherProcess, sentinelSight, sentinelPeers, peersNotAsked, tilt, sentinelHosts, quorum,
     agreement, downAfter, haste, retryTime, scripts,
   ]
@@ -92,6 +92,17 @@ extension Doctor {
     }
   }
 
+  private static let strangers: Check = { facts in
+    facts.strangerSentinels.map {
+      Finding(
+        .critical, "sentinel-stranger", $0.address,
+        "it watches another deployment's master of the same name",
+        "A daemon that starts while this deployment's sentinels are silent would write there. Take it "
+          + "out of sentinel.addresses, and change nothing at that sentinel unless it is meant to be "
+          + "one of these.")
+    }
+  }
+
   /// Questions are asked ten times a second where events are missing. They may come too late.
   private static let unheard: Check = { facts in
     facts.reachableSentinels.filter { $0.isHeard == false && $0.settingsRefusal == nil }.map {
@@ -124,12 +135,12 @@ extension Doctor {
     }
   }
 
-  /// All sentinels must watch the same master.
+  /// All sentinels must watch the same master. A failover's leader tells of the old one to its end.
   private static let sentinelMasters: Check = { facts in
     let named = facts.reachableSentinels.compactMap { sentinel -> (String, String)? in
-      guard let host = sentinel.settings["ip"], let port = sentinel.number("port") else {
-        return nil
-      }
+      guard let host = sentinel.settings["ip"], let port = sentinel.number("port"),
+        sentinel.settings["flags"]?.split(separator: ",").contains("failover_in_progress") != true
+      else { return nil }
       return (
         DeploymentFacts.Server(host: host, port: Int(clamping: port)).address, sentinel.address
       )

@@ -92,10 +92,11 @@ extension SentinelMonitor {
   /// Asks every sentinel and node known, all at once. Other facts are left as they are at first.
   public func examine() async -> DeploymentFacts {
     let status = status
+    // Another deployment's nodes get no password of ours, and its sentinels do not count.
+    let ownSentinels = status.sentinels.filter { !$0.isStranger }
     var addresses: [NodeAddress] = []
-    // A node that sentinels name and nobody uses yet may be the reason for an outage. A
-    // stranger's node gets no password of ours.
-    let named = [status.view.address] + status.sentinels.filter { !$0.isStranger }.map(\.master)
+    // A node that sentinels name and nobody uses yet may be the reason for an outage.
+    let named = [status.view.address] + ownSentinels.map(\.master)
     for node in named.compactMap({ $0 }) + status.replicas.map(\.address)
     where !addresses.contains(node) { addresses.append(node) }
     // No node's `masterauth` is tried where only a sentinel's word leads.
@@ -104,15 +105,16 @@ extension SentinelMonitor {
     async let askedNodes = inOrder(nodes) { node in
       await self.ask(node: node, besides: own.contains(node) ? own.filter { $0 != node } : [])
     }
-    let sentinels = await inOrder(status.sentinels) { await self.ask(sentinel: $0.address) }
+    let sentinels = await inOrder(ownSentinels) { await self.ask(sentinel: $0.address) }
     var facts = DeploymentFacts()
     facts.nodes = await askedNodes
+    facts.strangerSentinels = status.sentinels.filter(\.isStranger).map { .init($0.address) }
     // Right after the start subscriptions are still being made.
     let isSettled =
       status.masterSinceMilliseconds.map {
         Self.nowMilliseconds - $0 > Self.subscribingMilliseconds
       } ?? false
-    for (sentinel, var server) in zip(status.sentinels, sentinels) {
+    for (sentinel, var server) in zip(ownSentinels, sentinels) {
       if isSettled { server.isHeard = sentinel.isHeard }
       if sentinel.isForgotten, server.failure != nil {
         facts.forgottenSentinels.append(server)

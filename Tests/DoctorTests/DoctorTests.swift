@@ -73,6 +73,10 @@ struct DoctorTests {
         )
       }
     ),
+    (
+      "sentinel-stranger", .critical,
+      { $0.strangerSentinels = [DeploymentFacts.Server(host: "10.0.9.9", port: 26379)] }
+    ),
     ("sentinel-unheard", .warning, { $0.sentinels[0].isHeard = false }),
     (
       "sentinel-refuses-credentials", .warning,
@@ -336,6 +340,18 @@ struct DoctorTests {
   ]
 
   /// The sentinels still name the dead master, and tell its `run_id`.
+  /// Until its failover ends, a leader's `SENTINEL MASTER` has the old address.
+  @Test func aLeaderDoesNotWatchAnotherMaster() {
+    var facts = DeploymentFacts.healthy
+    for index in 0..<3 {
+      facts.sentinels[index].settings.merge(["ip": "10.0.0.1", "port": "6379"]) { $1 }
+    }
+    facts.sentinels[2].settings.merge(["ip": "10.0.0.9", "flags": "master,failover_in_progress"]) {
+      $1
+    }
+    #expect(!Doctor.examine(facts).contains { $0.code == "masters-differ" })
+  }
+
   @Test func aReplicaThatWasJustPromotedIsNotAnotherRedis() {
     var facts = DeploymentFacts.healthy
     for index in 0..<3 {
