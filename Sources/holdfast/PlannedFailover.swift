@@ -11,7 +11,8 @@ struct HandOver: ParsableCommand {
     abstract: "Hands the master's role over to a replica, for all hosts.",
     discussion: """
       Checks first that no replica lags, which would lose what it lacks. Requests wait for some tenths \
-      of a second, on every host. See also holdfast drill, which measures what apps see.
+      of a second, on every host. Exits with 1 where the master has not changed, or writes may be lost. \
+      See also holdfast drill, which measures what apps see.
       """)
 
   @OptionGroup var common: Common
@@ -42,9 +43,22 @@ struct PlannedFailover {
     "Not every replica that may be promoted has this command's first write after 2 s. One that lags would lose what it "
     + "lacks."
 
-  /// Whether another node has become the master.
+  /// Whether another node has become the master, and no write is known to be lost.
   static func isDone(_ failover: RESPValue) -> Bool {
-    Fields(failover).text("outcome") == "switched"
+    let report = Fields(failover)
+    return report.text("outcome") == "switched" && report.text("history") == "continued"
+      && report.number("possibly-lost-writes") == 0
+  }
+
+  /// Why no sentinel is told to fail over; nil: a majority of them answers. `SENTINEL FAILOVER` asks
+  /// for no votes, and the others may have agreed on something else meanwhile.
+  static func whyTooFewSentinels(_ status: Fields) -> String? {
+    let (answering, known) = (
+      status.number("sentinels-reachable"), status.number("sentinels-known")
+    )
+    guard answering > 0 else { return "no sentinel answers, and only a sentinel can hand over" }
+    return 2 * answering > known
+      ? nil : "only \(answering) of \(known) sentinels answer: bring a majority back first"
   }
 
   private let connection: DaemonConnection
@@ -63,9 +77,7 @@ struct PlannedFailover {
     guard status.text("mode") != "fixed" else {
       throw fail("redis.address is one fixed Redis: there is nobody to hand over to", 1)
     }
-    guard status.number("sentinels-reachable") > 0 else {
-      throw fail("no sentinel answers, and only a sentinel can hand over", 1)
-    }
+    if let reason = Self.whyTooFewSentinels(status) { throw fail(reason, 1) }
     return status.text("master")
   }
 

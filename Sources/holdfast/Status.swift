@@ -261,7 +261,9 @@ struct StatusScreen {
     case "broken": "all"
     case "behind": "some"
     case "restarted": "unsaved"
-    default: "?"
+    default:
+      failover.number("possibly-lost-writes") > 0
+        ? failover.text("possibly-lost-writes") + "+" : "?"
     }
   }
 

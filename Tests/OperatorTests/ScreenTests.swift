@@ -199,6 +199,28 @@ struct ScreenTests {
     #expect(text.contains("\u{1B}[\(Tone.good.rawValue)m") == (history == "continued"))
   }
 
+  @Test func aFailoverThatMayHaveLostWritesIsNoSuccess() {
+    func failover(_ history: String, lost: Int64) -> RESPValue {
+      .fields([
+        ("outcome", .text("switched")), ("history", .text(history)),
+        ("possibly-lost-writes", .integer(lost)),
+      ])
+    }
+    #expect(PlannedFailover.isDone(failover("continued", lost: 0)))
+    #expect(!PlannedFailover.isDone(failover("continued", lost: 3)))
+    #expect(!PlannedFailover.isDone(failover("behind", lost: 0)))
+    let status = Self.status([("failovers", .array([failover("unfenced", lost: 3)]))])
+    #expect(StatusScreen().text(status).hasSuffix(" 3+\n"))
+  }
+
+  @Test(arguments: [(0, 3, false), (1, 4, false), (2, 4, false), (2, 3, true), (1, 1, true)])
+  func aFailoverIsCommandedOnlyWithAMajority(answering: Int64, known: Int64, isAllowed: Bool) {
+    let status = Self.status([
+      ("sentinels-reachable", .integer(answering)), ("sentinels-known", .integer(known)),
+    ])
+    #expect((PlannedFailover.whyTooFewSentinels(status) == nil) == isAllowed)
+  }
+
   @Test func aStrangerHasNoOpinionOfOurMaster() {
     let stranger = RESPValue.fields([
       ("sees-it", .text("down")), ("stranger", .boolean(true)), ("failure", .null),
