@@ -23,8 +23,9 @@ public final class SentinelMonitor: Sendable {
   private let livenessChecks = Mutex<[@Sendable () -> Void]>([])
   private let lastStatus = Mutex(TrackerStatus())
 
-  /// Makes a monitor; nothing happens before `run`. `group` has one loop. `onView`, `onNote` and `onTimeline` (each
-  /// change of a failover's record) are called one at a time, in order, and must not block.
+  /// Makes a monitor; nothing happens before `run`. `group` has one loop. `onView`, `onNote` and
+  /// `onTimeline` (each change of a failover's record) are called on that loop, in order, and must
+  /// not block.
   public init(
     configuration: MonitorConfiguration,
     group: any EventLoopGroup,

@@ -50,12 +50,11 @@ struct PlannedFailover {
       && report.number("possibly-lost-writes") == 0
   }
 
-  /// Why no sentinel is told to fail over; nil: a majority of them answers. `SENTINEL FAILOVER` asks
-  /// for no votes, and the others may have agreed on something else meanwhile.
+  /// Why no sentinel is told to fail over; nil: a majority of them answers. `SENTINEL FAILOVER`
+  /// asks for no votes, and the others may have agreed on something else meanwhile.
   static func whyTooFewSentinels(_ status: Fields) -> String? {
-    let (answering, known) = (
-      status.number("sentinels-reachable"), status.number("sentinels-known")
-    )
+    let answering = status.number("sentinels-reachable")
+    let known = status.number("sentinels-known")
     guard answering > 0 else { return "no sentinel answers, and only a sentinel can hand over" }
     return 2 * answering > known
       ? nil : "only \(answering) of \(known) sentinels answer: bring a majority back first"

@@ -256,14 +256,13 @@ struct StatusScreen {
 
   /// The number of acknowledged writes that are missing, or what is known instead of it.
   private static func loss(_ failover: Fields) -> String {
-    switch failover.text("history") {
-    case "continued": failover.text("possibly-lost-writes")
+    let count = failover.number("possibly-lost-writes")
+    return switch failover.text("history") {
+    case "continued": "\(count)"
     case "broken": "all"
     case "behind": "some"
     case "restarted": "unsaved"
-    default:
-      failover.number("possibly-lost-writes") > 0
-        ? failover.text("possibly-lost-writes") + "+" : "?"
+    default: count > 0 ? "\(count)+" : "?"
     }
   }
 

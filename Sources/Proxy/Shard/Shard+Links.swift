@@ -194,12 +194,10 @@ extension Shard {
   ) {
     if link.queue.isEmpty { link.progressMilliseconds = now }
     if frame.count > [UInt8].keptBytesMax, let command = outbox.part(frame) {
-      link.queue.append(
-        large: command,
-        as: InFlightEntry(
-          client: client, position: position, byteCount: command.count, count: 1, answered: 0,
-          kind: kind, isSilent: isSilent, traffic: traffic, sentMicroseconds: meter.nowMicroseconds)
-      )
+      let entry = InFlightEntry(
+        client: client, position: position, byteCount: command.count, count: 1, answered: 0,
+        kind: kind, isSilent: isSilent, traffic: traffic, sentMicroseconds: meter.nowMicroseconds)
+      link.queue.append(large: command, as: entry)
     } else {
       link.queue.append(
         frame, client: client, position: position, kind: kind, isSilent: isSilent,
