@@ -139,7 +139,7 @@ extension Doctor {
   private static let sentinelMasters: Check = { facts in
     let named = facts.reachableSentinels.compactMap { sentinel -> (String, String)? in
       guard let host = sentinel.settings["ip"], let port = sentinel.number("port"),
-        sentinel.settings["flags"]?.split(separator: ",").contains("failover_in_progress") != true
+        !sentinel.hasFlag("failover_in_progress")
       else { return nil }
       return (
         DeploymentFacts.Server(host: host, port: Int(clamping: port)).address, sentinel.address
@@ -161,7 +161,7 @@ extension Doctor {
   /// A sentinel that cannot log in at the master takes it for dead, and finds no replica either.
   private static let sentinelSight: Check = { facts in
     let blind = facts.reachableSentinels.filter { sentinel in
-      sentinel.settings["flags"]?.split(separator: ",").contains("s_down") ?? false
+      sentinel.hasFlag("s_down")
         && facts.reachableNodes.contains {
           $0.role == "master" && sentinel.names($0)
         }
@@ -355,5 +355,10 @@ extension DeploymentFacts.Server {
   /// Whether this sentinel names the node as master, by the node's own address.
   fileprivate func names(_ node: Self) -> Bool {
     settings["ip"] == node.host && number("port") == Int64(node.port)
+  }
+
+  /// Whether this sentinel's `SENTINEL MASTER` has the flag.
+  fileprivate func hasFlag(_ flag: Substring) -> Bool {
+    settings["flags"]?.split(separator: ",").contains(flag) ?? false
   }
 }
