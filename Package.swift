@@ -189,7 +189,7 @@ let package = Package(
 
     // A shard with its input and output in memory.
     .target(
-      name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions"],
+      name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions", "TestSupport"],
       path: "Tests/ProxyTestKit", swiftSettings: strict),
 
     // The project's files, folders of tests' own, and choices that a seed repeats.
