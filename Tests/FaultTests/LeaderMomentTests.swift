@@ -2,6 +2,7 @@
 import ProxyTestKit
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 /// Whenever the leader of a failover is lost after the promotion: what that costs a host which

@@ -164,18 +164,6 @@ func runProgram(
   }
 }
 
-/// A value that several tasks share.
-final class Held<Value: Sendable>: Sendable {
-  private let stored: Mutex<Value>
-
-  init(_ value: Value) { stored = Mutex(value) }
-
-  var value: Value {
-    get { stored.withLock { $0 } }
-    set { stored.withLock { $0 = newValue } }
-  }
-}
-
 /// Set once, seen by all.
 final class Flag: Sendable {
   private let flag = Atomic<Bool>(false)
