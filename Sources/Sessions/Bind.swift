@@ -14,34 +14,34 @@ extension SessionContext {
 }
 
 /// `SESSION.BIND`: a session, or its successor within the grace, is bound or unbound.
-struct SessionBind: SessionWork {
+struct SessionBind: Procedure {
+  var flow: Flow<Self>
   private var followed: SessionTarget
-  private let context: SessionContext
   private let binding: Binding?
 
   init(_ target: SessionTarget, _ context: SessionContext, _ binding: Binding?) {
+    flow = Flow(context, beginsAgain: false)
     followed = target
-    self.context = context
     self.binding = binding
   }
 
   var target: SessionTarget? { followed }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { call() }
-
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    guard let answer = ScriptAnswer(answer) else { return .unexpected }
-    switch answer.word {
-    case .ok: return .reply(.value(.simple("OK")))
-    case .none: return .reply(.noSession)
-    case .moved: return followed.follow(answer.bytes(0) ?? []) ? call() : .reply(.noSession)
-    case .mismatch, .conflict, .lockLost, .limit, .taken, .more: return .unexpected
+  mutating func begin() -> SessionStep {
+    let (key, arguments) = (keys.session(followed.stored), Binding.scriptArguments(binding))
+    return ask {
+      RedisCall(SessionScript.bind, [key], $0.arguments + arguments)
+    } then: {
+      $0.bound($1)
     }
   }
 
-  private func call() -> SessionStep {
-    .call(
-      SessionScript.bind, keys: [context.keys.session(followed.stored)],
-      [context.prefix, followed.stored] + Binding.scriptArguments(binding))
+  private mutating func bound(_ answer: ScriptAnswer) -> SessionStep {
+    switch answer.word {
+    case .ok: .reply(.value(.simple("OK")))
+    case .none: .reply(.noSession)
+    case .moved: followed.follow(answer) ? begin() : .reply(.noSession)
+    case .mismatch, .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: .unexpected
+    }
   }
 }

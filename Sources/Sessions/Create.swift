@@ -23,143 +23,213 @@ extension SessionContext {
     }
     try options.validate(reader)
     let target = SessionTarget(id ?? SessionID(random: &random), configuration.idStorage)
-    let stored =
+    let source: SessionCreate.Source =
       isImport
-      ? StoredData(bytes: [], expandedBytes: nil)
-      : reader.stored(first, of: target.stored, configuration)
-    let idle = options.idleSeconds ?? configuration.idleSeconds
-    let absolute = options.absoluteSeconds ?? configuration.absoluteSeconds
-    if options.user.isEmpty, id == nil, !isImport {
-      return SessionVisit(
-        self, target, stored, options, idleMilliseconds: idle * 1000,
-        absoluteMilliseconds: absolute * 1000)
-    }
+      ? .key(IndexEntry(member: try attachable(first, reader)))
+      : .data(reader.stored(first, of: target.stored, configuration))
+    let needsNonce = !options.user.isEmpty || id != nil
     return SessionCreate(
-      self, target, user: options.user,
-      arguments: [
-        prefix, target.stored, stored.bytes, stored.expandedBytes.map { bytes($0) } ?? [],
-        bytes(idle * 1000), bytes(absolute * 1000), options.user, nonce(&random),
-        options.address.map { bytes($0.text) } ?? [], options.meta,
-      ] + Binding.scriptArguments(options.binding) + options.room + [
-        tombstone, isImport ? try attachable(first, reader) : [], database,
-        bytes(id == nil ? 0 : 1), perUserMax,
-        // An import heeds the old key's times where none are given.
-        bytes(options.idleSeconds == nil ? 0 : 1), bytes(options.absoluteSeconds == nil ? 0 : 1),
-        erased,
-      ], isImport: isImport)
+      self, target, source, options, nonce: needsNonce ? nonce(&random) : [], isGiven: id != nil)
   }
 }
 
-/// `SESSION.CREATE` and `SESSION.IMPORT`.
-struct SessionCreate: SessionWork {
-  private enum Phase {
-    case creating
-    /// The user's dead sessions are dropped first, where there are many.
-    case tidying(IndexWalk)
-    /// It is made of a framework's key, whose data are to be encrypted.
-    case reading
-    case encrypting
+/// `SESSION.CREATE` and `SESSION.IMPORT`: the user's epoch, the session, its entry in the index.
+struct SessionCreate: Procedure {
+  /// Where the data come from.
+  enum Source {
+    case data(StoredData)
+    /// A framework's own session key, which is gone afterwards.
+    case key(IndexEntry)
   }
 
-  private let context: SessionContext
+  /// A shorter life is counted by Redis itself: a call may be sent again for minutes.
+  private static let knownMillisecondsMin: Int64 = 3_600_000
+
+  var flow: Flow<Self>
   private let new: SessionTarget
-  private let user: [UInt8]
-  private let arguments: [[UInt8]]
-  private let isImport: Bool
-  private var phase = Phase.creating
-  private var isTidy = false
-  private var evicted: [RESPValue] = []
+  private let options: LoginOptions
+  private let nonce: [UInt8]
+  /// Whether the app has made the id.
+  private let isGiven: Bool
+  private let imported: IndexEntry?
+  /// Nil: still to be read from the key.
+  private var data: StoredData?
+  private var idleMilliseconds: Int64
+  private var lifeMilliseconds: Int64
+  private var clock: RedisClock?
+  private var isClockNew = false
+  private var isMade = false
+  /// The imported key may be gone.
+  private var isTaken = false
 
   init(
-    _ context: SessionContext, _ new: SessionTarget, user: [UInt8], arguments: [[UInt8]],
-    isImport: Bool
+    _ context: SessionContext, _ new: SessionTarget, _ source: Source, _ options: LoginOptions,
+    nonce: [UInt8], isGiven: Bool
   ) {
-    self.context = context
+    flow = Flow(context)
     self.new = new
-    self.user = user
-    self.arguments = arguments
-    self.isImport = isImport
+    self.options = options
+    self.nonce = nonce
+    self.isGiven = isGiven
+    switch source {
+    case .data(let stored): (data, imported) = (stored, nil)
+    case .key(let entry): (data, imported) = (nil, entry)
+    }
+    idleMilliseconds = (options.idleSeconds ?? context.configuration.idleSeconds) * 1000
+    lifeMilliseconds = (options.absoluteSeconds ?? context.configuration.absoluteSeconds) * 1000
   }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { call() }
+  var learned: SessionHint? {
+    var hint = flow.epochs.hint
+    if isClockNew { hint?.clock = clock }
+    return hint
+  }
 
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    switch phase {
-    case .creating: return ScriptAnswer(answer).map { created($0) } ?? .unexpected
-    case .tidying(var walk):
-      guard let page = ScriptAnswer(answer), walk.receivePage(page) else { return .unexpected }
-      if let next = walk.next() {
-        phase = .tidying(walk)
-        return next
+  mutating func expect(_ hints: SessionHints) {
+    flow.epochs.global = hints.globalEpoch
+    clock = hints.clock
+  }
+
+  mutating func begin() -> SessionStep {
+    guard let data else { return fetch() }
+    guard options.user.isEmpty else {
+      return ensureEpoch(
+        of: options.user, candidate: nonce, lifeMilliseconds: lifeMilliseconds, isUrgent: false
+      ) { work, _ in work.create(data) }
+    }
+    return visit(data) ?? knowEpochs(of: nil) { $0.create(data) }
+  }
+
+  /// The data, then other fields and their values.
+  private func content(_ data: StoredData) -> [[UInt8]] {
+    let size = data.expandedBytes.map { [bytes("size"), bytes($0)] } ?? []
+    return [data.bytes] + size + options.fields.flatMap { [bytes($0.name), $0.value] }
+  }
+
+  /// Most sessions are nobody's at first, by an id that nobody has. Where Redis' clock and the
+  /// epoch of all users were read a moment ago, Redis has only to write.
+  private mutating func visit(_ data: StoredData) -> SessionStep? {
+    let global = flow.epochs.global
+    guard !isGiven, imported == nil, let now = clock?.milliseconds(at: flow.nowMilliseconds),
+      global.isFresh(at: flow.nowMilliseconds),
+      lifeMilliseconds >= max(idleMilliseconds, Self.knownMillisecondsMin)
+    else { return nil }
+    let call = RedisCall(
+      SessionScript.visit, [keys.session(new.stored)],
+      [bytes(idleMilliseconds), bytes(now), bytes(now + lifeMilliseconds)] + content(data)
+        + (global.value.map { [bytes("all"), $0] } ?? []))
+    return send([context.activating(new.stored, at: now, until: now + idleMilliseconds), call]) {
+      $1.last == .integer(1) ? .reply($0.result) : .unexpected
+    }
+  }
+
+  private mutating func create(_ data: StoredData) -> SessionStep {
+    let asked = flow.nowMilliseconds
+    let call = RedisCall(
+      SessionScript.create, [keys.session(new.stored)],
+      flow.epochs.arguments + [
+        bytes(idleMilliseconds), bytes(lifeMilliseconds), isGiven ? nonce : [], options.user,
+      ] + content(data), options.user.isEmpty ? .write : .aside)
+    return run(call) { work, answer in
+      guard answer.word == .ok else { return answer.word == .taken ? .idTaken : .unexpected }
+      work.isMade = true
+      // A second run, and the session has ended since.
+      guard let made = answer.integer(0), let absolute = answer.integer(1) else {
+        return work.take { .reply($0.result) }
       }
-      phase = .creating
-      isTidy = true
-      return call()
-    case .reading:
-      phase = .encrypting
-      let key = context.keys.session(new.stored)
-      return (try? context.rewriting(key, answer)) ?? finish()
-    case .encrypting: return finish()
+      if let now = answer.integer(2) {
+        work.clock = RedisClock(
+          now, askedMilliseconds: asked, answeredMilliseconds: work.flow.nowMilliseconds)
+        work.isClockNew = true
+      }
+      return work.admit(madeMilliseconds: made, absoluteMilliseconds: absolute)
     }
   }
 
-  private mutating func created(_ answer: ScriptAnswer) -> SessionStep {
-    switch answer.word {
-    case .ok:
-      evicted += answer.handles(0)
-      guard isImport, context.configuration.encryptionKeys.isWriting else { return finish() }
-      phase = .reading
-      return context.readingStored(context.keys.session(new.stored))
-    case .limit: return .reply(LoginOptions.limitReached)
-    case .taken:
-      return .reply(
-        .error("\(ErrorWord.idTaken) the id is or was another session's; make a new one"))
-    case .none: return .reply(.noKey)
-    case .more where answer[0] != .null:
-      evicted += answer.handles(0)
-      return call()
-    case .more where !isTidy:
-      var walk = IndexWalk(context, user: user, drops: true)
-      let step = walk.next()
-      phase = .tidying(walk)
-      return step ?? .unexpected
-    case .moved, .mismatch, .conflict, .lockLost, .more: return .unexpected
+  /// An imported key goes once nothing can refuse the session, and before others end for it.
+  private mutating func admit(madeMilliseconds made: Int64, absoluteMilliseconds: Int64)
+    -> SessionStep
+  {
+    let expiry = min(made.addingClamped(idleMilliseconds), absoluteMilliseconds)
+    let activation = [context.activating(new.stored, at: made, until: expiry)]
+    guard !options.user.isEmpty else { return take { $0.reply($0.result, after: activation) } }
+    let enrolment = options.enrolment(of: new.stored, absoluteMilliseconds, nonce: nonce)
+    guard options.isRejecting, !isTaken else {
+      return take {
+        $0.enrol(enrolment.admitted, behind: activation) { work, _ in .reply(work.result) }
+      }
+    }
+    return enrol(enrolment, behind: activation) { work, isAdmitted in
+      isAdmitted ? work.take { .reply($0.result) } : work.discard(LoginOptions.limitReached)
     }
   }
 
-  /// The session is there, and its client must hear of it: `SWEEP REKEY` encrypts what is not.
-  mutating func failed(_ word: ErrorWord?) -> SessionStep? {
-    switch phase {
-    case .creating, .tidying: nil
-    case .reading, .encrypting: finish()
-    }
+  private mutating func discard(_ refusal: SessionReply) -> SessionStep {
+    (isMade, isTaken) = (false, false)
+    let dropping = options.user.isEmpty ? [] : context.dropping(new.member, of: options.user)
+    let call = RedisCall(SessionScript.discard, [keys.session(new.stored)], [], .aside)
+    return reply(refusal, after: context.deactivating([new.stored]) + dropping + [call])
   }
 
-  private func finish() -> SessionStep { .reply(Self.reply(new, evicted: evicted)) }
-
-  static func reply(_ new: SessionTarget, evicted: [RESPValue]) -> SessionReply {
+  private var result: SessionReply {
     .fields([
       .init("id", .bulk(new.id.text)), .init("version", .integer(1)),
-      .init("evicted", .array(evicted)), .init("handle", .text(new.handle)),
+      .init("evicted", .array(flow.ended.handles)), .init("handle", .text(new.handle)),
     ])
   }
 
-  mutating func masterChanged() {
-    guard case .tidying(var walk) = phase else { return }
-    walk.restart()
-    phase = .tidying(walk)
+  /// The session is there. Where the imported key is gone, its client must hear of the session.
+  mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
+    if let outcome = flow.outcome { return .reply(outcome) }
+    if isTaken { return .reply(result) }
+    return isMade && word == .noMaster ? .interrupted : nil
   }
 
-  private func call() -> SessionStep {
-    .call(
-      SessionScript.create, keys: [context.keys.session(new.stored)],
-      arguments + [bytes(isTidy ? 1 : 0), bytes(context.configuration.dataBytesMax)])
+  // MARK: A framework's key
+
+  private mutating func fetch() -> SessionStep {
+    guard let (database, key) = imported?.attached else { return .unexpected }
+    let call = RedisCall(
+      KeyScript.fetch, [key], [database, bytes(context.configuration.dataBytesMax)], .read)
+    return run(call) { work, answer in
+      if let value = answer.bytes(0) { return work.fetched(value, ttl: answer.integer(1) ?? 0) }
+      guard work.isGiven else { return .reply(.noKey) }
+      // Another request may have imported it a moment ago.
+      return work.send([.command("EXISTS", movable: [work.keys.session(work.new.stored)])]) {
+        $1 == [.integer(1)] ? .idTaken : .reply(.noKey)
+      }
+    }
+  }
+
+  /// It lives on for at least as long as it would have, but for what was said of it here.
+  private mutating func fetched(_ value: [UInt8], ttl: Int64) -> SessionStep {
+    data = context.configuration.encryptionKeys.seal(
+      StoredData(bytes: value, expandedBytes: nil), of: new.stored)
+    if options.idleSeconds == nil {
+      idleMilliseconds = max(idleMilliseconds, min(ttl, SessionKeys.lastingMilliseconds))
+    }
+    if options.absoluteSeconds == nil { lifeMilliseconds = max(lifeMilliseconds, idleMilliseconds) }
+    return begin()
+  }
+
+  /// Deletes the imported key, if there is one. Of imports at the same time the first one wins.
+  private mutating func take(then next: @escaping Next) -> SessionStep {
+    guard let imported, let (database, key) = imported.attached else { return next(&self) }
+    // A second run could not tell who has deleted the key: where that is unknown, this one has won.
+    let call = RedisCall(
+      .script(KeyScript.erase, keys: [key], arguments: [database]), replay: .once, isWrite: true)
+    return send(context.marking([imported])) { work, _ in
+      let mayHaveTaken = work.isTaken
+      work.isTaken = true
+      return work.send([call.optional]) { work, replies in
+        let isLost = ScriptAnswer(replies[0])?.integer(0) == 0 && !mayHaveTaken
+        return isLost ? work.discard(.noKey) : next(&work)
+      }
+    }
   }
 }
 
-extension ScriptAnswer {
-  /// The handles in a text with commas.
-  func handles(_ place: Int) -> [RESPValue] {
-    (self[place].text ?? "").split(separator: ",").map { .text(String($0)) }
-  }
+extension SessionStep {
+  fileprivate static let idTaken = SessionStep.reply(
+    .error("\(ErrorWord.idTaken) the id is or was another session's; make a new one"))
 }

@@ -31,43 +31,54 @@ enum Confirmation {
 
 extension SessionContext {
   var storesPlainIDs: Bool { configuration.idStorage == .plain }
-
-  var confirm: SessionStep {
-    .confirm(timeoutMilliseconds: configuration.confirmationMilliseconds)
-  }
 }
 
 /// `SESSION.DESTROY`. Within a grace period the successor is what the caller means.
-struct SessionDestroy: SessionWork {
+struct SessionDestroy: Procedure {
+  var flow: Flow<Self>
   private var followed: SessionTarget
-  private let context: SessionContext
   private let nonce: [UInt8]
   private var count: Int64 = 0
   private(set) var pendingDenials: [PendingDenial] = []
 
   init(_ target: SessionTarget, _ context: SessionContext, nonce: [UInt8]) {
+    flow = Flow(context)
     followed = target
-    self.context = context
     self.nonce = nonce
   }
 
-  var target: SessionTarget? { followed }
+  /// Nil once it has ended here: another command's denial of it changes nothing any more.
+  var target: SessionTarget? { count == 0 ? followed : nil }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { call() }
-
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    guard let answer = ScriptAnswer(answer) else { return .unexpected }
-    switch answer.word {
-    case .ok:
-      count = answer.integer(0) ?? 0
-      // Also for none: an earlier try may have ended it, and was told `pending`.
-      return context.confirm
-    case .moved: return followed.follow(answer.bytes(0) ?? []) ? call() : context.confirm
-    case .none, .mismatch, .conflict, .lockLost, .limit, .taken, .more: return .unexpected
+  mutating func begin() -> SessionStep {
+    let (key, arguments) = (keys.session(followed.stored), [nonce, context.tombstone])
+    return ask {
+      RedisCall(SessionScript.destroy, [key], $0.arguments + arguments)
+    } then: {
+      $0.destroyed($1)
     }
   }
 
-  mutating func confirmed(_ isConfirmed: Bool) -> SessionStep {
+  private mutating func destroyed(_ answer: ScriptAnswer) -> SessionStep {
+    switch answer.word {
+    case .ok:
+      count = 1
+      let dropping = flow.epochs.user.map { context.dropping(followed.member, of: $0) } ?? []
+      return send(context.deactivating([followed.stored]) + dropping) { work, _ in work.finish() }
+    // Also for none: an earlier try may have ended it, and was told `pending`.
+    case .none: return finish()
+    case .moved: return followed.follow(answer) ? begin() : finish()
+    case .mismatch, .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: return .unexpected
+    }
+  }
+
+  mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
+    count == 0 ? nil : answer(isConfirmed: false)
+  }
+
+  private mutating func finish() -> SessionStep { confirm { $0.answer(isConfirmed: $1) } }
+
+  private mutating func answer(isConfirmed: Bool) -> SessionStep {
     if !isConfirmed {
       pendingDenials = [
         PendingDenial(members: [followed.member], hasPlainIDs: context.storesPlainIDs)
@@ -75,50 +86,61 @@ struct SessionDestroy: SessionWork {
     }
     return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
   }
-
-  private func call() -> SessionStep {
-    .call(
-      SessionScript.destroy, keys: [context.keys.session(followed.stored)],
-      [context.prefix, followed.stored, nonce, context.tombstone])
-  }
 }
 
-/// What ``SessionOperation/retry(_:_:)`` runs.
-struct DenialRetry: SessionWork {
+/// What ``SessionOperation/retry(_:_:)`` runs: what was ended, once more, at a master that may not
+/// have heard of it.
+struct DenialRetry: Procedure {
+  var flow: Flow<Self>
   private let denial: PendingDenial
-  private let context: SessionContext
-  /// What the master is still to be told: a logout may have ended very many keys.
-  private var untold: ArraySlice<[UInt8]> = []
 
   init(_ denial: PendingDenial, _ context: SessionContext) {
+    flow = Flow(context)
     self.denial = denial
-    self.context = context
   }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep {
-    untold = denial.members[...]
-    return tellPage()
+  mutating func begin() -> SessionStep {
+    guard let epoch = denial.epoch, !epoch.current.isEmpty else { return tell(from: 0) }
+    guard !epoch.user.isEmpty else {
+      return logOut(keys.globalEpoch, epoch, milliseconds: bytes(SessionKeys.lastingMilliseconds))
+    }
+    guard !epoch.former.isEmpty else { return tell(from: 0) }
+    let key = keys.epoch(ofUser: epoch.user)
+    guard !epoch.spared.isEmpty else { return logOut(key, epoch) }
+    return readEpochs(of: epoch.user) { work, _ in
+      work.flow.epochs.ofUser == epoch.former ? work.spare(key, epoch) : work.tell(from: 0)
+    }
   }
 
-  mutating func masterChanged() { untold = denial.members[...] }
-
-  private mutating func tellPage() -> SessionStep {
-    let (epoch, page) = (denial.epoch, untold.prefix(Fragment.pageEntries))
-    untold.removeFirst(page.count)
-    return .call(
-      UserScript.retry, keys: [],
-      [
-        context.prefix, epoch?.user ?? [], context.database, context.erased, context.tombstone,
-        epoch?.former ?? [], epoch?.current ?? [], epoch?.spared ?? [],
-      ] + page)
+  private mutating func spare(_ key: [UInt8], _ epoch: PendingDenial.Epoch) -> SessionStep {
+    let keeping = context.keeping(
+      epoch.spared, of: epoch.user, Epochs(ofUser: epoch.former), for: epoch.current, insists: true)
+    return run(keeping) { work, answer in
+      answer.word == .wait ? .contended : work.logOut(key, epoch)
+    }
   }
 
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    guard ScriptAnswer(answer)?.word == .ok else { return .unexpected }
-    return untold.isEmpty ? context.confirm : tellPage()
+  private mutating func logOut(
+    _ key: [UInt8], _ epoch: PendingDenial.Epoch, milliseconds: [UInt8] = []
+  ) -> SessionStep {
+    let call = RedisCall(
+      UserScript.logoutAgain, [key], [epoch.former, epoch.current, milliseconds])
+    let settling = context.settling(epoch.spared, of: epoch.user, by: epoch.current)
+    return run(call) { work, _ in
+      work.send(epoch.spared.isEmpty ? [] : [settling]) { work, _ in work.tell(from: 0) }
+    }
   }
 
-  mutating func confirmed(_ isConfirmed: Bool) -> SessionStep {
-    .reply(Confirmation.reply(count: Int64(denial.members.count), isConfirmed: isConfirmed))
+  /// A logout may have ended very many keys: a page at a time.
+  private mutating func tell(from place: Int) -> SessionStep {
+    let page = denial.members.dropFirst(place).prefix(Fragment.pageEntries)
+    guard !page.isEmpty else {
+      let count = Int64(denial.members.count)
+      return confirm { .reply(Confirmation.reply(count: count, isConfirmed: $1)) }
+    }
+    let ending = Ending(user: [], index: nil, why: .denied, nonce: bytes(0))
+    return end(page.map { IndexEntry(member: $0) }, ending) { work, _ in
+      work.tell(from: place + page.count)
+    }
   }
 }

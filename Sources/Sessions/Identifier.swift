@@ -17,7 +17,8 @@ public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomRefl
   /// Nil for what can be none, which is treated as the id of no session: ids are letters, digits
   /// and signs of ASCII.
   public init?(_ text: [UInt8]) {
-    guard Self.lengths.contains(text.count), text.allSatisfy({ (0x21...0x7E).contains($0) })
+    // Without an early exit the compiler looks at many bytes at a time.
+    guard Self.lengths.contains(text.count), text.reduce(0, { max($0, $1 &- 0x21) }) <= 0x7E - 0x21
     else { return nil }
     self.text = text
   }

@@ -1,9 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The names of Redis' keys. Scripts build the same names from the prefix, where they find users
-/// and sessions by themselves; that, and one key set for several keys, is for a Redis that is no
-/// cluster.
+/// How keys are spelt in a Redis, as its key `sessions:layout` says.
+///
+/// Earlier versions wrote no braces, and do not find a key that has them. So a Redis that holds
+/// their sessions keeps their spelling until an operator says that no such daemon is left.
+enum KeyLayout: String, Sendable {
+  /// Without braces.
+  case former
+  /// A key gets braces when it is used, or when `SESSION.SWEEP UPGRADE` comes to it.
+  case moving
+  /// With braces.
+  case braces
+}
+
+/// The names of Redis' keys. What stands in braces decides a key's hash slot (Redis' `cluster.c`,
+/// `keyHashSlot`): a session shares one with its lock, a user's index with the user's epoch.
 public struct SessionKeys: Sendable, Equatable {
+  /// Longer than any session may last from now on.
+  static let lastingMilliseconds = ArgumentReader.secondsMax * 1000
+
   /// What all keys begin with.
   public let prefix: [UInt8]
   /// What a session's key begins with: it is made for nearly every command.
@@ -12,44 +27,72 @@ public struct SessionKeys: Sendable, Equatable {
   /// Keys under this prefix.
   public init(prefix: String) {
     self.prefix = Array(prefix.utf8)
-    sessionPrefix = self.prefix + Array("session:".utf8)
+    sessionPrefix = self.prefix + Array("session:{".utf8)
   }
 
   /// The hash that holds a session, by its stored id ``SessionID/stored(as:)``.
-  public func session(_ stored: [UInt8]) -> [UInt8] { sessionPrefix + stored }
+  public func session(_ stored: [UInt8]) -> [UInt8] {
+    var key = [UInt8](repeating: UInt8(ascii: "}"), count: sessionPrefix.count + stored.count + 1)
+    key.withUnsafeMutableBytes { room in
+      room.copyBytes(from: sessionPrefix)
+      UnsafeMutableRawBufferPointer(rebasing: room[sessionPrefix.count...]).copyBytes(from: stored)
+    }
+    return key
+  }
   /// The lock of a session: a string, the owner's token, with a TTL.
-  public func lock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:", stored) }
+  public func lock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:{", stored, "}") }
   /// A user's sessions: a sorted set of ``IndexMember`` by absolute deadline.
-  public func index(ofUser user: [UInt8]) -> [UInt8] { key("user:", user, ":sessions") }
-  /// Frameworks' own session keys of a user: a sorted set of ``IndexMember`` by when each was
-  /// attached.
-  public func attached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":keys") }
+  public func index(ofUser user: [UInt8]) -> [UInt8] { key("user:{", user, "}:sessions") }
   /// A user's epoch.
-  public func epoch(ofUser user: [UInt8]) -> [UInt8] { key("user:", user, ":epoch") }
+  public func epoch(ofUser user: [UInt8]) -> [UInt8] { key("user:{", user, "}:epoch") }
+  /// Frameworks' own session keys of a user: a sorted set of ``IndexMember`` by when each was
+  /// attached. No script needs another key beside it, so all versions spell it alike.
+  public func attached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":keys") }
+  /// Address and `META` of each of these.
+  func aboutAttached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":about") }
   /// The epoch of all users; there is none before the first `SESSION.LOGOUTALL *`.
   public var globalEpoch: [UInt8] { key("sessions:epoch", []) }
+  /// See ``KeyLayout``.
+  var layout: [UInt8] { key("sessions:layout", []) }
   /// Living sessions: a sorted set of stored ids by expiry.
   public var active: [UInt8] { key("sessions:active", []) }
+  /// The users who have most sessions.
+  var crowded: [UInt8] { key("stats:crowded", []) }
   /// Logins of a day, written `YYYY-MM-DD`.
   public func logins(on day: String) -> [UInt8] { key("stats:logins:", Array(day.utf8)) }
   /// Who had failed logins on a day: a sorted set by their number. `kind`: `users` or `addresses`.
   func failures(of kind: String, on day: String) -> [UInt8] {
     key("stats:failures:", Array("\(kind):\(day)".utf8))
   }
-  /// The answer that a command once gave, for its second run.
-  public func once(_ nonce: [UInt8]) -> [UInt8] { key("once:", nonce) }
+
+  /// The answer that a script once gave, for its second run; in the hash slot of another key.
+  func once(_ nonce: [UInt8], beside other: [UInt8]) -> [UInt8] {
+    key("once:{", Array(Self.hashTag(of: other)), "}:") + nonce
+  }
+
+  /// What decides a key's hash slot.
+  static func hashTag(of key: [UInt8]) -> ArraySlice<UInt8> {
+    guard let open = key.firstIndex(of: UInt8(ascii: "{")),
+      let close = key[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
+    else { return key[...] }
+    return key[open + 1..<close]
+  }
+
+  // MARK: From a key to its name
+
+  /// The stored id in a session's key, of either spelling.
+  func stored(ofSession key: [UInt8]) -> [UInt8]? {
+    name(in: key, "session:{", "}") ?? name(in: key, "session:")
+  }
+
+  /// The stored id in a lock's key.
+  func stored(ofLock key: [UInt8]) -> [UInt8]? { name(in: key, "lock:session:{", "}") }
 
   /// A pattern of ``attached(toUser:)`` for all users.
   var attachedPattern: [UInt8] { Self.literal(prefix) + Array("user:*:keys".utf8) }
 
   /// The user whose key ``attached(toUser:)`` is; nil for another key.
-  func user(ofAttached key: [UInt8]) -> [UInt8]? {
-    let (first, last) = (prefix + Array("user:".utf8), Array(":keys".utf8))
-    guard key.count > first.count + last.count, key.starts(with: first),
-      key.suffix(last.count).elementsEqual(last)
-    else { return nil }
-    return Array(key[first.count..<key.count - last.count])
-  }
+  func user(ofAttached key: [UInt8]) -> [UInt8]? { name(in: key, "user:", ":keys") }
 
   /// As a pattern that means these letters alone.
   static func literal(_ text: [UInt8]) -> [UInt8] {
@@ -63,6 +106,27 @@ public struct SessionKeys: Sendable, Equatable {
     return own.contains { key.starts(with: prefix + Array($0.utf8)) }
   }
 
+  // MARK: The former spelling
+
+  /// A lock as the lock of a former id names it: earlier versions read that too.
+  func formerLock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:", stored) }
+
+  /// The stored id in such a name.
+  func stored(ofFormerLock key: [UInt8]) -> [UInt8]? { name(in: key, "lock:session:") }
+
+  /// How a key of the former spelling is spelt now; nil for any other key.
+  func braced(_ former: [UInt8]) -> [UInt8]? {
+    let kinds = [
+      ("session:", ""), ("lock:session:", ""), ("user:", ":sessions"), ("user:", ":epoch"),
+    ]
+    for (first, last) in kinds {
+      guard let name = name(in: former, first, last) else { continue }
+      let isBraced = name.first == UInt8(ascii: "{") && name.last == UInt8(ascii: "}")
+      return isBraced ? nil : key(first + "{", name, "}" + last)
+    }
+    return nil
+  }
+
   private func key(_ first: String, _ name: [UInt8], _ last: String = "") -> [UInt8] {
     var key: [UInt8] = []
     key.reserveCapacity(prefix.count + first.utf8.count + name.count + last.utf8.count)
@@ -71,5 +135,13 @@ public struct SessionKeys: Sendable, Equatable {
     key += name
     key += last.utf8
     return key
+  }
+
+  private func name(in key: [UInt8], _ first: String, _ last: String = "") -> [UInt8]? {
+    let head = prefix + first.utf8
+    guard key.count > head.count + last.utf8.count, key.starts(with: head),
+      key.suffix(last.utf8.count).elementsEqual(last.utf8)
+    else { return nil }
+    return Array(key[head.count..<key.count - last.utf8.count])
   }
 }

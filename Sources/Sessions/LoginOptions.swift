@@ -13,7 +13,8 @@ struct LoginOptions {
   private(set) var meta: [UInt8] = []
   /// How many sessions the user may have; 0: it was not said.
   private(set) var limit: Int64 = 0
-  private var policy = ""
+  /// Whether a session beyond the limit is refused; else the oldest ones end.
+  private(set) var isRejecting = false
 
   /// Reads an option's value. False: the option is none of these.
   mutating func read(
@@ -31,7 +32,7 @@ struct LoginOptions {
       guard let word = reader.keyword(["EVICT", "REJECT"]) else {
         throw reader.failure("LIMIT n is followed by EVICT or REJECT")
       }
-      policy = word
+      isRejecting = word == "REJECT"
     default: return false
     }
     return true
@@ -44,8 +45,19 @@ struct LoginOptions {
     }
   }
 
-  /// Limit and policy, as the scripts take them.
-  var room: [[UInt8]] { [bytes(limit), bytes(policy)] }
+  /// The fields of a session that these options set as they are.
+  var fields: [(name: String, value: [UInt8])] {
+    let values = [address.map { bytes($0.text) } ?? [], meta] + Binding.scriptArguments(binding)
+    return zip(["ip", "meta", "network", "bits", "mode", "bind"], values).filter { !$1.isEmpty }
+  }
+
+  /// How a session comes into the index of the user who logs in.
+  func enrolment(of stored: [UInt8], _ absoluteMilliseconds: Int64, nonce: [UInt8]) -> Enrolment {
+    var enrolment = Enrolment(
+      user: user, stored: stored, absoluteMilliseconds: absoluteMilliseconds, nonce: nonce)
+    (enrolment.limit, enrolment.isRejecting) = (limit, isRejecting)
+    return enrolment
+  }
 
   static let limitReached = SessionReply.error(
     "\(ErrorWord.sessionLimit) the user has as many sessions as LIMIT allows; end one first")

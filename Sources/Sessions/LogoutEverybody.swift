@@ -5,7 +5,7 @@ import RESP
 ///
 /// A new global epoch ends all sessions of all users at once. Frameworks' own keys know no epoch:
 /// they are looked for and deleted, before the answer.
-struct EverybodyLogout: SessionWork {
+struct EverybodyLogout: ScanningProcedure {
   /// It is an emergency, and a step of Redis still takes less than a millisecond.
   private static let keysPerSecond: Int64 = 50_000
   /// More than any host takes the former epoch for the present one.
@@ -14,26 +14,18 @@ struct EverybodyLogout: SessionWork {
   /// For so long a repeat is known as one. It must not take the place of a later logout's epoch.
   private static let onceMilliseconds = bytes(86_400_000)
 
-  private enum Phase { case ending, waiting, scanning, detaching }
-
-  private let context: SessionContext
+  var flow: Flow<Self>
+  var scan: Scan
   private let nonce: [UInt8]
-  private var phase = Phase.ending
-  private var scan: Scan
-  /// Users whose attached keys are still there, the next one last.
-  private var users: [[UInt8]] = []
-  private var pages = 0
   /// Sessions that lived, and attached keys that were deleted.
   private var ended: Int64 = 0
   private var detached: Int64 = 0
-  /// Another master may not have heard of the new epoch.
-  private var mustRepeat = false
-  private var repeats = 0
-  private var denial = PendingDenial(members: [])
+  /// Nil: the epoch is not changed yet.
+  private var denial: PendingDenial?
   private(set) var pendingDenials: [PendingDenial] = []
 
   init(_ context: SessionContext, nonce: [UInt8]) {
-    self.context = context
+    flow = Flow(context)
     self.nonce = nonce
     scan = Self.scan(context)
   }
@@ -42,88 +34,50 @@ struct EverybodyLogout: SessionWork {
     Scan(pattern: context.keys.attachedPattern, keysPerSecond: keysPerSecond)
   }
 
-  var isWalk: Bool { true }
+  var name: String { "SESSION.LOGOUTALL" }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { end() }
-
-  private func end() -> SessionStep {
-    .call(
-      UserScript.logoutEverybody, keys: [context.keys.globalEpoch, context.keys.active],
-      [context.prefix, nonce, Self.onceMilliseconds, UserScript.globalEpochMilliseconds])
-  }
-
-  mutating func received(_ answer: RESPValue, nowMilliseconds now: Int64) -> SessionStep {
-    switch phase {
-    case .ending:
-      guard let answer = ScriptAnswer(answer), answer.word == .ok else { return .unexpected }
-      ended = max(ended, answer.integer(0) ?? 0)
-      denial.epoch = PendingDenial.Epoch(user: [], former: answer.bytes(1) ?? [], current: nonce)
-      phase = .waiting
-      return .pause(milliseconds: Self.waitMilliseconds)
-    case .scanning:
-      guard let keys = scan.receiveBatch(answer) else { return .unexpected }
-      users = keys.compactMap { context.keys.user(ofAttached: $0) }
-      return detach(now)
-    case .detaching:
-      guard let answer = ScriptAnswer(answer), answer.word == .ok else { return .unexpected }
-      detached = detached.addingClamped(max(0, answer.integer(0) ?? 0))
-      if answer.integer(1) ?? 0 <= 0 { users.removeLast() }
-      return detach(now)
-    case .waiting: return .unexpected
+  mutating func begin() -> SessionStep {
+    let counting = RedisCall(StatisticsScript.active, [keys.active], [], .read).optional
+    let call = RedisCall(
+      UserScript.logoutEverybody, [keys.globalEpoch, keys.once(nonce, beside: keys.globalEpoch)],
+      [nonce, Self.onceMilliseconds])
+    // The layout may still have to be read from the sessions that live.
+    return send([.command("GET", movable: [keys.layout]), counting, call]) { work, replies in
+      guard let answer = ScriptAnswer(replies[2]), answer.word == .ok else { return .unexpected }
+      work.ended = max(work.ended, ScriptAnswer(replies[1])?.integer(0) ?? 0)
+      let epoch = PendingDenial.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)
+      work.denial = PendingDenial(members: [], epoch: epoch)
+      return work.send([.command("UNLINK", [work.keys.active], .aside)]) { work, _ in
+        work.pause(milliseconds: Self.waitMilliseconds) { work in
+          work.scan = Self.scan(work.context)
+          return work.beginScan()
+        }
+      }
     }
   }
 
-  /// A key that is no index of attached keys: others are looked at all the same.
-  mutating func failed(_ word: ErrorWord?) -> SessionStep? {
-    if word == .noMaster, phase != .ending || repeats > 0 { return Confirmation.interrupted }
-    guard phase == .detaching else { return nil }
-    users.removeLast()
-    return .pause(milliseconds: 0)
+  mutating func visit(_ found: [[UInt8]]) -> SessionStep {
+    detach(found.compactMap { keys.user(ofAttached: $0) }[...])
   }
 
-  mutating func resumed(nowMilliseconds now: Int64) -> SessionStep {
-    switch phase {
-    case .waiting:
-      phase = .scanning
-      return scan.start(nowMilliseconds: now)
-    case .detaching: return detach(now)
-    case .ending, .scanning: return scan.next(nowMilliseconds: now)
+  private mutating func detach(_ users: ArraySlice<[UInt8]>) -> SessionStep {
+    detached += Int64(flow.ended.all.count)
+    flow.ended = EndedMembers()
+    guard let user = users.first else { return scanOn() }
+    return detach(user, isOptional: true) { $0.detach(users.dropFirst()) }
+  }
+
+  mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
+    guard let denial else { return nil }
+    pendingDenials = [denial]
+    return word == .noMaster ? Confirmation.interrupted : nil
+  }
+
+  mutating func finish() -> SessionStep {
+    confirm { work, isConfirmed in
+      if !isConfirmed, let denial = work.denial { work.pendingDenials = [denial] }
+      let count = work.ended.addingClamped(work.detached)
+      return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
     }
-  }
-
-  mutating func masterChanged() {
-    mustRepeat = true
-    scan.restart()
-  }
-
-  mutating func confirmed(_ isConfirmed: Bool) -> SessionStep {
-    if !isConfirmed { pendingDenials = [denial] }
-    return .reply(
-      Confirmation.reply(count: ended.addingClamped(detached), isConfirmed: isConfirmed))
-  }
-
-  private mutating func finish() -> SessionStep {
-    guard mustRepeat, repeats < Scan.restartsMax else { return context.confirm }
-    mustRepeat = false
-    repeats += 1
-    scan = Self.scan(context)
-    phase = .ending
-    return end()
-  }
-
-  /// Deletes a page of the next user's keys, or looks for more users.
-  private mutating func detach(_ now: Int64) -> SessionStep {
-    guard let user = users.last else {
-      phase = .scanning
-      return scan.goOn(for: "SESSION.LOGOUTALL", nowMilliseconds: now) ?? finish()
-    }
-    phase = .detaching
-    pages += 1
-    return .call(
-      UserScript.detachAll, keys: [context.keys.attached(toUser: user)],
-      [
-        context.prefix, user, context.database, context.erased, nonce + bytes(":\(pages)"),
-        context.tombstone, [],
-      ])
   }
 }

@@ -24,7 +24,7 @@ struct PlainRead: Sendable {
   private let asksGlobalEpoch: Bool
   /// Whether sessions are alive by different global epochs.
   private let comparesGlobalEpoch: Bool
-  private let beganMilliseconds: Int64
+  let beganMilliseconds: Int64
   /// When it ends, as far as is known: its times are not asked for as long as that is so. Whoever
   /// uses it or gives it another lifetime changes that. Nil: they are.
   private let expectedEndMilliseconds: Int64?
@@ -116,7 +116,7 @@ struct PlainRead: Sendable {
   private static let wholeWithGlobalEpoch = Fields(names + timeNames + ["all"])
   private static let pttl = Array("*2\r\n$4\r\nPTTL\r\n".utf8)
   private static let get = Array("*2\r\n$3\r\nGET\r\n".utf8)
-  private static let mget = [2, 3].map { Array("*\($0)\r\n$4\r\nMGET\r\n".utf8) }
+  private static let mget = [2, 3, 4].map { Array("*\($0)\r\n$4\r\nMGET\r\n".utf8) }
 
   /// Whether it relies on what is known of its lifetime: if it finds anything else, a whole read is
   /// to follow.
@@ -133,13 +133,13 @@ struct PlainRead: Sendable {
     let key = keys.session(stored)
     var epochs: [[UInt8]] = []
     if let expectedUser { epochs.append(keys.epoch(ofUser: expectedUser)) }
-    if asksGlobalEpoch { epochs.append(keys.globalEpoch) }
+    if asksGlobalEpoch { epochs += [keys.globalEpoch, keys.layout] }
     let fields = fields
     var lead = RedisCall.Lead()
     lead.count = leadCount
     let heads = fields.hmget.count + fields.names.count + Self.pttl.count + Self.mget[1].count
     let frame = RequestWriter.requests(
-      headCount: 4, byteCount: heads + epochs.reduce(2 * key.count) { $0 + $1.count }
+      headCount: 5, byteCount: heads + epochs.reduce(2 * key.count) { $0 + $1.count }
     ) { writer in
       writer.begin(encoded: fields.hmget, argumentsDue: 1 + fields.count)
       writer.write(key)
@@ -174,13 +174,14 @@ struct PlainRead: Sendable {
     if repliesCount == 1 {
       session = readSession(reply)
     } else if asksGlobalEpoch {
-      guard var epochs = BulkFields(reply), epochs.count == (expectedUser == nil ? 1 : 2) else {
+      guard var epochs = BulkFields(reply), epochs.count == (expectedUser == nil ? 2 : 3) else {
         session = .unclear
         return
       }
       if expectedUser != nil { epoch = Self.bytes(epochs.next()) }
       globalEpoch = GlobalEpoch(
-        value: Self.bytes(epochs.next()), askedMilliseconds: beganMilliseconds)
+        value: Self.bytes(epochs.next()), layout: Self.bytes(epochs.next()),
+        askedMilliseconds: beganMilliseconds)
     } else if case .bulk(let value)? = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?
       .value
     {
@@ -196,8 +197,8 @@ struct PlainRead: Sendable {
     }
     switch session {
     case .unclear: return .unclear
-    // A tombstone has none of these fields either.
-    case .nothing: return ttl == -2 ? .nothing : .unclear
+    // A tombstone has none of these fields either, and a session may have another spelling.
+    case .nothing: return ttl == -2 && globalEpoch.layout == .braces ? .nothing : .unclear
     case .living(let living):
       guard ttl > 0, !mustSlide(living, ttl), livesByGlobalEpoch(living) else { return .unclear }
       guard let user = living.user, user != expectedUser else {
@@ -206,6 +207,12 @@ struct PlainRead: Sendable {
       }
       return .needsEpoch(of: user, living, ttlMilliseconds: ttl)
     }
+  }
+
+  /// The epochs that were read, for the script that is to follow.
+  var epochs: Epochs {
+    let isRead = repliesCount == leadCount && globalEpoch.layout == .braces
+    return Epochs(user: expectedUser, ofUser: isRead ? epoch : nil, global: globalEpoch)
   }
 
   private func livesByGlobalEpoch(_ living: Living) -> Bool {

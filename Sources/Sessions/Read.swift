@@ -28,23 +28,47 @@ extension SessionContext {
   func touch(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
     let target = target(&reader)
     var address: Address?
-    var idle: [UInt8] = []
-    var absolute: [UInt8] = []
-    var meta: [UInt8] = []
+    var changes = SessionRead.Changes()
     while let option = try reader.option() {
       switch option {
       case "IP": address = try reader.address()
-      case "IDLE": idle = bytes(try reader.seconds(of: option) * 1000)
-      case "ABSOLUTE": absolute = bytes(try reader.seconds(of: option) * 1000)
-      case "META": meta = try reader.meta(configuration)
+      case "IDLE": changes.idle = bytes(try reader.seconds(of: option) * 1000)
+      case "ABSOLUTE": changes.absolute = bytes(try reader.seconds(of: option) * 1000)
+      case "META": changes.meta = try reader.meta(configuration)
       default: throw reader.unknown("IP, IDLE, ABSOLUTE, META")
       }
     }
     guard let target else { return Settled(reply: .value(.null)) }
-    let changes = [idle, absolute, meta]
+    let isChanging = !(changes.idle + changes.absolute + changes.meta).isEmpty
     return SessionRead(
-      target, self, address, slides: true,
-      .ttl(changing: changes.allSatisfy(\.isEmpty) ? nil : changes))
+      target, self, address, slides: true, .ttl(changing: isChanging ? changes : nil))
+  }
+
+  /// How much of a session ``SessionScript/get`` answers.
+  enum Extent: String { case ttl, data, full }
+
+  /// - Parameter isSliding: Whether the expiry may slide. A read must not wait while writes are
+  ///   fenced; the next one slides. No reader waits for replicas to have the new expiry.
+  func reading(
+    _ extent: Extent, of stored: [UInt8], _ epochs: Epochs, from address: Address?, isSliding: Bool
+  ) -> RedisCall {
+    RedisCall(
+      SessionScript.get, [keys.session(stored)],
+      epochs.arguments + [
+        address?.hexadecimal ?? [], flag(isSliding), slidingPercent,
+        address.map { bytes($0.text) } ?? [], bytes(extent.rawValue),
+      ], isSliding ? .aside : .read)
+  }
+
+  fileprivate func changing(
+    _ stored: [UInt8], _ epochs: Epochs, from address: Address?, _ changes: SessionRead.Changes
+  ) -> RedisCall {
+    RedisCall(
+      SessionScript.change, [keys.session(stored)],
+      epochs.arguments + [
+        address?.hexadecimal ?? [], address.map { bytes($0.text) } ?? [], changes.idle,
+        changes.absolute, changes.meta,
+      ])
   }
 }
 
@@ -79,21 +103,22 @@ extension SessionReply {
 }
 
 /// `SESSION.GET` and `SESSION.TOUCH`.
-struct SessionRead: SessionWork {
+struct SessionRead: Procedure {
+  var flow: Flow<Self>
   private var followed: SessionTarget
   private(set) var notes: [SessionNote] = []
-  private let context: SessionContext
   private let address: Address?
   private let slides: Bool
   private let wanted: Answer
   private var isFenced = false
   /// Its session has ended, whatever this master says.
   private var isDenied = false
+  /// Its session has a new deadline, of which its user's index is still to hear.
+  private var isChanged = false
   private var stage = Stage.script
   private var plain: PlainRead?
-  private(set) var learned: SessionHint?
+  private var hint: SessionHint?
   private var known: SessionHint?
-  private var globalEpoch = GlobalEpoch()
 
   private enum Stage {
     case plain
@@ -107,15 +132,25 @@ struct SessionRead: SessionWork {
     case data
     case details(isFull: Bool, asksWhy: Bool)
     /// Idle time, absolute time and `META` may change with it.
-    case ttl(changing: [[UInt8]]?)
+    case ttl(changing: Changes?)
+  }
+
+  /// What `SESSION.TOUCH` changes; what is empty stays.
+  struct Changes {
+    var idle: [UInt8] = []
+    var absolute: [UInt8] = []
+    var meta: [UInt8] = []
   }
 
   init(
     _ target: SessionTarget, _ context: SessionContext, _ address: Address?, slides: Bool,
     _ wanted: Answer
   ) {
+    // Only a new deadline takes a second step that depends on the first.
+    let beginsAgain =
+      if case .ttl(let changes?) = wanted { !changes.absolute.isEmpty } else { false }
+    flow = Flow(context, beginsAgain: beginsAgain)
     followed = target
-    self.context = context
     self.address = address
     self.slides = slides
     self.wanted = wanted
@@ -123,37 +158,53 @@ struct SessionRead: SessionWork {
 
   var target: SessionTarget? { followed }
 
+  var learned: SessionHint? { if case .script = stage { hint ?? flow.epochs.hint } else { hint } }
+
   mutating func expect(_ hints: SessionHints) {
     known = hints[followed.stored]
-    globalEpoch = hints.globalEpoch
+    flow.epochs.global = hints.globalEpoch
   }
 
   mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep {
     self.isFenced = isFenced
     switch wanted {
     case .data, .details(isFull: false, _): break
-    case .ttl, .details: return call()
+    case .ttl, .details: return runScript(nowMilliseconds)
     }
-    let percent = context.configuration.slidingPercent
-    let slides = slides && !isFenced
-    guard !slides || percent > 0, followed.hops == 0 else { return call() }
+    let mustSlide = slides && !isFenced && context.configuration.slidingPercent == 0
+    guard !mustSlide, followed.hops == 0, flow.epochs.global.layout != .former else {
+      return runScript(nowMilliseconds)
+    }
     return readPlainly(nowMilliseconds)
   }
 
   private mutating func readPlainly(_ now: Int64) -> SessionStep {
     let read = PlainRead(
       slides: slides && !isFenced, slidingPercent: context.configuration.slidingPercent,
-      known: known, globalEpoch: globalEpoch, nowMilliseconds: now)
+      known: known, globalEpoch: flow.epochs.global, nowMilliseconds: now)
     plain = read
     stage = .plain
-    return .call(read.call(followed.stored, context.keys))
+    return .call(read.call(followed.stored, keys))
+  }
+
+  private mutating func runScript(_ now: Int64) -> SessionStep {
+    if let plain { flow.epochs = plain.epochs } else { flow.epochs.user = known?.user }
+    if case .epoch(let living, _) = stage { flow.epochs = Epochs(user: living.user) }
+    stage = .script
+    return begin(nowMilliseconds: now)
   }
 
   /// Whatever is wrong, the script says it as it is.
   mutating func failed(_ word: ErrorWord?) -> SessionStep? {
+    missedLead() ?? take(error: word)
+  }
+
+  mutating func missedLead() -> SessionStep? {
     if case .script = stage { return nil }
-    stage = .script
-    return call()
+    let began = plain?.beganMilliseconds ?? 0
+    plain = nil
+    flow.epochs.forget()
+    return runScript(began)
   }
 
   mutating func asksWhyDenied() -> Bool {
@@ -162,18 +213,20 @@ struct SessionRead: SessionWork {
     return true
   }
 
-  mutating func receivedLead(_ reply: UnsafeRawBufferPointer) { plain?.receiveLead(reply) }
+  mutating func receivedLead(_ reply: UnsafeRawBufferPointer) {
+    if case .script = stage { take(lead: reply) } else { plain?.receiveLead(reply) }
+  }
 
   mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
     switch stage {
-    case .script: return scriptAnswered(answer)
+    case .script: return take(answer, nowMilliseconds: nowMilliseconds)
     case .plain:
       switch plain?.finding(ttl: answer) {
       case .living(let living, let ttl): return .reply(found(living, ttl, nowMilliseconds))
       case .nothing: return .reply(missing(.unknown))
       case .needsEpoch(let user, let living, let ttl):
         stage = .epoch(living, ttlMilliseconds: ttl)
-        return .call(PlainRead.epochCall(of: user, context.keys))
+        return .call(PlainRead.epochCall(of: user, keys))
       case .unclear where plain?.isShort == true:
         known?.content = nil
         return readPlainly(nowMilliseconds)
@@ -184,8 +237,7 @@ struct SessionRead: SessionWork {
         return .reply(found(living, ttl, nowMilliseconds))
       }
     }
-    stage = .script
-    return call()
+    return runScript(nowMilliseconds)
   }
 
   /// What a read without a script has found.
@@ -193,9 +245,9 @@ struct SessionRead: SessionWork {
     _ living: PlainRead.Living, _ ttl: Int64, _ now: Int64
   ) -> SessionReply {
     if isDenied { return missing(.denied) }
-    learned = plain?.hint(
+    hint = plain?.hint(
       followed.stored, living, ttlMilliseconds: ttl, nowMilliseconds: now, known: known,
-      globalEpoch)
+      flow.epochs.global)
     return unpack(living.data) { data in
       fields(
         data: data, version: .integer(living.version), user: living.user.map { .bulk($0) } ?? .null,
@@ -208,46 +260,54 @@ struct SessionRead: SessionWork {
     return end.reply
   }
 
-  private mutating func scriptAnswered(_ answer: RESPValue) -> SessionStep {
-    guard let answer = ScriptAnswer(answer) else { return .unexpected }
+  // MARK: By a script
+
+  mutating func begin() -> SessionStep {
+    let (context, stored, address) = (context, followed.stored, address)
+    let isSliding = slides && !isFenced
+    return ask { [wanted, slides] epochs in
+      switch wanted {
+      case .ttl(let changes?): context.changing(stored, epochs, from: address, changes)
+      // TOUCH is there to slide.
+      case .ttl: context.reading(.ttl, of: stored, epochs, from: address, isSliding: slides)
+      case .data: context.reading(.data, of: stored, epochs, from: address, isSliding: isSliding)
+      case .details: context.reading(.full, of: stored, epochs, from: address, isSliding: isSliding)
+      }
+    } then: {
+      $0.scriptAnswered($1)
+    }
+  }
+
+  private mutating func scriptAnswered(_ answer: ScriptAnswer) -> SessionStep {
     switch answer.word {
-    case .ok: return .reply(isDenied ? missing(.denied) : found(answer))
+    case .ok where isDenied: return .reply(missing(.denied))
+    case .ok: return finish(answer)
     case .none: return .reply(missing(answer[0].text.flatMap(SessionEnd.init) ?? .unknown))
-    case .moved where isDenied: return .reply(missing(.regenerated))
     case .moved:
       // The grace may end, or the chain be too long: then there is no session.
-      let isOpen = followed.follow(answer.bytes(0) ?? [])
-      return isOpen ? call() : .reply(missing(.regenerated))
+      return !isDenied && followed.follow(answer) ? begin() : .reply(missing(.regenerated))
     case .mismatch:
       note(isEnforced: true)
       return .reply(.bindingMismatch(hasAddress: address != nil))
-    case .conflict, .lockLost, .limit, .taken, .more: return .unexpected
+    case .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: return .unexpected
     }
   }
 
-  private func call() -> SessionStep {
-    switch wanted {
-    case .ttl(let changes?):
-      return .call(
-        SessionScript.change, keys: [context.keys.session(followed.stored)],
-        [
-          context.prefix, followed.stored, address?.hexadecimal ?? [],
-          address.map { bytes($0.text) } ?? [],
-        ] + changes)
-    case .data:
-      return look(by: SessionScript.get, isSliding: slides && !isFenced, wantsData: true)
-    // TOUCH is there to slide.
-    case .ttl: return look(by: SessionScript.get, isSliding: slides, wantsData: false)
-    case .details: return look(by: SessionScript.full, isSliding: slides && !isFenced)
-    }
+  /// With a new deadline the user's index and epoch must last as long.
+  private mutating func finish(_ answer: ScriptAnswer) -> SessionStep {
+    let (result, calls) = (found(answer), activating(followed.stored, after: answer))
+    guard case .ttl(let changes?) = wanted, !changes.absolute.isEmpty, let user = answer.bytes(2),
+      let absolute = answer.integer(3)
+    else { return reply(result, after: calls) }
+    isChanged = true
+    let enrolment = Enrolment(
+      user: user, stored: followed.stored, absoluteMilliseconds: absolute, nonce: bytes(0))
+    return enrol(enrolment, behind: calls) { _, _ in .reply(result) }
   }
 
-  private func look(
-    by script: Script, isSliding: Bool, wantsData: Bool? = nil
-  ) -> SessionStep {
-    .call(
-      context.look(
-        at: followed, by: script, from: address, isSliding: isSliding, wantsData: wantsData))
+  mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
+    if let outcome = flow.outcome { return .reply(outcome) }
+    return isChanged && word == .noMaster ? .interrupted : nil
   }
 
   private mutating func found(_ answer: ScriptAnswer) -> SessionReply {
@@ -255,9 +315,8 @@ struct SessionRead: SessionWork {
     if isMismatch { note(isEnforced: false) }
     if case .ttl = wanted { return .value(answer[0]) }
     let user = answer.bytes(5)
-    let currentEpoch = plain?.globalEpoch ?? globalEpoch
-    if user != known?.user || currentEpoch.value != globalEpoch.value {
-      learned = SessionHint(stored: followed.stored, user: user, globalEpoch: currentEpoch)
+    if user != known?.user {
+      hint = SessionHint(stored: followed.stored, user: user, globalEpoch: flow.epochs.global)
     }
     let stored = StoredData(
       bytes: answer.bytes(2) ?? [], expandedBytes: answer.integer(3).map { Int($0) })
@@ -300,12 +359,13 @@ struct SessionRead: SessionWork {
     data: RESPValue, version: RESPValue, user: RESPValue, ttl: RESPValue,
     _ more: [SessionReply.Field] = [], isMismatch: Bool = false
   ) -> SessionReply {
-    let isFollowed = followed.hops > 0
-    return .fields(
-      [
-        .init("data", data), .init("version", version), .init("user", user), .init("ttl", ttl),
-        .init("id", isFollowed ? .bulk(followed.id.text) : .null),
-      ] + more + (isMismatch ? [.init("mismatch", .integer(1))] : []))
+    var fields: [SessionReply.Field] = [
+      .init("data", data), .init("version", version), .init("user", user), .init("ttl", ttl),
+      .init("id", followed.hops > 0 ? .bulk(followed.id.text) : .null),
+    ]
+    if !more.isEmpty { fields += more }
+    if isMismatch { fields.append(.init("mismatch", .integer(1))) }
+    return .fields(fields)
   }
 
   private mutating func note(isEnforced: Bool) {

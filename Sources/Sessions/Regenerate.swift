@@ -36,215 +36,278 @@ extension SessionContext {
         $0, of: new.stored(as: configuration.idStorage), configuration,
         isCompressed: $0.count < Self.packingBytesMin)
     }
-    return SessionRegenerate(
-      target, self, new: new,
+    let request = SessionRegenerate.Request(
+      options: options, condition: condition, data: stored,
+      graceMilliseconds: grace ?? (options.user.isEmpty ? configuration.graceMilliseconds : 0),
       // One for each id that may have to be sealed under: with a login the chain is followed.
       sealNonces: (0...SessionTarget.hopsMax).map { _ in
         (0..<12).map { _ in UInt8.random(in: 0...255, using: &random) }
       },
-      nonce: nonce(&random), epoch: nonce(&random),
-      graceMilliseconds: grace ?? (options.user.isEmpty ? configuration.graceMilliseconds : 0),
-      options, condition, data: stored, loginNonce: isLogin ? nonce(&random) : nil)
+      nonce: nonce(&random), epoch: nonce(&random), loginNonce: isLogin ? nonce(&random) : nil)
+    return SessionRegenerate(
+      target, self, new: SessionTarget(new, configuration.idStorage), request)
   }
 }
 
-/// `SESSION.REGENERATE`.
-struct SessionRegenerate: SessionWork {
-  private enum Phase {
-    case regenerating
-    /// The user's dead sessions are dropped first, where there are many.
-    case tidying(IndexWalk)
-    case counting
-    /// Another one has won: whether its session lives still.
-    case following
+/// `SESSION.REGENERATE`. The session is read, and written under the new id, which nobody knows yet.
+/// Then the old id ends if nothing has changed meanwhile: that one step decides.
+///
+/// Where something has changed, the session is frozen for the next try, so that a stream of writes
+/// does not keep a login out.
+struct SessionRegenerate: Procedure {
+  /// What the client has asked for, with all that is random in the command.
+  struct Request {
+    let options: LoginOptions
+    let condition: WriteCondition
+    /// New data; nil: they stay.
+    let data: StoredData?
+    let graceMilliseconds: Int64
+    let sealNonces: [[UInt8]]
+    let nonce: [UInt8]
+    /// For a user who has none.
+    let epoch: [UInt8]
+    /// Nil: no login is counted.
+    let loginNonce: [UInt8]?
   }
 
+  private static let triesMax = 32
+
+  var flow: Flow<Self>
   private var followed: SessionTarget
-  private let context: SessionContext
-  private var new: SessionID
-  private let sealNonces: [[UInt8]]
-  private let nonce: [UInt8]
-  private let epoch: [UInt8]
-  /// As asked for; once it has won, as granted: none where the user changed.
-  private var graceMilliseconds: Int64
-  private let options: LoginOptions
-  private let condition: WriteCondition
-  /// New data; nil: they stay.
-  private let data: StoredData?
-  /// Nil: no login is counted.
-  private let loginNonce: [UInt8]?
-  private var phase = Phase.regenerating
-  private var isTidy = false
+  private var new: SessionTarget
+  private let request: Request
+  private var tries = 0
+  /// The copy that was written last, which is to go unless it wins.
+  private var copy: SessionCopy?
+  /// The old id may have ended for that copy.
+  private var isCommitting = false
   private var hasWon = false
-  private var mustRepeat = false
-  private var evicted: [RESPValue] = []
+  /// Another one has won, whose id is the answer.
+  private var isFollowing = false
+  private var isEnrolled = false
   private(set) var pendingDenials: [PendingDenial] = []
 
-  init(
-    _ target: SessionTarget, _ context: SessionContext, new: SessionID, sealNonces: [[UInt8]],
-    nonce: [UInt8], epoch: [UInt8], graceMilliseconds: Int64, _ options: LoginOptions,
-    _ condition: WriteCondition, data: StoredData?, loginNonce: [UInt8]?
-  ) {
+  init(_ target: SessionTarget, _ context: SessionContext, new: SessionTarget, _ request: Request) {
+    flow = Flow(context)
     followed = target
-    self.context = context
     self.new = new
-    self.sealNonces = sealNonces
-    self.nonce = nonce
-    self.epoch = epoch
-    self.graceMilliseconds = graceMilliseconds
-    self.options = options
-    self.condition = condition
-    self.data = data
-    self.loginNonce = loginNonce
+    self.request = request
   }
 
-  var target: SessionTarget? { followed }
-  var isLogin: Bool { loginNonce != nil }
+  /// Nil once the old id may be gone: the client must hear of the new one.
+  var target: SessionTarget? { isCommitting ? nil : followed }
+  var isLogin: Bool { request.loginNonce != nil }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { call() }
+  var remainder: (any SessionWork)? {
+    guard !isEnrolled, let copy, let enrolment = enrolment(of: copy) else { return nil }
+    return RegenerationRemainder(
+      flow: Flow(context), former: followed.stored, new: new.stored, enrolment: enrolment.replacing,
+      hasWon: hasWon)
+  }
 
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    guard let answer = ScriptAnswer(answer) else { return .unexpected }
-    switch phase {
-    case .regenerating: return regenerated(answer)
-    case .tidying(var walk):
-      guard walk.receivePage(answer) else { return .unexpected }
-      if let next = walk.next() {
-        phase = .tidying(walk)
-        return next
-      }
-      phase = .regenerating
-      isTidy = true
-      return call()
-    case .counting: return finish()
-    case .following: return foundSuccessor(answer)
+  mutating func begin() -> SessionStep {
+    if isFollowing { return askForSuccessor() }
+    // Another master may have the end of the old id, and not the copy.
+    if isCommitting, let copy { return prepare(copy) }
+    guard tries < Self.triesMax else { return giveUp(.contended) }
+    let names = [keys.session(followed.stored), keys.lock(followed.stored)]
+    let (condition, freezes) = (request.condition, tries > 0)
+    let arguments = [
+      request.options.address?.hexadecimal ?? [], condition.version.map { bytes($0) } ?? [],
+      condition.token, flag(freezes),
+    ]
+    return ask {
+      RedisCall(RegenerationScript.read, names, $0.arguments + arguments, freezes ? .aside : .read)
+    } then: {
+      $0.read($1)
     }
   }
 
-  /// The old id may be gone already: the client must hear of the new one, counted or not.
-  mutating func failed(_ word: ErrorWord?) -> SessionStep? {
-    guard hasWon else { return nil }
-    if case .counting = phase, word != .noMaster { return finish() }
-    return confirmed(false)
-  }
-
-  mutating func masterChanged() {
-    switch phase {
-    case .regenerating, .following: break
-    case .tidying(var walk):
-      walk.restart()
-      phase = .tidying(walk)
-    case .counting: mustRepeat = true
-    }
-  }
-
-  /// Another master may not have heard of the new id: it is told again, by the same nonce.
-  private mutating func finish() -> SessionStep {
-    guard mustRepeat else { return context.confirm }
-    (mustRepeat, isTidy, phase) = (false, false, .regenerating)
-    return call()
-  }
-
-  private mutating func regenerated(_ answer: ScriptAnswer) -> SessionStep {
+  private mutating func read(_ answer: ScriptAnswer) -> SessionStep {
     switch answer.word {
-    case .ok:
-      // Told to another master, it names the same ones again.
-      if !hasWon { evicted += answer.handles(1) }
-      hasWon = true
-      graceMilliseconds = min(max(0, answer.integer(0) ?? 0), graceMilliseconds)
-      guard let loginNonce else { return context.confirm }
-      phase = .counting
-      return .call(
-        StatisticsScript.login, keys: [],
-        context.loginArguments(options.user, "ok", nonce: loginNonce))
-    case .none: return .reply(.noSession)
+    case .ok: return SessionCopy(answer, request).map { prepare($0) } ?? .unexpected
+    case .none: return giveUp(.reply(.noSession))
     case .moved:
-      guard followed.follow(answer.bytes(0) ?? []) else { return .reply(.noSession) }
+      guard followed.follow(answer) else { return giveUp(.reply(.noSession)) }
       // A login is more than a new id: it happens to the successor, and ends its id at once. So do
       // new data, and what they depend on.
-      guard options.user.isEmpty, data == nil, condition.isEmpty else { return call() }
-      phase = .following
-      return askForSuccessor()
-    case .limit: return .reply(LoginOptions.limitReached)
-    case .more where answer[0] != .null:
-      evicted += answer.handles(0)
-      return call()
-    case .more where !isTidy:
-      var walk = IndexWalk(context, user: options.user, drops: true)
-      let step = walk.next()
-      phase = .tidying(walk)
-      return step ?? .unexpected
-    case .mismatch: return .reply(.bindingMismatch(hasAddress: true))
-    case .conflict: return .reply(.conflict(answer.integer(0) ?? 0))
-    case .lockLost: return .reply(.lockLost)
-    case .taken, .more: return .unexpected
+      guard request.options.user.isEmpty, request.data == nil, request.condition.isEmpty else {
+        return begin()
+      }
+      isFollowing = true
+      return discardCopy { $0.askForSuccessor() }
+    case .mismatch: return giveUp(.reply(.bindingMismatch(hasAddress: true)))
+    case .conflict: return giveUp(.reply(.conflict(answer.integer(0) ?? 0)))
+    case .lockLost: return giveUp(.reply(.lockLost))
+    case .limit, .taken, .more, .epoch, .wait: return .unexpected
     }
   }
 
-  private func askForSuccessor() -> SessionStep {
-    .call(
-      context.look(
-        at: followed, by: SessionScript.get, from: options.address, isSliding: false,
-        wantsData: false))
+  /// A session keeps its own epoch unless its user changes: a new id undoes no logout.
+  private mutating func prepare(_ copy: SessionCopy) -> SessionStep {
+    guard let user = copy.user, user != copy.formerUser else { return write(copy) }
+    return ensureEpoch(
+      of: user, candidate: request.epoch,
+      lifeMilliseconds: copy.absoluteMilliseconds - copy.nowMilliseconds, isUrgent: true
+    ) { work, epoch in work.write(copy.living(by: epoch)) }
+  }
+
+  /// A limit that refuses must be asked before the old id ends.
+  private mutating func write(_ copy: SessionCopy) -> SessionStep {
+    self.copy = copy
+    return run(copy.writing(new.stored, keys, mayBeKnown: isCommitting)) { work, _ in
+      guard work.request.options.isRejecting, !work.isCommitting,
+        let enrolment = work.enrolment(of: copy)
+      else { return work.commit(copy) }
+      return work.enrol(enrolment) { work, isAdmitted in
+        isAdmitted ? work.commit(copy) : work.giveUp(.reply(LoginOptions.limitReached))
+      }
+    }
+  }
+
+  private mutating func commit(_ copy: SessionCopy) -> SessionStep {
+    guard
+      let sealed = Seal.seal(new.id, under: followed.id, nonce: request.sealNonces[followed.hops])
+    else { return .unexpected }
+    isCommitting = true
+    let call = RedisCall(
+      RegenerationScript.commit, [keys.session(followed.stored), keys.lock(followed.stored)],
+      [
+        request.nonce, copy.stamp, bytes(copy.lockEndsMilliseconds), sealed,
+        bytes(copy.graceMilliseconds), context.tombstone, keys.formerLock(new.stored),
+      ])
+    return run(call) { work, answer in
+      work.hasWon = answer.word == .ok
+      if work.hasWon { return work.announce(copy) }
+      work.isCommitting = false
+      work.tries += 1
+      return work.begin()
+    }
+  }
+
+  /// Tells the indexes of the new id.
+  private mutating func announce(_ copy: SessionCopy) -> SessionStep {
+    var calls = context.deactivating([followed.stored])
+    calls.append(
+      context.activating(new.stored, at: copy.nowMilliseconds, until: copy.expiryMilliseconds))
+    if let former = copy.formerUser, former != copy.user {
+      calls += context.dropping(followed.member, of: former)
+    }
+    guard let enrolment = enrolment(of: copy) else {
+      return send(calls) { work, _ in work.finish() }
+    }
+    return enrol(enrolment.replacing, behind: calls) { work, _ in
+      work.isEnrolled = true
+      guard let nonce = work.request.loginNonce else { return work.finish() }
+      return work.countLogin(Login(user: enrolment.user, isGood: true, nonce: nonce)) { work, _ in
+        work.finish()
+      }
+    }
+  }
+
+  private func enrolment(of copy: SessionCopy) -> Enrolment? {
+    guard let user = copy.user else { return nil }
+    var enrolment = request.options.enrolment(
+      of: new.stored, copy.absoluteMilliseconds, nonce: request.nonce)
+    (enrolment.user, enrolment.former) = (user, followed.member)
+    return enrolment
+  }
+
+  // MARK: Another one has won
+
+  private mutating func giveUp(_ step: SessionStep) -> SessionStep {
+    if case .reply(let reply) = step { flow.outcome = reply }
+    return discardCopy { _ in step }
+  }
+
+  private mutating func discardCopy(then next: @escaping Next) -> SessionStep {
+    guard let user = copy.take().map(\.user) else { return next(&self) }
+    return send(context.discarding(new.stored, of: user)) { work, _ in next(&work) }
   }
 
   /// It may have been ended since, or have got another id in turn.
-  private mutating func foundSuccessor(_ answer: ScriptAnswer) -> SessionStep {
-    switch answer.word {
-    case .mismatch where options.address != nil:
-      return .reply(.bindingMismatch(hasAddress: true))
-    case .ok, .mismatch:
-      new = followed.id
-      return context.confirm
-    case .moved:
-      return followed.follow(answer.bytes(0) ?? []) ? askForSuccessor() : .reply(.noSession)
-    case .none: return .reply(.noSession)
-    case .conflict, .lockLost, .limit, .taken, .more: return .unexpected
+  private mutating func askForSuccessor() -> SessionStep {
+    let (context, stored, address) = (context, followed.stored, request.options.address)
+    return ask {
+      context.reading(.ttl, of: stored, $0, from: address, isSliding: false)
+    } then: {
+      $0.foundSuccessor($1)
     }
   }
 
-  mutating func confirmed(_ isConfirmed: Bool) -> SessionStep {
-    if !isConfirmed && hasWon {
+  private mutating func foundSuccessor(_ answer: ScriptAnswer) -> SessionStep {
+    switch answer.word {
+    case .mismatch where request.options.address != nil:
+      return .reply(.bindingMismatch(hasAddress: true))
+    case .ok, .mismatch:
+      new = followed
+      return finish()
+    case .moved: return followed.follow(answer) ? askForSuccessor() : .reply(.noSession)
+    case .none: return .reply(.noSession)
+    case .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: return .unexpected
+    }
+  }
+
+  // MARK: The answer
+
+  /// The old id is gone: the client must hear of the new one, counted or not.
+  mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
+    guard hasWon else { return flow.outcome.map { .reply($0) } }
+    return word == .noMaster ? answer(isConfirmed: false) : finish()
+  }
+
+  private mutating func finish() -> SessionStep { confirm { $0.answer(isConfirmed: $1) } }
+
+  private mutating func answer(isConfirmed: Bool) -> SessionStep {
+    if !isConfirmed, hasWon {
       pendingDenials = [
         PendingDenial(
-          members: [followed.member], delayMilliseconds: graceMilliseconds,
+          members: [followed.member], delayMilliseconds: copy?.graceMilliseconds ?? 0,
           hasPlainIDs: context.storesPlainIDs)
       ]
     }
-    let handle = SessionTarget(new, context.configuration.idStorage).handle
     return .reply(
       .fields([
-        .init("id", .bulk(new.text)), .init("won", .integer(hasWon ? 1 : 0)),
-        .init("state", Confirmation.value(isConfirmed)), .init("handle", .text(handle)),
-        .init("evicted", .array(evicted)),
+        .init("id", .bulk(new.id.text)), .init("won", .integer(hasWon ? 1 : 0)),
+        .init("state", Confirmation.value(isConfirmed)), .init("handle", .text(new.handle)),
+        .init("evicted", .array(flow.ended.handles)),
       ]))
   }
+}
 
-  private func call() -> SessionStep {
-    guard let sealed = Seal.seal(new, under: followed.id, nonce: sealNonces[followed.hops]) else {
-      return .unexpected
+extension Enrolment {
+  /// The same once the former id has ended.
+  fileprivate var replacing: Enrolment {
+    var enrolment = admitted
+    enrolment.isReplacing = true
+    return enrolment
+  }
+}
+
+/// The steps that a regeneration had no master for. A session that no index has is not among its
+/// user's devices, and a copy that nobody knows must not take one of the user's places.
+private struct RegenerationRemainder: Procedure {
+  var flow: Flow<Self>
+  let former: [UInt8]
+  let new: [UInt8]
+  let enrolment: Enrolment
+  let hasWon: Bool
+
+  mutating func begin() -> SessionStep {
+    guard !hasWon else { return finish() }
+    let fields = [bytes("nonce"), bytes("version")]
+    return send([.command("HMGET", movable: [keys.session(former)], fields)]) { work, replies in
+      let found = (replies[0].elements ?? []).map(\.bulk)
+      // Where nothing is left of the former id, the copy may be in use.
+      if found.first == work.enrolment.nonce || found.allSatisfy({ $0 == nil }) {
+        return work.finish()
+      }
+      return work.reply(
+        .value(.null), after: work.context.discarding(work.new, of: work.enrolment.user))
     }
-    let stored = new.stored(as: context.configuration.idStorage)
-    return .call(
-      SessionScript.regenerate,
-      keys: [context.keys.session(followed.stored), context.keys.session(stored)],
-      [
-        context.prefix, followed.stored, nonce, stored, sealed, bytes(graceMilliseconds),
-        options.user, epoch, context.tombstone,
-      ] + Binding.scriptArguments(options.binding) + changes)
   }
 
-  /// What else the login changes.
-  private var changes: [[UInt8]] {
-    [
-      options.idleSeconds.map { bytes($0 * 1000) } ?? [],
-      options.absoluteSeconds.map { bytes($0 * 1000) } ?? [], options.meta,
-      options.address.map { bytes($0.text) } ?? [],
-    ] + options.room + [
-      bytes(isTidy ? 1 : 0), context.perUserMax, bytes(data == nil ? 0 : 1),
-      data?.bytes ?? [], data?.expandedBytes.map { bytes($0) } ?? [],
-      condition.version.map { bytes($0) } ?? [], condition.token,
-      options.address?.hexadecimal ?? [],
-    ]
+  private mutating func finish() -> SessionStep {
+    enrol(enrolment) { _, _ in .reply(.value(.null)) }
   }
 }

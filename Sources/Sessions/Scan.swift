@@ -57,15 +57,9 @@ struct Scan: Sendable {
   mutating func next(nowMilliseconds: Int64) -> SessionStep {
     if lookedAt == 0 { begunMilliseconds = nowMilliseconds }
     guard database.isEmpty else {
-      return .call(
-        StatisticsScript.scan, keys: [], [database, cursor, pattern, bytes(batch)], isWrite: false)
+      return .call(RedisCall(KeyScript.scan, [], [database, cursor, pattern, bytes(batch)], .read))
     }
-    return .call(
-      RedisCall(
-        .command([
-          Array("SCAN".utf8), cursor, Array("MATCH".utf8), pattern, Array("COUNT".utf8),
-          bytes(batch),
-        ]), replay: .read, isWrite: false))
+    return .call(.command("SCAN", [cursor, bytes("MATCH"), pattern, bytes("COUNT"), bytes(batch)]))
   }
 
   /// The keys of a reply; nil for what is none.
@@ -114,6 +108,55 @@ struct Scan: Sendable {
     guard !isDone else { return }
     isStale = true
     restarts += 1
+  }
+}
+
+/// A command that goes through all keys.
+protocol ScanningProcedure: Procedure {
+  var scan: Scan { get set }
+  /// The command, for its errors.
+  var name: String { get }
+  /// Whether it needs no more keys.
+  var isEnough: Bool { get }
+  /// Deals with a batch of keys, and ends with ``scanOn()``.
+  mutating func visit(_ found: [[UInt8]]) -> SessionStep
+  /// There are no more keys.
+  mutating func finish() -> SessionStep
+}
+
+extension ScanningProcedure {
+  var isWalk: Bool { true }
+  var isEnough: Bool { false }
+
+  mutating func begin() -> SessionStep { beginScan() }
+
+  mutating func masterChanged() {
+    scan.restart()
+    flow.masterChanged()
+  }
+
+  mutating func beginScan() -> SessionStep {
+    carryOut(scan.start(nowMilliseconds: flow.nowMilliseconds))
+  }
+
+  /// Goes on to the next batch, at the scan's rate.
+  mutating func scanOn() -> SessionStep {
+    let step = scan.goOn(for: name, isEnough: isEnough, nowMilliseconds: flow.nowMilliseconds)
+    return step.map { carryOut($0) } ?? finish()
+  }
+
+  private mutating func carryOut(_ step: SessionStep) -> SessionStep {
+    switch step {
+    case .call(let call):
+      send([call]) { work, replies in
+        work.scan.receiveBatch(replies[0]).map { work.visit($0) } ?? .unexpected
+      }
+    case .pause(let milliseconds):
+      pause(milliseconds: milliseconds) {
+        $0.carryOut($0.scan.next(nowMilliseconds: $0.flow.nowMilliseconds))
+      }
+    case .confirm, .reply: step
+    }
   }
 }
 

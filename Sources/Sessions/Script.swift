@@ -13,9 +13,23 @@ public final class Script: Sendable, Hashable {
   /// `EVALSHA` and the digest, as a request has them behind its count.
   public let call: [UInt8]
 
+  /// The same for a Redis whose keys may have the former spelling (``KeyLayout``); nil: its keys
+  /// have only one.
+  public let inTransition: Script?
+
   /// A script with this text.
-  public init(_ name: String, _ source: String) {
+  public convenience init(_ name: String, _ source: String) {
+    self.init(name, source, inTransition: nil)
+  }
+
+  /// A script whose keys had no braces in earlier versions.
+  convenience init(movable name: String, _ source: String) {
+    self.init(name, source, inTransition: Script(name, LayoutScript.transition + source))
+  }
+
+  private init(_ name: String, _ source: String, inTransition: Script?) {
     self.name = name
+    self.inTransition = inTransition
     self.source = source
     digest = Array(source.utf8).withUnsafeBytes { Self.digest(of: $0) }
     var call: [UInt8] = []

@@ -143,12 +143,14 @@ public final class SessionCommand: Sendable {
       "Answers statistics. Days are YYYY-MM-DD, in UTC. FAILURES has the users and the addresses with "
         + "most failed logins (at most so many, where very many fail); DURATION is a sample."),
     SessionCommand(
-      .sweep, "[DRYRUN|REMOVE|REKEY [PLAIN]] [PATTERN p [DB n]] [RATE keys/s] [FOR s] [CURSOR c]",
+      .sweep,
+      "[DRYRUN|REMOVE|REKEY [PLAIN]|UPGRADE] [PATTERN p [DB n]] [RATE keys/s] [FOR s] [CURSOR c]",
       1...12,
       writes: true,
       "Looks for session keys without TTL; gives them the idle time, or removes or only counts them. "
         + "PATTERN replaces the sessions' own, and DB is where those keys are. Answers scanned, without TTL, changed, examples, cursor. "
         + "REKEY writes data anew that the present encryption key has not written, PLAIN unencrypted. "
+        + "UPGRADE gives the keys of earlier versions their present names, once no such daemon runs. "
         + "After FOR it ends, and CURSOR goes on there (0: it was everywhere; after a failover begin "
         + "anew)."),
     SessionCommand(

@@ -8,7 +8,6 @@ public final class SessionContext: Sendable {
   let keys: SessionKeys
   // As scripts are given them.
   let slidingPercent: [UInt8]
-  let database: [UInt8]
   let perUserMax: [UInt8]
   let erased: [UInt8]
   let tombstone: [UInt8]
@@ -18,7 +17,6 @@ public final class SessionContext: Sendable {
     self.configuration = configuration
     keys = SessionKeys(prefix: configuration.prefix)
     slidingPercent = bytes(configuration.slidingPercent)
-    database = bytes(configuration.database)
     perUserMax = bytes(configuration.perUserMax)
     erased = bytes(configuration.erasedMilliseconds)
     tombstone = bytes(configuration.tombstoneSeconds * 1000)
@@ -80,8 +78,6 @@ public final class SessionContext: Sendable {
   func nonce(_ random: inout some RandomNumberGenerator) -> [UInt8] {
     Hexadecimal.random(bytes: 8, &random)
   }
-
-  var prefix: [UInt8] { keys.prefix }
 
   func tooBig(_ data: [UInt8]) -> Refusal? {
     data.count <= configuration.dataBytesMax

@@ -3,7 +3,7 @@ import Glibc
 
 /// What a command has found out about a session.
 public struct SessionHint: Sendable, Equatable {
-  /// The session's stored id.
+  /// The session's stored id; empty: it is about no session.
   var stored: [UInt8]
   /// Whose it is; nil: nobody's, or unknown.
   var user: [UInt8]?
@@ -38,8 +38,19 @@ public struct GlobalEpoch: Sendable, Equatable {
 
   /// Nil: nobody has ended all sessions.
   var value: [UInt8]?
+  /// How keys are spelt, which is read along; nil: not known.
+  var layout: KeyLayout?
   /// When it was asked for; nil: never.
   var askedMilliseconds: Int64?
+
+  init() {}
+
+  /// From the values of both keys.
+  init(value: [UInt8]?, layout: [UInt8]?, askedMilliseconds: Int64) {
+    self.value = value
+    self.layout = layout.flatMap { KeyLayout(rawValue: String(decoding: $0, as: UTF8.self)) }
+    self.askedMilliseconds = askedMilliseconds
+  }
 
   func isFresh(at now: Int64) -> Bool {
     askedMilliseconds.map { now - $0 < Self.freshMilliseconds } ?? false
@@ -83,6 +94,11 @@ public struct SessionHints: Sendable {
   /// Nothing is known yet.
   public init() {}
 
+  /// A call of the queue of locks, as it finds keys in this Redis.
+  public func adapt(_ call: RedisCall, _ context: SessionContext) -> RedisCall {
+    globalEpoch.layout == .braces ? call : call.inTransition(context.keys)
+  }
+
   subscript(_ stored: [UInt8]) -> SessionHint? {
     let place = Self.place(stored)
     // Compared by memcmp: `==` looks at the bytes one by one.
@@ -95,12 +111,12 @@ public struct SessionHints: Sendable {
   /// Notes what was found out. Whatever an app wrote to Redis, a user's name is short.
   public mutating func learn(_ hint: SessionHint) {
     if let clock = hint.clock { self.clock = clock }
-    if hint.globalEpoch.askedMilliseconds ?? .min > globalEpoch.askedMilliseconds ?? .min {
+    if hint.globalEpoch.askedMilliseconds ?? .min >= globalEpoch.askedMilliseconds ?? .min {
       // All that lived by the former one may be gone.
       if hint.globalEpoch.value != globalEpoch.value { hints = [] }
       globalEpoch = hint.globalEpoch
     }
-    guard hint.globalEpoch.value == globalEpoch.value,
+    guard !hint.stored.isEmpty, hint.globalEpoch.value == globalEpoch.value,
       hint.user?.count ?? 0 <= PlainRead.userBytesMax
     else { return }
     if hints.isEmpty { hints = Array(repeating: nil, count: Self.places) }

@@ -23,7 +23,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   /// The error of a call that may have been executed, while another one is to find it out.
   private var doubt: String?
 
-  init(_ command: SessionCommand, _ work: any SessionWork) {
+  init(_ command: SessionCommand, _ work: consuming any SessionWork) {
     self.command = command
     self.work = work
   }
@@ -63,7 +63,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
       reader.packed = packed
       let work = try context.work(for: command, &reader, &random)
       try reader.finish()
-      return .operation(SessionOperation(command, work))
+      return .operation(SessionOperation(command, consume work))
     } catch {
       return .refused(.error(error.text))
     }
@@ -80,7 +80,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     return work.start(isFenced: isFenced, nowMilliseconds: nowMilliseconds)
   }
 
-  /// The reply to the next of the reads before the last call, as Redis sent it.
+  /// The reply to the next of the requests before the last call, as Redis sent it.
   public mutating func receivedLead(_ reply: UnsafeRawBufferPointer) { work.receivedLead(reply) }
 
   /// The reply to the last call. An error that says that the command was not executed is the
@@ -102,7 +102,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
       if case .reply? = step, let step { return step }
       return .reply(.error(doubt ?? text))
     }
-    if !isWhole, let step = work.failed(nil) { return step }
+    if !isWhole, let step = work.missedLead() { return step }
     return work.received(reply, nowMilliseconds: nowMilliseconds)
   }
 
@@ -121,9 +121,13 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   }
 
   /// The master's generation changed: a scan begins again at its next step, and counts each key
-  /// once; what was done in several steps is said again from the first one. The step under way goes
-  /// on: its call is to be sent (again).
+  /// once; what was done in several steps is said again from the first one. The call under way is
+  /// to be sent (again), unless it ``isOutdated``.
   public mutating func masterChanged() { work.masterChanged() }
+
+  /// Whether the call under way stands on steps that the present master may lack. It must not be
+  /// sent there: null in the place of its reply lets the command begin again.
+  public var isOutdated: Bool { work.isOutdated }
 
   /// The handle of the session that the command is about now (after a grace period's successor it
   /// is that one's): to be compared with handles denied on this host, before the first and each
@@ -136,6 +140,10 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   /// Its session was ended, which no replica has confirmed yet: what to answer; nil: Redis is to be
   /// asked why it ended, and whatever lives there is not given out.
   public mutating func deny() -> SessionReply? { work.asksWhyDenied() ? nil : denial }
+
+  /// Whether it is there to change something. Such a command does not begin under a fence, though
+  /// its first step may be a read, and is finished where its client leaves.
+  public var isChange: Bool { command.isWrite && command.kind != .get && command.kind != .sweep }
 
   /// Whether it goes through all keys: few of its kind may at a time.
   public var isWalk: Bool { work.isWalk }
@@ -175,7 +183,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     guard let answer = ScriptAnswer(reply) else { return false }
     return switch answer.word {
     case .ok, .more: false
-    case .none, .moved, .mismatch, .conflict, .lockLost, .limit, .taken: true
+    case .none, .moved, .mismatch, .conflict, .lockLost, .limit, .taken, .epoch, .wait: true
     }
   }
 

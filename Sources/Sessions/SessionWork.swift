@@ -16,9 +16,11 @@ protocol SessionWork: Sendable {
   /// What to do where a call was answered with an error; nil: the error is the client's. After
   /// `NOMASTER` no other call can be sent.
   ///
-  /// - Parameter word: The error's, where it is the daemon's own; nil also where reads before the
-  ///   call were not answered.
+  /// - Parameter word: The error's, where it is the daemon's own.
   mutating func failed(_ word: ErrorWord?) -> SessionStep?
+  /// What to do where the replies before that to the last call are missing, or another master's;
+  /// nil: that does not matter.
+  mutating func missedLead() -> SessionStep?
   /// Whether a replica has it.
   mutating func confirmed(_ isConfirmed: Bool) -> SessionStep
   /// A pause is over.
@@ -27,6 +29,8 @@ protocol SessionWork: Sendable {
   mutating func asksWhyDenied() -> Bool
   /// Another master: what a scan has seen so far means nothing there.
   mutating func masterChanged()
+  /// See ``SessionOperation/isOutdated``.
+  var isOutdated: Bool { get }
   /// The session that it is about now.
   var target: SessionTarget? { get }
   /// See ``SessionOperation/isWalk``.
@@ -46,10 +50,12 @@ extension SessionWork {
   mutating func receivedLead(_ reply: UnsafeRawBufferPointer) {}
   var learned: SessionHint? { nil }
   mutating func failed(_ word: ErrorWord?) -> SessionStep? { nil }
+  mutating func missedLead() -> SessionStep? { nil }
   mutating func confirmed(_ isConfirmed: Bool) -> SessionStep { .unexpected }
   mutating func resumed(nowMilliseconds: Int64) -> SessionStep { .unexpected }
   mutating func asksWhyDenied() -> Bool { false }
   mutating func masterChanged() {}
+  var isOutdated: Bool { false }
   var target: SessionTarget? { nil }
   var isWalk: Bool { false }
   var isLogin: Bool { false }
@@ -61,15 +67,20 @@ extension SessionWork {
 extension SessionStep {
   static let unexpected = SessionStep.reply(
     .error("ERR the session command got an answer it does not know"))
+  /// There is no master for the next step: "nothing was executed" would be untrue.
+  static let interrupted = SessionStep.reply(
+    .error("\(ErrorWord.uncertain) the master was lost in the middle of the command; send it again")
+  )
+  static let contended = SessionStep.reply(
+    .error("ERR others have changed the same sessions too often meanwhile; try again"))
+}
 
-  static func call(
-    _ script: Script, keys: [[UInt8]], _ arguments: [[UInt8]], isWrite: Bool = true
-  ) -> SessionStep {
-    .call(
-      RedisCall(
-        .script(script, keys: keys, arguments: arguments), replay: isWrite ? .guarded : .read,
-        isWrite: isWrite))
-  }
+/// Yes or no, as scripts take it.
+func flag(_ isSet: Bool) -> [UInt8] { [UInt8(ascii: isSet ? "1" : "0")] }
+
+extension RESPValue {
+  /// The bytes of a bulk string.
+  var bulk: [UInt8]? { if case .bulk(let bytes) = self { bytes } else { nil } }
 }
 
 /// Answers without Redis.
@@ -78,28 +89,6 @@ struct Settled: SessionWork {
 
   mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { .reply(reply) }
   mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep { .unexpected }
-}
-
-/// One call whose answer needs no more than another form.
-struct SingleCall: SessionWork {
-  let call: RedisCall
-  let translate: @Sendable (ScriptAnswer) -> SessionReply?
-
-  init(
-    _ script: Script, keys: [[UInt8]], _ arguments: [[UInt8]], isWrite: Bool = true,
-    _ translate: @escaping @Sendable (ScriptAnswer) -> SessionReply?
-  ) {
-    call = RedisCall(
-      .script(script, keys: keys, arguments: arguments), replay: isWrite ? .guarded : .read,
-      isWrite: isWrite)
-    self.translate = translate
-  }
-
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { .call(call) }
-
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    ScriptAnswer(answer).flatMap(translate).map { .reply($0) } ?? .unexpected
-  }
 }
 
 /// The session that a command names, and its successors within their grace.
@@ -129,6 +118,9 @@ struct SessionTarget: Sendable, Equatable {
     return true
   }
 
+  /// Goes to the successor that a script has named.
+  mutating func follow(_ answer: ScriptAnswer) -> Bool { follow(answer.bytes(0) ?? []) }
+
   var member: [UInt8] { IndexMember.session(stored) }
   var handle: String { IndexMember.handle(of: member) }
 }
@@ -146,7 +138,14 @@ struct ScriptAnswer {
     case limit = "LIMIT"
     case taken = "TAKEN"
     case more = "MORE"
+    /// The session does not fit the epochs that the script was given.
+    case epoch = "EPOCH"
+    /// The session is frozen.
+    case wait = "WAIT"
   }
+
+  /// An epoch has ended the session.
+  static let loggedOut = ScriptAnswer(.none, [.null, .text(SessionEnd.logout.rawValue)])
 
   let word: Word
   private let values: ArraySlice<RESPValue>
@@ -154,6 +153,10 @@ struct ScriptAnswer {
   init?(_ answer: RESPValue) {
     guard let elements = answer.elements, let word = elements.first?.text.flatMap(Word.init)
     else { return nil }
+    self.init(word, elements)
+  }
+
+  private init(_ word: Word, _ elements: [RESPValue]) {
     self.word = word
     values = elements.dropFirst()
   }
@@ -163,16 +166,10 @@ struct ScriptAnswer {
     place + 1 < values.endIndex ? values[place + 1] : .null
   }
 
-  func bytes(_ place: Int) -> [UInt8]? {
-    guard case .bulk(let bytes) = self[place] else { return nil }
-    return bytes
-  }
+  func bytes(_ place: Int) -> [UInt8]? { self[place].bulk }
 
   /// Within `RESPValue.clampedIntegerMax`.
   func integer(_ place: Int) -> Int64? { self[place].clampedInteger }
-
-  /// All integers behind the word, clamped likewise; what is none is left out.
-  var integers: [Int64] { values.compactMap(\.clampedInteger) }
 
   /// All values behind the word.
   var rest: [RESPValue] { Array(values) }

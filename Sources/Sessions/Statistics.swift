@@ -14,31 +14,15 @@ extension SessionContext {
       guard option == "IP" else { throw reader.unknown("IP") }
       address = try reader.address()
     }
-    return SingleCall(
-      StatisticsScript.login, keys: [],
-      loginArguments(user, outcome.lowercased(), from: address, nonce: nonce(&random))
-    ) { .map([("ok", $0[0]), ("fail", $0[1])]) }
-  }
-
-  /// As ``StatisticsScript/login`` takes them.
-  func loginArguments(
-    _ user: [UInt8], _ outcome: String, from address: Address? = nil, nonce: [UInt8]
-  ) -> [[UInt8]] {
-    [
-      prefix, user, bytes(outcome), nonce, bytes(configuration.countedUsersMax),
-      bytes(configuration.statisticsDays * 86_400_000), tombstone,
-      address.map { bytes($0.siteText) } ?? [],
-    ]
+    let login = Login(user: user, isGood: outcome == "OK", address: address, nonce: nonce(&random))
+    return SessionLogin(self, login)
   }
 
   func statistics(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
     switch reader.keyword(["LOGINS", "FAILURES", "ACTIVE", "DURATION", "USER"]) {
     case "LOGINS": return try logins(&reader)
     case "FAILURES": return try failures(&reader)
-    case "ACTIVE":
-      return SingleCall(StatisticsScript.active, keys: [keys.active], [prefix], isWrite: false) {
-        .map([("active", $0[0]), ("largest_user", $0[1] == .integer(0) ? .null : $0[1])])
-      }
+    case "ACTIVE": return ActiveCount(flow: Flow(self))
     case "DURATION":
       return SessionDurations(
         self,
@@ -60,13 +44,13 @@ extension SessionContext {
         "LOGINS takes two days as YYYY-MM-DD, the earlier one first, at most \(Day.rangeMax) days")
     }
     let days = (first.number...last.number).map { Day(number: $0).text }
-    return SingleCall(
-      StatisticsScript.logins, keys: days.map { keys.logins(on: $0) }, [], isWrite: false
-    ) { answer in
+    let fields = ["total:ok", "total:fail", "users"].map { bytes($0) }
+    return Question(self, days.map { .command("HMGET", [keys.logins(on: $0)] + fields) }) {
+      replies in
       .map(
-        days.enumerated().map { index, day in
+        zip(days, replies).map { day, reply in
           let counts = ["ok", "fail", "users"].enumerated().map { place, name in
-            RESPValue.Pair(key: .text(name), value: answer[index * 3 + place])
+            RESPValue.Pair(key: .text(name), value: reply.count(at: place))
           }
           return (day, .map(counts))
         })
@@ -86,19 +70,57 @@ extension SessionContext {
         of: option, in: 1...Int64(StatisticsScript.rankedMax), unit: "users and addresses")
     }
     let kinds = ["users", "addresses"]
-    return SingleCall(
-      StatisticsScript.failures, keys: kinds.map { keys.failures(of: $0, on: day.text) },
-      [prefix, bytes(count)], isWrite: false
-    ) { answer in
+    let range = [bytes(0), bytes(count - 1), bytes("WITHSCORES")]
+    let calls = kinds.map {
+      RedisCall.command("ZREVRANGE", [keys.failures(of: $0, on: day.text)] + range)
+    }
+    return Question(self, calls) { replies in
       .map(
-        kinds.enumerated().map { place, kind in
-          let words = answer[place].elements ?? []
+        zip(kinds, replies).map { kind, reply in
+          let words = reply.elements ?? []
           let rows = stride(from: 0, to: words.count - 1, by: 2).map { index in
             let number = words[index + 1].text.flatMap { Int64($0) } ?? 0
             return RESPValue.Pair(key: words[index], value: .integer(number))
           }
           return (kind, .map(rows))
         })
+    }
+  }
+}
+
+extension RESPValue {
+  /// A count in a reply of `HMGET`; 0 where there is none.
+  func count(at place: Int) -> RESPValue {
+    .integer(elements?.dropFirst(place).first?.clampedInteger ?? 0)
+  }
+}
+
+/// `SESSION.STATS ACTIVE`: sessions whose expiry is still to come, and how many sessions the user
+/// has who has most.
+struct ActiveCount: Procedure {
+  var flow: Flow<Self>
+
+  mutating func begin() -> SessionStep {
+    let calls = [
+      .command("ZRANGE", [keys.crowded, bytes(0), bytes(9)]),
+      RedisCall(StatisticsScript.active, [keys.active], [], .read),
+      // This one finds the layout out where nobody has yet.
+      .command("GET", movable: [keys.layout]),
+    ]
+    return readEpochs(of: nil, along: calls) { work, replies in
+      guard let active = ScriptAnswer(replies[1])?[0] else { return .unexpected }
+      let users = (replies[0].elements ?? []).prefix(10).compactMap(\.bulk)
+      let sizes = users.map {
+        RedisCall.command("ZCARD", movable: [work.keys.index(ofUser: $0)]).optional
+      }
+      return work.send(sizes) { _, sizes in
+        let most = sizes.compactMap(\.clampedInteger).max() ?? 0
+        return .reply(
+          .map([
+            ("active", active), ("largest_user", most > 0 ? .integer(most) : .null),
+            ("layout", replies[2]),
+          ]))
+      }
     }
   }
 }
@@ -154,56 +176,55 @@ struct Day: Sendable, Comparable {
 }
 
 /// `SESSION.STATS DURATION`: how long sessions have been in use, of a sample.
-struct SessionDurations: SessionWork {
-  var isWalk: Bool { true }
+struct SessionDurations: ScanningProcedure {
   /// It ends with so many sessions, or so many keys looked at: a client waits for it.
   static let sessionsMax = 10_000
   static let keysMax: Int64 = 50_000
   /// No session lives longer; a damaged one must not spoil the mean.
   static let durationMillisecondsMax = ArgumentReader.secondsMax * 1000
 
-  private let context: SessionContext
-  private var scan: Scan
+  var flow: Flow<Self>
+  var scan: Scan
   private var seen = CountedKeys()
-  private var isScanning = true
   private var durations: [Int64] = []
 
   init(_ context: SessionContext, scan: Scan) {
-    self.context = context
+    flow = Flow(context, beginsAgain: false)
     self.scan = scan
   }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep {
-    scan.start(nowMilliseconds: nowMilliseconds)
-  }
+  var name: String { "SESSION.STATS" }
+  var isEnough: Bool { durations.count >= Self.sessionsMax || scan.lookedAt >= Self.keysMax }
 
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    if isScanning {
-      guard let found = scan.receiveBatch(answer) else { return .unexpected }
-      let keys = found.filter { seen.insert($0) }
-      guard !keys.isEmpty else { return goOn(nowMilliseconds) }
-      isScanning = false
-      return .call(StatisticsScript.durations, keys: keys, [context.prefix], isWrite: false)
+  mutating func visit(_ found: [[UInt8]]) -> SessionStep {
+    let stored = found.compactMap { keys.stored(ofSession: $0) }.filter { seen.insert($0) }
+    guard !stored.isEmpty else { return scanOn() }
+    return knowEpochs(of: nil) { work in
+      let calls = stored.map {
+        RedisCall(
+          SessionScript.duration, [work.keys.session($0)], work.flow.epochs.arguments, .read)
+      }
+      return work.send(calls) {
+        $0.count($1.compactMap(ScriptAnswer.init).filter { $0.word == .ok })
+      }
     }
-    guard let answer = ScriptAnswer(answer) else { return .unexpected }
-    durations += answer.integers.map { min(max(0, $0), Self.durationMillisecondsMax) }
-    return goOn(nowMilliseconds)
   }
 
-  mutating func resumed(nowMilliseconds: Int64) -> SessionStep {
-    scan.next(nowMilliseconds: nowMilliseconds)
-  }
-
-  mutating func masterChanged() { scan.restart() }
-
-  private mutating func goOn(_ nowMilliseconds: Int64) -> SessionStep {
-    isScanning = true
-    let isEnough = durations.count >= Self.sessionsMax || scan.lookedAt >= Self.keysMax
-    if let step = scan.goOn(
-      for: "SESSION.STATS", isEnough: isEnough, nowMilliseconds: nowMilliseconds)
-    {
-      return step
+  /// A user's session counts if it has that user's epoch.
+  private mutating func count(_ sessions: [ScriptAnswer]) -> SessionStep {
+    let users = sessions.compactMap { $0.bytes(1) }
+    let calls = users.map { RedisCall.command("GET", movable: [keys.epoch(ofUser: $0)]).optional }
+    return send(calls) { work, replies in
+      var epochs = replies[...]
+      for session in sessions {
+        if session.bytes(1) != nil, epochs.popFirst()?.bulk ?? [] != session.bytes(2) { continue }
+        work.durations.append(min(max(0, session.integer(0) ?? 0), Self.durationMillisecondsMax))
+      }
+      return work.scanOn()
     }
+  }
+
+  mutating func finish() -> SessionStep {
     let sorted = durations.sorted()
     let mean = sorted.isEmpty ? 0 : sorted.reduce(0) { $0.addingClamped($1) } / Int64(sorted.count)
     let extent = scan.isDone ? "all sessions that a scan met" : "a part of the sessions"

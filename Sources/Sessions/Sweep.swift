@@ -3,6 +3,7 @@ import RESP
 
 extension SessionContext {
   func sweep(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+    if reader.keyword(["UPGRADE"]) != nil { return try upgrade(&reader) }
     var task: String?
     var pattern: [UInt8]?
     var rate = configuration.scanKeysPerSecond
@@ -63,95 +64,64 @@ extension SessionContext {
 }
 
 /// `SESSION.SWEEP`: each batch of keys is asked for its TTLs, and those without are mended.
-struct SessionSweep: SessionWork {
-  var isWalk: Bool { true }
+struct SessionSweep: ScanningProcedure {
   enum Mode: String {
     case dryRun = "found"
     case repair = "repaired"
     case remove = "removed"
   }
 
-  private enum Phase { case scanning, asking, mending }
-
   static let examplesMax = 20
 
-  private let context: SessionContext
+  var flow: Flow<Self>
+  var scan: Scan
   private let mode: Mode
-  private var scan: Scan
-  private var phase = Phase.scanning
-  private var batch: [[UInt8]] = []
   private var seen = CountedKeys()
   private var offenders = CountedKeys()
   private var scanned: Int64 = 0
   private var lasting: Int64 = 0
   private var mended: Int64 = 0
-  private var mendingNew: Int64 = 0
   private var examples: [RESPValue] = []
 
   init(_ context: SessionContext, mode: Mode, scan: Scan) {
-    self.context = context
+    flow = Flow(context, beginsAgain: false)
     self.mode = mode
     self.scan = scan
   }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep {
-    scan.start(nowMilliseconds: nowMilliseconds)
-  }
+  var name: String { "SESSION.SWEEP" }
 
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    switch phase {
-    case .scanning:
-      guard let found = scan.receiveBatch(answer) else { return .unexpected }
-      batch = found
-      for key in found where seen.insert(key) { scanned += 1 }
-      guard !batch.isEmpty else { return goOn(nowMilliseconds) }
-      phase = .asking
-      return .call(StatisticsScript.lasting, keys: batch, [scan.database], isWrite: false)
-    case .asking:
-      guard let places = ScriptAnswer(answer)?.integers else {
-        return .unexpected
-      }
-      return mend(
-        places.compactMap { batch.indices.contains(Int($0) - 1) ? batch[Int($0) - 1] : nil },
-        nowMilliseconds)
-    case .mending:
-      mended += mendingNew
-      return goOn(nowMilliseconds)
+  mutating func visit(_ found: [[UInt8]]) -> SessionStep {
+    for key in found where seen.insert(key) { scanned += 1 }
+    let database = scan.database
+    let calls: [RedisCall] = found.map {
+      database.isEmpty
+        ? .command("PTTL", [$0]) : RedisCall(KeyScript.lifetime, [$0], [database], .read)
     }
+    return send(calls) { $0.mend(zip(found, $1).filter { $1 == .integer(-1) }.map(\.0)) }
   }
 
-  mutating func resumed(nowMilliseconds: Int64) -> SessionStep {
-    scan.next(nowMilliseconds: nowMilliseconds)
-  }
-
-  mutating func masterChanged() { scan.restart() }
-
-  private mutating func mend(_ keys: [[UInt8]], _ nowMilliseconds: Int64) -> SessionStep {
-    mendingNew = 0
-    for key in keys where offenders.insert(key) {
-      lasting += 1
-      mendingNew += 1
-      if examples.count < Self.examplesMax {
-        examples.append(.text(Self.masked(key, foundBy: scan.pattern)))
-      }
+  private mutating func mend(_ keys: [[UInt8]]) -> SessionStep {
+    let new = keys.filter { offenders.insert($0) }
+    lasting += Int64(new.count)
+    examples += new.prefix(Self.examplesMax - examples.count).map {
+      .text(Self.masked($0, foundBy: scan.pattern))
     }
     let ttl: [UInt8]
     switch mode {
-    case .dryRun: return goOn(nowMilliseconds)
+    case .dryRun: return scanOn()
     case .repair: ttl = bytes(context.configuration.idleSeconds * 1000)
     case .remove: ttl = []
     }
-    guard !keys.isEmpty else { return goOn(nowMilliseconds) }
-    phase = .mending
     // To those alone that still have none: what it counts is what was found.
-    return .call(StatisticsScript.mend, keys: keys, [scan.database, ttl])
+    return send(keys.map { RedisCall(KeyScript.mend, [$0], [scan.database, ttl]) }) { work, _ in
+      work.mended += Int64(new.count)
+      return work.scanOn()
+    }
   }
 
-  private mutating func goOn(_ nowMilliseconds: Int64) -> SessionStep {
-    phase = .scanning
-    batch = []
-    if let step = scan.goOn(for: "SESSION.SWEEP", nowMilliseconds: nowMilliseconds) { return step }
-    return .reply(
+  mutating func finish() -> SessionStep {
+    .reply(
       .fields([
         .init("scanned", .integer(scanned)), .init("without_ttl", .integer(lasting)),
         .init(mode == .dryRun ? "changed" : mode.rawValue, .integer(mended)),

@@ -29,21 +29,9 @@ extension SessionContext {
       default: throw reader.unknown("CURSOR, COUNT")
       }
     }
-    return SingleCall(
-      UserScript.list, keys: [keys.index(ofUser: user), keys.attached(toUser: user)],
-      [
-        prefix, user, database, from, skip, bytes(min(count, Int64(Fragment.pageEntries))),
-        bytes(isAttached ? 1 : 0),
-      ], isWrite: false
-    ) { answer in
-      guard let cursor = answer[0].text, let rows = answer[1].elements else { return nil }
-      let names = ["handle", "created", "seen", "ttl", "ip", "meta"]
-      return .rows(
-        cursor: cursor,
-        rows.map { row in
-          zip(names, row.elements ?? []).map { SessionReply.Field($0, $1) }
-        })
-    }
+    return SessionList(
+      self, user: user, from: SessionList.Place(isAttached: isAttached, score: from, skip: skip),
+      count: Int(min(count, Int64(Fragment.pageEntries))))
   }
 
   func kill(
@@ -93,15 +81,10 @@ extension SessionContext {
       default: throw reader.unknown("IP, META")
       }
     }
-    return SingleCall(
-      UserScript.attach, keys: [keys.attached(toUser: user)],
-      [
-        prefix, user, database, erased, member, address.map { bytes($0.text) } ?? [], meta,
-        perUserMax,
-      ]
-    ) {
-      $0.word == .ok ? .value(.simple("OK")) : .noKey
-    }
+    let ip = address.map { bytes($0.text) } ?? []
+    return SessionAttach(
+      self, user: user, IndexEntry(member: member),
+      about: ip.isEmpty && meta.isEmpty ? nil : ip + bytes("\n") + meta)
   }
 
   /// A framework's own session key in the client's database, as an entry of a user's index.
@@ -116,176 +99,209 @@ extension SessionContext {
   }
 }
 
-/// `SESSION.KILL`: the handle is looked for page by page.
-struct SessionKill: SessionWork {
-  private let context: SessionContext
+/// `SESSION.LIST`: a page of the user's sessions. Behind them come the frameworks' keys.
+struct SessionList: Procedure {
+  /// Where a page begins: at a score, of whose entries some were seen.
+  struct Place {
+    var isAttached: Bool
+    var score = bytes("-inf")
+    var skip = bytes(0)
+  }
+
+  private typealias Row = [SessionReply.Field]
+
+  var flow: Flow<Self>
+  private let user: [UInt8]
+  private let first: Place
+  private let count: Int
+
+  init(_ context: SessionContext, user: [UInt8], from first: Place, count: Int) {
+    flow = Flow(context)
+    self.user = user
+    self.first = first
+    self.count = count
+  }
+
+  mutating func begin() -> SessionStep { list(count, from: first, behind: []) }
+
+  private mutating func list(_ count: Int, from place: Place, behind rows: [Row]) -> SessionStep {
+    let index = place.isAttached ? keys.attached(toUser: user) : keys.index(ofUser: user)
+    let call = RedisCall(UserScript.page, [index], [place.score, place.skip, bytes(count)], .read)
+    return run(call) { work, answer in
+      let (entries, rest) = (IndexEntry.all(in: answer[0]).prefix(count), answer[1].text)
+      return work.describe(Array(entries)) { work, found in
+        if let rest {
+          return .reply(.rows(cursor: rest + (place.isAttached ? "-k" : ""), rows + found))
+        }
+        guard !place.isAttached else { return .reply(.rows(cursor: "0", rows + found)) }
+        return work.list(count - entries.count, from: Place(isAttached: true), behind: found)
+      }
+    }
+  }
+
+  private mutating func describe(_ entries: [IndexEntry], then next: @escaping Then<[Row]>)
+    -> SessionStep
+  {
+    examine(entries, of: user, withDetails: true) { work, sightings in
+      let living = sightings.filter(\.isLiving)
+      let attached = living.filter { $0.entry.stored == nil }.map(\.entry.member)
+      let about = [work.keys.aboutAttached(toUser: work.user)] + attached
+      return work.send(attached.isEmpty ? [] : [.command("HMGET", about)]) { work, replies in
+        var notes = (replies.first?.elements ?? [])[...]
+        let rows = living.map {
+          Self.row($0, $0.entry.stored == nil ? notes.popFirst()?.bulk : nil)
+        }
+        return next(&work, rows)
+      }
+    }
+  }
+
+  /// - Parameter about: An attached key's address, a line feed, and its `META`.
+  private static func row(_ sighting: Sighting, _ about: [UInt8]?) -> Row {
+    let notes = (about ?? [])
+      .split(separator: UInt8(ascii: "\n"), maxSplits: 1, omittingEmptySubsequences: false)
+      .map { $0.isEmpty ? RESPValue.null : .bulk(Array($0)) }
+    let handle = RESPValue.text(IndexMember.handle(of: sighting.entry.member))
+    let values = [handle] + sighting.details + notes + [.null]
+    return zip(["handle", "created", "seen", "ttl", "ip", "meta"], values).map { .init($0, $1) }
+  }
+}
+
+/// `SESSION.ATTACH`.
+struct SessionAttach: Procedure {
+  var flow: Flow<Self>
+  private let user: [UInt8]
+  private let entry: IndexEntry
+  /// Its address, a line feed, and its `META`; nil: it has neither.
+  private let about: [UInt8]?
+
+  init(_ context: SessionContext, user: [UInt8], _ entry: IndexEntry, about: [UInt8]?) {
+    flow = Flow(context)
+    self.user = user
+    self.entry = entry
+    self.about = about
+  }
+
+  mutating func begin() -> SessionStep {
+    knowLayout { work in
+      work.examine([work.entry], of: work.user) {
+        $1.allSatisfy(\.isLiving) ? $0.attach() : .reply(.noKey)
+      }
+    }
+  }
+
+  private mutating func attach() -> SessionStep {
+    let describing = about.map {
+      RedisCall(UserScript.describe, [keys.aboutAttached(toUser: user)], [entry.member, $0])
+    }
+    // Earlier versions kept it in the index of sessions.
+    let others = context.dropping(entry.member, of: user) + (describing.map { [$0] } ?? [])
+    let call = RedisCall(
+      UserScript.attach, [keys.attached(toUser: user)], [entry.member, context.perUserMax])
+    return run(call, behind: others) { work, answer in
+      work.flow.outcome = .value(.simple("OK"))
+      let oldest = IndexEntry.all(in: answer[1]).filter { $0.member != work.entry.member }
+      return work.examine(oldest, of: work.user) { $0.trim($1, excess: answer.integer(0) ?? 0) }
+    }
+  }
+
+  /// Entries whose keys are gone go, a few at a time: a login a day must not pile up. Of too many
+  /// that live the oldest end.
+  private mutating func trim(_ oldest: [Sighting], excess: Int64) -> SessionStep {
+    let dead = oldest.filter { !$0.isLiving }.map(\.entry)
+    let living = oldest.filter(\.isLiving).prefix(Int(max(0, excess - Int64(dead.count))))
+    let ending = Ending(
+      user: user, index: keys.attached(toUser: user), why: .evicted, nonce: bytes(0))
+    return end(living.map(\.entry), ending, dropping: dead) { _, _ in .reply(.value(.simple("OK")))
+    }
+  }
+}
+
+/// `SESSION.KILL`: the handle is looked for page by page, among sessions and then attached keys.
+struct SessionKill: Procedure {
+  var flow: Flow<Self>
   private let user: [UInt8]
   private let nonce: [UInt8]
   private let handle: [UInt8]
-  /// Which of the user's two indexes, and where in it.
-  private var place = bytes(1)
-  private var cursor = bytes(0)
-  /// The answer that is due is another master's: a cursor means nothing there.
-  private var isStale = false
+  private var pages = 0
+  /// What was found alive.
   private var member: [UInt8]?
   private(set) var pendingDenials: [PendingDenial] = []
 
   init(_ context: SessionContext, user: [UInt8], nonce: [UInt8], handle: [UInt8]) {
-    self.context = context
+    flow = Flow(context)
     self.user = user
     self.nonce = nonce
     self.handle = handle
   }
 
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { call() }
+  mutating func begin() -> SessionStep {
+    member == nil ? find(in: [keys.index(ofUser: user), keys.attached(toUser: user)]) : finish()
+  }
 
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    guard let answer = ScriptAnswer(answer) else { return .unexpected }
-    if isStale, answer.bytes(1) == nil || answer.word == .more {
-      (isStale, place, cursor) = (false, bytes(1), bytes(0))
-      return call()
-    }
-    switch answer.word {
-    case .ok:
-      member = answer.bytes(1)
-      return context.confirm
-    case .more:
-      place = bytes(answer.integer(0) ?? 2)
-      cursor = answer.bytes(1) ?? bytes(0)
-      return call()
-    case .none, .moved, .mismatch, .conflict, .lockLost, .limit, .taken: return .unexpected
+  private mutating func find(in indexes: [[UInt8]], from cursor: [UInt8] = bytes(0)) -> SessionStep
+  {
+    guard let index = indexes.first, pages < Self.pagesMax else { return finish() }
+    pages += 1
+    return run(RedisCall(UserScript.find, [index], [handle, cursor], .read)) { work, answer in
+      let found = IndexEntry.all(in: answer[0])
+      guard found.isEmpty else { return work.examine(found, of: work.user) { $0.kill($1, index) } }
+      guard let next = answer.bytes(1) else { return .unexpected }
+      return work.find(in: next == bytes(0) ? Array(indexes.dropFirst()) : indexes, from: next)
     }
   }
 
-  mutating func masterChanged() { isStale = true }
-
-  mutating func confirmed(_ isConfirmed: Bool) -> SessionStep {
-    if !isConfirmed, let member {
-      pendingDenials = [PendingDenial(members: [member], hasPlainIDs: context.storesPlainIDs)]
+  private mutating func kill(_ found: [Sighting], _ index: [UInt8]) -> SessionStep {
+    let living = found.filter(\.isLiving).map(\.entry)
+    member = living.first?.member
+    let ending = Ending(user: user, index: index, why: .killed, nonce: nonce)
+    return end(living, ending, dropping: found.filter { !$0.isLiving }.map(\.entry)) { work, _ in
+      work.finish()
     }
-    return .reply(Confirmation.reply(count: member == nil ? 0 : 1, isConfirmed: isConfirmed))
   }
 
-  private func call() -> SessionStep {
-    .call(
-      UserScript.kill,
-      keys: [context.keys.index(ofUser: user), context.keys.attached(toUser: user)],
-      [
-        context.prefix, user, context.database, context.erased, handle, nonce, context.tombstone,
-        place, cursor,
-      ])
+  mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
+    word == .noMaster && !flow.ended.all.isEmpty ? answer(isConfirmed: false) : nil
+  }
+
+  private mutating func finish() -> SessionStep { confirm { $0.answer(isConfirmed: $1) } }
+
+  private mutating func answer(isConfirmed: Bool) -> SessionStep {
+    let ended = flow.ended.all
+    if !isConfirmed, !ended.isEmpty {
+      pendingDenials = [PendingDenial(members: ended, hasPlainIDs: context.storesPlainIDs)]
+    }
+    return .reply(Confirmation.reply(count: Int64(ended.count), isConfirmed: isConfirmed))
   }
 }
 
-/// `SESSION.LOGOUTALL`. A new epoch ends all sessions at once; frameworks' keys are deleted one
-/// after another, and before the answer.
-struct UserLogout: SessionWork {
-  /// So many pages of frameworks' keys: more than a user can have (`sessions.perUserMax`).
-  private static let pagesMax = 2_000_000 / Fragment.endedEntries
-
-  private let context: SessionContext
+/// `SESSION.STATS USER`.
+struct UserCount: Procedure {
+  var flow: Flow<Self>
   private let user: [UInt8]
-  private let nonce: [UInt8]
-  private var except: SessionTarget?
-  /// The framework's key that is kept.
-  private let spared: [UInt8]
-  private var isDetaching = false
-  /// Another master may not have heard of the new epoch.
-  private var mustRepeat = false
-  private var repeats = 0
-  private var pages = 0
-  private var count: Int64 = 0
-  /// Ended sessions that still lie there.
-  private var left: Int64 = 0
-  private var denial = PendingDenial(members: [])
-  private(set) var pendingDenials: [PendingDenial] = []
 
-  init(
-    _ context: SessionContext, user: [UInt8], nonce: [UInt8], except: SessionTarget?,
-    spared: [UInt8]
-  ) {
-    self.context = context
+  init(_ context: SessionContext, user: [UInt8]) {
+    flow = Flow(context)
     self.user = user
-    self.nonce = nonce
-    self.except = except
-    self.spared = spared
-    denial.hasPlainIDs = context.storesPlainIDs
   }
 
-  var remainder: (any SessionWork)? { left > 0 ? IndexTidy(context, user: user) : nil }
-
-  mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { call() }
-
-  mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    guard let answer = ScriptAnswer(answer) else { return .unexpected }
-    switch answer.word {
-    case .ok where isDetaching:
-      addEnded(answer, membersFrom: 2)
-      return (answer.integer(1) ?? 0) > 0 && pages < Self.pagesMax ? detach() : finish()
-    case .ok:
-      addEnded(answer, membersFrom: 4)
-      left = max(0, answer.integer(1) ?? 0)
-      count = count.addingClamped(left)
-      if let former = answer.bytes(2), !former.isEmpty {
-        denial.epoch = PendingDenial.Epoch(
-          user: user, former: former, current: nonce, spared: except?.stored ?? [])
+  mutating func begin() -> SessionStep {
+    walkSessions(of: user, tidies: false) { work, tally in
+      work.readDay { work, day, _ in
+        let words = [
+          work.keys.logins(on: day.text), bytes("ok:") + work.user, bytes("fail:") + work.user,
+        ]
+        return work.send([.command("HMGET", words)]) { .reply(Self.reply(tally, logins: $1[0])) }
       }
-      return answer.integer(3) == 1 ? detach() : context.confirm
-    case .moved:
-      if except?.follow(answer.bytes(0) ?? []) != true { except = nil }
-      return call()
-    case .none, .mismatch, .conflict, .lockLost, .limit, .taken, .more: return .unexpected
     }
   }
 
-  mutating func failed(_ word: ErrorWord?) -> SessionStep? {
-    word == .noMaster && (isDetaching || repeats > 0) ? Confirmation.interrupted : nil
-  }
-
-  mutating func masterChanged() { mustRepeat = isDetaching }
-
-  /// Nonces make the repeat answer what the first run did, so it is all counted anew.
-  private mutating func finish() -> SessionStep {
-    guard mustRepeat, repeats < Scan.restartsMax else { return context.confirm }
-    (mustRepeat, isDetaching, pages, count, left, denial.members) = (false, false, 0, 0, 0, [])
-    repeats += 1
-    return call()
-  }
-
-  mutating func confirmed(_ isConfirmed: Bool) -> SessionStep {
-    if !isConfirmed && (denial.epoch != nil || !denial.members.isEmpty) {
-      pendingDenials = [denial]
-    }
-    return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
-  }
-
-  private mutating func addEnded(_ answer: ScriptAnswer, membersFrom place: Int) {
-    count = count.addingClamped(max(0, answer.integer(0) ?? 0))
-    denial.members += answer.rest.dropFirst(place).compactMap { value in
-      guard case .bulk(let member) = value else { return nil }
-      return member
-    }
-  }
-
-  private func call() -> SessionStep {
-    .call(
-      UserScript.logoutAll,
-      keys: [context.keys.index(ofUser: user), context.keys.attached(toUser: user)],
-      [
-        context.prefix, user, context.database, context.erased, nonce, context.tombstone,
-        except?.stored ?? [], spared,
-      ])
-  }
-
-  private mutating func detach() -> SessionStep {
-    isDetaching = true
-    pages += 1
-    return .call(
-      UserScript.detachAll, keys: [context.keys.attached(toUser: user)],
-      [
-        context.prefix, user, context.database, context.erased, nonce + bytes(pages),
-        context.tombstone, spared,
-      ])
+  private static func reply(_ tally: IndexTally, logins: RESPValue) -> SessionReply {
+    .map([
+      ("sessions", .integer(tally.count)),
+      ("seen", tally.seenMilliseconds > 0 ? .integer(tally.seenMilliseconds) : .null),
+      ("logins_ok_today", logins.count(at: 0)), ("logins_fail_today", logins.count(at: 1)),
+    ])
   }
 }
 

@@ -70,7 +70,7 @@ extension SessionReply {
 /// Nearly always the session was read or written here before. Then Redis has little to do: the same
 /// data are only compared, and others are written by a short script if the version is still the one
 /// that is known. ``SessionScript/set`` decides all else.
-struct SessionSet: SessionWork {
+struct SessionSet: Procedure {
   /// Eight letters: a session keeps the nonces of its last writes. No letter has a meaning in Lua's
   /// patterns.
   static func nonce(_ random: inout some RandomNumberGenerator) -> [UInt8] {
@@ -83,12 +83,13 @@ struct SessionSet: SessionWork {
 
   private enum Stage {
     case comparing(PlainRead)
-    case writing(SessionHint, SessionHint.Content)
+    /// The short script writes. `awaitsEpochs`: until a read right before it finds them unchanged.
+    case writing(SessionHint, SessionHint.Content, awaitsEpochs: Bool)
     case script
   }
 
+  var flow: Flow<Self>
   private var followed: SessionTarget
-  private let context: SessionContext
   private let nonce: [UInt8]
   private let data: StoredData
   /// Made once: it takes a look at each byte.
@@ -100,16 +101,15 @@ struct SessionSet: SessionWork {
   private let slides: Bool
   private var stage = Stage.script
   private var known: SessionHint?
-  private var globalEpoch = GlobalEpoch()
   private var beganMilliseconds: Int64 = 0
-  private(set) var learned: SessionHint?
+  private var hint: SessionHint?
 
   init(
     _ target: SessionTarget, _ context: SessionContext, nonce: [UInt8], _ data: StoredData,
     version: Int64?, token: [UInt8], slides: Bool
   ) {
     followed = target
-    self.context = context
+    flow = Flow(context, beginsAgain: false)
     self.nonce = nonce
     self.data = data
     digest = data.digest
@@ -119,21 +119,24 @@ struct SessionSet: SessionWork {
   }
 
   var target: SessionTarget? { followed }
+  var learned: SessionHint? { if case .script = stage { hint ?? flow.epochs.hint } else { hint } }
 
   mutating func expect(_ hints: SessionHints) {
     known = hints[followed.stored]
-    globalEpoch = hints.globalEpoch
+    flow.epochs = Epochs(user: known?.user, global: hints.globalEpoch)
   }
 
   mutating func start(isFenced: Bool, nowMilliseconds now: Int64) -> SessionStep {
     beganMilliseconds = now
-    guard followed.hops == 0, let known, let content = known.content else { return runScript() }
+    let global = flow.epochs.global
+    guard followed.hops == 0, let known, let content = known.content, global.layout == .braces
+    else { return runScript(now) }
     if content.digest == digest, token.isEmpty {
       let read = PlainRead(
         slides: slides, slidingPercent: context.configuration.slidingPercent,
-        known: known, globalEpoch: globalEpoch, nowMilliseconds: now)
+        known: known, globalEpoch: global, nowMilliseconds: now)
       stage = .comparing(read)
-      var call = read.call(followed.stored, context.keys)
+      var call = read.call(followed.stored, keys)
       call.acknowledgesWrite = true
       return .call(call)
     }
@@ -141,21 +144,41 @@ struct SessionSet: SessionWork {
       content.version < WriteCondition.versionMax, !slides || now < content.slidesMilliseconds,
       // Redis would have to be asked whether the session was packed, to take the mark away.
       !content.isPacked || data.expandedBytes != nil
-    else { return runScript() }
-    stage = .writing(known, content)
-    return write(known.user, content)
+    else { return runScript(now) }
+    let awaitsEpochs = known.user != nil || !global.isFresh(at: now)
+    stage = .writing(known, content, awaitsEpochs: awaitsEpochs)
+    guard awaitsEpochs else { return .call(writing(content)) }
+    let epochs = flow.epochs.call(keys, withGlobal: !global.isFresh(at: now))
+    return .call(RedisCall(together: [epochs, writing(content)]))
   }
 
   mutating func receivedLead(_ reply: UnsafeRawBufferPointer) {
-    guard case .comparing(var read) = stage else { return }
-    read.receiveLead(reply)
-    stage = .comparing(read)
+    switch stage {
+    case .comparing(var read):
+      read.receiveLead(reply)
+      stage = .comparing(read)
+    case .writing(let known, let content, awaitsEpochs: true):
+      let isFresh = flow.epochs.global.isFresh(at: beganMilliseconds)
+      guard let value = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?.value,
+        flow.epochs.receive(value, withGlobal: !isFresh, askedMilliseconds: beganMilliseconds),
+        flow.epochs.ofUser == content.epoch, flow.epochs.global.value == known.globalEpoch.value
+      else { return }
+      stage = .writing(known, content, awaitsEpochs: false)
+    case .writing: break
+    case .script: take(lead: reply)
+    }
   }
 
   /// Whatever is wrong, the script says it as it is; but what was written needs no second look.
   mutating func failed(_ word: ErrorWord?) -> SessionStep? {
+    if case .script = stage { return take(error: word) }
+    return word?.wasExecuted == .yes ? nil : missedLead()
+  }
+
+  mutating func missedLead() -> SessionStep? {
     if case .script = stage { return nil }
-    return word?.wasExecuted == .yes ? nil : runScript()
+    flow.epochs.forget()
+    return runScript(beganMilliseconds)
   }
 
   mutating func received(_ answer: RESPValue, nowMilliseconds now: Int64) -> SessionStep {
@@ -163,96 +186,95 @@ struct SessionSet: SessionWork {
     case .comparing(let read):
       guard case .living(let living, let ttl) = read.finding(ttl: answer), living.data == data,
         version ?? living.version == living.version
-      else { return runScript() }
-      learned = read.hint(
+      else {
+        flow.epochs = read.epochs
+        return runScript(now)
+      }
+      hint = read.hint(
         followed.stored, living, ttlMilliseconds: ttl, nowMilliseconds: now, known: known,
-        globalEpoch)
+        flow.epochs.global)
       return .reply(.value(.integer(living.version)))
-    case .writing(var hint, var content):
-      guard answer == .integer(1) else { return runScript() }
+    case .writing(var known, var content, let awaitsEpochs):
+      guard answer == .integer(1), !awaitsEpochs else { return runScript(now) }
       content.version += 1
       content.digest = digest
       content.isPacked = data.expandedBytes != nil
-      hint.content = content
-      hint.globalEpoch = globalEpoch
-      if !globalEpoch.isFresh(at: beganMilliseconds) {
-        hint.globalEpoch.askedMilliseconds = beganMilliseconds
-      }
-      learned = hint
+      known.content = content
+      known.globalEpoch = flow.epochs.global
+      hint = known
       return .reply(.value(.integer(content.version)))
-    case .script: return scriptAnswered(answer, now)
+    case .script: return take(answer, nowMilliseconds: now)
     }
   }
 
-  private mutating func scriptAnswered(_ answer: RESPValue, _ now: Int64) -> SessionStep {
-    guard let answer = ScriptAnswer(answer) else { return .unexpected }
-    switch answer.word {
-    case .ok:
-      learn(answer, now)
-      return .reply(.value(answer[0]))
-    case .none: return .reply(.noSession)
-    case .moved: return followed.follow(answer.bytes(0) ?? []) ? runScript() : .reply(.noSession)
-    case .conflict: return .reply(.conflict(answer.integer(0) ?? 0))
-    case .lockLost: return .reply(.lockLost)
-    case .mismatch, .limit, .taken, .more: return .unexpected
-    }
-  }
-
-  /// What was written by an earlier run of the script may have changed since: it says no more than
-  /// the version then.
-  private mutating func learn(_ answer: ScriptAnswer, _ now: Int64) {
-    guard let version = answer.integer(0), let rest = answer.integer(3),
-      let idle = answer.integer(4)
-    else { return }
-    learned = SessionHint(
-      stored: followed.stored, user: answer.bytes(1),
-      content: SessionHint.Content(
-        version: version, digest: digest, isPacked: data.expandedBytes != nil,
-        idleMilliseconds: idle, epoch: answer.bytes(2), slidesMilliseconds: now.addingClamped(rest)),
-      globalEpoch: GlobalEpoch(value: answer.bytes(5), askedMilliseconds: beganMilliseconds))
-  }
-
-  // MARK: Calls
-
-  private mutating func runScript() -> SessionStep {
-    stage = .script
-    return .call(
-      SessionScript.set,
-      keys: [context.keys.session(followed.stored), context.keys.lock(followed.stored)],
-      [
-        context.prefix, followed.stored, nonce, data.bytes,
-        data.expandedBytes.map { bytes($0) } ?? [], version.map { bytes($0) } ?? [], token,
-        bytes(slides ? 0 : 1), context.slidingPercent,
-      ])
-  }
-
-  private func write(_ user: [UInt8]?, _ content: SessionHint.Content) -> SessionStep {
-    var keys = [context.keys.session(followed.stored)]
+  private func writing(_ content: SessionHint.Content) -> RedisCall {
+    var names = [keys.session(followed.stored)]
     var expected = [Self.text(of: content.version, isPacked: content.isPacked)]
-    if let user {
-      keys.append(context.keys.epoch(ofUser: user))
-      expected.append(content.epoch ?? [])
-    }
     if !token.isEmpty {
-      keys.append(context.keys.lock(followed.stored))
+      names.append(keys.lock(followed.stored))
       expected.append(token)
-    }
-    if !globalEpoch.isFresh(at: beganMilliseconds) {
-      keys.append(context.keys.globalEpoch)
-      expected.append(globalEpoch.value ?? [])
     }
     let version = content.version + 1
     let size = data.expandedBytes.map { [bytes("size"), bytes($0)] } ?? []
-    return .call(
-      SessionScript.write, keys: keys,
+    return RedisCall(
+      SessionScript.write, names,
       expected + [
         bytes("w\(version % 8)"), nonce + bytes(":\(version)"),
         Self.text(of: version, isPacked: !size.isEmpty), data.bytes,
       ] + size)
   }
 
+  // MARK: By the long script
+
+  private mutating func runScript(_ now: Int64) -> SessionStep {
+    stage = .script
+    return begin(nowMilliseconds: now)
+  }
+
+  mutating func begin() -> SessionStep {
+    let names = [keys.session(followed.stored), keys.lock(followed.stored)]
+    let arguments = [
+      nonce, data.bytes, data.expandedBytes.map { bytes($0) } ?? [],
+      version.map { bytes($0) } ?? [], token, flag(!slides), context.slidingPercent,
+    ]
+    return ask {
+      RedisCall(SessionScript.set, names, $0.arguments + arguments)
+    } then: {
+      $0.scriptAnswered($1)
+    }
+  }
+
+  private mutating func scriptAnswered(_ answer: ScriptAnswer) -> SessionStep {
+    switch answer.word {
+    case .ok:
+      learn(answer)
+      return reply(.value(answer[0]), after: activating(followed.stored, after: answer))
+    case .none: return .reply(.noSession)
+    case .moved: return followed.follow(answer) ? begin() : .reply(.noSession)
+    case .conflict: return .reply(.conflict(answer.integer(0) ?? 0))
+    case .lockLost: return .reply(.lockLost)
+    case .mismatch, .limit, .taken, .more, .epoch, .wait: return .unexpected
+    }
+  }
+
+  /// What was written by an earlier run of the script may have changed since: it says no more than
+  /// the version then.
+  private mutating func learn(_ answer: ScriptAnswer) {
+    guard let version = answer.integer(0), let rest = answer.integer(2),
+      let idle = answer.integer(3)
+    else { return }
+    let user = answer.bytes(1)
+    hint = SessionHint(
+      stored: followed.stored, user: user,
+      content: SessionHint.Content(
+        version: version, digest: digest, isPacked: data.expandedBytes != nil,
+        idleMilliseconds: idle, epoch: user == nil ? nil : flow.epochs.ofUser,
+        slidesMilliseconds: flow.nowMilliseconds.addingClamped(rest)),
+      globalEpoch: flow.epochs.global)
+  }
+
   /// As ``SessionScript/write`` has it.
-  private static func text(of version: Int64, isPacked: Bool) -> [UInt8] {
+  static func text(of version: Int64, isPacked: Bool) -> [UInt8] {
     bytes(isPacked ? "0\(version)" : "\(version)")
   }
 }

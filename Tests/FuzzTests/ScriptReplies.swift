@@ -26,48 +26,57 @@ enum ScriptReplies {
   /// By the digest that `EVALSHA` names.
   static let scripts = Dictionary(
     uniqueKeysWithValues: [
-      SessionScript.create, SessionScript.get, SessionScript.set, SessionScript.regenerate,
-      SessionScript.full, SessionScript.change,
-      SessionScript.destroy, SessionScript.bind, UserScript.detachAll, UserScript.list,
-      UserScript.kill,
-      UserScript.logoutAll, UserScript.retry, UserScript.attach, StatisticsScript.login,
-      StatisticsScript.logins, StatisticsScript.active, UserScript.page,
-      StatisticsScript.durations, StatisticsScript.lasting, StatisticsScript.mend,
-      LockScript.change,
-      LockScript.extend,
-    ].map { ($0.digest, $0) })
+      SessionScript.create, SessionScript.visit, SessionScript.discard, SessionScript.get,
+      SessionScript.set, SessionScript.change, SessionScript.destroy, SessionScript.bind,
+      SessionScript.peek, SessionScript.end, SessionScript.keep, SessionScript.duration,
+      RegenerationScript.read, RegenerationScript.copy, RegenerationScript.commit,
+      UserScript.epoch, UserScript.enrol, UserScript.claim, UserScript.drop, UserScript.page,
+      UserScript.find,
+      UserScript.logoutAll, UserScript.logoutEverybody, UserScript.logoutAgain, UserScript.attach,
+      UserScript.describe, KeyScript.lifetime, KeyScript.erase, KeyScript.fetch, KeyScript.mend,
+      StatisticsScript.login, StatisticsScript.active, StatisticsScript.activate,
+      LayoutScript.command, LayoutScript.move, LockScript.change, LockScript.extend,
+      LockScript.release,
+    ].flatMap { [$0, $0.inTransition] }.compactMap { $0 }.map { ($0.digest, $0) })
 
   /// As the scripts are loaded, so they are named.
   static let digests = Dictionary(
     uniqueKeysWithValues: scripts.values.map { ($0.source, $0.digest) })
 
-  /// Each form: a word, then `i` an integer, `s` a text, `n` nothing, `I` several integers, `S`
-  /// several texts, `R` rows, `M` the sealed successor. Without a word: data as a client of RESP2
-  /// reads them.
+  /// Each form: a word, then `i` an integer, `s` a text, `n` nothing, `I` several integers, `E`
+  /// entries of an index, `M` the sealed successor. Without a word: the reply of a plain command.
   private static let forms: [String: [String]] = [
-    "create": ["OK s", "OK s", "LIMIT", "TAKEN", "MORE", "NONE"],
-    "full": ["OK i i s n i s i i i i s s", "NONE evicted", "NONE s", "MISMATCH", "M"],
-    "change": ["OK i i", "NONE", "MISMATCH", "M"],
-    "get": ["s i n i n", "s i s i n", "OK i i s i i s", "OK i i s n i n", "NONE", "MISMATCH", "M"],
-    "set": ["OK i", "OK i", "NONE", "M", "CONFLICT i", "LOCKLOST"],
-    "regenerate": ["OK i s", "NONE", "M", "LIMIT", "MORE"],
-    "destroy": ["OK i", "M"],
+    "create": ["OK i i i", "OK i i i", "OK", "TAKEN"],
+    "change": ["OK i i s i I", "NONE", "MISMATCH", "M", "WAIT", "EPOCH s"],
+    "get": [
+      "OK i i s i i s I", "OK i i s n i s i i i i s s i", "NONE evicted", "NONE s", "MISMATCH", "M",
+      "EPOCH s", "EPOCH n",
+    ],
+    "set": ["OK i", "OK i s i i I", "NONE", "M", "CONFLICT i", "LOCKLOST", "WAIT", "EPOCH s"],
+    "read": ["OK i s E i i i i s i", "OK i s E i i i i n i", "NONE", "M", "CONFLICT i", "EPOCH s"],
+    "commit": ["OK", "OK", "CONFLICT"],
+    "destroy": ["OK", "NONE", "M", "EPOCH s"],
     "bind": ["OK", "NONE", "M"],
-    "list": ["OK s R"],
-    "kill": ["OK i", "OK i s", "MORE i s"],
-    "logoutall": ["OK i i s i S", "OK i i s 1", "M"],
-    "detachall": ["OK i i S"],
-    "retry": ["OK"],
-    "attach": ["OK", "NONE"],
-    "login": ["OK i i"],
-    "logins": ["OK I"],
+    "claim": ["OK", "NONE"],
+    "keep": ["OK s", "NONE", "M", "WAIT"],
+    "peek": ["OK i i", "OK i i i s s", "NONE n", "NONE regenerated", "EPOCH s"],
+    "end": ["OK lived", "OK spared", "OK s"],
+    "duration": ["OK i s s", "OK i n n", "NONE"],
+    "epoch": ["OK s"],
+    "enrol": ["OK i n", "OK i n", "OK i E", "LIMIT i E"],
+    "page": ["OK E s", "OK E n"],
+    "find": ["OK E 0", "OK n 0", "OK n s"],
+    "logoutall": ["OK s s E i", "OK s s E i", "CONFLICT"],
+    "logouteverybody": ["OK s"],
+    "attach": ["OK i E"],
+    "erase": ["OK i"],
+    "fetch": ["OK s i", "NONE"],
+    "login": ["OK i i", "MORE"],
     "active": ["OK i"],
-    "page": ["OK 0 i i i i", "OK 0 i i i i", "OK s i i i i"],
-    "durations": ["OK I"],
-    "lasting": ["OK I"],
-    "mend": ["OK"],
-    "lock": ["OK i s i i", "OK i s i i", "OK i", "NONE i i"],
-    "extend": ["OK i"],
+    "move": ["OK i"],
+    "command": ["s", "s", "n", "0 E"],
+    "lock": ["OK i s i i", "OK i s i i", "OK i", "NONE i i", "MORE lock:session:a i", "MORE s n"],
+    "extend": ["OK i", "MORE lock:session:a n"],
   ]
 
   /// `odd`: how many values in a hundred are odd ones.
@@ -75,8 +84,11 @@ enum ScriptReplies {
     to command: [String], odd: Double, _ random: inout SimulationRandom
   ) -> RESPValue? {
     guard command.count > 3, let script = scripts[command[1].lowercased()] else { return nil }
-    guard let forms = forms[script.name] else { return nil }
-    if command.count > 6, script.name == "lock", !random.chance(odd) {
+    if ["visit", "activate", "lifetime"].contains(script.name) {
+      return .integer(random.chance(odd) ? random.integer(odd: odd) : 1)
+    }
+    let forms = forms[script.name] ?? ["OK"]
+    if command.count > 7, script.name == "lock", !random.chance(odd) {
       return lock(command, &random)
     }
     let form = random.pick(forms)
@@ -86,7 +98,7 @@ enum ScriptReplies {
 
   /// A token that fits, or who holds it.
   private static func lock(_ command: [String], _ random: inout SimulationRandom) -> RESPValue {
-    let secret = command.count > 6 ? command[6] : ""
+    let secret = command[7]
     if secret.isEmpty { return .array([.text("OK"), .integer(1)]) }
     if random.chance(30) { return .array([.text("NONE"), .integer(0), .integer(500)]) }
     return .array([
@@ -97,10 +109,7 @@ enum ScriptReplies {
   private static func moved(
     _ command: [String], _ odd: Double, _ random: inout SimulationRandom
   ) -> RESPValue {
-    // Prefix and stored id are the first arguments behind the keys.
-    let keys = Int(command[2]) ?? 0
-    let place = 3 + keys + 1
-    let stored = place < command.count ? Array(command[place].utf8) : []
+    let stored = Array(SessionKeys.hashTag(of: Array(command[3].utf8)))
     let sealed = FuzzSessions.successors[stored]
     guard let sealed, !random.chance(odd) else {
       return .array([.text("MOVED"), .bulk(random.oddText())])
@@ -118,19 +127,13 @@ enum ScriptReplies {
     case "s": return [.bulk(random.chance(odd) ? random.oddText() : Array("text".utf8))]
     case "n": return [.null]
     case "I":
-      return (0..<random.number(0...12)).map { _ in .integer(random.integer(odd: odd)) }
-    case "S":
-      return (0..<random.number(0...4)).map { _ in
-        .bulk(random.chance(odd) ? random.oddText() : Array("s:0123456789abcdef".utf8))
+      return [.array((0..<random.number(0...3)).map { _ in .integer(random.integer(odd: odd)) })]
+    case "E":
+      let entries = (0..<random.number(0...4)).flatMap { _ -> [RESPValue] in
+        let member = random.pick(["s:0123456789abcdef", "s:fedcba9876543210", "k0:key", "user"])
+        return [.bulk(random.chance(odd) ? random.oddText() : Array(member.utf8)), .text("5")]
       }
-    case "R":
-      let rows = (0..<random.number(0...4)).map { _ in
-        RESPValue.array(
-          (0..<(random.chance(odd) ? random.number(0...9) : 6)).map { _ in
-            random.chance(50) ? .integer(random.integer(odd: odd)) : .text("x")
-          })
-      }
-      return [.array(rows)]
+      return [.array(entries)]
     default: return [.text(String(kind))]
     }
   }

@@ -285,6 +285,87 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// Redis too executes what it has read of a client that is gone.
+  @Test(arguments: [
+    "SESSION.DESTROY \(id)", "SESSION.SET \(id) \(String(repeating: "x", count: 900))",
+  ])
+  func aCommandIsFinishedWhereItsClientLeaves(_ command: String) {
+    let master = Self.master()
+    let rig = Rig.serving(master)
+    rig.send(rig.connect(), "SESSION.STATS LOGINS 2026-01-01 2026-01-01")
+    let client = rig.connect()
+    master.isHoldingReplies = true
+    rig.push(client, command)
+    rig.pump()
+    #expect(!master.log.contains { $0.hasPrefix("EVALSHA") }, "its first step is a read")
+    rig.leave(client)
+    #expect(rig.shard.statistics.clients == 1)
+    master.isHoldingReplies = false
+    rig.advance(500)
+    #expect(master.store.executed.contains { $0.hasPrefix("EVALSHA") })
+    #expect(!rig.shard.hasOwnWork)
+    rig.expectNothingHeld()
+  }
+
+  /// The next holder's write must not be overtaken by that of the one before.
+  @Test func locksOfAClientThatLeftStayUntilItsCommandIsFinished() throws {
+    let master = Self.master()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    rig.send(client, "SESSION.TOUCH \(Self.id)")
+    try #require(rig.shard.clients[client.id]).hasLocks = true
+    let usual = master.scriptAnswer
+    master.scriptAnswer = { _ in Array("*1\r\n$4\r\nWAIT\r\n".utf8) }
+    rig.push(client, "SESSION.SET \(Self.id) x")
+    rig.pump()
+    rig.leave(client)
+    rig.advance(300)
+    #expect(!rig.shard.exits.isEmpty)
+    master.scriptAnswer = usual
+    rig.advance(300)
+    #expect(rig.shard.exits.isEmpty)
+    rig.expectNothingHeld()
+  }
+
+  /// The next master may lack the steps before it.
+  @Test(arguments: [false, true]) func aLaterStepIsNotSentToTheNextMaster(isSent: Bool) {
+    let old = Self.master()
+    let rig = Rig.serving(old)
+    let client = rig.connect()
+    rig.send(client, "SESSION.DESTROY \(Self.id)")
+    old.fault = { line, _ in
+      if !isSent, line.hasPrefix("EVALSHA") { rig.fence() }
+      return line.hasPrefix("ZREM") ? .bytes([], isLast: false) : nil
+    }
+    rig.push(client, "SESSION.DESTROY \(Self.id)")
+    rig.pump()
+    let next = Self.master()
+    rig.serve(next)
+    rig.advance(500)
+    let names = next.log.map { $0.prefix { $0 != " " } }.filter {
+      ["EVALSHA", "ZREM"].contains($0)
+    }
+    #expect(names.first == "EVALSHA" && names.last == "ZREM")
+    #expect(client.replies() == ["[:1 confirmed]"])
+    rig.expectNothingHeld()
+  }
+
+  @Test func dataThatWaitForTheirCallAreCounted() {
+    let master = Self.master()
+    let rig = Rig.serving(master) { $0.inFlightBytesMax = 20_000 }
+    rig.send(rig.connect(), "SESSION.STATS LOGINS 2026-01-01 2026-01-01")
+    master.isHoldingReplies = true
+    let clients = (0..<40).map { _ in rig.connect() }
+    for client in clients {
+      rig.push(client, "SESSION.SET \(Self.id) \(String(repeating: "x", count: 900))")
+      rig.pump()
+    }
+    #expect(clients.last?.replies().first?.hasPrefix("-OVERLOADED") == true)
+    master.isHoldingReplies = false
+    rig.advance(500)
+    rig.expectNothingHeld()
+  }
+
   @Test func aLoginThatWaitsIsCountedOnce() {
     let rig = Rig.serving(Self.master([.array([.text("OK"), .integer(1), .integer(0)])]))
     let client = rig.connect()
@@ -343,8 +424,7 @@ import Testing
         session.write(.array(values), .two)
         return .bytes(session, isLast: false)
       }
-      if line.hasPrefix("PTTL") { return .bytes(Array(":7199999\r\n".utf8), isLast: false) }
-      return line.hasPrefix("MGET") ? .bytes(Array("*1\r\n$-1\r\n".utf8), isLast: false) : nil
+      return line.hasPrefix("PTTL") ? .bytes(Array(":7199999\r\n".utf8), isLast: false) : nil
     }
     let rig = Rig.serving(master) { $0.durability = .replicated(.all, timeoutMilliseconds: 300) }
     let client = rig.connect()
@@ -362,7 +442,7 @@ import Testing
     ("SESSION.SET \(id) a VERSION 1", "CONFLICT", "-CONFLICT", false),
     ("SESSION.SET \(id) a VERSION 1", "OK", "-UNREPLICATED", true),
     ("SESSION.CREATE a USER u", "OK", "[", true),
-    ("SESSION.DESTROY \(id)", "OK", "[:2 pending]", true),
+    ("SESSION.DESTROY \(id)", "OK", "[:1 pending]", true),
   ])
   func withoutReplicasTheTruthIsTold(
     _ command: String, _ word: String, _ expected: String, waits: Bool
@@ -370,7 +450,7 @@ import Testing
     let master = Self.master(replicas: 0)
     master.scriptAnswer = { _ in
       var bytes: [UInt8] = []
-      bytes.write(.array([.bulk(Array(word.utf8)), .integer(2)]), .two)
+      bytes.write(.array([.bulk(Array(word.utf8)), .text("2"), .integer(9)]), .two)
       return bytes
     }
     let rig = Rig.serving(master) { $0.durability = .replicated(.all, timeoutMilliseconds: 300) }

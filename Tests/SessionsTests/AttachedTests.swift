@@ -40,7 +40,7 @@ import Testing
     try await withSessions { _, runner in
       let keys = try attach(runner, ["last"])
       let index = runner.keys.attached(toUser: bytes("u"))
-      let older = (0..<1100 * Fragment.endedEntries).flatMap { [bytes(1), bytes("k1:gone\($0)")] }
+      let older = (0..<275 * Fragment.pageEntries).flatMap { [bytes(1), bytes("k1:gone\($0)")] }
       _ = try runner.client.command([bytes("ZADD"), index] + older)
       #expect(try runner.run("LOGOUTALL", "u")["count"] == .integer(1))
       #expect(try runner.redis(bytes("EXISTS"), keys[0]) == .integer(0))
@@ -52,7 +52,7 @@ import Testing
       let keys = try attach(runner, (0..<250).map { "key\($0)" })
       let denial = PendingDenial(members: keys.map { bytes("k1:") + $0 })
       try runner.run(.retry(denial, SessionContext(runner.configuration)))
-      #expect(runner.calls.count == 3)
+      #expect(runner.calls.allSatisfy { $0.leadCount < Fragment.pageEntries })
       #expect(try runner.client.command([bytes("EXISTS")] + keys) == .integer(0))
     }
   }

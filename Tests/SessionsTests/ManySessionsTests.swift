@@ -24,7 +24,7 @@ import Testing
       let kept = ids[Self.count / 2]
       let reply = try runner.run([bytes("LOGOUTALL"), bytes("u"), bytes("EXCEPT"), kept])
       #expect(reply["count"] == .integer(Int64(Self.count - 1)))
-      #expect(runner.calls.count == 1)
+      #expect(runner.calls.count < 20, "one page is buried")
       let remainder = try #require(runner.last?.remainder)
       for id in ids where id != kept { #expect(try runner.run([bytes("GET"), id]).word == "nil") }
       #expect(try runner.run([bytes("GET"), kept]).word == "answer")
@@ -119,25 +119,15 @@ import Testing
   @Test func aSearchBeginsAnewAtAnotherMaster() async throws {
     try await withMany { runner, ids in
       let handle = IndexMember.handle(of: IndexMember.session(try runner.stored(ids[0])))
-      let context = SessionContext(runner.configuration)
-      for words in [["KILL", "u", handle], ["STATS", "USER", "u"]] {
-        let parsed = SessionOperation.parse(
-          [bytes("SESSION." + words[0])] + words.dropFirst().map { bytes($0) }, context,
-          random: &runner.random)
-        guard case .operation(var operation) = parsed else { throw LabError.failed("refused") }
-        guard case .call(let first) = operation.start(nowMilliseconds: 0) else { continue }
-        operation.masterChanged()
-        _ = try runner.send(first)
-        // What the other one says of a cursor that it does not know.
-        let end: RESPValue =
-          words[0] == "KILL"
-          ? .array([.text("OK"), .integer(0)])
-          : .array([.text("OK"), .text("0")] + (0..<4).map { _ in .integer(0) })
-        guard case .call = operation.received(end, nowMilliseconds: 0) else {
-          Issue.record("\(words[0]) ended without having begun anew")
-          continue
-        }
+      runner.beforeCall = { _ in runner.hasMasterChanged = runner.calls.count == 4 }
+      #expect(try runner.run("STATS", "USER", "u")["sessions"] == .integer(Int64(Self.count)))
+      let beginnings = runner.calls.count { call in
+        guard case .script(_, _, let words) = call.body else { return false }
+        return words.starts(with: [bytes("ZSCAN"), bytes(0)])
       }
+      #expect(beginnings == 2)
+      runner.beforeCall = { _ in runner.hasMasterChanged = runner.calls.count == 2 }
+      #expect(try runner.run("KILL", "u", handle)["count"] == .integer(1))
     }
   }
 

@@ -135,13 +135,16 @@ import Testing
     for command in SessionCommand.all { #expect(text.text?.contains(command.name) == true) }
   }
 
-  /// A read that needs no script asks the script where it does not understand a reply.
+  /// A read that needs no script asks the script where it does not understand a reply, and a call
+  /// whose reply is missing is sent again.
   private static func receive(_ reply: RESPValue, _ operation: inout SessionOperation)
     -> SessionStep
   {
-    let step = operation.received(reply, nowMilliseconds: 0)
-    guard case .call = step else { return step }
-    return operation.received(reply, nowMilliseconds: 0)
+    var step = operation.received(reply, nowMilliseconds: 0)
+    for _ in 1...3 {
+      if case .call = step { step = operation.received(reply, nowMilliseconds: 0) }
+    }
+    return step
   }
 
   /// Events that do not belong to the step give an error, not a crash.
@@ -184,6 +187,7 @@ import Testing
           words, SessionContext(SessionConfiguration()), random: &random)
       else { throw LabError.failed("refused") }
       _ = operation.start(nowMilliseconds: 0)
+      _ = operation.received(.array([.null, .text("braces")]), nowMilliseconds: 0)
       return operation
     }
     var plain = try parse("")

@@ -51,12 +51,13 @@ import Testing
   @Test func keysNeverMeet() {
     let keys = SessionKeys(prefix: "p:")
     let users = ["a", "a:sessions", ":epoch", "a:epoch:sessions", "\0"].map { bytes($0) }
-    var all = [keys.active, keys.session(bytes("h")), keys.lock(bytes("h")), keys.once(bytes("h"))]
+    var all = [keys.active, keys.session(bytes("h")), keys.lock(bytes("h")), keys.layout]
+    all.append(keys.once(bytes("h"), beside: keys.active))
     for user in users { all += [keys.index(ofUser: user), keys.epoch(ofUser: user)] }
     #expect(Set(all).count == all.count)
     #expect(all.allSatisfy { keys.isOwn($0) })
     #expect(!keys.isOwn(bytes("p:PHPREDIS_SESSION:1")))
-    #expect(text(keys.lock(bytes("h"))) == "p:lock:session:h")
+    #expect(text(keys.lock(bytes("h"))) == "p:lock:session:{h}")
   }
 }
 
@@ -211,27 +212,12 @@ import Testing
     #expect(RedisCall(plain, replay: .read, isWrite: false).body == plain)
   }
 
-  @Test("There is room for the longest arguments of a read")
-  func longest() throws {
-    var configuration = SessionConfiguration()
-    configuration.prefix = String(repeating: "p", count: 64)
-    configuration.slidingPercent = 100
-    configuration.idStorage = .plain
-    let address = "ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255"
-    let words = ["SESSION.TOUCH", String(repeating: "a", count: 64), "IP", address].map {
-      bytes($0)
-    }
-    var random = SeededGenerator(seed: 1)
-    guard
-      case .operation(var operation) = SessionOperation.parse(
-        words, SessionContext(configuration), random: &random),
-      case .call(let call) = operation.start(nowMilliseconds: 0),
-      case .script(_, let keys, let arguments) = call.body
-    else {
-      Issue.record("no call")
-      return
-    }
-    #expect(keys.count == 1 && arguments.count == 7)
-    #expect(arguments[2] == bytes(String(repeating: "f", count: 32)))
+  @Test("Calls in one write are handed out one by one", arguments: 1...5)
+  func together(count: Int) {
+    let calls = (0..<count).map { RedisCall.command("GET", [bytes("key \($0)")]) }
+    var requests: [String] = []
+    RedisCall(together: calls).forEachRequest { requests.append("\(text(Array($0))) \($1)") }
+    let expected = (0..<count).map { "*2\r\n$3\r\nGET\r\n$5\r\nkey \($0)\r\n \($0 < count - 1)" }
+    #expect(requests == expected)
   }
 }

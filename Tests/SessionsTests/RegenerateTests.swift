@@ -124,66 +124,73 @@ import Testing
     }
   }
 
-  private func change(
-    _ runner: Runner, _ id: [UInt8], freeing token: String = "", for secret: String
-  ) throws -> RESPValue {
-    try runner.send(
-      RedisCall(
-        .script(
-          LockScript.change,
-          keys: [runner.keys.lock(try runner.stored(id)), runner.keys.lock(bytes("fence"))],
-          arguments: [token, secret, "60000", "1", "", ""].map { bytes($0) }),
-        replay: .guarded, isWrite: true))
+  /// A lock's command at a host of its own, whose calls the real Redis answers.
+  private func lock(_ runner: Runner, _ words: String...) throws -> SessionReply {
+    var table = LockTable(LockConfiguration(), sessions: runner.configuration)
+    let client = LockClient(connection: 1, position: 0, process: 1, pid: 7, uid: 8)
+    table.masterVerified(true, nowMilliseconds: 0, random: &runner.random)
+    table.execute(
+      [bytes("SESSION." + words[0])] + words.dropFirst().map { bytes($0) }, of: client,
+      nowMilliseconds: 0, random: &runner.random)
+    while let action = table.takeActions().first {
+      if case .answer(_, _, let reply) = action { return reply }
+      guard case .call(let ticket, let call) = action else { break }
+      table.answered(ticket, try runner.send(call), nowMilliseconds: 0, random: &runner.random)
+    }
+    throw LabError.failed("no answer")
   }
 
   /// Two requests, one with the old id and one with the new one: the lock is held once.
   @Test(arguments: [false, true])
   func theLockMovesWithTheSession(isHeldBefore: Bool) async throws {
     try await withSessions { _, runner in
-      let old = try runner.create("1")
-      var token = isHeldBefore ? try change(runner, old, for: "mine").elements?[2].text : nil
-      let new = try runner.run([bytes("REGENERATE"), old]).id
-      if !isHeldBefore { token = try change(runner, old, for: "mine").elements?[2].text }
+      let old = text(try runner.create("1"))
+      var token = isHeldBefore ? try lock(runner, "LOCK", old)["token"].text : nil
+      let new = text(try runner.run("REGENERATE", old).id)
+      if !isHeldBefore { token = try lock(runner, "LOCK", old)["token"].text }
       let held = try #require(token)
-      #expect(try change(runner, new, for: "other").elements?[0].text == "NONE")
-      #expect(try change(runner, old, for: "other").elements?[0].text == "NONE")
-      #expect(
-        try runner.run([bytes("SET"), new, bytes("2"), bytes("TOKEN"), bytes(held)])
-          == .value(.integer(2)))
-      let extended = try runner.send(
-        RedisCall(
-          .script(
-            LockScript.extend, keys: [runner.keys.lock(try runner.stored(old))],
-            arguments: [bytes(held), bytes("90000")]), replay: .guarded, isWrite: true))
-      #expect(extended.elements?[1] == .integer(1))
+      for id in [new, old] { #expect(try lock(runner, "LOCK", id).word == "LOCKBUSY") }
+      #expect(try runner.run("SET", new, "2", "TOKEN", held) == .value(.integer(2)))
+      #expect(try lock(runner, "EXTEND", old, held, "400000") == .value(.integer(1)))
       // The way from the old id lasts as long as the lock, however short the grace is.
-      let pointer = runner.keys.lock(try runner.stored(old))
-      #expect(try runner.redis(bytes("PTTL"), pointer).integerValue ?? 0 > 80_000)
-      let freed = try change(runner, old, freeing: held, for: "")
-      #expect(freed.elements?[1] == .integer(1))
-      #expect(try change(runner, new, for: "other").elements?[0].text == "OK")
+      let pointer = runner.keys.lock(try runner.stored(bytes(old)))
+      #expect(try runner.redis(bytes("PTTL"), pointer).integerValue ?? 0 > 390_000)
+      #expect(try lock(runner, "UNLOCK", old, held) == .value(.integer(1)))
+      #expect(try lock(runner, "LOCK", new).word == "answer")
     }
   }
 
   /// Whoever has planted an id must not lock out the user who logged in with it.
   @Test func afterALoginTheOldIDTakesNoLock() async throws {
     try await withSessions { _, runner in
-      let old = try runner.create("1")
-      let held = try #require(try change(runner, old, for: "mine").elements?[2].text)
-      let new = try runner.run([bytes("REGENERATE"), old, bytes("USER"), bytes("u")]).id
+      let old = text(try runner.create("1"))
+      let held = try #require(try lock(runner, "LOCK", old)["token"].text)
+      let new = text(try runner.run("REGENERATE", old, "USER", "u").id)
       // Its holder may know no other id.
-      #expect(try change(runner, old, freeing: held, for: "").elements?[1] == .integer(1))
-      #expect(try change(runner, old, for: "planted").elements?[0].text == "MOVED")
-      #expect(try change(runner, new, for: "user").elements?[0].text == "OK")
-      #expect(try change(runner, old, for: "planted").elements?[0].text == "MOVED")
+      #expect(try lock(runner, "UNLOCK", old, held) == .value(.integer(1)))
+      #expect(try lock(runner, "LOCK", old).word == "NOSESSION")
+      #expect(try lock(runner, "LOCK", new).word == "answer")
+      #expect(try lock(runner, "LOCK", old).word == "NOSESSION")
     }
   }
 
   @Test func afterALoginTheOldIDTakesNoLockThoughNoneWasHeld() async throws {
     try await withSessions { _, runner in
-      let old = try runner.create("1")
-      try runner.run([bytes("REGENERATE"), old, bytes("USER"), bytes("u")])
-      #expect(try change(runner, old, for: "planted").elements?[0].text == "MOVED")
+      let old = text(try runner.create("1"))
+      let new = text(try runner.run("REGENERATE", old, "USER", "u").id)
+      // A later id within its grace does not open the way again.
+      try runner.run("REGENERATE", new)
+      #expect(try lock(runner, "LOCK", old).word == "NOSESSION")
+    }
+  }
+
+  @Test func aLockThatLeadsToItselfIsAnError() async throws {
+    try await withSessions { _, runner in
+      let id = try runner.create("1")
+      let stored = try runner.stored(id)
+      let way = bytes("moved:") + runner.keys.formerLock(stored)
+      _ = try runner.redis(bytes("SETEX"), runner.keys.lock(stored), bytes(60), way)
+      #expect(try lock(runner, "LOCK", text(id)).word == "ERR")
     }
   }
 
@@ -216,7 +223,7 @@ import Testing
         [bytes("REGENERATE"), new, bytes("USER"), bytes("u"), bytes("GRACE"), bytes("9000")])
       #expect(runner.last?.pendingDenials.first?.delayMilliseconds == 0)
       #expect(try runner.run([bytes("DESTROY"), login.id])["state"] == .text("pending"))
-      #expect(runner.last?.sessionHandle == runner.last?.pendingDenials.first?.handles.first)
+      #expect(runner.last?.pendingDenials.first?.handles == [login["handle"].text ?? ""])
     }
   }
   @Test func denialsAreAnsweredAsIfThereWereNoSession() throws {

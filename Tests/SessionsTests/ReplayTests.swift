@@ -17,7 +17,7 @@ import Testing
     try await withSessions { _, runner in
       let id = text(try runner.create("1"))
       try runner.run("SET", id, "2", "VERSION", "1")
-      let first = try #require(runner.calls.first)
+      let first = try runner.call(of: "set")
       for version in 3...7 { try runner.run("SET", id, "\(version)") }
       #expect(try again(first, runner) == .array([.text("OK"), .integer(2)]))
       #expect(try runner.run("GET", id)["data"] == .text("7"))
@@ -25,62 +25,61 @@ import Testing
       #expect(try again(first, runner) == .array([.text("OK"), .integer(2)]))
       // What it did not know is led to the successor.
       try runner.run("SET", id, "8")
-      #expect(runner.calls.map { $0.script?.name } == ["write", "set", "set"])
-      #expect(try again(runner.calls[1], runner).elements?.first?.text == "MOVED")
-      #expect(try again(runner.calls[2], runner) == .array([.text("OK"), .integer(8)]))
+      #expect(runner.scripts == ["write", "set", "set"])
+      let calls = runner.calls.filter { $0.script?.name == "set" }
+      #expect(try again(calls[0], runner).elements?.first?.text == "MOVED")
+      #expect(try again(calls[1], runner) == .array([.text("OK"), .integer(8)]))
       try runner.run("DESTROY", id)
       #expect(try again(first, runner) == .array([.text("OK"), .integer(2)]))
     }
   }
 
-  @Test func regenerateFindsItsOwnSuccessor() async throws {
+  @Test func regenerateFindsThatItHasWon() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("1")
       try runner.run([bytes("REGENERATE"), id, bytes("GRACE"), bytes("0")])
-      let first = try #require(runner.calls.first)
+      let commit = try runner.call(of: "commit")
       let winner = try #require(runner.last)
       #expect(winner.pendingDenials.isEmpty)
       try runner.run([bytes("REGENERATE"), id])
-      #expect(try again(first, runner) == .array([.text("OK"), .integer(0), .text("")]))
+      #expect(try again(commit, runner) == .array([.text("OK")]))
     }
   }
 
   @Test func createDestroyKillLogoutAndLoginCountOnce() async throws {
     try await withSessions { _, runner in
-      let id = try runner.create("1", "USER", "u", "LIMIT", "1", "EVICT")
+      let lived = RESPValue.array([.text("OK"), .text("lived")])
+      _ = try runner.create("1", "USER", "u", "LIMIT", "1", "EVICT")
       let other = try runner.create("2", "USER", "u", "LIMIT", "1", "EVICT")
-      let created = try #require(runner.calls.first)
-      let evicted = IndexMember.handle(of: IndexMember.session(try runner.stored(id)))
-      #expect(try again(created, runner) == .array([.text("OK"), .text(evicted)]))
+      #expect(try again(runner.call(of: "end"), runner) == lived)
       #expect(try runner.run("LIST", "u").rows.count == 1)
 
       try runner.run([bytes("DESTROY"), other])
-      let destroyed = try #require(runner.calls.first)
+      let destroyed = try #require(runner.calls.last { $0.script?.name == "destroy" })
       try runner.run([bytes("DESTROY"), other])
-      #expect(try again(destroyed, runner) == .array([.text("OK"), .integer(1)]))
+      #expect(try again(destroyed, runner) == .array([.text("OK")]))
 
       // Its user logs out everywhere before it is sent again.
       try runner.run("CREATE", "own", "USER", "w", "ID", "an-id-of-the-apps-own")
-      let given = try #require(runner.calls.first)
+      let given = try runner.call(of: "create")
       try runner.run("LOGOUTALL", "w")
-      #expect(try again(given, runner) == .array([.text("OK"), .text("")]))
+      #expect(try again(given, runner) == .array([.text("OK")]))
 
       let third = try runner.create("3", "USER", "u")
       try runner.run(
         "KILL", "u", IndexMember.handle(of: IndexMember.session(try runner.stored(third))))
-      let killed = try #require(runner.calls.first)
-      #expect(try again(killed, runner).elements?[1] == .integer(1))
+      #expect(try again(runner.call(of: "end"), runner) == lived)
 
       _ = try runner.create("4", "USER", "u")
       try runner.run("LOGOUTALL", "u")
-      let loggedOut = try #require(runner.calls.first)
+      let loggedOut = try runner.call(of: "logoutall")
       // A second run must not end what began after the first.
       let fifth = try runner.create("5", "USER", "u")
-      #expect(try again(loggedOut, runner).elements?[1] == .integer(1))
+      #expect(try again(loggedOut, runner).elements?.last == .integer(1))
       #expect(try runner.run([bytes("GET"), fifth]).word == "answer")
 
       try runner.run("LOGIN", "u", "FAIL")
-      let login = try #require(runner.calls.first)
+      let login = try runner.call(of: "login")
       try runner.run("LOGIN", "u", "FAIL")
       #expect(try again(login, runner) == .array([.text("OK"), .integer(0), .integer(1)]))
     }

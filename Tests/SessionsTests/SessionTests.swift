@@ -40,7 +40,8 @@ import Testing
       let id = try runner.run("CREATE", "data", "USER", "u1").id
       let get = { try runner.run([bytes("GET"), id, bytes("REASON")]) }
       #expect(try get()["user"] == .text("u1"))
-      #expect(runner.calls.map(\.leadCount) == [2, 0], "whose session it is was not known")
+      #expect(
+        runner.calls.count == 2 && runner.scripts.isEmpty, "whose session it is was not known")
       #expect(try get()["version"] == .integer(1))
       #expect(runner.calls.map(\.leadCount) == [2] && runner.calls[0].script == nil)
 
@@ -105,8 +106,9 @@ import Testing
       let id = try runner.create("a", "USER", "u")
       func set(_ data: String, _ more: String...) throws -> (reply: SessionReply, scripts: Int) {
         let reply = try runner.run([bytes("SET"), id, bytes(data)] + more.map { bytes($0) })
-        return (reply, runner.calls.count { $0.script != nil })
+        return (reply, runner.scripts.count { $0 == "set" })
       }
+      try runner.run([bytes("GET"), id, bytes("FULL")])
       #expect(try set("b") == (.value(.integer(2)), 1))
       #expect(try set("b") == (.value(.integer(2)), 0))
       #expect(try set("b", "VERSION", "2") == (.value(.integer(2)), 0))

@@ -122,16 +122,19 @@ import Testing
   @Test func aUserWithVeryManySessionsIsNoted() async throws {
     try await withSessions { _, runner in
       #expect(try runner.run("STATS", "ACTIVE")["largest_user"] == .null)
-      for _ in 0..<(Fragment.crowdedFrom + 3) { _ = try runner.create("x", "USER", "robot") }
+      for _ in 0..<(StatisticsScript.crowdedFrom + 3) {
+        _ = try runner.create("x", "USER", "robot")
+      }
       _ = try runner.create("x", "USER", "ann")
       #expect(
         try runner.run("STATS", "ACTIVE")["largest_user"]
-          == .integer(Int64(Fragment.crowdedFrom) + 3))
+          == .integer(Int64(StatisticsScript.crowdedFrom) + 3))
       // Who has none any more hides nobody.
-      for _ in 0..<Fragment.crowdedFrom { _ = try runner.create("x", "USER", "other") }
+      for _ in 0..<StatisticsScript.crowdedFrom { _ = try runner.create("x", "USER", "other") }
       try runner.run("LOGOUTALL", "robot")
       #expect(
-        try runner.run("STATS", "ACTIVE")["largest_user"] == .integer(Int64(Fragment.crowdedFrom)))
+        try runner.run("STATS", "ACTIVE")["largest_user"]
+          == .integer(Int64(StatisticsScript.crowdedFrom)))
     }
   }
 
@@ -296,25 +299,31 @@ import Testing
       .call(
         RedisCall(
           .command(["SCAN", cursor, "MATCH", "session:*", "COUNT", "10"].map { bytes($0) }),
-          replay: .read, isWrite: false))
+          replay: .guarded, isWrite: false))
     }
     func page(_ cursor: String, _ keys: String...) -> RESPValue {
       .array([.text(cursor), .array(keys.map { .text($0) })])
     }
-    let lasting = RESPValue.array([.text("OK"), .integer(1)])
+    // The first of so many keys has no TTL.
+    func answerTTLs(_ count: Int, at now: Int64) -> SessionStep {
+      for reply in [":-1\r\n"] + Array(repeating: ":5\r\n", count: count - 2) {
+        bytes(reply).withUnsafeBytes { operation.receivedLead($0) }
+      }
+      return operation.received(.integer(5), nowMilliseconds: now)
+    }
     #expect(operation.start(nowMilliseconds: 0) == scan("0"))
     guard case .call = operation.received(page("7", "session:a", "session:b"), nowMilliseconds: 0)
     else {
       Issue.record("no question for TTLs")
       return
     }
-    #expect(operation.received(lasting, nowMilliseconds: 40) == .pause(milliseconds: 60))
+    #expect(answerTTLs(2, at: 40) == .pause(milliseconds: 60))
     #expect(operation.resumed(nowMilliseconds: 100) == scan("7"))
     operation.masterChanged()
     #expect(operation.received(page("0"), nowMilliseconds: 300) == .pause(milliseconds: 0))
     #expect(operation.resumed(nowMilliseconds: 300) == scan("0"))
     _ = operation.received(page("0", "session:a", "session:b", "session:c"), nowMilliseconds: 300)
-    let end = operation.received(lasting, nowMilliseconds: 300)
+    let end = answerTTLs(3, at: 300)
     guard case .reply(let reply) = end else {
       Issue.record("no end")
       return

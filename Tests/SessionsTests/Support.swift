@@ -64,6 +64,7 @@ func withSessions(
   let rig = Rig(
     node: try await SharedRedis.node(), configuration: configuration, isReplaying: isReplaying)
   let runner = try rig.connect()
+  try runner.learnLayout()
   try await body(rig, runner)
   #expect(try runner.keysWithoutTTL() == [])
 }
@@ -84,6 +85,10 @@ final class Runner {
   private(set) var confirmations = 0
   /// What is done before each call.
   var beforeCall: ((RedisCall) throws -> Void)?
+  /// The operation is told so before its call is sent.
+  var hasMasterChanged = false
+  /// Each call is answered `NOMASTER`.
+  var hasNoMaster = false
 
   init(_ client: BlockingClient, _ configuration: SessionConfiguration, isReplaying: Bool) {
     self.client = client
@@ -120,15 +125,8 @@ final class Runner {
       case .call(let call):
         calls.append(call)
         try beforeCall?(call)
-        var reads: [[UInt8]] = []
-        call.forEachRequest { request, isLead in if isLead { reads.append(Array(request)) } }
-        for read in reads {
-          var reply: [UInt8] = []
-          reply.write(try sendRead(read), .two)
-          reply.withUnsafeBytes { operation.receivedLead($0) }
-        }
-        let reply = try send(call)
-        step = operation.received(reply, nowMilliseconds: now())
+        if hasMasterChanged { operation.masterChanged() }
+        step = try carryOut(call, for: &operation)
       case .confirm:
         confirmations += 1
         step = operation.confirmed(isConfirming, nowMilliseconds: now())
@@ -141,43 +139,59 @@ final class Runner {
     throw LabError.failed("an operation without an end")
   }
 
+  /// The names of the last command's scripts, without those that ran before another in one write.
+  var scripts: [String] { calls.compactMap { $0.script?.name } }
+
+  /// The last command's call of a script.
+  func call(of name: String) throws -> RedisCall {
+    try #require(calls.first { $0.script?.name == name })
+  }
+
+  private func carryOut(_ call: RedisCall, for operation: inout SessionOperation) throws
+    -> SessionStep
+  {
+    if hasNoMaster { return operation.received(.error("NOMASTER none"), nowMilliseconds: now()) }
+    let isWhole = !hasMasterChanged || call.leadCount == 0
+    hasMasterChanged = false
+    if operation.isOutdated { return operation.received(.null, nowMilliseconds: now()) }
+    var leads: [[UInt8]] = []
+    call.forEachRequest { request, isLead in if isLead, isWhole { leads.append(Array(request)) } }
+    for lead in leads {
+      if isReplaying { _ = try sendLead(lead) }
+      var reply: [UInt8] = []
+      reply.write(try sendLead(lead), .two)
+      reply.withUnsafeBytes { operation.receivedLead($0) }
+    }
+    return operation.received(try send(call), isWhole: isWhole, nowMilliseconds: now())
+  }
+
   func send(_ call: RedisCall) throws -> RESPValue {
     let first = try sendOnce(call)
-    guard isReplaying, call.replay == .guarded else { return first }
+    guard isReplaying, call.replay == .guarded, call.isWrite else { return first }
     let second = try sendOnce(call)
+    let words = [first, second].map { $0.elements?.first?.text }
+    switch call.script?.name {
     // Its second run finds another version, and the long script the first run's write.
-    if call.script == SessionScript.write { return second }
-    // It tells the time.
-    if call.script == SessionScript.visit { return second }
-    // What it says of the session besides comes with the first answer alone.
-    if call.script == SessionScript.set, first.elements?.first?.text == "OK",
-      second.elements?.first?.text == "OK"
-    {
+    case "write": return second
+    // They tell the time, or what they have found to do.
+    case "create", "read", "erase", "move", "attach", nil: return second
+    case "set" where words == ["OK", "OK"]:
+      // What it says of the session besides comes with the first answer alone.
       #expect(first.elements?.prefix(2) == second.elements?.prefix(2))
       return second
-    }
-    if case .script(let script, _, _) = call.body, script == SessionScript.set, !isAlone,
-      isForgotten(first, second)
-    {
+    case "set" where !isAlone && isForgotten(first, second): return first
+    case "get", "change":
+      // Its times pass, and a grace may end between the two.
+      let lasting = [first, second].map { $0.elements?.dropFirst(2).dropLast().prefix(3) }
+      if isAlone, words[0] != "MOVED" { #expect(words[0] == words[1]) }
+      if isAlone, call.script?.name == "get" { #expect(lasting[0] == lasting[1]) }
+      return first
+    default:
+      // Among others a second run finds what these have done meanwhile.
+      let isDeciding = ["commit", "destroy", "end", "logoutall", "set"].contains(call.script?.name)
+      if isAlone || isDeciding && words[0] == "OK" { #expect(first == second) }
       return first
     }
-    if case .script(let script, _, _) = call.body,
-      [SessionScript.get, SessionScript.full, SessionScript.change].contains(script)
-    {
-      // Its ttl passes, and a grace may end between the two.
-      let ttlPlace = 1
-      let words = [first, second].map { $0.elements?.first?.text }
-      let hasGraceEnded = words[0] == "MOVED" && words[1] != "MOVED"
-      if isAlone, !hasGraceEnded {
-        #expect(
-          first.elements?.enumerated().filter { $0.offset != ttlPlace }.map(\.element)
-            == second.elements?.enumerated().filter { $0.offset != ttlPlace }.map(\.element))
-      }
-      return second
-    }
-    // A call that found nothing to do may find it now.
-    if isAlone || first.elements?.first?.text == "OK" { #expect(first == second) }
-    return first
   }
 
   /// Whether so many others wrote between the two runs that the first one's nonce is not kept.
@@ -188,25 +202,70 @@ final class Runner {
     return latest - written > 8
   }
 
-  private func sendRead(_ frame: [UInt8]) throws -> RESPValue {
+  private func sendLead(_ frame: [UInt8]) throws -> RESPValue {
     let words =
       try frame.withUnsafeBytes { try RESPValue.parse($0, from: 0, limits: ScanLimits()) }?
       .value.elements ?? []
-    return try client.command(words.map { if case .bulk(let bytes) = $0 { bytes } else { [] } })
+    let command = words.map { $0.bulk ?? [] }
+    if command[0] == bytes("EVALSHA"), let count = Int(text(command[2])) {
+      // A script that no other call has loaded is refused, and then sent by itself.
+      guard let script = Self.loaded.withLock({ $0[text(command[1])] }) else {
+        return .error("NOSCRIPT No matching script")
+      }
+      return try evaluate(script, Array(command[3..<3 + count]), Array(command[(3 + count)...]))
+    }
+    return try client.command(command)
   }
+
+  private static let loaded = Mutex<[String: Script]>([:])
 
   private func sendOnce(_ call: RedisCall) throws -> RESPValue {
     switch call.body {
     case .command(let arguments): return try client.command(arguments)
     case .script(let script, let keys, let arguments):
-      let rest = [bytes(keys.count)] + keys + arguments
-      let reply = try client.command([bytes("EVALSHA"), bytes(script.digest)] + rest)
-      if case .error(let text) = reply, text.hasPrefix("NOSCRIPT") {
-        return try client.command([bytes("EVAL"), bytes(script.source)] + rest)
-      }
-      return reply
+      Self.loaded.withLock { $0[script.digest] = script }
+      return try evaluate(script, keys, arguments)
     }
   }
+
+  /// Every script of every test is held to the layout: its keys are in one hash slot, and it
+  /// touches no other. Only the piece that moves former keys touches others.
+  private func evaluate(_ script: Script, _ keys: [[UInt8]], _ arguments: [[UInt8]]) throws
+    -> RESPValue
+  {
+    let isInTransition = script.source.utf8.starts(with: "local moved".utf8)
+    #expect(Set(keys.map { SessionKeys.hashTag(of: $0) }).count <= 1, "\(script.name)")
+    let rest = [bytes(keys.count)] + keys + arguments
+    if let digest = Self.checked.withLock({ $0[script] }) {
+      let reply = try client.command([bytes("EVALSHA"), digest] + rest)
+      guard case .error(let text) = reply, text.hasPrefix("NOSCRIPT") else { return reply }
+    }
+    let head = isInTransition ? LayoutScript.transition.utf8.count : 0
+    let source = bytes(script.source)
+    let guarded =
+      script.name == "move"
+      ? source : source[..<head] + bytes(Self.declaredKeysOnly) + source[head...]
+    let digest = try #require(try client.command([bytes("SCRIPT"), bytes("LOAD"), guarded]).bulk)
+    Self.checked.withLock { $0[script] = digest }
+    return try client.command([bytes("EVALSHA"), digest] + rest)
+  }
+
+  private static let checked = Mutex<[Script: [UInt8]]>([:])
+
+  private static let declaredKeysOnly = """
+    local function checked(run)
+      return function(name, key, ...)
+        if key == nil then return run(name) end
+        local isDeclared = name == 'SELECT' or name == 'SCAN'
+        for _, declared in ipairs(KEYS) do isDeclared = isDeclared or key == declared end
+        if not isDeclared then error('a key that was not handed over: ' .. key) end
+        return run(name, key, ...)
+      end
+    end
+    local redis = {call = checked(redis.call), pcall = checked(redis.pcall),
+      sha1hex = redis.sha1hex, error_reply = redis.error_reply}
+
+    """
 
   func now() -> Int64 {
     var time = timespec()
@@ -217,6 +276,12 @@ final class Runner {
 
 extension Runner {
   var keys: SessionKeys { SessionKeys(prefix: configuration.prefix) }
+
+  /// As a daemon knows it after its first commands.
+  func learnLayout() throws {
+    _ = try redis(bytes("SET"), keys.layout, bytes("braces"), bytes("EX"), bytes(600), bytes("NX"))
+    try run("STATS", "ACTIVE")
+  }
 
   func stored(_ id: [UInt8]) throws -> [UInt8] {
     try #require(SessionID(id)).stored(as: configuration.idStorage)
@@ -231,7 +296,7 @@ extension Runner {
     try run([bytes("CREATE")] + arguments.map { bytes($0) }).id
   }
 
-  /// All of the test's keys.
+  /// All of the test's keys, but for the one that tells the layout.
   func allKeys() throws -> [[UInt8]] {
     var keys: [[UInt8]] = []
     var cursor = bytes("0")
@@ -246,7 +311,7 @@ extension Runner {
       cursor = next
       for case .bulk(let key) in found where !keys.contains(key) { keys.append(key) }
     } while cursor != bytes("0")
-    return keys
+    return keys.filter { $0 != self.keys.layout }
   }
 
   func keysWithoutTTL() throws -> [String] {

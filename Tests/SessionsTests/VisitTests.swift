@@ -24,28 +24,27 @@ import Testing
 
   /// The first one is asked for at 0, when Redis' clock is near 5000.
   @Test(arguments: [
-    (100, 199, "", "knownvisit"), (100, 200, "", "visit"), (101, 150, "", "visit"),
-    (100, 150, " IDLE 3600 ABSOLUTE 3600", "knownvisit"), (100, 150, " ABSOLUTE 3599", "visit"),
-    (100, 150, " IDLE 9000 ABSOLUTE 8000", "visit"), (100, 150, " USER u", "create"),
+    (100, 199, "", "visit"), (100, 200, "", nil), (101, 150, "", "create"),
+    (100, 150, " IDLE 3600 ABSOLUTE 3600", "visit"), (100, 150, " ABSOLUTE 3599", "create"),
+    (100, 150, " IDLE 9000 ABSOLUTE 8000", "create"), (100, 150, " USER u", "epoch"),
   ])
   func knowledgeIsUsedWhileItIsFresh(
-    answered: Int64, next: Int64, options: String, script: String
+    answered: Int64, next: Int64, options: String, script: String?
   ) throws {
     var hints = SessionHints()
     var first = try Self.operation("SESSION.CREATE a")
-    let begun = try Self.call(first.start(nowMilliseconds: 0, hints: hints))
-    #expect(begun.script?.name == "visit")
-    let answer = RESPValue.array([.bulk(bytes("5000")), .bulk(bytes("epoch"))])
-    guard case .reply = first.received(answer, nowMilliseconds: answered) else {
-      throw LabError.failed("no reply")
-    }
+    _ = first.start(nowMilliseconds: 0, hints: hints)
+    let epochs = RESPValue.array([.text("epoch"), .text("braces")])
+    #expect(try Self.call(first.received(epochs, nowMilliseconds: 0)).script?.name == "create")
+    let times = [5000, 9000, 5000].map { RESPValue.integer($0) }
+    _ = first.received(.array([.text("OK")] + times), nowMilliseconds: answered)
     hints.learn(try #require(first.learned))
 
     var second = try Self.operation("SESSION.CREATE a" + options)
     let call = try Self.call(second.start(nowMilliseconds: next, hints: hints))
     #expect(call.script?.name == script)
-    guard script == "knownvisit", case .script(_, _, let arguments) = call.body else { return }
-    #expect(arguments[2] == bytes("\(5000 + next - answered)"))
+    guard script == "visit", case .script(_, _, let arguments) = call.body else { return }
+    #expect(arguments[1] == bytes("\(5000 + next - answered)"))
     #expect(arguments.suffix(2) == [bytes("all"), bytes("epoch")])
   }
 
@@ -54,13 +53,13 @@ import Testing
     try await withSessions(replaying: replaying) { rig, runner in
       if isAfterLogout { try runner.run("LOGOUTALL", "*") }
       let first = try runner.create("a", "META", "{}")
-      #expect(runner.calls.map(\.script) == [SessionScript.visit])
+      #expect(runner.scripts == ["create", "activate"])
       var second = first
       var count: Int64 = 1
       try runner.eventually("Redis' clock is known") {
         second = try runner.create("a", "META", "{}")
         count += 1
-        return runner.calls.map(\.script) == [SessionScript.knownVisit]
+        return runner.scripts.first == "visit"
       }
       let fields = try [first, second].map { id in
         let names = try runner.redis(bytes("HKEYS"), try runner.sessionKey(id)).elements ?? []

@@ -60,6 +60,12 @@ struct Budget {
     assert(commands >= 0 && commandBytes >= 0)
   }
 
+  /// Counts bytes that a command keeps between its calls; below zero: it has let them go.
+  mutating func keep(_ client: Client, _ byteCount: Int) {
+    commandBytes += byteCount
+    client.inFlightBytes += byteCount
+  }
+
   /// Counts a client's input again: it has grown or was taken.
   mutating func inputChanged(_ client: Client) {
     let count = client.heldInputBytes

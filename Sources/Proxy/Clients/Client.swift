@@ -158,7 +158,8 @@ public final class Client {
   var hasLocks = false
   /// Every event of the daemon is pushed to it.
   var isWatcher = false
-  /// The daemon itself, for native commands of its own.
+  /// It has no connection: the daemon itself, for native commands of its own, or a client that has
+  /// left in the middle of one.
   var isInternal = false
   /// Its native commands that are not answered, by their position.
   var natives = NativeRuns()

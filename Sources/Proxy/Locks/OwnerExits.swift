@@ -34,13 +34,18 @@ struct OwnerExits {
 
   /// Takes out the owners that have nothing in flight: every reply that was due when their last
   /// connection closed has come. Commands that waited to be sent again are dropped with their
-  /// client.
+  /// client, unless it is kept for a native command with steps to go: then its owner is waited for.
   mutating func takeSettled(_ links: [Link], _ clients: [Client], at now: Int64) -> [Owner] {
     lookedMilliseconds = now
     var settled: [Owner] = []
     var kept: [Exit] = []
+    let absent = clients.filter { $0.isInternal && $0.isClosed && !$0.natives.isEmpty }
     for var exit in exits {
-      if exit.marks == nil, exit.deadlineMilliseconds <= now || !exit.owner.isConnected(clients) {
+      if exit.owner.isConnected(absent) {
+        exit.marks = nil
+      } else if exit.marks == nil,
+        exit.deadlineMilliseconds <= now || !exit.owner.isConnected(clients)
+      {
         // A leased link is given up with its client. Others may wait for data on theirs for ever.
         exit.marks = links.compactMap {
           $0.isShared && !$0.queue.isEmpty ? ($0.id, $0.queue.countAtEnd) : nil

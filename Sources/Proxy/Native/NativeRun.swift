@@ -41,12 +41,14 @@ final class NativeRun {
   /// The call that is under way, or is to be sent.
   var call: RedisCall?
   var wait = Wait.reply
+  /// Of its arguments, which a later call is to carry.
+  var keptBytes = 0
   /// Replies that have come to the reads right before the call; nil once the call was sent again
   /// without them.
   var leadReplies: Int?
   /// Until when it is tried; nil: nothing has held it up yet.
   var deadlineMilliseconds: Int64?
-  /// The generation that the call's script was loaded in for this command.
+  /// The generation that the call's script was loaded in for this call.
   var loadedGeneration: UInt64?
 
   init(operation: SessionOperation?, purpose: Purpose, scope: SessionScope? = nil) {
@@ -54,6 +56,12 @@ final class NativeRun {
     self.scope = scope
     self.purpose = purpose
   }
+
+  /// See ``SessionOperation/isOutdated``.
+  var isOutdated: Bool { operation?.isOutdated ?? false }
+
+  /// Whether it goes through all keys.
+  var isWalk: Bool { operation?.isWalk ?? false }
 
   /// Whether its next call is still to be sent, so that nothing of the same client may be sent
   /// before it.

@@ -17,6 +17,8 @@ struct Natives {
   /// What clients' commands have left to be tidied up. What is beyond a few is met and dropped
   /// later.
   private var remainders: [SessionOperation] = []
+  /// Clients that have left, and whose commands are still being finished.
+  private(set) var absent: [ClientID] = []
   /// The clients in whose names the daemon runs native commands of its own.
   var ownClients: [OwnWork: ClientID] = [:]
 
@@ -51,6 +53,15 @@ struct Natives {
     return waiters
   }
 
+  mutating func noteAbsent(_ client: ClientID) { absent.append(client) }
+
+  /// Takes out those whose commands are finished.
+  mutating func takeAbsent(where isFinished: (ClientID) -> Bool) -> [ClientID] {
+    let finished = absent.filter(isFinished)
+    if !finished.isEmpty { absent.removeAll(where: isFinished) }
+    return finished
+  }
+
   // MARK: Compressed data
 
   /// The compressed data of a client's next command; nil: they are not compressed yet.
@@ -80,7 +91,7 @@ struct Natives {
   mutating func allow(_ denial: PendingDenial) { denials.remove(denial.handles) }
 
   /// Whether the daemon has commands of its own to run.
-  var hasOwnWork: Bool { !pendingEnds.isEmpty || !remainders.isEmpty }
+  var hasOwnWork: Bool { !pendingEnds.isEmpty || !remainders.isEmpty || !absent.isEmpty }
 
   private static let remaindersMax = 64
 

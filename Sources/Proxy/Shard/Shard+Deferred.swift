@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import Sessions
+import RESP
 
 // Commands that wait to be sent again: when they are sent, and how they end if they are not.
 extension Shard {
@@ -29,6 +30,10 @@ extension Shard {
     // One that Redis refuses is tried again and again, and has waited once.
     if command.due.tries == 0 { noteWait(command) }
     if command.due.kind == .keysScan { return restartKeys(client, on: link) }
+    if command.due.kind == .native, client.natives[command.due.position]?.isOutdated == true {
+      refund(command)
+      return continueNative(client, command.due.position, .null)
+    }
     command.bytes.withUnsafeBytes {
       enqueue(
         $0, client.id, command.due.position, command.due.kind, on: link,

@@ -90,7 +90,7 @@ extension Shard {
   ///
   /// - Parameter hasUnread: Whether the client has left replies unread.
   public func clientClosed(_ id: ClientID, hasUnread: Bool = false, nowMilliseconds: Int64) {
-    guard let client = clients[id] else { return }
+    guard let client = clients[id], !client.isInternal else { return }
     now = nowMilliseconds
     remove(client)
     noteConnectionEnd(client, hasUnread: hasUnread)
@@ -98,9 +98,11 @@ extension Shard {
   }
 
   private func remove(_ client: Client) {
-    budget.gone(client)
     held.setDurability(client, .async)
-    clients.remove(client.id)
+    if !finishForAbsent(client) {
+      budget.gone(client)
+      clients.remove(client.id)
+    }
     natives.forgetPacked(of: client.id)
     budget.places.gone(client)
     abandonLease(of: client)
@@ -249,6 +251,7 @@ extension Shard {
   /// ``Action/callAnswered(ticket:_:)``.
   public func run(_ call: RedisCall, ticket: UInt64, nowMilliseconds: Int64) {
     now = nowMilliseconds
+    let call = natives.hints.adapt(call, natives.context)
     beginNative(ownClient(for: .locks), nil, .call(call), .call(ticket: ticket))
   }
 

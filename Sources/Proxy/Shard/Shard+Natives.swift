@@ -8,11 +8,14 @@ import Sessions
 extension Shard {
   func beginNative(
     _ client: Client, _ operation: consuming SessionOperation?, _ step: SessionStep,
-    _ purpose: NativeRun.Purpose, _ scope: SessionScope? = nil, on link: Link? = nil
+    _ purpose: NativeRun.Purpose, _ scope: SessionScope? = nil, keeping keptBytes: Int = 0,
+    on link: Link? = nil
   ) {
     let position = client.order.issue()
     meter.sent()
     let run = NativeRun(operation: operation, purpose: purpose, scope: scope)
+    run.keptBytes = keptBytes
+    budget.keep(client, keptBytes)
     client.natives.append(run, at: position)
     carryOut(step, client, position, run, on: link)
   }
@@ -26,12 +29,13 @@ extension Shard {
     case .call(let call):
       run.call = call
       run.wait = .master
+      run.loadedGeneration = nil
       sendNative(client, position, run, call, on: link)
     case .confirm(let timeout):
       run.call = nil
       run.wait = .confirmation
       confirmNative(client, position, timeoutMilliseconds: timeout)
-    case .pause where waiting.isDraining: endScan(client, position, run)
+    case .pause where waiting.isDraining && run.isWalk: endScan(client, position, run)
     case .pause(let milliseconds):
       run.call = nil
       run.wait = .time(now + milliseconds)
@@ -79,7 +83,7 @@ extension Shard {
       client, position, value ?? .error("ERR Redis gave an answer that is not understood"))
   }
 
-  private func continueNative(_ client: Client, _ position: UInt64, _ value: RESPValue) {
+  func continueNative(_ client: Client, _ position: UInt64, _ value: RESPValue) {
     guard let run = client.natives[position] else { return }
     let leadCount = run.call?.leadCount ?? 0
     let isWhole = leadCount == 0 || run.leadReplies == leadCount
@@ -117,6 +121,7 @@ extension Shard {
 
   /// Goes on with native commands that waited for a time, a master or the end of a fence.
   func resumeNatives() {
+    for id in natives.takeAbsent(where: { clients[$0]?.natives.isEmpty ?? true }) { forget(id) }
     runOwnWork()
     for (id, position) in natives.takeWaiters() {
       guard let client = clients[id], let run = client.natives[position] else { continue }
@@ -141,7 +146,11 @@ extension Shard {
           continueNative(client, position, .error(ErrorReply.noMaster(waitReason)))
           continue
         }
-        sendNative(client, position, run, call)
+        if run.isOutdated {
+          continueNative(client, position, .null)
+        } else {
+          sendNative(client, position, run, call)
+        }
       }
     }
   }
@@ -157,6 +166,7 @@ extension Shard {
     _ client: Client, _ position: UInt64, _ run: NativeRun, _ answer: SessionReply
   ) {
     client.natives.remove(position)
+    budget.keep(client, -run.keptBytes)
     var bytes = outbox.takeScratch()
     defer { outbox.reuseScratch(&bytes) }
     switch run.purpose {
@@ -178,6 +188,7 @@ extension Shard {
       if !isSilent { answer.write(into: &bytes, client.version) }
     case .call, .tidying: break
     }
+    if client.isInternal { bytes.removeAll(keepingCapacity: true) }
     bytes.withUnsafeBytes { self.answer(client, position, $0) }
   }
 
@@ -243,13 +254,35 @@ extension Shard {
     }
   }
 
+  // MARK: A client leaves
+
+  /// Keeps a client that has left, for as long as a command of its has steps to go: half a login or
+  /// half a logout must not stay. False: it has no such command.
+  func finishForAbsent(_ client: Client) -> Bool {
+    guard client.natives.all.contains(where: { $0.operation?.isChange ?? false }) else {
+      return false
+    }
+    (client.isInternal, client.isClosed, client.isAborted) = (true, true, true)
+    (client.output, client.unsentBytes) = ([], 0)
+    budget.outputChanged(client)
+    waiting.begin(client, .closing)
+    natives.noteAbsent(client.id)
+    return true
+  }
+
+  private func forget(_ id: ClientID) {
+    guard let client = clients[id] else { return }
+    budget.gone(client)
+    clients.remove(id)
+  }
+
   // MARK: The daemon stops
 
   /// Ends scans over all keys: they would not finish in time.
   func endScans() {
     for (id, position) in natives.waiters {
       guard let client = clients[id], let run = client.natives[position] else { continue }
-      if case .time = run.wait { endScan(client, position, run) }
+      if case .time = run.wait, run.isWalk { endScan(client, position, run) }
     }
   }
 
@@ -287,7 +320,7 @@ extension Shard {
       } else {
         return
       }
-      let step = operation.start(nowMilliseconds: now)
+      let step = operation.start(nowMilliseconds: now, hints: natives.hints)
       beginNative(client, operation, step, purpose)
     }
   }

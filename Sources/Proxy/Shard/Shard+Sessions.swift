@@ -52,35 +52,53 @@ extension Shard {
     guard client.order.isSettled || mayFollow else { return .wait(.settle) }
     guard !mayStillExecute(client) else { return awaitMaster(client) }
     guard hasRoom(client, 0) else { return .wait(.inFlight) }
+    var operation: SessionOperation
     switch SessionOperation.parse(
       .of(kind), arguments, natives.context, packed: packed,
       clientDatabase: Int64(client.database), random: &host.random)
     {
+    case .operation(let parsed): operation = parsed
     case .refused(let answer):
       let version = client.version
       reply(client) { answer.write(into: &$0, version) }
       return .done
-    case .operation(var operation):
-      if operation.isWalk, let taken = holdUpWalk(client) { return taken }
-      let step = operation.start(
-        nowMilliseconds: now, isFenced: isFenced, hints: natives.hints)
-      if case .call(let call) = step {
-        if call.isWrite, isFenced { return awaitFence(client) }
-        guard let link, link.isReady, view.isServing else {
-          return awaitMaster(client, for: nativeGroup)
-        }
-        guard budget.admits(call.byteCount, configuration) else { return refuseOverload(client) }
+    }
+    if operation.isWalk, let taken = holdUpWalk(client) { return taken }
+    let step = operation.start(nowMilliseconds: now, isFenced: isFenced, hints: natives.hints)
+    var keptBytes = 0
+    if case .call(let call) = step {
+      // Data that are only compared need no write.
+      let mayWrite = call.isWrite || operation.isChange && !call.acknowledgesWrite
+      if mayWrite, isFenced { return awaitFence(client) }
+      guard let link, link.isReady, view.isServing else {
+        return awaitMaster(client, for: nativeGroup)
       }
-      if kind == .login { meter.loggedIn(isGood: arguments.matches(2, "OK")) }
-      if operation.isLogin { meter.loggedIn(isGood: true) }
-      if kind == .logoutAll, isAboutEverybody(arguments) {
-        note(
-          .everybodyLoggedOut(uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0),
-          about: "LOGOUTALL")
+      if operation.isChange {
+        let argumentBytes = (0..<arguments.count).reduce(0) { $0 + arguments[$1].count }
+        keptBytes = max(0, argumentBytes - call.byteCount)
       }
-      beginNative(
-        client, operation, step, .client(isSilent: consumeReplyMode(client)), scope, on: link)
-      return .done
+      guard budget.admits(call.byteCount + keptBytes, configuration) else {
+        return refuseOverload(client)
+      }
+    }
+    noteLogin(operation, of: client, arguments)
+    beginNative(
+      client, operation, step, .client(isSilent: consumeReplyMode(client)), scope,
+      keeping: keptBytes, on: link)
+    return .done
+  }
+
+  /// Counts a login that begins, and tells of a logout of everybody.
+  private func noteLogin(
+    _ operation: borrowing SessionOperation, of client: Client, _ arguments: RequestArguments
+  ) {
+    let kind = operation.command.kind
+    if kind == .login { meter.loggedIn(isGood: arguments.matches(2, "OK")) }
+    if kind == .regenerate, operation.isLogin { meter.loggedIn(isGood: true) }
+    if kind == .logoutAll, isAboutEverybody(arguments) {
+      note(
+        .everybodyLoggedOut(uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0),
+        about: "LOGOUTALL")
     }
   }
 
@@ -92,7 +110,7 @@ extension Shard {
   private func holdUpWalk(_ client: Client) -> Taken? {
     guard client.order.isSettled else { return .wait(.settle) }
     let walks = clients.all.reduce(0) { count, client in
-      count + client.natives.all.count { $0.operation?.isWalk ?? false }
+      count + client.natives.all.count(where: \.isWalk)
     }
     guard walks >= Self.walksMax else { return nil }
     guard !client.isFailingFast else { return refuseOverload(client) }

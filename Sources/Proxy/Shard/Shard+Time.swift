@@ -77,7 +77,7 @@ extension Shard {
   public var isDraining: Bool { waiting.isDraining }
 
   /// Whether no client is left.
-  public var isDrained: Bool { connectedCount == 0 }
+  public var isDrained: Bool { connectedCount == 0 && natives.absent.isEmpty }
 
   /// Hands clients over to the next daemon, if there is one that takes them, and lets others end.
   ///

@@ -66,7 +66,7 @@ extension Shard {
   }
 
   /// Clients, without those in whose names the daemon runs its own commands.
-  var connectedCount: Int { clients.count - natives.ownClients.count }
+  var connectedCount: Int { clients.count - natives.ownClients.count - natives.absent.count }
 
   /// A line for each connection as `CLIENT LIST` has it.
   public func clientLines(_ filter: ClientFilter) -> String {
@@ -169,6 +169,7 @@ extension Shard {
         bytes += command.bytes.count
       }
     }
+    for client in clients.all { bytes += client.natives.all.reduce(0) { $0 + $1.keptBytes } }
     var found: [String] = []
     if commands != budget.commands {
       found.append("\(budget.commands) in flight, \(commands) found")

@@ -6,98 +6,93 @@
 /// `moved-until:ms:key`: until then, who knows the old id alone means that one. Later, or after a
 /// login at once, the old id frees and extends what is held, and takes nothing.
 enum LockScript {
-  /// The lock that a key stands for.
+  /// Reads the lock, `held`. Where the key leads to another lock, answers `MORE`, its name, and
+  /// whether the old id is late. The way to a lock lasts as long as the lock may: `ms`.
   private static let follow = """
-    local key, passed, isLate = KEYS[1], {}, false
-    local function follow()
-      local value = redis.call('GET', key)
-      while value and #passed < 8 do
-        local till, next = value:match('^moved%-until:(%d+):(.*)$')
-        -- As the version before wrote it, which may run at other hosts.
-        next = next or value:match('^moved:(.*)$')
-        if not next then break end
-        local t = redis.call('TIME')
-        isLate = isLate or till and tonumber(till) <= t[1] * 1000 + math.floor(t[2] / 1000)
-        passed[#passed + 1] = key
-        key = next
-        value = redis.call('GET', key)
+    local held = call('GET', key)
+    local till, next = (held or ''):match('^moved%-until:(%d+):(.*)$')
+    -- As the version before wrote it, which may run at other hosts.
+    next = next or (held or ''):match('^moved:(.*)$')
+    if next then
+      if call('PTTL', key) < ms + \(marginMilliseconds) then
+        call('PEXPIRE', key, ms + \(marginMilliseconds))
       end
-      return value
-    end
-    -- The way to the lock lasts as long as the lock does.
-    local function hold(ms)
-      for _, old in ipairs(passed) do
-        if redis.call('PTTL', old) < tonumber(ms) then redis.call('PEXPIRE', old, ms) end
-      end
+      local t = call('TIME')
+      return {'MORE', next, till and tonumber(till) <= t[1] * 1000 + math.floor(t[2] / 1000)}
     end
 
     """
 
+  /// The lock at the end of the way is taken a little later.
+  private static let marginMilliseconds = 20_000
+
   /// Frees a lock, takes one, or hands one over, in one step.
   ///
-  /// KEYS: the lock, the last fencing number. ARGV: the token to be freed or nothing (`random:`
-  /// where its number is not known), the random part of the one to be put in its place or nothing,
-  /// its time in ms, the least fencing number,
-  /// the database of a driver's lock, and `wait` where the taker goes on waiting or `yield` where
-  /// it also gives way to other hosts. Answers whether it freed, behind `OK`, with token, number
-  /// and time left; `NONE`, with the holder's time left, and 1 where it gave way; or `MOVED` where
-  /// the id is over and takes no lock.
+  /// KEYS: the lock, the mark of another host that waits, the session. ARGV: the token to be freed
+  /// or nothing (`random:` where its number is not known), the random part of the one to be put in
+  /// its place or nothing, its time in ms, the least fencing number, `wait` where the taker goes on
+  /// waiting or `yield` where it also gives way to other hosts, and whether it has come by an id
+  /// that is over. Answers whether it freed, behind `OK`, with token, number and time left; `NONE`,
+  /// with the holder's time left, and 1 where it gave way; or `MOVED` where the id is over.
   static let change = Script(
-    "lock",
-    follow + """
-      if ARGV[5] ~= '' then redis.call('SELECT', ARGV[5]) end
-      local held
-      if ARGV[5] == '' then held = follow() else held = redis.call('GET', key) end
-      local freed = 0
-      if held and string.sub(held, 1, 6) == 'freed:' then
-        if held == 'freed:' .. ARGV[1] then freed = 1 end
+    movable: "lock",
+    """
+    local call, key, wanted, session = redis.call, unpack(KEYS)
+    local token, secret, ms, least, waits, isLate = unpack(ARGV)
+
+    """ + follow + """
+      local freed, last = 0, (held or ''):match(':(%d+)$')
+      if held and held:sub(1, 6) == 'freed:' then
+        if held == 'freed:' .. token then freed = 1 end
         held = false
-      elseif held and ARGV[1] ~= '' and (held == ARGV[1]
-          or ARGV[5] == '' and ARGV[1]:sub(-1) == ':' and held:sub(1, #ARGV[1]) == ARGV[1]) then
+      elseif held and token ~= ''
+          and (held == token or token:sub(-1) == ':' and held:sub(1, #token) == token) then
         freed = 1
         held = false
         -- This alone is allowed to a Redis whose memory is full; behind it, everything is.
-        redis.call('DEL', key)
-        if ARGV[5] == '' then redis.call('SET', key, 'freed:' .. ARGV[1], 'PX', 20000) end
+        call('DEL', key)
+        call('SET', key, 'freed:' .. token, 'PX', 20000)
       end
-      if ARGV[2] == '' then return {'OK', freed} end
+      if secret == '' then return {'OK', freed} end
+      local own = secret .. ':'
+      if held and held:sub(1, #own) == own then
+        if token ~= '' then freed = 1 end
+        return {'OK', freed, held, tonumber(held:sub(#own + 1)), call('PTTL', key)}
+      end
+      if isLate == '1' then return {'MOVED', freed} end
       if held then
-        local own = ARGV[2] .. ':'
-        if string.sub(held, 1, #own) ~= own then
-          if isLate then return {'MOVED', freed} end
-          if ARGV[6] ~= '' then redis.pcall('SET', key .. ':wanted', '', 'PX', 500) end
-          return {'NONE', freed, redis.call('PTTL', key)}
-        end
-        if ARGV[1] ~= '' then freed = 1 end
-        return {'OK', freed, held, tonumber(string.sub(held, #own + 1)), redis.call('PTTL', key)}
+        if waits ~= '' then redis.pcall('SET', wanted, '', 'PX', 500) end
+        return {'NONE', freed, call('PTTL', key)}
       end
-      if isLate then return {'MOVED', freed} end
-      if ARGV[6] == 'yield' and redis.call('DEL', key .. ':wanted') == 1 then
-        return {'NONE', freed, 0, 1}
-      end
-      local time = redis.call('TIME')
+      if waits == 'yield' and call('DEL', wanted) == 1 then return {'NONE', freed, 0, 1} end
+      local time, found = call('TIME'), redis.pcall('HMGET', session, 'version', 'fence', 'frozen')
       local number = time[1] * 1000000 + time[2]
-      -- A number far ahead of the clock, or none at all, was not given here: the clock stands in for
-      -- it.
-      local most, last = number + 315360000000000, redis.pcall('GET', KEYS[2])
-      for _, least in ipairs({(type(last) == 'string' and tonumber(last) or 0) + 1, tonumber(ARGV[4])}) do
-        if least > number and least < most and least == math.floor(least) then number = least end
+      local s, now = {frozen = found[3]}, number / 1000
+      if \(Fragment.isFrozen) then return {'NONE', freed, 2} end
+      -- A number far ahead of the clock, or none at all, was not given here: the clock stands in
+      -- for it.
+      local most = number + 315360000000000
+      for _, floor in ipairs({(tonumber(found[2]) or 0) + 1, (tonumber(last) or 0) + 1, least + 0}) do
+        if floor > number and floor < most and floor == math.floor(floor) then number = floor end
       end
       local text = string.format('%.0f', number)
-      redis.call('SET', KEYS[2], text, 'PX', 2592000000)
-      redis.call('SET', key, ARGV[2] .. ':' .. text, 'PX', ARGV[3])
-      hold(ARGV[3])
-      return {'OK', freed, ARGV[2] .. ':' .. text, number, tonumber(ARGV[3])}
+      call('SET', key, own .. text, 'PX', ms)
+      if found[1] then call('HSET', session, 'fence', text) end
+      return {'OK', freed, own .. text, number, tonumber(ms)}
       """)
 
   /// Holds a lock for longer. KEYS: the lock. ARGV: its token, the time in ms. Answers 1, or 0 if
   /// it is not held.
   static let extend = Script(
-    "extend",
-    follow + """
-      if follow() ~= ARGV[1] then return {'OK', 0} end
-      redis.call('PEXPIRE', key, ARGV[2])
-      hold(ARGV[2])
+    movable: "extend",
+    "local call, key, ms = redis.call, KEYS[1], ARGV[2]\n" + follow + """
+      if held ~= ARGV[1] then return {'OK', 0} end
+      call('PEXPIRE', key, ms)
       return {'OK', 1}
       """)
+
+  /// Frees the lock of a framework's driver. ARGV: its database, its token.
+  static let release = Script(
+    "release",
+    Fragment.select + "return {'OK', call('GET', key) == ARGV[2] and call('DEL', key) or 0}")
 }

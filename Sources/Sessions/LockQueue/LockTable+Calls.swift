@@ -12,9 +12,13 @@ extension LockTable {
     guard let name = tickets.removeValue(forKey: ticket), var entry = entries[name],
       let attempt = entry.attempt, attempt.ticket == ticket
     else { return }
+    var answer = ScriptAnswer(reply)
+    if let way = answer, way.word == .more {
+      if follow(way, attempt, of: name) { return }
+      answer = nil
+    }
     entry.attempt = nil
     let held = entry.holder?.token
-    let answer = ScriptAnswer(reply)
     if let reply = answer {
       if name.database != nil { actions.append(.freed(name)) }
       applyReply(&entry, attempt, reply, now, &random)
@@ -35,6 +39,20 @@ extension LockTable {
       note(holder, of: name)
     case .release(nil, _, _), nil: break
     }
+  }
+
+  /// Goes on to the lock of the session's next id, which is in another hash slot. False: the way is
+  /// too long, or damaged.
+  private mutating func follow(_ way: ScriptAnswer, _ attempt: Attempt, of name: LockName) -> Bool {
+    guard attempt.hops < SessionTarget.hopsMax,
+      let stored = way.bytes(0).flatMap({ keys.stored(ofFormerLock: $0) })
+    else { return false }
+    var next = attempt
+    next.hops += 1
+    next.isLate = attempt.isLate || way.integer(1) == 1
+    let sent = send(next, of: name, to: keys.lock(stored))
+    entries[name]?.attempt = sent
+    return true
   }
 
   /// A session may have got another id under the lock, which was freed or extended by the new one:

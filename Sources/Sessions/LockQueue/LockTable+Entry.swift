@@ -53,14 +53,20 @@ extension LockTable {
 
   /// The call under way.
   struct Attempt {
-    let ticket: UInt64
+    var ticket: UInt64 = 0
     /// When it was asked: Redis counts a lock's time from then on, however late the answer comes.
     let beganMilliseconds: Int64
     /// What it frees, and for whom.
     let task: Task?
     /// Whom it is to give the lock.
     let waiter: Waiter?
-    /// That one is gone, or has waited long enough.
+    /// Whether that one gives way to other hosts.
+    let isYielding: Bool
+    /// How often it was led on to the lock of its session's next id.
+    var hops = 0
+    /// One of these ids is over: it frees and extends what is held, and takes nothing.
+    var isLate = false
+    /// The waiter is gone, or has waited long enough.
     var isWaiterGone = false
   }
 

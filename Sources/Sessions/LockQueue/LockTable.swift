@@ -12,7 +12,7 @@ import RESP
 public struct LockTable: Sendable {
   private(set) var configuration: LockConfiguration
   private(set) var sessions: SessionConfiguration
-  let fenceKey: [UInt8]
+  private(set) var keys: SessionKeys
   var entries: [LockName: Entry] = [:]
   private var index = LockIndex()
   var tickets: [UInt64: LockName] = [:]
@@ -33,7 +33,7 @@ public struct LockTable: Sendable {
   public init(_ configuration: LockConfiguration, sessions: SessionConfiguration) {
     self.configuration = configuration
     self.sessions = sessions
-    fenceKey = Array((sessions.prefix + "lock:fence").utf8)
+    keys = SessionKeys(prefix: sessions.prefix)
   }
 
   /// Bounds and session settings may change; what is queued stays.
@@ -42,6 +42,7 @@ public struct LockTable: Sendable {
   ) {
     self.configuration = configuration
     self.sessions = sessions
+    keys = SessionKeys(prefix: sessions.prefix)
   }
 
   /// What is to be done, in order; forgotten with this.
@@ -209,51 +210,53 @@ public struct LockTable: Sendable {
   }
 
   private mutating func begin(_ entry: inout Entry, _ name: LockName, _ task: Task?, _ now: Int64) {
-    ticketCount += 1
-    tickets[ticketCount] = name
-    var waiter: Waiter?
-    let call: RedisCall
+    let isFree: Bool
     switch task {
-    case .extend(_, let token, let milliseconds):
-      call = extendCall(name, token, milliseconds)
+    case .extend: isFree = false
+    // Freed and given to the next one in the same step.
     case .release(_, let token, _):
-      // Freed and given to the next one in the same step.
-      if isVerified, entry.holder == nil || entry.holder?.token == token {
-        waiter = entry.waiters.first
-      }
-      let isYielding = entry.handOvers >= configuration.handOversMax
-      call = changeCall(name, freeing: token, for: waiter, isYielding: isYielding)
-    case nil:
-      waiter = entry.waiters.first
-      call = changeCall(name, freeing: nil, for: waiter, isYielding: false)
+      isFree = isVerified && (entry.holder == nil || entry.holder?.token == token)
+    case nil: isFree = true
     }
+    let waiter = isFree ? entry.waiters.first : nil
     if waiter != nil {
       entry.waiters.removeFirst()
       waiterCount -= 1
     }
-    entry.attempt = Attempt(
-      ticket: ticketCount, beganMilliseconds: now, task: task, waiter: waiter)
-    actions.append(.call(ticket: ticketCount, call))
+    let isYielding = task != nil && entry.handOvers >= configuration.handOversMax
+    let attempt = Attempt(
+      beganMilliseconds: now, task: task, waiter: waiter, isYielding: isYielding)
+    entry.attempt = send(attempt, of: name, to: name.key)
   }
 
-  private func changeCall(
-    _ name: LockName, freeing token: [UInt8]?, for waiter: Waiter?, isYielding: Bool
-  ) -> RedisCall {
-    let isWaiting = name.database == nil && waiter?.isImmediate == false
+  /// Makes an attempt's call at a key: the lock's own, or one that it has moved to.
+  mutating func send(_ attempt: Attempt, of name: LockName, to key: [UInt8]) -> Attempt {
+    var attempt = attempt
+    ticketCount += 1
+    tickets[ticketCount] = name
+    attempt.ticket = ticketCount
+    actions.append(.call(ticket: ticketCount, call(attempt, key, in: name.database)))
+    return attempt
+  }
+
+  private func call(_ attempt: Attempt, _ key: [UInt8], in database: Int?) -> RedisCall {
+    var freed: [UInt8] = []
+    switch attempt.task {
+    case .extend(_, let token, let milliseconds):
+      return RedisCall(LockScript.extend, [key], [token, bytes(milliseconds)])
+    case .release(_, let token, _): freed = token
+    case nil: break
+    }
+    if let database { return RedisCall(LockScript.release, [key], [bytes(database), freed]) }
+    let waiter = attempt.waiter
+    let waits = waiter?.isImmediate == false ? bytes(attempt.isYielding ? "yield" : "wait") : []
     return RedisCall(
-      .script(
-        LockScript.change, keys: [name.key, fenceKey],
-        arguments: [
-          token ?? [], waiter?.secret ?? [], bytes(waiter?.ttlMilliseconds ?? 0),
-          bytes(fenceFloor), name.database.map { bytes($0) } ?? [],
-          isWaiting ? bytes(isYielding ? "yield" : "wait") : [],
-        ]), replay: .guarded, isWrite: true)
-  }
-
-  private func extendCall(_ name: LockName, _ token: [UInt8], _ milliseconds: Int64) -> RedisCall {
-    RedisCall(
-      .script(LockScript.extend, keys: [name.key], arguments: [token, bytes(milliseconds)]),
-      replay: .guarded, isWrite: true)
+      LockScript.change,
+      [key, key + bytes(":wanted"), keys.session(keys.stored(ofLock: key) ?? [])],
+      [
+        freed, waiter?.secret ?? [], bytes(waiter?.ttlMilliseconds ?? 0), bytes(fenceFloor), waits,
+        flag(attempt.isLate),
+      ])
   }
 
   // MARK: Refusals

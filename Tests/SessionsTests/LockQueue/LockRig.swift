@@ -29,7 +29,10 @@ struct LockModel {
       values[key]?.expiryMilliseconds = expiry
       return .array([.ok, .integer(1)])
     }
-    return change(key, arguments, now)
+    guard script == LockScript.release else { return change(key, arguments, now) }
+    let isHeld = values[key]?.token == arguments[1]
+    if isHeld { values[key] = nil }
+    return .array([.ok, .integer(isHeld ? 1 : 0)])
   }
 
   private mutating func change(_ key: [UInt8], _ arguments: [[UInt8]], _ now: Int64) -> RESPValue {
@@ -45,9 +48,7 @@ struct LockModel {
     {
       freed = 1
       held = nil
-      values[key] =
-        arguments[4].isEmpty
-        ? Value(token: mark + arguments[0], expiryMilliseconds: now + 20_000) : nil
+      values[key] = Value(token: mark + arguments[0], expiryMilliseconds: now + 20_000)
     }
     guard !arguments[1].isEmpty else { return .array([.ok, .integer(freed)]) }
     let own = arguments[1] + [UInt8(ascii: ":")]
@@ -61,7 +62,7 @@ struct LockModel {
         .integer(number(Array(token.dropFirst(own.count)))), .integer(left),
       ])
     }
-    if isWantedElsewhere, arguments[5] == bytes("yield") {
+    if isWantedElsewhere, arguments[4] == bytes("yield") {
       isWantedElsewhere = false
       return .array([.bulk(Array("NONE".utf8)), .integer(freed), .integer(0), .integer(1)])
     }

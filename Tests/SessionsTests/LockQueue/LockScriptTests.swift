@@ -12,15 +12,15 @@ import Testing
     _ runner: Runner, freeing: [UInt8] = [], secret: String = "", ttl: Int = 60_000, floor: Int = 1,
     times: Int = 1
   ) throws -> (word: String?, freed: Int64?, token: [UInt8], number: Int64) {
-    let prefix = Array(runner.configuration.prefix.utf8)
+    let (lock, session) = (runner.keys.lock(bytes("a")), runner.keys.session(bytes("a")))
     var replies: [RESPValue] = []
     for _ in 0..<times {
       replies.append(
         try runner.send(
           RedisCall(
             .script(
-              LockScript.change, keys: [prefix + bytes("lock:a"), prefix + bytes("lock:fence")],
-              arguments: [freeing, bytes(secret), bytes(ttl), bytes(floor), []]),
+              LockScript.change, keys: [lock, lock + bytes(":wanted"), session],
+              arguments: [freeing, bytes(secret), bytes(ttl), bytes(floor), [], []]),
             replay: .guarded, isWrite: true)))
     }
     let elements = try #require(replies.last?.elements)
@@ -94,7 +94,7 @@ import Testing
   @Test func holdsOnWithTheTokenAlone() async throws {
     try await withSessions { _, runner in
       let lock = try change(runner, secret: "one", ttl: 5_000)
-      let key = Array(runner.configuration.prefix.utf8) + bytes("lock:a")
+      let key = runner.keys.lock(bytes("a"))
       for (token, held) in [(lock.token, Int64(1)), (bytes("one"), 0)] {
         let reply = try runner.send(
           RedisCall(
@@ -129,8 +129,7 @@ import Testing
   ])
   func aDamagedFenceIsReplacedByRedisTime(_ damaged: String) async throws {
     try await withSessions { _, runner in
-      let fence = Array(runner.configuration.prefix.utf8) + bytes("lock:fence")
-      _ = try runner.redis(bytes("SET"), fence, bytes(damaged), bytes("EX"), bytes("100"))
+      try setFence(runner, damaged)
       let time = try #require(try runner.redis(bytes("TIME")).elements?.compactMap(\.integerValue))
       let first = try change(runner, secret: "one")
       #expect(first.word == "OK")
@@ -141,10 +140,29 @@ import Testing
     }
   }
 
-  @Test func aFenceOfAnotherTypeIsReplaced() async throws {
+  private func setFence(_ runner: Runner, _ number: String) throws {
+    let key = runner.keys.session(bytes("a"))
+    _ = try runner.redis(
+      bytes("HSET"), key, bytes("version"), bytes(1), bytes("fence"), bytes(number))
+    _ = try runner.redis(bytes("EXPIRE"), key, bytes(100))
+  }
+
+  /// The next master's clock may be behind.
+  @Test func theSessionKeepsItsLastNumber() async throws {
     try await withSessions { _, runner in
-      let fence = Array(runner.configuration.prefix.utf8) + bytes("lock:fence")
-      _ = try runner.redis(bytes("LPUSH"), fence, bytes("x"))
+      try setFence(runner, "0")
+      let ahead = try change(runner, secret: "one").number + 1_000_000_000
+      _ = try runner.redis(bytes("DEL"), runner.keys.lock(bytes("a")))
+      #expect(try change(runner, secret: "two", floor: Int(ahead)).number == ahead)
+      _ = try runner.redis(bytes("DEL"), runner.keys.lock(bytes("a")))
+      #expect(try change(runner, secret: "three").number == ahead + 1)
+    }
+  }
+
+  @Test func aSessionOfAnotherTypeIsLockedAllTheSame() async throws {
+    try await withSessions { _, runner in
+      _ = try runner.redis(
+        bytes("SET"), runner.keys.session(bytes("a")), bytes("x"), bytes("EX"), bytes(100))
       let first = try change(runner, secret: "one")
       #expect(first.word == "OK" && first.number > 0)
       #expect(try change(runner, freeing: first.token, secret: "two").number > first.number)

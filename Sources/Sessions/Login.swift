@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// A login that is to be counted.
+struct Login: Sendable {
+  let user: [UInt8]
+  let isGood: Bool
+  var address: Address?
+  let nonce: [UInt8]
+}
+
+/// `SESSION.LOGIN`. It does not begin again at another master: rankings would count twice.
+struct SessionLogin: Procedure {
+  var flow: Flow<Self>
+  private let login: Login
+
+  init(_ context: SessionContext, _ login: Login) {
+    flow = Flow(context, beginsAgain: false)
+    self.login = login
+  }
+
+  mutating func begin() -> SessionStep { knowLayout { $0.count() } }
+
+  private mutating func count() -> SessionStep {
+    countLogin(login) { work, counted in
+      let result = SessionReply.map([("ok", counted.answer[0]), ("fail", counted.answer[1])])
+      guard !work.login.isGood else { return .reply(result) }
+      work.flow.outcome = result
+      return work.send(work.ranking("users", work.login.user, counted.day)) { work, _ in
+        let address = work.login.address.map { bytes($0.siteText) }
+        return work.reply(result, after: work.ranking("addresses", address, counted.day))
+      }
+    }
+  }
+
+  /// A ranking keeps no answer for a second run: in a flood these would be as many keys again.
+  private func ranking(_ kind: String, _ name: [UInt8]?, _ day: Day) -> [RedisCall] {
+    guard let name else { return [] }
+    var call = RedisCall(
+      .script(
+        StatisticsScript.rank, keys: [keys.failures(of: kind, on: day.text)],
+        arguments: [name, context.statisticsMilliseconds]), replay: .once, isWrite: true)
+    call.acknowledgesWrite = false
+    return [call.optional]
+  }
+}
+
+extension Procedure {
+  /// So many earlier days are asked whether a user is known.
+  private static var daysMax: Int64 { 31 }
+
+  /// Reads the day by Redis' clock, along with other calls.
+  mutating func readDay(
+    along calls: [RedisCall] = [],
+    then next: @escaping @Sendable (inout Self, Day, [RESPValue]) -> SessionStep
+  ) -> SessionStep {
+    send([.command("TIME", [])] + calls) { work, replies in
+      guard let seconds = replies[0].elements?.first?.clampedInteger, seconds >= 0 else {
+        return .unexpected
+      }
+      return next(&work, Day(number: Int(seconds / 86_400)), Array(replies.dropFirst()))
+    }
+  }
+
+  /// Counts a login of today, and tells the user's logins of that day.
+  mutating func countLogin(
+    _ login: Login, then next: @escaping Then<(day: Day, answer: ScriptAnswer)>
+  ) -> SessionStep {
+    let own = [keys.index(ofUser: login.user), keys.epoch(ofUser: login.user)]
+    return readDay(along: [.command("EXISTS", movable: own)]) { work, day, replies in
+      let hasKeys = replies != [.integer(0)]
+      return work.run(work.counting(login, on: day, hasKeys, wasHere: nil)) { work, answer in
+        guard answer.word == .more else { return next(&work, (day, answer)) }
+        return work.send(work.askingEarlierDays(about: login.user, before: day)) { work, replies in
+          let call = work.counting(login, on: day, hasKeys, wasHere: replies.contains(.integer(1)))
+          return work.run(call) { next(&$0, (day, $1)) }
+        }
+      }
+    }
+  }
+
+  private func askingEarlierDays(about user: [UInt8], before day: Day) -> [RedisCall] {
+    (0..<Int(min(context.configuration.statisticsDays, Self.daysMax))).map { back in
+      let key = keys.logins(on: Day(number: max(0, day.number - back - 1)).text)
+      return .command("HEXISTS", [key, bytes("ok:") + user])
+    }
+  }
+
+  private func counting(_ login: Login, on day: Day, _ hasKeys: Bool, wasHere: Bool?) -> RedisCall {
+    let key = keys.logins(on: day.text)
+    return RedisCall(
+      StatisticsScript.login, [key, keys.once(login.nonce, beside: key)],
+      [
+        login.user, bytes(login.isGood ? "ok" : "fail"),
+        bytes(context.configuration.countedUsersMax), context.statisticsMilliseconds,
+        context.tombstone, flag(hasKeys), wasHere.map(flag) ?? [],
+      ])
+  }
+}
+
+extension SessionContext {
+  fileprivate var statisticsMilliseconds: [UInt8] {
+    bytes(configuration.statisticsDays * 86_400_000)
+  }
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+import Crypto
+import RESP
+
+/// `SESSION.LOGOUTALL`. A new epoch ends all sessions at once; a session that is spared learns of
+/// that epoch before. Then the first page of sessions is buried, and frameworks' keys are deleted
+/// one page after another, before the answer.
+struct UserLogout: Procedure {
+  var flow: Flow<Self>
+  private let user: [UInt8]
+  private let nonce: [UInt8]
+  private var except: SessionTarget?
+  /// The framework's key that is kept.
+  private let spared: [UInt8]
+  private var tries = 0
+  /// Ended sessions that still lie there.
+  private var left: Int64 = 0
+  /// Nil: the epoch is not changed yet.
+  private var denial: PendingDenial?
+  private(set) var pendingDenials: [PendingDenial] = []
+
+  init(
+    _ context: SessionContext, user: [UInt8], nonce: [UInt8], except: SessionTarget?,
+    spared: [UInt8]
+  ) {
+    flow = Flow(context)
+    self.user = user
+    self.nonce = nonce
+    self.except = except
+    self.spared = spared
+  }
+
+  var remainder: (any SessionWork)? { left > 0 ? IndexTidy(flow: Flow(context), user: user) : nil }
+
+  mutating func begin() -> SessionStep {
+    guard let except else { return changeEpoch(to: nonce) }
+    let (context, user, nonce) = (context, user, nonce)
+    return readEpochs(of: user) { work, _ in
+      work.ask {
+        context.keeping(except.stored, of: user, $0, for: Self.epoch(after: $0, nonce))
+      } then: {
+        $0.kept($1)
+      }
+    }
+  }
+
+  /// Another one for each try, and never the nonce itself: a session that was to be spared must not
+  /// live by an epoch that comes without it.
+  private static func epoch(after epochs: Epochs, _ nonce: [UInt8]) -> [UInt8] {
+    Array(Hexadecimal.text(SHA256.hash(data: nonce + (epochs.ofUser ?? []))).prefix(16))
+  }
+
+  private mutating func kept(_ answer: ScriptAnswer) -> SessionStep {
+    if answer.word == .ok, let coming = answer.bytes(0), let epoch = flow.epochs.ofUser {
+      return changeEpoch(to: coming, from: epoch)
+    }
+    if answer.word != .moved || except?.follow(answer) != true { except = nil }
+    return begin()
+  }
+
+  /// - Parameter expected: The epoch by which the spared session lived. After another logout that
+  ///   session must not come back.
+  private mutating func changeEpoch(to epoch: [UInt8], from expected: [UInt8] = []) -> SessionStep {
+    let index = keys.index(ofUser: user)
+    let call = RedisCall(
+      UserScript.logoutAll, [index, keys.epoch(ofUser: user), keys.once(nonce, beside: index)],
+      [epoch, expected, context.tombstone, except?.member ?? []])
+    return run(call) { work, answer in
+      if answer.word == .ok { return work.changedEpoch(answer) }
+      work.tries += 1
+      return work.tries < Self.asksMax ? work.begin() : .contended
+    }
+  }
+
+  private mutating func changedEpoch(_ answer: ScriptAnswer) -> SessionStep {
+    let (former, current) = (answer.bytes(0) ?? [], answer.bytes(1) ?? [])
+    let epoch = PendingDenial.Epoch(
+      user: user, former: former, current: current, spared: except?.stored ?? [])
+    denial = PendingDenial(
+      members: [], epoch: former.isEmpty ? nil : epoch, hasPlainIDs: context.storesPlainIDs)
+    let page = IndexEntry.all(in: answer[2]).filter { $0.member != except?.member }
+    left = max(0, (answer.integer(3) ?? 0) - Int64(page.count))
+    let ending = Ending(
+      user: user, index: keys.index(ofUser: user), why: .logout, nonce: nonce, sparedEpoch: current)
+    let settling = except.map { context.settling($0.stored, of: user, by: current) }
+    return readEpochs(of: nil, along: settling.map { [$0] } ?? []) { work, _ in
+      // Those count that lived by the former epoch.
+      work.flow.epochs.ofUser = former
+      return work.end(page.filter { $0.member != work.spared }, ending) { work, _ in
+        work.detach(work.user, sparing: work.spared) { $0.finish() }
+      }
+    }
+  }
+
+  mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
+    guard denial != nil else { return nil }
+    deny()
+    return word == .noMaster ? Confirmation.interrupted : nil
+  }
+
+  private mutating func finish() -> SessionStep {
+    confirm { work, isConfirmed in
+      if !isConfirmed { work.deny() }
+      let count = work.left.addingClamped(Int64(work.flow.ended.all.count))
+      return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
+    }
+  }
+
+  private mutating func deny() {
+    denial?.members = flow.ended.all
+    if let denial, denial.isRetryable { pendingDenials = [denial] }
+  }
+}
+
+extension SessionContext {
+  /// Lets a session that fits `epochs` live by the epoch `coming` too (``SessionScript/keep``).
+  func keeping(
+    _ stored: [UInt8], of user: [UInt8], _ epochs: Epochs, for coming: [UInt8],
+    insists: Bool = false
+  ) -> RedisCall {
+    let arguments = epochs.arguments + [user, coming, flag(insists)]
+    return RedisCall(SessionScript.keep, [keys.session(stored)], arguments, .aside)
+  }
+
+  /// Makes the new epoch a spared session's own: reads without a script know no other one, nor do
+  /// earlier versions.
+  func settling(_ stored: [UInt8], of user: [UInt8], by epoch: [UInt8]) -> RedisCall {
+    keeping(stored, of: user, Epochs(ofUser: epoch), for: []).optional
+  }
+}
+
+/// What a logout leaves behind of very many sessions, which no key opens any more.
+private struct IndexTidy: Procedure {
+  /// Between two pages.
+  private static let pauseMilliseconds: Int64 = 20
+
+  var flow: Flow<Self>
+  let user: [UInt8]
+
+  mutating func begin() -> SessionStep {
+    walkSessions(of: user, tidies: true, pauseMilliseconds: Self.pauseMilliseconds) { _, _ in
+      .reply(.value(.null))
+    }
+  }
+}

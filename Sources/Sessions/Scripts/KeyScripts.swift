@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The scripts about keys that are not Holdfast's own, or may not be. `ARGV[1]` is their database,
+/// where that is not the one of sessions.
+enum KeyScript {
+  /// The ttl of a key, as `PTTL` has it; -2 also where there is no such database.
+  static let lifetime = Script(
+    "lifetime",
+    """
+    if ARGV[1] ~= '' and redis.pcall('SELECT', ARGV[1]).err then return -2 end
+    return redis.call('PTTL', KEYS[1])
+    """)
+
+  /// Keeps a late write of a framework's from bringing its session back, as `Repairs` has it.
+  static let mark = Script(
+    "mark",
+    Fragment.select + """
+      -- First what a Redis allows whose memory is full: behind it, everything is.
+      call('DEL', key)
+      call('SET', key, '', 'PX', ARGV[2])
+      return {'OK'}
+      """)
+
+  /// Deletes a framework's session, and answers whether it was there.
+  static let erase = Script("erase", Fragment.select + "return {'OK', call('DEL', key)}")
+
+  /// A framework's session and its ttl, if it has at most `ARGV[2]` bytes.
+  static let fetch = Script(
+    "fetch",
+    Fragment.select + """
+      local size = call('STRLEN', key)
+      if size > tonumber(ARGV[2]) then
+        return redis.error_reply('TOOBIG the key has ' .. size .. ' bytes; at most ' .. ARGV[2]
+          .. ' are kept')
+      end
+      local value = call('GET', key)
+      return value and {'OK', value, call('PTTL', key)} or {'NONE'}
+      """)
+
+  /// A batch of the keys of another database: a cursor, a pattern and a count.
+  static let scan = Script(
+    "scan", Fragment.select + "return call('SCAN', ARGV[2], 'MATCH', ARGV[3], 'COUNT', ARGV[4])")
+
+  /// Gives a key the ttl `ARGV[2]`, or removes it, if it still has none.
+  static let mend = Script(
+    "mend",
+    Fragment.select + """
+      if call('PTTL', key) == -1 then
+        if ARGV[2] == '' then call('UNLINK', key) else call('PEXPIRE', key, ARGV[2]) end
+      end
+      return {'OK'}
+      """)
+}

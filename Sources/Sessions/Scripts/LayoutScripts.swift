@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The scripts about keys in the former spelling, without braces (``KeyLayout``).
+enum LayoutScript {
+  /// Goes before a script for as long as there may be such keys. Points `KEYS` to where the keys
+  /// are, and moves them once that is allowed. The last of `ARGV` is the prefix, and is taken away.
+  ///
+  /// This piece alone builds names of keys: both spellings are never in one hash slot, and the
+  /// former one was never in a cluster.
+  static let transition = """
+    local moved = 0
+    do
+      local call, p = redis.call, table.remove(ARGV)
+      local layout = call('GET', p .. 'sessions:layout')
+      if not layout then
+        -- Nobody has said it yet: the sessions that end first and last tell. Where none of them is
+        -- found, the former spelling is the one that logs nobody out.
+        local count, former, braced = 0, 0, 0
+        for _, range in ipairs({{0, 15}, {-16, -1}}) do
+          for _, h in ipairs(call('ZRANGE', p .. 'sessions:active', unpack(range))) do
+            count = count + 1
+            former = former + call('EXISTS', p .. 'session:' .. h)
+            braced = braced + call('EXISTS', p .. 'session:{' .. h .. '}')
+          end
+        end
+        layout = count > 0 and braced == 0 and 'former' or former > 0 and 'moving' or 'braces'
+        redis.pcall('SET', p .. 'sessions:layout', layout, 'PX', \(SessionKeys.lastingMilliseconds))
+      end
+      -- An app's key of the same name stays where it is.
+      local function isOwn(kind, key)
+        local found = call('TYPE', key).ok
+        if kind == 'session:' then
+          return found == 'hash'
+            and call('HEXISTS', key, 'absolute') + call('HEXISTS', key, 'gone') > 0
+        elseif kind == 'user::sessions' then
+          local first = found == 'zset' and call('ZRANGE', key, 0, 0)[1] or ''
+          return first:match('^s:') or first:match('^k%d+:')
+        end
+        local value = found == 'string' and call('GET', key) or ''
+        if kind == 'user::epoch' then return #value == 16 and value:match('^%x+$') end
+        return value:match('^%x+:%d+$') or value:match('^freed:') or value:match('^moved[-:]')
+      end
+      local kinds = {['session:'] = true, ['lock:session:'] = true, ['user::sessions'] = true,
+        ['user::epoch'] = true, ['lock:session::wanted'] = true}
+      for i, key in ipairs(layout ~= 'braces' and KEYS or {}) do
+        local head, name, tail = key:sub(#p + 1):match('^([%a:]+){(.*)}([%a:]*)$')
+        if head and kinds[head .. tail] then
+          local former = p .. head .. name .. tail
+          if layout == 'former' then
+            KEYS[i] = former
+          -- The former spelling of a name in braces is another name's present one: such a key is
+          -- never moved, and gives way to that other name's.
+          elseif not name:match('^{.*}$') and isOwn(head .. tail, former) then
+            if redis.pcall('RENAME', former, key).err then KEYS[i] = former else moved = moved + 1 end
+          end
+        end
+      end
+    end
+
+    """
+
+  /// One command on keys that may have either spelling. `ARGV`: its name, and what follows the
+  /// keys.
+  static let command = Script(
+    movable: "command",
+    """
+    local words = {ARGV[1], unpack(KEYS)}
+    for i = 2, #ARGV do words[#words + 1] = ARGV[i] end
+    return redis.call(unpack(words))
+    """)
+
+  /// Moves a key, and answers whether it has. Fails where the key stays.
+  static let move = Script(
+    "move",
+    "local wanted = KEYS[1]\n" + transition + """
+      if KEYS[1] ~= wanted then return redis.error_reply('ERR Redis does not rename a key') end
+      return {'OK', moved}
+      """)
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The three steps by which a session gets another id, which is in another hash slot. `KEYS` are a
+/// session and its lock.
+enum RegenerationScript {
+  /// What tells whether anything but the expiry has changed.
+  private static let stamp = """
+    local function stamp()
+      local all = call('HMGET', key, 'version', 'gone', 'idle', 'absolute', 'created', 'epoch',
+        'coming', 'network', 'bits', 'mode', 'meta', 'writes', 'fence')
+      all[1], all[#all + 1] = tonumber(all[1]) or false, call('GET', KEYS[2])
+      return redis.sha1hex(cmsgpack.pack(all))
+    end
+
+    """
+
+  /// Reads the session and its lock. `ARGV`: the epochs, the address that must fit, the version and
+  /// the token that must be there, and whether the session is frozen for a moment. Answers as
+  /// ``SessionCopy`` reads it.
+  static let read = Script(
+    movable: "read",
+    Fragment.load + Fragment.bound + stamp + Fragment.living + """
+      local address, expected, token, freezes = unpack(ARGV, 3)
+      if address ~= '' and s.mode == 'ENFORCE' and not bound(s, address) then
+        return {'MISMATCH'}
+      end
+      local lock, version = call('GET', KEYS[2]), tonumber(s.version)
+      if token ~= '' and lock ~= token then return {'LOCKLOST'} end
+      if expected ~= '' and tonumber(expected) ~= version then return {'CONFLICT', version} end
+      if freezes == '1' then
+        call('HDEL', key, '')
+        call('HSET', key, 'frozen', now + \(Fragment.frozenMilliseconds),
+          'version', string.format('00%.0f', version))
+      end
+      local names = {'data', 'size', 'version', 'created', 'user', 'login', 'epoch', 'coming',
+        'before', 'all', 'ip', 'meta', 'life', 'network', 'bits', 'mode', 'bind', 'fence', 'writes',
+        'w0', 'w1', 'w2', 'w3', 'w4', 'w5', 'w6', 'w7'}
+      local fields = {}
+      for i, value in ipairs(call('HMGET', key, unpack(names))) do
+        if value then fields[#fields + 1], fields[#fields + 2] = names[i], value end
+      end
+      return {'OK', now, stamp(), fields, version, tonumber(s.idle), tonumber(s.absolute),
+        number(call('HGET', key, 'life')) or s.absolute - s.created, lock, call('PTTL', KEYS[2])}
+      """)
+
+  /// Writes the copy under the new id. `ARGV`: whether clients may know that id already, when the
+  /// session ends, the lock and its time, then fields and values.
+  static let copy = Script(
+    movable: "copy",
+    """
+    local call, key = redis.call, KEYS[1]
+    if ARGV[1] == '1' and call('EXISTS', key) == 1 then return {'OK'} end
+    -- First what a Redis allows whose memory is full: behind it, everything is.
+    call('DEL', key, KEYS[2])
+    call('HSET', key, unpack(ARGV, 5))
+    call('PEXPIREAT', key, ARGV[2])
+    if ARGV[3] ~= '' then call('SET', KEYS[2], ARGV[3], 'PX', ARGV[4]) end
+    return {'OK'}
+    """)
+
+  /// Ends the old id if the copy is still true; the first one wins, and the tombstone keeps the
+  /// winner's nonce. The old lock leads to the new one for as long as anyone may use it.
+  ///
+  /// `ARGV`: the nonce, the stamp, when the copied lock ends, the sealed successor, the grace, how
+  /// long the tombstone stays, the new lock.
+  static let commit = Script(
+    movable: "commit",
+    Fragment.clock + Fragment.bury + stamp + """
+      local nonce, expected, lockEnds, sealed, grace, tomb, newLock = unpack(ARGV)
+      if call('HGET', key, 'nonce') == nonce then return {'OK'} end
+      local left = call('PTTL', KEYS[2])
+      -- Two looks at the same lock may be a millisecond apart.
+      if stamp() ~= expected or left > 0 and now + left > lockEnds + 2 then return {'CONFLICT'} end
+      bury('regenerated', math.max(tomb, grace), nonce)
+      call('HSET', key, 'grace', grace)
+      if grace ~= '0' then call('HSET', key, 'sealed', sealed, 'until', now + grace) end
+      call('SET', KEYS[2], string.format('moved-until:%.0f:', now + grace) .. newLock,
+        'PX', math.max(left, grace, tomb))
+      return {'OK'}
+      """)
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// A session as it is to be under its new id, with all that a login changes. Times are of Redis'
+/// clock.
+struct SessionCopy: Sendable {
+  /// When the session was read.
+  let nowMilliseconds: Int64
+  /// What tells whether it has changed since.
+  let stamp: [UInt8]
+  let formerUser: [UInt8]?
+  let user: [UInt8]?
+  let absoluteMilliseconds: Int64
+  let expiryMilliseconds: Int64
+  /// For how long the old id leads to the new one.
+  let graceMilliseconds: Int64
+  /// The lock's value, and when it ends; empty: there is none.
+  private let lock: [UInt8]
+  private let lockMilliseconds: Int64
+  private var fields: [String: [UInt8]] = [:]
+
+  /// From the answer of ``RegenerationScript/read``; nil for what is none.
+  init?(_ answer: ScriptAnswer, _ request: SessionRegenerate.Request) {
+    guard let now = answer.integer(0), let stamp = answer.bytes(1),
+      let found = answer[2].dictionary, let version = answer.integer(3),
+      let formerIdle = answer.integer(4), let formerAbsolute = answer.integer(5),
+      let formerLife = answer.integer(6), let lockLeft = answer.integer(8)
+    else { return nil }
+    let options = request.options
+    (nowMilliseconds, self.stamp) = (now, stamp)
+    fields = found.compactMapValues(\.bulk)
+    formerUser = fields["user"]
+    user = options.user.isEmpty ? formerUser : options.user
+    // A planted id must never lead anyone here; and a login begins the absolute lifetime anew.
+    let isNewUser = user != formerUser
+    graceMilliseconds = isNewUser ? 0 : request.graceMilliseconds
+    let life = options.absoluteSeconds.map { $0 * 1000 } ?? (isNewUser ? formerLife : nil)
+    let idle = options.idleSeconds.map { $0 * 1000 } ?? formerIdle
+    absoluteMilliseconds = life.map { now.addingClamped($0) } ?? formerAbsolute
+    expiryMilliseconds = min(now.addingClamped(idle), absoluteMilliseconds)
+    (lock, lockMilliseconds) = (lockLeft > 0 ? answer.bytes(7) ?? [] : [], lockLeft)
+
+    (fields["user"], fields["seen"]) = (user, bytes(now))
+    (fields["idle"], fields["absolute"]) = (bytes(idle), bytes(absoluteMilliseconds))
+    if isNewUser { (fields["created"], fields["coming"]) = (bytes(now), nil) }
+    if let seconds = options.absoluteSeconds { fields["life"] = bytes(seconds * 1000) }
+    if !options.user.isEmpty { fields["login"] = bytes(now) }
+    for (name, value) in options.fields { fields[name] = value }
+    if let data = request.data {
+      (fields["data"], fields["size"]) = (data.bytes, data.expandedBytes.map { bytes($0) })
+      fields["version"] = SessionSet.text(of: version + 1, isPacked: data.expandedBytes != nil)
+    }
+  }
+
+  /// When the lock ends that was read.
+  var lockEndsMilliseconds: Int64 { nowMilliseconds.addingClamped(lockMilliseconds) }
+
+  /// The same with the epoch of its new user.
+  func living(by epoch: [UInt8]) -> SessionCopy {
+    var copy = self
+    copy.fields["epoch"] = epoch
+    return copy
+  }
+
+  /// - Parameter mayBeKnown: Whether clients may have written to it already: then it stays.
+  func writing(_ stored: [UInt8], _ keys: SessionKeys, mayBeKnown: Bool) -> RedisCall {
+    RedisCall(
+      RegenerationScript.copy, [keys.session(stored), keys.lock(stored)],
+      [flag(mayBeKnown), bytes(expiryMilliseconds), lock, bytes(lockMilliseconds)]
+        + fields.sorted { $0.key < $1.key }.flatMap { [bytes($0), $1] }, .aside)
+  }
+}
