@@ -157,6 +157,8 @@ public struct DeploymentFacts: Sendable, Equatable {
   public var unseenClients = 0
   /// The sessions of the user who has the most, where they are very many.
   public var largestUserSessions: Int64 = 0
+  /// How sessions' keys are spelt, as `SESSION.STATS ACTIVE` tells it; nil: not known.
+  public var keyLayout: String?
   /// How many sessions a user may have.
   public var perUserMax: Int64 = 0
   /// Files of secrets that every user of this host can read.

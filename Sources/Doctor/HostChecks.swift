@@ -4,7 +4,7 @@
 extension Doctor {
   static let hostChecks: [Check] = [
     notServing, troubles, descriptors, memory, stopTimeout, backlog, unseenClients, secrets,
-    certificates, serverCertificates, unverified, crowdedUser,
+    certificates, serverCertificates, unverified, crowdedUser, formerKeys,
   ]
 
   /// An outage is a finding even where no cause is found.
@@ -95,6 +95,21 @@ extension Doctor {
         "a user has \(count) sessions, and sessions.perUserMax is \(most)",
         "At the limit each login ends that user's oldest session. A program that logs in again and again "
           + "should keep its session, or take a short one (IDLE).")
+    ]
+  }
+
+  private static let formerKeys: Check = { facts in
+    guard facts.keyLayout == "former" || facts.keyLayout == "moving" else { return [] }
+    let advice =
+      facts.keyLayout == "former"
+      ? "Once every host runs this version:"
+      : "Their upgrade has begun, so no earlier daemon may run any more. Where it was cut short:"
+    return [
+      Finding(
+        .advice, "keys-former", "sessions",
+        "sessions' keys are spelt as earlier versions spell them",
+        "Sessions work, and cost Redis more until their keys are moved. \(advice) "
+          + "holdfast sessions upgrade --yes.")
     ]
   }
 

@@ -18,6 +18,7 @@ struct Sessions: ParsableCommand {
       """,
     subcommands: [
       List.self, Show.self, Kill.self, Logout.self, Stats.self, Sweep.self, Rekey.self,
+      Upgrade.self,
     ])
 
   struct List: ParsableCommand {
@@ -186,6 +187,32 @@ struct Sessions: ParsableCommand {
       if let database { words += ["DB", "\(database)"] }
       if let rate { words += ["RATE", "\(rate)"] }
       put(RESPValue.fields(try walk(words, common)).json() + "\n")
+    }
+  }
+
+  struct Upgrade: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Gives the keys that earlier versions have written their present names.",
+      discussion: """
+        Run it after the last host is upgraded: an earlier daemon finds no session afterwards, and its \
+        logouts end none. Run it again where it was cut short. Nobody is logged out, but for users whose \
+        names stand in braces.
+        """)
+    @OptionGroup var common: Common
+    @OptionGroup var format: JSONFlag
+    @Flag(help: "No earlier daemon runs any more, on any host.") var yes = false
+    @Option(help: "Keys looked at in a second.") var rate: Int?
+
+    func validate() throws {
+      guard !yes else { return }
+      throw ValidationError("this cannot be undone: give --yes once every host runs this version")
+    }
+
+    func run() throws {
+      let words = ["SESSION.SWEEP", "UPGRADE"] + (rate.map { ["RATE", "\($0)"] } ?? [])
+      let answer = try common.ask(words, timeoutSeconds: 86_400)
+      let moved = Fields(answer).number("moved")
+      put(format.json ? answer.json() + "\n" : "\(moved) keys moved; the upgrade is complete\n")
     }
   }
 

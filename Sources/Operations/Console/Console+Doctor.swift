@@ -35,7 +35,9 @@ extension Console {
     facts.refusedDatabases = daemon.refusedDatabases.map {
       .init($0.number, reason: $0.reason)
     }
-    facts.largestUserSessions = await largestUserSessions()
+    let sessions = await sessionFigures()
+    facts.largestUserSessions = sessions["largest_user"]?.integerValue ?? 0
+    facts.keyLayout = sessions["layout"]?.text
     let clients = (try? await daemon.gateway.connections()) ?? []
     facts.unseenClients = clients.count { $0.peer?.pid == 0 }
     facts.areReplicasKnown = daemon.monitor.status.areReplicasKnown
@@ -47,11 +49,10 @@ extension Console {
     return .array(Doctor.examine(facts).map(Self.row) + [scope])
   }
 
-  /// The sessions of the user who has the most; 0 where Redis cannot be asked.
-  private func largestUserSessions() async -> Int64 {
-    guard case .serving = daemon.monitor.status.view.state else { return 0 }
-    let answer = try? await daemon.gateway.ask(["SESSION.STATS", "ACTIVE"])
-    return answer?.dictionary?["largest_user"]?.integerValue ?? 0
+  /// What `SESSION.STATS ACTIVE` tells; nothing where Redis cannot be asked.
+  private func sessionFigures() async -> [String: RESPValue] {
+    guard case .serving = daemon.monitor.status.view.state else { return [:] }
+    return (try? await daemon.gateway.ask(["SESSION.STATS", "ACTIVE"]))?.dictionary ?? [:]
   }
 
   private static func outage(_ status: TrackerStatus) -> DeploymentFacts.Outage? {
