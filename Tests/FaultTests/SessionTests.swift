@@ -77,7 +77,7 @@ struct SessionTests {
   }
 
   /// No key without an end is left.
-  private static func expectAllExpire(_ node: Node) async throws {
+  static func expectAllExpire(_ node: Node) async throws {
     let client = try await LabClient.connect(node.endpoint)
     _ = try await client.command(["SELECT", "1"])
     let keys = try await client.command(["KEYS", "*"]).elements ?? []
