@@ -90,7 +90,7 @@ def handover(path):
         child = os.fork()
         if child == 0:
             holder = resp.Connection(path)
-            holder.call("SESSION.LOCK", key, "TTL", 600000)
+            holder.call("SESSION.LOCK", key, "TTL", 600000, "WAIT", 10000)
             time.sleep(600)
             os._exit(0)
         topology.wait_until("the holder", lambda: is_busy(first, key))
@@ -211,6 +211,74 @@ def print_costs(costs):
               f"({ratios[0]:.2f} to {ratios[-1]:.2f})")
 
 
+def replication_bytes(path, port):
+    """What a changed SESSION.SET and a SETEX of 300 B send to a replica."""
+    def offset():
+        text = topology.ask(("127.0.0.1", port), "INFO", "replication").decode()
+        return int(text.split("master_repl_offset:")[1].split()[0])
+
+    # Redis counts these bytes from the first replica on; this one reads nothing.
+    with socket.create_connection(("127.0.0.1", port)) as replica, resp.Connection(path, timeout=30) as app:
+        replica.sendall(resp.encode("PSYNC", "?", "-1"))
+        session = app.call("SESSION.CREATE", "x" * 300, "USER", "u")[0]
+        app.call("SESSION.GET", session)
+        sizes = []
+        for words in (("SESSION.SET", session), ("SETEX", b"session:" + session, 7200)):
+            before = offset()
+            for turn in range(500):
+                app.call(*words, f"{turn:08}" + "x" * 292)
+            sizes.append((offset() - before) / 500)
+    print(f"replication: SESSION.SET {sizes[0]:.0f} B, SETEX {sizes[1]:.0f} B, {sizes[0] / sizes[1]:.2f} times")
+
+
+def site_cycles(path, process):
+    """A site's requests, a read and a changed write each: how many of the plain ones' number a second are native."""
+    def native(connection, key):
+        connection.call("SESSION.SET", key, connection.call("SESSION.GET", key)[0][::-1])
+
+    def plain(connection, key):
+        connection.call("SETEX", key, 7200, (connection.call("GET", key) or b"x" * 300)[::-1])
+
+    def login(connection):
+        return connection.call("SESSION.CREATE", "y" + "x" * 299, "USER", os.urandom(4).hex(), "IDLE", 2)[0]
+
+    ratios = sorted(cycles(path, process, plain, lambda c: os.urandom(32).hex())[1]
+                    / cycles(path, process, native, login)[1] for _ in range(COST_ROUNDS))
+    print(f"a site's cycle: {median(ratios):.2f} of plain keys' throughput ({ratios[0]:.2f} to {ratios[-1]:.2f})")
+
+
+def locks_between_hosts(paths):
+    """Two requests of 5 ms under one lock, at two hosts; and a waiter beside three clients of another host."""
+    session = topology.ask(paths[0], "SESSION.CREATE", "x")[0]
+    turns = []
+
+    def work(connection, name, seconds):
+        token = connection.call("SESSION.LOCK", session, "WAIT", 10000, "RETRIES", 100000)[0]
+        turns.append(name)
+        time.sleep(seconds)
+        connection.call("SESSION.UNLOCK", session, token)
+
+    def together(works):
+        threads = [threading.Thread(target=each) for each in works]
+        began = time.monotonic()
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        return (time.monotonic() - began) * 1000
+
+    def repeat(connection, name, count):
+        return lambda: [work(connection, name, 0.005) for _ in range(count)]
+
+    near, far = [resp.Connection(paths[0], timeout=30) for _ in range(3)], resp.Connection(paths[1], timeout=30)
+    times = sorted(together([repeat(near[0], "a", 1), repeat(far, "b", 1)]) for _ in range(41))
+    turns.clear()
+    together([repeat(connection, "a", 100) for connection in near] + [repeat(far, "b", 30)])
+    longest = max(len(run) for run in "".join(turns).split("b")[:-1])
+    print(f"two hosts, two requests of 5 ms: {median(times):.1f} ms in all ({times[0]:.1f} to {times[-1]:.1f}); "
+          f"a waiter is kept out for at most {longest} turns of another host")
+
+
 def php_requests(save_path, retries=""):
     start = time.time() + 0.6
     runs = [subprocess.Popen(["php", "-r", PHP, save_path, str(start), retries], stdout=subprocess.PIPE, text=True)
@@ -227,6 +295,8 @@ def main():
         print_costs(redis_costs(path, lab.port))
         if "--costs" in sys.argv:
             return
+        site_cycles(path, process)
+        locks_between_hosts([path, lab.holdfast("other")[0]])
         times = [handover(path) for _ in range(ROUNDS)]
         steps = [b - a for run in times for a, b in zip(run, run[1:])]
         print(f"killed holder: the first of ten waiters is served after {median([t[0] for t in times]):.2f} ms, "
@@ -258,6 +328,7 @@ def main():
                     runs.append(php_requests(save, retries))
                 print(f"{name}: {median([r[0] for r in runs])} of 10 increments counted, "
                       f"the longest request {median([r[1] for r in runs]):.0f} ms")
+        replication_bytes(path, lab.port)
     finally:
         lab.stop()
 
