@@ -5,7 +5,7 @@ import Testing
 
 @testable import Sessions
 
-/// What a short write says when an error comes between its calls.
+/// What a command says when an error comes between its calls.
 @Suite struct OutcomeTests {
   private static let id = [UInt8](repeating: UInt8(ascii: "a"), count: 64)
   private static let noMaster = RESPValue.error("NOMASTER none in time; nothing was executed")
@@ -49,6 +49,18 @@ import Testing
     #expect(Self.script(first) == "write")
     guard case .call = set.received(Self.uncertain, nowMilliseconds: 0) else { throw Unexpected() }
     #expect(Self.word(set.received(Self.noMaster, nowMilliseconds: 0)) == "UNCERTAIN")
+  }
+
+  /// The call under way is not sent to the next master, and the former one may have executed it.
+  @Test func aCommandThatHasBegunAgainIsNotToldAsNotExecuted() throws {
+    var destroy = try Self.operation("SESSION.DESTROY", "ID")
+    _ = destroy.start(nowMilliseconds: 0)
+    let epochs = RESPValue.array([.null, .text("braces")])
+    #expect(Self.script(destroy.received(epochs, nowMilliseconds: 0)) == "destroy")
+    destroy.masterChanged()
+    #expect(destroy.isOutdated)
+    _ = destroy.received(.null, nowMilliseconds: 0)
+    #expect(Self.word(destroy.received(Self.noMaster, nowMilliseconds: 0)) == "UNCERTAIN")
   }
 
   @Test func aWriteThatIsNotReplicatedIsSaidToBeSoAtOnce() throws {

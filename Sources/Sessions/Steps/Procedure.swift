@@ -38,6 +38,8 @@ struct Flow<Work>: Sendable {
   fileprivate var batch: Batch?
   fileprivate var next: Then<[RESPValue]>?
   fileprivate var hasReplies = false
+  /// A write was handed out, which a former master may have executed.
+  fileprivate var hasWrites = false
   fileprivate var isStale = false
   fileprivate var restarts = 0
 
@@ -62,6 +64,7 @@ extension Procedure {
     let isBraced = flow.epochs.global.layout == .braces
     flow.batch = Batch(isBraced ? calls : calls.map { $0.inTransition(keys) })
     flow.next = next
+    if calls.contains(where: \.isWrite) { flow.hasWrites = true }
     return proceed()
   }
 
@@ -132,7 +135,11 @@ extension Procedure {
 
   /// Takes an error in the place of that reply.
   mutating func take(error word: ErrorWord?) -> SessionStep? {
-    guard flow.batch?.isOptional == true, word != .noMaster else { return interrupted(by: word) }
+    guard word != .noMaster else {
+      let isDoubtful = flow.hasWrites && flow.restarts > 0
+      return interrupted(by: word) ?? (isDoubtful ? .interrupted : nil)
+    }
+    guard flow.batch?.isOptional == true else { return interrupted(by: word) }
     return take(.null, nowMilliseconds: flow.nowMilliseconds)
   }
 
