@@ -202,7 +202,10 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     for mark in [" script: ", ", on @user_script"] {
       if let end = text.firstRange(of: mark) { return String(text[..<end.lowerBound]) }
     }
-    return text
+    // Redis 6.2 has it in front: `ERR Error running script (call to f_…): @user_script:7: words`.
+    guard let place = text.firstRange(of: "): @user_script:") else { return text }
+    let words = text[place.upperBound...].drop { $0.isNumber || ": -".contains($0) }
+    return words.prefix(3).allSatisfy(\.isUppercase) && !words.isEmpty ? String(words) : text
   }
 }
 

@@ -63,6 +63,14 @@ import Testing
     #expect(Self.word(destroy.received(Self.noMaster, nowMilliseconds: 0)) == "UNCERTAIN")
   }
 
+  @Test(arguments: [
+    ("7: WRONGTYPE no hash", "WRONGTYPE"), ("7: @user_script: 7: attempt to index nil", "ERR"),
+  ])
+  func theErrorOfRedis6BeginsWithItsOwnWord(rest: String, word: String) {
+    let text = "ERR Error running script (call to f_77): @user_script:" + rest
+    #expect(SessionReply.error(SessionOperation.withoutScript(text)).word == word)
+  }
+
   @Test func aWriteThatIsNotReplicatedIsSaidToBeSoAtOnce() throws {
     var set = try Self.operation("SESSION.SET", "ID", "data")
     _ = set.start(nowMilliseconds: 0, hints: Self.hints())
