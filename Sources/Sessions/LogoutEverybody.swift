@@ -38,13 +38,18 @@ struct EverybodyLogout: ScanningProcedure {
 
   mutating func begin() -> SessionStep {
     let counting = RedisCall(StatisticsScript.active, [keys.active], [], .read).optional
+    // The layout may still have to be read from the sessions that live.
+    return send([.command("GET", movable: [keys.layout]), counting]) { work, replies in
+      work.ended = max(work.ended, ScriptAnswer(replies[1])?.integer(0) ?? 0)
+      return work.changeEpoch()
+    }
+  }
+
+  private mutating func changeEpoch() -> SessionStep {
     let call = RedisCall(
       UserScript.logoutEverybody, [keys.globalEpoch, keys.once(nonce, beside: keys.globalEpoch)],
       [nonce, Self.onceMilliseconds])
-    // The layout may still have to be read from the sessions that live.
-    return send([.command("GET", movable: [keys.layout]), counting, call]) { work, replies in
-      guard let answer = ScriptAnswer(replies[2]), answer.word == .ok else { return .unexpected }
-      work.ended = max(work.ended, ScriptAnswer(replies[1])?.integer(0) ?? 0)
+    return run(call) { work, answer in
       let epoch = PendingDenial.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)
       work.denial = PendingDenial(members: [], epoch: epoch)
       return work.send([.command("UNLINK", [work.keys.active], .aside)]) { work, _ in

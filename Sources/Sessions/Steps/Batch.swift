@@ -23,6 +23,9 @@ struct Batch: Sendable {
   /// Whether the command goes on where the last call under way fails.
   var isOptional: Bool { sent.last.map { calls[$0].isOptional } ?? false }
 
+  /// Whether some of the calls have written, and others are still open.
+  var isHalfWritten: Bool { zip(calls, replies).contains { $0.isWrite && $1 != nil } }
+
   /// What is to be sent; nil: all calls are answered.
   mutating func nextCall() -> RedisCall? {
     let open = replies.indices.filter { replies[$0] == nil }

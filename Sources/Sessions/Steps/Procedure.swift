@@ -136,7 +136,7 @@ extension Procedure {
   /// Takes an error in the place of that reply.
   mutating func take(error word: ErrorWord?) -> SessionStep? {
     guard word != .noMaster else {
-      let isDoubtful = flow.hasWrites && flow.restarts > 0
+      let isDoubtful = flow.hasWrites && flow.restarts > 0 || flow.batch?.isHalfWritten == true
       return interrupted(by: word) ?? (isDoubtful ? .interrupted : nil)
     }
     guard flow.batch?.isOptional == true else { return interrupted(by: word) }
