@@ -34,7 +34,7 @@ struct LayoutUpgrade: ScanningProcedure {
 
   var name: String { "SESSION.SWEEP" }
 
-  /// Once it is over, a key without braces is an earlier daemon's that should not have run any more.
+  /// Once it is over, a key without braces is from an earlier daemon that ran on too long.
   /// No logout since has reached its session, which therefore must not come back.
   mutating func begin() -> SessionStep {
     send([.command("GET", movable: [keys.layout])]) { work, replies in
