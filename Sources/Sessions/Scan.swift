@@ -118,7 +118,7 @@ protocol ScanningProcedure: Procedure {
   var name: String { get }
   /// Whether it needs no more keys.
   var isEnough: Bool { get }
-  /// Deals with a batch of keys, and ends with ``scanOn()``.
+  /// Deals with a batch of keys, and ends with `scanOn()`.
   mutating func visit(_ found: [[UInt8]]) -> SessionStep
   /// There are no more keys.
   mutating func finish() -> SessionStep

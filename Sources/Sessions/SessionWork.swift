@@ -5,7 +5,7 @@ import RESP
 protocol SessionWork: Sendable {
   /// What to do first, or again. `isFenced`: writes are fenced; only a read is sent at once.
   mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep
-  /// What is known of its session; comes before ``start(isFenced:nowMilliseconds:)``.
+  /// What is known of its session; comes before the first step.
   mutating func expect(_ hints: SessionHints)
   /// A script's or command's reply, which is no error.
   mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep

@@ -57,7 +57,7 @@ final class NativeRun {
     self.purpose = purpose
   }
 
-  /// See ``SessionOperation/isOutdated``.
+  /// Whether its call stands on steps that the present master may lack.
   var isOutdated: Bool { operation?.isOutdated ?? false }
 
   /// Whether it goes through all keys.
