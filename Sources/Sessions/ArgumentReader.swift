@@ -97,6 +97,11 @@ struct ArgumentReader {
     try number(of: option, in: 1...Self.secondsMax, unit: "seconds")
   }
 
+  /// The keys a second behind `RATE`.
+  mutating func rate() throws(Refusal) -> Int64 {
+    try number(of: "RATE", in: 1...1_000_000, unit: "keys a second")
+  }
+
   /// What is behind `META`.
   mutating func meta(_ configuration: SessionConfiguration) throws(Refusal) -> [UInt8] {
     let meta = try value(of: "META")

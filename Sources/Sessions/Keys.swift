@@ -19,6 +19,9 @@ public struct SessionKeys: Sendable, Equatable {
   /// Longer than any session may last from now on.
   static let lastingMilliseconds = ArgumentReader.secondsMax * 1000
 
+  /// What the mark of a framework's deleted key begins with; the key follows.
+  public static let deletedPrefix = Array("holdfast:deleted:".utf8)
+
   /// What all keys begin with.
   public let prefix: [UInt8]
   /// What a session's key begins with: it is made for nearly every command.

@@ -133,6 +133,11 @@ struct SessionRead: Procedure {
     case details(isFull: Bool, asksWhy: Bool)
     /// Idle time, absolute time and `META` may change with it.
     case ttl(changing: Changes?)
+
+    /// Only a new deadline takes a second step that depends on the first.
+    var changesDeadline: Bool {
+      if case .ttl(let changes?) = self { !changes.absolute.isEmpty } else { false }
+    }
   }
 
   /// What `SESSION.TOUCH` changes; what is empty stays.
@@ -146,10 +151,7 @@ struct SessionRead: Procedure {
     _ target: SessionTarget, _ context: SessionContext, _ address: Address?, slides: Bool,
     _ wanted: Answer
   ) {
-    // Only a new deadline takes a second step that depends on the first.
-    let beginsAgain =
-      if case .ttl(let changes?) = wanted { !changes.absolute.isEmpty } else { false }
-    flow = Flow(context, beginsAgain: beginsAgain)
+    flow = Flow(context, beginsAgain: wanted.changesDeadline)
     followed = target
     self.address = address
     self.slides = slides
@@ -296,7 +298,7 @@ struct SessionRead: Procedure {
   /// With a new deadline the user's index and epoch must last as long.
   private mutating func finish(_ answer: ScriptAnswer) -> SessionStep {
     let (result, calls) = (found(answer), activating(followed.stored, after: answer))
-    guard case .ttl(let changes?) = wanted, !changes.absolute.isEmpty, let user = answer.bytes(2),
+    guard wanted.changesDeadline, let user = answer.bytes(2),
       let absolute = answer.integer(3)
     else { return reply(result, after: calls) }
     isChanged = true

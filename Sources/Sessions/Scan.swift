@@ -64,7 +64,7 @@ struct Scan: Sendable {
 
   /// The keys of a reply; nil for what is none.
   mutating func receiveBatch(_ reply: RESPValue) -> [[UInt8]]? {
-    guard let parts = reply.elements, parts.count == 2, case .bulk(let next) = parts[0],
+    guard let parts = reply.elements, parts.count == 2, let next = parts[0].bulk,
       let elements = parts[1].elements
     else { return nil }
     lookedAt += batch
@@ -76,10 +76,7 @@ struct Scan: Sendable {
       cursor = next
       isDone = next == bytes(0)
     }
-    return elements.compactMap {
-      guard case .bulk(let key) = $0 else { return nil }
-      return key
-    }
+    return elements.compactMap(\.bulk)
   }
 
   /// The step after a batch; nil: the command has what it is to answer.

@@ -52,6 +52,11 @@ public struct GlobalEpoch: Sendable, Equatable {
     self.askedMilliseconds = askedMilliseconds
   }
 
+  /// A single call as it finds keys in this Redis.
+  func adapt(_ call: RedisCall, _ keys: SessionKeys) -> RedisCall {
+    layout == .braces ? call : call.inTransition(keys)
+  }
+
   func isFresh(at now: Int64) -> Bool {
     askedMilliseconds.map { now - $0 < Self.freshMilliseconds } ?? false
   }
@@ -96,7 +101,7 @@ public struct SessionHints: Sendable {
 
   /// A call of the queue of locks, as it finds keys in this Redis.
   public func adapt(_ call: RedisCall, _ context: SessionContext) -> RedisCall {
-    globalEpoch.layout == .braces ? call : call.inTransition(context.keys)
+    globalEpoch.adapt(call, context.keys)
   }
 
   subscript(_ stored: [UInt8]) -> SessionHint? {

@@ -87,13 +87,16 @@ public struct RedisCall: Sendable, Equatable {
       frame.writeCommand(arguments)
       self.init(frame, nil, keyCount: 0, replay, isWrite)
     case .script(let script, let keys, let arguments):
-      let words = keys + arguments
-      self.init(
-        script, keyCount: keys.count, argumentCount: arguments.count,
-        byteCount: words.reduce(0) { $0 + $1.count }, replay: replay, isWrite: isWrite
+      let words =
+        [keys.count < Self.digits.count ? Self.digits[keys.count] : bytes(keys.count)]
+        + keys + arguments
+      let frame = RequestWriter.request(
+        argumentCount: 2 + words.count, byteCount: words.reduce(script.call.count) { $0 + $1.count }
       ) { writer in
+        writer.write(encoded: script.call, count: 2)
         for word in words { writer.write(word) }
       }
+      self.init(frame, script, keyCount: keys.count, replay, isWrite)
     }
   }
 
@@ -161,23 +164,6 @@ public struct RedisCall: Sendable, Equatable {
   init(reading frame: [UInt8], after lead: Lead = Lead()) {
     self.init(frame, nil, keyCount: 0, .read, false)
     self.lead = lead
-  }
-
-  /// A call of a script whose keys and arguments, of at most `byteCount` together, are written.
-  private init(
-    _ script: Script, keyCount: Int, argumentCount: Int, byteCount: Int, replay: Replay,
-    isWrite: Bool, _ write: (inout RequestWriter) -> Void
-  ) {
-    let keys = keyCount < Self.digits.count ? Self.digits[keyCount] : bytes(keyCount)
-    let frame = RequestWriter.request(
-      argumentCount: 3 + keyCount + argumentCount,
-      byteCount: script.call.count + keys.count + byteCount
-    ) { writer in
-      writer.write(encoded: script.call, count: 2)
-      writer.write(keys)
-      write(&writer)
-    }
-    self.init(frame, script, keyCount: keyCount, replay, isWrite)
   }
 
   private init(

@@ -181,7 +181,7 @@ struct SessionDurations: ScanningProcedure {
   static let sessionsMax = 10_000
   static let keysMax: Int64 = 50_000
   /// No session lives longer; a damaged one must not spoil the mean.
-  static let durationMillisecondsMax = ArgumentReader.secondsMax * 1000
+  static let durationMillisecondsMax = SessionKeys.lastingMilliseconds
 
   var flow: Flow<Self>
   var scan: Scan

@@ -22,7 +22,7 @@ extension SessionContext {
           throw reader.failure("PATTERN has 1 to 1024 bytes")
         }
         pattern = given
-      case "RATE": rate = try reader.number(of: option, in: 1...1_000_000, unit: "keys a second")
+      case "RATE": rate = try reader.rate()
       case "FOR": seconds = try reader.seconds(of: option)
       case "DB":
         database = try reader.number(of: option, in: 0...Int64(Int32.max), unit: "a database")

@@ -7,7 +7,7 @@ extension SessionContext {
     while let option = try reader.option() {
       // A walk that began in the middle would leave keys behind, and their users logged out.
       guard option == "RATE" else { throw reader.unknown("RATE") }
-      rate = try reader.number(of: option, in: 1...1_000_000, unit: "keys a second")
+      rate = try reader.rate()
     }
     return LayoutUpgrade(self, keysPerSecond: rate)
   }

@@ -224,8 +224,8 @@ struct SessionKill: Procedure {
   private let nonce: [UInt8]
   private let handle: [UInt8]
   private var pages = 0
-  /// What was found alive.
-  private var member: [UInt8]?
+  /// It was found alive: at another master ``Flow/recall`` ends it.
+  private var isFound = false
   private(set) var pendingDenials: [PendingDenial] = []
 
   init(_ context: SessionContext, user: [UInt8], nonce: [UInt8], handle: [UInt8]) {
@@ -236,7 +236,7 @@ struct SessionKill: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    member == nil ? find(in: [keys.index(ofUser: user), keys.attached(toUser: user)]) : finish()
+    isFound ? finish() : find(in: [keys.index(ofUser: user), keys.attached(toUser: user)])
   }
 
   private mutating func find(in indexes: [[UInt8]], from cursor: [UInt8] = bytes(0)) -> SessionStep
@@ -253,7 +253,7 @@ struct SessionKill: Procedure {
 
   private mutating func kill(_ found: [Sighting], _ index: [UInt8]) -> SessionStep {
     let living = found.filter(\.isLiving).map(\.entry)
-    member = living.first?.member
+    isFound = !living.isEmpty
     let ending = Ending(user: user, index: index, why: .killed, nonce: nonce)
     return end(living, ending, dropping: found.filter { !$0.isLiving }.map(\.entry)) { work, _ in
       work.finish()

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import Sessions
 
 /// Corrects what drivers get wrong, for keys with given prefixes.
 ///
@@ -21,7 +22,7 @@ public struct Repairs: Sendable, Equatable {
 
   /// The prefix of a deleted key's mark; the key follows. The mark is in Redis, so that it holds
   /// for all hosts. It begins with this prefix, so that a search for sessions does not find it.
-  static let markPrefix = Array("holdfast:deleted:".utf8)
+  static let markPrefix = SessionKeys.deletedPrefix
 
   /// `DEL` or `UNLINK` as a script, which also sets the marks of deleted keys.
   static let deletion = Array(

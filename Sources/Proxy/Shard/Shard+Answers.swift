@@ -120,13 +120,18 @@ extension Shard {
   /// Closes a client at once.
   func abort(_ client: Client) {
     guard !client.isAborted else { return }
+    silence(client)
+    outbox.append(.abortClient(client.id))
+  }
+
+  /// Takes no more commands of a client, and drops the replies that it has not read.
+  func silence(_ client: Client) {
     client.isAborted = true
     client.isClosed = true
     waiting.begin(client, .closing)
     client.output = []
     client.unsentBytes = 0
     budget.outputChanged(client)
-    outbox.append(.abortClient(client.id))
   }
 
   func closeIfSettled(_ client: Client) {

@@ -262,10 +262,8 @@ extension Shard {
     guard client.natives.all.contains(where: { $0.operation?.isChange ?? false }) else {
       return false
     }
-    (client.isInternal, client.isClosed, client.isAborted) = (true, true, true)
-    (client.output, client.unsentBytes) = ([], 0)
-    budget.outputChanged(client)
-    waiting.begin(client, .closing)
+    client.isInternal = true
+    silence(client)
     natives.noteAbsent(client.id)
     return true
   }

@@ -7,7 +7,7 @@ import RESP
 /// A session that fits them lived when they were read, which is while its command was under way.
 /// A session that does not fit is dead only if they are the same afterwards: a logout that spares
 /// it may have come in between.
-struct Epochs: Sendable, Equatable {
+struct Epochs: Sendable {
   /// Whose epoch is wanted; nil: nobody's.
   var user: [UInt8]?
   /// That user's epoch; nil: not read, empty: there is none.
@@ -66,11 +66,6 @@ extension Procedure {
   static var asksMax: Int { 200 }
   /// A regeneration ends within a few round trips, and a pause lasts until the shard's next tick.
   private static var quickAsksMax: Int { 10 }
-
-  mutating func expectEpochs(_ hints: SessionHints) {
-    flow.epochs.global = hints.globalEpoch
-    if let target { flow.epochs.user = hints[target.stored]?.user }
-  }
 
   /// Reads the epoch of all users, and that of one user.
   mutating func readEpochs(

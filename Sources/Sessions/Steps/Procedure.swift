@@ -61,8 +61,7 @@ extension Procedure {
 
   /// Sends calls together. An optional call that fails has the reply null.
   mutating func send(_ calls: [RedisCall], then next: @escaping Then<[RESPValue]>) -> SessionStep {
-    let isBraced = flow.epochs.global.layout == .braces
-    flow.batch = Batch(isBraced ? calls : calls.map { $0.inTransition(keys) })
+    flow.batch = Batch(calls.map { flow.epochs.global.adapt($0, keys) })
     flow.next = next
     if calls.contains(where: \.isWrite) { flow.hasWrites = true }
     return proceed()
@@ -152,7 +151,10 @@ extension Procedure {
 
 // As the data path drives it.
 extension Procedure {
-  mutating func expect(_ hints: SessionHints) { expectEpochs(hints) }
+  mutating func expect(_ hints: SessionHints) {
+    flow.epochs.global = hints.globalEpoch
+    if let target { flow.epochs.user = hints[target.stored]?.user }
+  }
 
   mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep {
     begin(nowMilliseconds: nowMilliseconds)

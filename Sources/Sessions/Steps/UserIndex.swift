@@ -272,7 +272,7 @@ extension SessionContext {
   func marking(_ entries: [IndexEntry]) -> [RedisCall] {
     guard configuration.erasedMilliseconds > 0 else { return [] }
     return entries.compactMap(\.attached).map { database, key in
-      RedisCall(KeyScript.mark, [bytes("holdfast:deleted:") + key], [database, erased], .aside)
+      RedisCall(KeyScript.mark, [SessionKeys.deletedPrefix + key], [database, erased], .aside)
         .optional
     }
   }
