@@ -174,7 +174,11 @@ final class Runner {
     // Its second run finds another version, and the long script the first run's write.
     case "write": return second
     // They tell the time, or what they have found to do.
-    case "create", "read", "erase", "move", "attach", nil: return second
+    case "read", "erase", "move", nil: return second
+    // Times come last: the clock's, and the entries' scores.
+    case "create", "attach":
+      if isAlone { #expect(first.elements?.dropLast() == second.elements?.dropLast()) }
+      return second
     case "set" where words == ["OK", "OK"]:
       // What it says of the session besides comes with the first answer alone.
       #expect(first.elements?.prefix(2) == second.elements?.prefix(2))
@@ -182,9 +186,12 @@ final class Runner {
     case "set" where !isAlone && isForgotten(first, second): return first
     case "get", "change":
       // Its times pass, and a grace may end between the two.
-      let lasting = [first, second].map { $0.elements?.dropFirst(2).dropLast().prefix(3) }
+      let lasting = [first, second].map { $0.elements?.dropFirst(2).dropLast() }
       if isAlone, words[0] != "MOVED" { #expect(words[0] == words[1]) }
-      if isAlone, call.script?.name == "get" { #expect(lasting[0] == lasting[1]) }
+      let count = call.script?.name == "get" ? Int.max : 2
+      if isAlone, words[0] == words[1] {
+        #expect(lasting[0]?.prefix(count) == lasting[1]?.prefix(count))
+      }
       return first
     default:
       // Among others a second run finds what these have done meanwhile.
