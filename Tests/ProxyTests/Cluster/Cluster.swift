@@ -318,7 +318,7 @@ final class Cluster {
   var isInSync: Bool {
     guard let master, master.isResponsive, master.isMaster else { return false }
     return nodes.allSatisfy {
-      $0 === master || $0.isResponsive && $0.master == master.port && $0.isCopying(at: now)
+      $0 === master || $0.isResponsive && $0.master == master.port && $0.isInSync
     }
   }
 

@@ -19,6 +19,8 @@ final class ClusterNode {
   /// A replica's connection to its master; it has what the master has from then on.
   private(set) var isLinked = true
   private var linkedAt: Int64 = .min
+  /// When it last took what its master holds.
+  private var copiedAt: Int64 = .min
   /// What arrived while it was frozen.
   private var waiting: [() -> Void] = []
   /// What it held a moment ago, for replicas that lag.
@@ -59,11 +61,13 @@ final class ClusterNode {
     linkedAt = time
   }
 
-  func isCopying(at now: Int64) -> Bool { isLinked && now >= linkedAt }
+  /// Whether it has copied its master since it was linked: to be linked is not enough.
+  var isInSync: Bool { isLinked && copiedAt >= linkedAt }
 
   /// Takes what its master held so long ago.
   func copy(_ other: ClusterNode, lagMilliseconds: Int64, at now: Int64) {
-    guard isCopying(at: now) else { return }
+    guard isLinked, now >= linkedAt else { return }
+    copiedAt = now
     guard lagMilliseconds > 0 else {
       server.store.values = other.server.store.values
       server.store.executed = other.server.store.executed
