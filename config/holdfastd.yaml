@@ -361,10 +361,9 @@ advanced:
     # meanwhile is lost (it is counted and reported).
     #earlyCutOver: always
 
-    # [milliseconds; default 1300] How long such a promotion takes writes before a sentinel has named it, and again
-    # before the others follow; then writes wait, and reads go on. Writes wait at once when the leading sentinel falls
-    # silent.
-    #provisionalMilliseconds: 1300
+    # [milliseconds; default 1200] How long such a promotion takes writes before a majority of the sentinels names it;
+    # then writes wait, and reads go on. Writes wait at once when the leading sentinel falls silent.
+    #provisionalMilliseconds: 1200
 
     # [close or uncertain; default close] What becomes of a connection that waits for data, or once did (BLPOP,
     # XREADGROUP BLOCK and their like: a queue's worker), when the master crashes and nobody can tell whether its

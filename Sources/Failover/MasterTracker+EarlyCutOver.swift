@@ -118,7 +118,7 @@ extension MasterTracker {
     fencesRaised += 1
     self.generation?.early?.fence = Fence(
       number: fencesRaised,
-      reason: "no sentinel has confirmed the promotion of \(generation.address): \(doubt)",
+      reason: "no majority has confirmed the promotion of \(generation.address): \(doubt)",
       sinceMilliseconds: now)
     becomeUrgent(now)
     wantPolls()
@@ -144,8 +144,10 @@ extension MasterTracker {
     } else if let reason = whyLeadsNoMore(early.leader, to: generation) {
       return reason
     }
-    let since = early.namedAt ?? generation.adoptedAt
-    return now - since < configuration.provisionalMilliseconds ? nil : "it takes too long"
+    // The leader's word gives no more time: if the others never hear it, all writes since the
+    // promotion are lost. The next look may be a tick away.
+    let age = now + PollPace.busyTickMilliseconds - generation.adoptedAt
+    return age <= configuration.provisionalMilliseconds ? nil : "it takes too long"
   }
 
   private func whyLeadsNoMore(_ leader: NodeAddress, to generation: Generation) -> String? {

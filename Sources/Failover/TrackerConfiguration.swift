@@ -60,9 +60,11 @@ public struct TrackerConfiguration: Sendable {
   public var forgetMilliseconds: Int64 = 60_000
   /// Whether a promoted replica is used before a sentinel names it.
   public var earlyCutOver = EarlyCutOver.always
-  /// How long such a replica takes writes before a sentinel names it, and before the others follow.
-  /// A leader asks the replica once a second.
-  public var provisionalMilliseconds: Int64 = 1300
+  /// How long such a replica takes writes before a majority of the sentinels names it. A leader
+  /// asks the replica once a second, and then tells the others.
+  public var provisionalMilliseconds = Self.usualProvisionalMilliseconds
+  /// The default of ``provisionalMilliseconds``.
+  public static let usualProvisionalMilliseconds: Int64 = 1200
   /// Whether Sentinel is told to replace a master that is certainly dead.
   public var haste = Haste.never
   /// How much later than others this host does so: all of them see the same crash.

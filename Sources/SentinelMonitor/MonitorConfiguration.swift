@@ -54,9 +54,8 @@ public struct MonitorConfiguration: Sendable {
     public var refusedBackoffMilliseconds: Int64 = 5000
     /// How long the condition "no failover can come" must hold before requests fail fast.
     public var hopelessAfterMilliseconds: Int64 = 1500
-    /// How long a promoted replica takes writes before a sentinel has named it, and before the
-    /// others follow.
-    public var provisionalMilliseconds: Int64 = 1300
+    /// How long a promoted replica takes writes before a majority of the sentinels names it.
+    public var provisionalMilliseconds = TrackerConfiguration.usualProvisionalMilliseconds
     /// How long a failover's leader that cannot be reached is waited for, while writes wait.
     public var waitMilliseconds: Int64 = 15_000
 

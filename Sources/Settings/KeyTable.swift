@@ -190,7 +190,7 @@ extension KeyTable {
     Field("hopeless", \.whenHopeless, .choice, "what requests do while no failover can come"),
     Field(
       "provisionalMilliseconds", \.timings.provisionalMilliseconds, .milliseconds(100...60_000),
-      unit: "milliseconds", "how long a promotion is followed without a sentinel's word",
+      unit: "milliseconds", "how long a promotion takes writes before a majority names it",
       isAdvanced: true),
   ]
 

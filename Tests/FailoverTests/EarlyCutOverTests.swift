@@ -188,7 +188,7 @@ import Testing
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.notes = []
-    driver.pass(1200) {
+    driver.pass(1100) {
       $0.leading()
       $0.poll(2, names: Self.a)
       $0.poll(3, names: Self.a)
@@ -211,22 +211,41 @@ import Testing
       1, names: Self.b, epoch: 2, flags: .failoverInProgress, state: "reconf_slaves")
     #expect(driver.view.address == Self.b)
     #expect(driver.view.generation == 2)
-    #expect(driver.view.fence == nil)
+    #expect((driver.view.fence == nil) == isInTime, "the leader alone may still lose it")
     #expect(driver.view.isProvisional, "a minority, and the old one is master yet")
     #expect(driver.tracker.status.configEpoch == 2)
     driver.poll(2, names: Self.b, epoch: 2)
     #expect(driver.view.state == .serving(isProvisional: false))
+    #expect(driver.view.fence == nil)
     #expect(driver.notes.contains(.generationConfirmed(2, epoch: 2)))
+  }
+
+  /// The others may never hear of what the leader has announced: all that was written since the
+  /// promotion is lost then.
+  @Test(arguments: [0, 500, 1000, 1100])
+  func theLeadersWordGivesNoMoreTime(afterMilliseconds: Int64) {
+    var driver = Driver.planned(selecting: true)
+    driver.promoteB()
+    let adopted = driver.now
+    driver.pass(afterMilliseconds, tick: 50) { $0.leading() }
+    driver.pass(2500, tick: 50) {
+      $0.poll(1, names: Self.b, epoch: 2, flags: .failoverInProgress, state: "reconf_slaves")
+      $0.poll(2, names: Self.a)
+      $0.poll(3, names: Self.a)
+      if $0.now - adopted >= 1200 { #expect($0.view.fence != nil) }
+    }
+    let fence = driver.views.first { $0.generation == 2 && $0.fence != nil }?.fence
+    #expect((1100...1200).contains((fence?.sinceMilliseconds ?? .max) - adopted))
   }
 
   @Test func unconfirmedItTakesNoWritesAfterAWhile() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     let adopted = driver.now
-    driver.pass(10_000) { $0.leading() }
+    driver.pass(10_000, tick: 50) { $0.leading() }
     let fenced = driver.views.first { $0.generation == 2 && $0.fence != nil }
     let since = fenced?.fence?.sinceMilliseconds ?? .max
-    #expect((1200...1400).contains(since - adopted))
+    #expect((1100...1200).contains(since - adopted))
     #expect(fenced?.isProvisional == true)
     #expect(driver.view.isProvisional, "reads go on")
     #expect(driver.view.fence?.number == 2)
@@ -454,7 +473,7 @@ import Testing
     #expect(driver.view.fence?.reason.contains("is failing over") == true)
     driver.pass(500, tick: 20) { $0.idle(2) }
     #expect(
-      driver.view.fence?.reason.contains("no sentinel has confirmed") == true,
+      driver.view.fence?.reason.contains("no majority has confirmed") == true,
       "given up, and the leader of the first is lost")
     #expect(driver.view.address == Self.b)
   }

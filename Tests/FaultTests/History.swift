@@ -176,7 +176,7 @@ extension [TimeSpan] {
 
 extension EventRecorder {
   /// What a promotion that nobody confirms may lose: its replica takes writes from the selection on
-  /// for `failover.provisionalMilliseconds`, by default 1300, and what a busy machine adds. Where
+  /// for `failover.provisionalMilliseconds`, by default 1200, and what a busy machine adds. Where
   /// the leader dies nothing is promised, so the replica may also lack what it had not received by
   /// then.
   var unconfirmedPromotion: [TimeSpan] {

@@ -177,6 +177,6 @@ struct LeaderLossTests {
     let list = first.fields["possibly-lost"]?.elements?.compactMap(\.text) ?? []
     #expect(list.count == min(listed, 100) && list.contains("SETEX load:*"))
     #expect(list.allSatisfy { $0.hasSuffix(":*") }, "a key is shown")
-    #expect(daemon.log.contains("no sentinel has confirmed the promotion"))
+    #expect(daemon.log.contains("no majority has confirmed the promotion"))
   }
 }

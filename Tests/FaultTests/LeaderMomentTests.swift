@@ -66,7 +66,7 @@ struct LeaderMomentTests {
   }
 
   /// `failover.provisionalMilliseconds`, and what a busy machine adds.
-  private static let exposed = Duration.milliseconds(1300 + 400)
+  private static let exposed = Duration.milliseconds(1200 + 400)
   /// Until the daemon knows that a sentinel is silent.
   private static let unnoticed = Duration.milliseconds(750 + 400)
 
