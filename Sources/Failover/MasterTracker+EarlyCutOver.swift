@@ -58,7 +58,7 @@ extension MasterTracker {
     else { return false }
     adopt(
       Claim(address: selected, epoch: generation.epoch), identity, now,
-      evidence: "sentinel \(failover.leader) selected it, ROLE master (no sentinel names it yet)",
+      evidence: "sentinel \(failover.leader) selected it, ROLE master, before a sentinel named it",
       early: UnconfirmedPromotion(
         leader: failover.leader, leaderID: sentinels[leader].id, voterCount: aliveIDs.count))
     return true

@@ -106,7 +106,7 @@ public struct TrackerStatus: Sendable, Equatable {
       case up
       /// It does not answer now, and is not taken for down yet: Sentinel waits for
       /// down-after-milliseconds.
-      case silent = "no answer yet"
+      case silent = "silent, not down yet"
       /// It does not answer this sentinel (`+sdown`).
       case down
       /// A quorum agrees that it is down (`+odown`).

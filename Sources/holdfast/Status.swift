@@ -210,8 +210,13 @@ struct StatusScreen {
         : drawing.paint("Replicas: none: a failover is impossible\n", .bad)
     }
     let usable = rows.filter { $0.isTrue("promotable") }.count
-    let tone: Tone = usable == 0 ? .bad : usable < rows.count ? .warning : .good
-    return "Replicas: \(drawing.paint("\(usable) of \(rows.count) can be promoted", tone))\n"
+    // Sentinel may promote a replica that gets no writes.
+    let unlinked = rows.count { $0.isTrue("promotable") && !$0.isTrue("linked") }
+    let tone: Tone = usable == 0 ? .bad : usable - unlinked < rows.count ? .warning : .good
+    let count =
+      "\(usable) of \(rows.count) can be promoted"
+      + (unlinked > 0 ? ", \(unlinked) of them not linked to the master" : "")
+    return "Replicas: \(drawing.paint(count, tone))\n"
       + drawing.table(
         [["address", "promotable", "linked", "behind", "priority"]]
           + rows.map {

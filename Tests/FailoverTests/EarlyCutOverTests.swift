@@ -69,7 +69,7 @@ import Testing
     let evidence = driver.notes.compactMap { note in
       if case .masterSwitched(_, Self.b, _, true, _, let evidence) = note { evidence } else { nil }
     }
-    #expect(evidence.first?.contains("no sentinel names it yet") == true)
+    #expect(evidence.first?.contains("before a sentinel named it") == true)
   }
 
   /// Selections that must not be followed although the node says master.

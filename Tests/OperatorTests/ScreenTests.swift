@@ -236,6 +236,13 @@ struct ScreenTests {
     #expect(StatusScreen().line(alone).hasPrefix("SERVING, AT RISK: no replica can be promoted; "))
   }
 
+  @Test(arguments: [(true, "promoted\n"), (false, "promoted, 1 of them not linked to the master")])
+  func aReplicaThatGetsNoWritesIsToldOf(isLinked: Bool, words: String) {
+    let replica = RESPValue.fields([("promotable", .boolean(true)), ("linked", .boolean(isLinked))])
+    let text = StatusScreen().text(Self.status([("replicas", .array([replica]))]))
+    #expect(text.contains("1 of 1 can be \(words)"))
+  }
+
   @Test func aLineForPrompts() {
     let text = StatusScreen().line(Self.status())
     #expect(text == "SERVING; master 10.0.0.1:6379, 0 waiting, 2 of 3 sentinels answer\n")
