@@ -9,28 +9,44 @@ extension RESPValue {
   public func forEachInfoLine(
     _ body: (_ name: ArraySlice<UInt8>, _ value: ArraySlice<UInt8>) -> Void
   ) {
-    let text: [UInt8]
-    switch self {
-    case .bulk(let bytes), .verbatim(_, let bytes): text = bytes
-    case .simple(let line): text = Array(line.utf8)
-    case .error, .integer, .null, .array, .map, .set, .double, .boolean, .bigNumber, .push:
-      return
-    }
-    for line in text.prefix(Self.infoBytesMax).split(whereSeparator: { $0 == 0x0A || $0 == 0x0D }) {
-      guard let colon = line.firstIndex(of: UInt8(ascii: ":")) else { continue }
-      body(line[..<colon], line[(colon + 1)...])
+    let text = infoText
+    var start = text.startIndex
+    while let line = Self.infoLine(in: text, from: &start) {
+      body(text[line.name], text[line.value])
     }
   }
 
   /// The value of the first line of an `INFO` that has this name.
   public func infoField(_ name: StaticString) -> String? {
-    var found: String?
-    name.withUTF8Buffer { wanted in
-      forEachInfoLine { name, value in
-        guard found == nil, name.elementsEqual(wanted) else { return }
-        found = String(decoding: value, as: UTF8.self)
-      }
+    let text = infoText
+    var start = text.startIndex
+    while let line = Self.infoLine(in: text, from: &start) {
+      guard line.name.count == name.utf8CodeUnitCount,
+        name.withUTF8Buffer({ $0.elementsEqual(text[line.name]) })
+      else { continue }
+      return String(decoding: text[line.value], as: UTF8.self)
     }
-    return found
+    return nil
+  }
+
+  private var infoText: ArraySlice<UInt8> {
+    switch self {
+    case .bulk(let bytes), .verbatim(_, let bytes): bytes.prefix(Self.infoBytesMax)
+    case .simple(let line): ArraySlice(line.utf8.prefix(Self.infoBytesMax))
+    case .error, .integer, .null, .array, .map, .set, .double, .boolean, .bigNumber, .push: []
+    }
+  }
+
+  /// The next line that has a colon; `start` moves behind it.
+  private static func infoLine(
+    in text: ArraySlice<UInt8>, from start: inout Int
+  ) -> (name: Range<Int>, value: Range<Int>)? {
+    while start < text.endIndex {
+      let line = text[start...].prefix { $0 != ASCII.lineFeed && $0 != ASCII.carriageReturn }
+      start = line.endIndex + 1
+      guard let colon = line.firstIndex(of: UInt8(ascii: ":")) else { continue }
+      return (line.startIndex..<colon, colon + 1..<line.endIndex)
+    }
+    return nil
   }
 }

@@ -181,7 +181,8 @@ extension NodeIdentity {
       else {
         return
       }
-      if String(decoding: value, as: UTF8.self).contains("state=online") { replicaCount += 1 }
+      let fields = value.split(separator: UInt8(ascii: ","))
+      if fields.contains(where: { $0.elementsEqual("state=online".utf8) }) { replicaCount += 1 }
     }
   }
 
