@@ -104,6 +104,7 @@ extension MasterTracker {
       wantProbe(instance.address)
     case "-sdown" where instance.type == "master":
       sentinels[index].word?.flags.remove(.subjectivelyDown)
+      wantProbe(instance.address)
     case "+sdown" where instance.type == "slave", "-sdown" where instance.type == "slave":
       // The sentinel's last list of replicas is out of date.
       sentinels[index].replicasAt = .min / 2

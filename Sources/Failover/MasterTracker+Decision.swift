@@ -2,8 +2,7 @@
 
 // Decides which node is the master.
 extension MasterTracker {
-  mutating func decide(_ now: Int64) {
-    let votes = self.votes
+  mutating func decide(_ votes: [String: SentinelWord], _ now: Int64) {
     noteDisagreement(votes)
     setCandidate(pickCandidate(votes, now), now)
     setReset(pickReset(votes, now), now)
@@ -277,6 +276,10 @@ extension MasterTracker {
   }
 
   private mutating func noteDisagreement(_ votes: [String: SentinelWord]) {
+    guard votes.values.contains(where: { $0.master != generation?.address }) else {
+      notedDisagreement = []
+      return
+    }
     let highest = votes.values.map(\.epoch).max() ?? 0
     var masters = Set(votes.values.filter { $0.epoch == highest }.map(\.master))
     if let generation, generation.early == nil, generation.epoch == highest, !masters.isEmpty {

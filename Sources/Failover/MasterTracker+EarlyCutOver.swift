@@ -76,7 +76,7 @@ extension MasterTracker {
   }
 
   /// Whether a sentinel lists the node as a replica: an event alone could name any node.
-  private func isKnownReplica(_ address: NodeAddress) -> Bool {
+  func isKnownReplica(_ address: NodeAddress) -> Bool {
     ownSentinels.contains { record in
       record.isReachable && record.replicas?.contains { $0.address == address } == true
     }

@@ -71,6 +71,7 @@ extension MasterTracker {
     failover?.selected = replica
     failover?.selectedBy = leader
     failover?.selectedAt = now
+    if !isKnownReplica(replica) { sentinels[index].isPollWanted = true }
     if timeline?.cutOverMilliseconds == nil { timeline?.selectedMilliseconds = now }
     wantProbe(replica, urgently: true)
   }
@@ -89,6 +90,8 @@ extension MasterTracker {
       let promoted = list?.first { $0.flags.contains(.promoted) }?.address
       if let choice = word.master == master ? promoted : word.master {
         selected(choice, by: index, now)
+      } else if list == nil, word.hasChosen, failover?.leadersChoice == nil {
+        sentinels[index].isPollWanted = true
       }
     } else if failover?.leader == record.address, record.isHeardAsPolled {
       if word.flags.contains(.failoverInProgress) {
@@ -154,8 +157,7 @@ extension MasterTracker {
 
   /// Ends the fence once the failover was given up and the old master stays. No announcement alone
   /// does that.
-  mutating func updateFailover(_ now: Int64) {
-    let votes = self.votes
+  mutating func updateFailover(_ votes: [String: SentinelWord], _ now: Int64) {
     updateEarly(votes, now)
     guard let failover, let generation else {
       self.failover = nil

@@ -128,6 +128,7 @@ extension MasterTracker {
 
   /// A node that answers as it should is asked less often than one that is awaited.
   private func probeInterval(_ address: NodeAddress, _ node: NodeRecord, _ now: Int64) -> Int64 {
+    if isBeingGivenUp(address) { return Self.answeringProbeMilliseconds }
     if let interval = failoverProbeInterval(address, now) { return interval }
     if pace == .stable { return configuration.probeMilliseconds }
     let isAwaited = [candidate?.claim.address, reset?.claim.address].contains(address)
@@ -136,6 +137,15 @@ extension MasterTracker {
   }
 
   private static let answeringProbeMilliseconds: Int64 = 500
+
+  /// Whether a master is dead, and most sentinels have noticed. If the master is restarted, it is
+  /// not used before they say that it is up.
+  private func isBeingGivenUp(_ address: NodeAddress) -> Bool {
+    guard isRefusing(address) else { return false }
+    if address == failover?.master || address == generation?.previous { return true }
+    let votes = self.votes
+    return votes.values.count { $0.master == address && $0.isMasterDown } * 2 > votes.count
+  }
 
   /// Probes every node that matters when its time has come, and forgets the others.
   mutating func scheduleProbes(_ now: Int64) {

@@ -39,11 +39,10 @@ extension MasterTracker {
   /// replica.
   private var replicasOfMaster: [ReplicaRecord]? {
     fullest(
-      ownSentinels.filter { record in
-        guard record.isReachable, let replicas = record.replicas else { return false }
-        guard let generation else { return true }
-        return record.replicasMaster == generation.address
-          && !replicas.contains { $0.address == generation.address }
+      replicaLists.filter { list in
+        guard let generation, list.isReachable else { return list.isReachable }
+        return list.master == generation.address
+          && !list.replicas.contains { $0.address == generation.address }
       })?.replicas
   }
 

@@ -5,6 +5,8 @@
 extension MasterTracker {
   /// Between polls while something goes on, of a sentinel whose events are heard.
   private static let urgentPollMilliseconds: Int64 = 1000
+  /// The same while no request waits.
+  private static let servingPollMilliseconds: Int64 = 2000
   /// The same, of the sentinel that leads a failover: writes wait once it is silent.
   private static let leaderPollMilliseconds: Int64 = 250
   /// Lists of sentinels and replicas are long and change seldom.
@@ -53,15 +55,18 @@ extension MasterTracker {
     let isHeard =
       record.isHeard && (record.heardID == nil || record.id.map { heard.contains($0) } ?? true)
     if !isHeard || generation == nil { return soon }
-    return isLeader ? Self.leaderPollMilliseconds : Self.urgentPollMilliseconds
+    if isLeader { return Self.leaderPollMilliseconds }
+    return view.allowsLocks ? Self.servingPollMilliseconds : Self.urgentPollMilliseconds
   }
 
   private func areListsDue(_ record: SentinelRecord, _ now: Int64) -> Bool {
     guard record.replicas != nil, record.replicasMaster == record.word?.master,
       !record.areListsOld
     else { return true }
-    if let failover, failover.leader == record.address, failover.leadersChoice == nil {
-      return true
+    if let failover {
+      if failover.leader == record.address, mustListChoice(of: record, failover) { return true }
+      // Requests wait, and all hosts ask at once: lists that are only old can wait.
+      if isFastFailover(now) { return false }
     }
     let isAttaching =
       now - (generation?.adoptedAt ?? now) < Self.attachingMilliseconds
@@ -71,5 +76,11 @@ extension MasterTracker {
       ? Self.stableListsMilliseconds
       : view.isServing ? Self.urgentListsMilliseconds : Self.awaitedListsMilliseconds
     return now - record.replicasAt >= age
+  }
+
+  /// Whether only the leader's list of replicas can tell its choice, or show that it is a replica.
+  private func mustListChoice(of leader: SentinelRecord, _ failover: PendingFailover) -> Bool {
+    if let choice = failover.leadersChoice { return !isKnownReplica(choice) }
+    return leader.word?.hasChosen != false || !leader.isHeard || !leader.isHeardAsPolled
   }
 }

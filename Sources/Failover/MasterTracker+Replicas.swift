@@ -7,22 +7,40 @@ extension MasterTracker {
   /// in any case.
   private static let joinMilliseconds: Int64 = 60_000
 
+  /// What one sentinel has listed last.
+  struct ReplicaList {
+    let master: NodeAddress?
+    let replicas: [ReplicaRecord]
+    let listedAt: Int64
+    /// Whether that sentinel answers now.
+    let isReachable: Bool
+  }
+
+  /// The lists of this deployment's sentinels.
+  var replicaLists: [ReplicaList] {
+    ownSentinels.compactMap { record in
+      record.replicas.map {
+        ReplicaList(
+          master: record.replicasMaster, replicas: $0, listedAt: record.replicasAt,
+          isReachable: record.isReachable)
+      }
+    }
+  }
+
   /// The longest of these lists, and of equal ones the newest: a sentinel that was started or reset
   /// a moment ago knows no replicas yet.
-  func fullest(_ lists: [SentinelRecord]) -> SentinelRecord? {
-    lists.max {
-      ($0.replicas?.count ?? 0, $0.replicasAt) < ($1.replicas?.count ?? 0, $1.replicasAt)
-    }
+  func fullest(_ lists: [ReplicaList]) -> ReplicaList? {
+    lists.max { ($0.replicas.count, $0.listedAt) < ($1.replicas.count, $1.listedAt) }
   }
 
   /// The replicas by the list of a sentinel that names our master; until there is one, by any list.
   /// Where no sentinel can be reached, their last lists count.
   var replicaList: (of: NodeAddress?, replicas: [ReplicaRecord]) {
-    let known = ownSentinels.filter { $0.replicas != nil }
+    let known = replicaLists
     let listing = known.contains(where: \.isReachable) ? known.filter(\.isReachable) : known
-    let ours = listing.filter { $0.replicasMaster == generation?.address }
+    let ours = listing.filter { $0.master == generation?.address }
     let list = fullest(ours.isEmpty ? listing : ours)
-    return (list?.replicasMaster, list?.replicas ?? [])
+    return (list?.master, list?.replicas ?? [])
   }
 
   /// How many replicas Sentinel may promote, those that are down included. A former master that

@@ -219,6 +219,16 @@ extension MasterTracker {
     sentinels[index].isNotedLost = true
   }
 
+  /// Whether the sentinels must be counted again. Time changes nothing while all of them answer,
+  /// and a failover brings many events that are not about them.
+  func mayChangeMembership(_ event: TrackerEvent) -> Bool {
+    switch event {
+    case .sentinelPolled, .sentinelFailed, .subscribed, .subscriptionLost: true
+    case .announced, .nodeProbed, .nodeFailed, .nodeClosed, .waitChanged, .linkReported, .tick:
+      !strangers.isEmpty || sentinels.contains { !$0.isReachable }
+    }
+  }
+
   /// Adds sentinels that reachable ones list; forgets those that nobody lists or answers for, and
   /// second addresses of one that answers elsewhere. Seeds stay whatever happens.
   mutating func updateMembership(_ now: Int64) {

@@ -2,9 +2,7 @@
 
 // Whether the generation's node may be used, and how urgent things are.
 extension MasterTracker {
-  mutating func updateView(_ now: Int64) {
-    let votes = self.votes
-    updateQuorum(votes, now)
+  mutating func updateView(_ votes: [String: SentinelWord], _ now: Int64) {
     let next: MasterView
     if let generation, let reason = whyUnusable(generation, votes) {
       let wasServing = view.isServing && view.generation == generation.number
@@ -205,7 +203,7 @@ extension MasterTracker {
     return shortOfReplicas
   }
 
-  private mutating func updateQuorum(_ votes: [String: SentinelWord], _ now: Int64) {
+  mutating func updateQuorum(_ votes: [String: SentinelWord], _ now: Int64) {
     let alive = aliveIDs.count
     let needed = votes.isEmpty ? max(1, knownIDs.count / 2 + 1) : sentinelsNeeded(votes)
     if alive >= needed {

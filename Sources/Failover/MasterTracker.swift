@@ -14,7 +14,7 @@ public struct MasterTracker: Tracker {
 
   /// Watched sentinels, seeds first.
   var sentinels: [SentinelRecord]
-  /// Sentinels that reachable ones list; found once in each event, after the lists have changed.
+  /// Sentinels that reachable ones list; found again after the lists have changed.
   var listedPeers: [PeerSentinel] = []
   var nodes: [NodeAddress: NodeRecord] = [:]
   var generation: Generation?
@@ -109,12 +109,17 @@ public struct MasterTracker: Tracker {
     case .waitChanged(let milliseconds): configuration.waitMilliseconds = milliseconds
     case .tick: break
     }
-    updateMembership(now)
-    decide(now)
-    updateFailover(now)
+    let mayRecount = mayChangeMembership(event)
+    if mayRecount { updateMembership(now) }
+    let (number, said) = (generation?.number, self.votes)
+    decide(said, now)
+    // What a node is called depends on the master in use.
+    let votes = generation?.number == number ? said : self.votes
+    updateFailover(votes, now)
     updateFormerMaster(now)
     hasten(now)
-    updateView(now)
+    if mayRecount || quorumShortSince != nil { updateQuorum(votes, now) }
+    updateView(votes, now)
     schedule(now)
     updateTimeline(now)
     defer { actions = [] }

@@ -25,6 +25,9 @@ struct SentinelWord: Equatable {
     flags.contains(.disconnected) && silentMilliseconds + 1500 > downAfterMilliseconds
   }
 
+  /// The leader has chosen a replica, which it does not name yet.
+  var hasChosen: Bool { isReplacingMaster && failoverState != "select_slave" }
+
   /// The leader is about to replace the node it still names. (`wait_start` is left out: a failover
   /// that finds no votes stays there for ten seconds and then gives up.)
   var isReplacingMaster: Bool {
