@@ -71,12 +71,7 @@ struct Dialer {
     onPush: (@Sendable (RESPValue) -> Bool)? = nil,
     onClose: @escaping @Sendable () -> Void = {}
   ) async throws(ConnectionError) -> RESPConnection {
-    // A password's file is looked at, and a slow disk must not hold up the connections' thread.
-    let credentials = await withTaskExecutorPreference(globalConcurrentExecutor) {
-      [credentials = self.credentials] in credentials()
-    }
-    used = credentials
-    if let refusal, refusal.credentials == credentials, refusal.until > .now {
+    if let refusal, refusal.until > .now, await currentCredentials() == refusal.credentials {
       var error = refusal.error
       error.isRemembered = true
       throw error
@@ -85,14 +80,20 @@ struct Dialer {
       to: address, tls: tls, names: names,
       timeoutMilliseconds: timings.connectTimeoutMilliseconds, group: group, onPush: onPush,
       onClose: onClose)
+    used = await currentCredentials()
     do {
-      try await introduce(to: connection, credentials)
+      try await introduce(to: connection, used)
       return connection
     } catch {
       connection.close()
       remember(error)
       throw error
     }
+  }
+
+  /// A password's file is looked at, and a slow disk must not hold up the connections' thread.
+  private func currentCredentials() async -> Credentials? {
+    await withTaskExecutorPreference(globalConcurrentExecutor) { [credentials] in credentials() }
   }
 
   /// Notes that credentials were refused: they are not tried again for a while, unless they change.

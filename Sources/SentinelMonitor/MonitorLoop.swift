@@ -81,11 +81,22 @@ struct MonitorLoop {
     }
   }
 
-  var status: TrackerStatus {
-    var status = tracker.status
-    status.availability = availability
-    return status
+  /// What is known at one moment. It is put into words only for whoever asks: that costs more than
+  /// a copy.
+  struct Knowledge: Sendable {
+    fileprivate let tracker: any Tracker
+    fileprivate let availability: Availability
+
+    var status: TrackerStatus {
+      var status = tracker.status
+      status.availability = availability
+      return status
+    }
   }
+
+  var knowledge: Knowledge { Knowledge(tracker: tracker, availability: availability) }
+
+  var isFailingOver: Bool { pace == .failover }
 
   /// The time until the next tick.
   var tickMilliseconds: Int64 {

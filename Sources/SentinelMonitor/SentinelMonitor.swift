@@ -17,11 +17,11 @@ public final class SentinelMonitor: Sendable {
   /// Answers a shard that asks for all that sentinels have said by now.
   private let barrier: ReadBarrier
   private let turn: AsyncStream<Void>.Continuation
-  /// Fires when the monitor has looked at what came in: every 2 seconds at least, and four times
-  /// a second at most. For one reader.
+  /// Fires when the monitor has looked at what came in: every 2.5 seconds at least, and twice a
+  /// second at most. For one reader.
   public let turns: AsyncStream<Void>
   private let livenessChecks = Mutex<[@Sendable () -> Void]>([])
-  private let lastStatus = Mutex(TrackerStatus())
+  private let lastKnown = Mutex<MonitorLoop.Knowledge?>(nil)
 
   /// Makes a monitor; nothing happens before `run`. `group` has one loop. `onView`, `onNote` and
   /// `onTimeline` (each change of a failover's record) are called on that loop, in order, and must
@@ -45,7 +45,7 @@ public final class SentinelMonitor: Sendable {
     }
   }
 
-  private static let toldMilliseconds: Int64 = 250
+  private static let toldMilliseconds: Int64 = 500
 
   /// Watches until the task is cancelled, then closes every connection. Call once.
   public func run() async {
@@ -63,14 +63,16 @@ public final class SentinelMonitor: Sendable {
       var toldAt = Int64.min / 2
       for await _ in inbox.signals {
         if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stoodStill(&tasks) }
+        let wasFailingOver = loop.isFailingOver
         loop.process(inbox.drain(), &tasks)
         clock.arm(milliseconds: loop.tickMilliseconds)
-        let status = loop.status
-        lastStatus.withLock { $0 = status }
+        let knowledge = loop.knowledge
+        lastKnown.withLock { $0 = knowledge }
         answerChecks()
         // In a failover much comes in, and each host has much to do. What is left out is told at
-        // the next tick.
+        // a later tick: most failovers are over by then.
         let now = Self.nowMilliseconds
+        if loop.isFailingOver, !wasFailingOver { toldAt = now }
         if now - toldAt >= Self.toldMilliseconds {
           toldAt = now
           turn.yield()
@@ -104,7 +106,7 @@ public final class SentinelMonitor: Sendable {
   }
 
   /// What is known now.
-  public var status: TrackerStatus { lastStatus.withLock { $0 } }
+  public var status: TrackerStatus { lastKnown.withLock { $0 }?.status ?? TrackerStatus() }
 
   /// Calls `answered` at the loop's next turn. A loop that hangs never calls it.
   public func checkLiveness(_ answered: @escaping @Sendable () -> Void) {
