@@ -7,10 +7,6 @@ import Sessions
 
 // What the control plane and the parts that all shards share tell a shard.
 extension ShardLoop {
-  func masterChanged(_ view: MasterView) {
-    shard.masterChanged(view, nowMilliseconds: nowMilliseconds)
-  }
-
   func deny(_ denial: PendingDenial, isOwner: Bool) {
     shard.deny(denial, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
   }

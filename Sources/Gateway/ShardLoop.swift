@@ -105,6 +105,12 @@ final class ShardLoop: ReactorWork {
     return wait
   }
 
+  /// Ticks move subscribers to a new master, and try its links again.
+  func masterChanged(_ view: MasterView) {
+    shard.masterChanged(view, nowMilliseconds: nowMilliseconds)
+    if shard.isRestless { ticks.hurry(nowMilliseconds: nowMilliseconds) }
+  }
+
   var isGathering: Bool { pace.isGathering(turnMicroseconds) }
 
   private func tick() {
@@ -117,7 +123,7 @@ final class ShardLoop: ReactorWork {
     ticks.ticked(
       isRestless: lockWait.map { $0 < 200 } ?? false || shard.isRestless,
       mayRest: lockWait == nil && closing.isEmpty && !shard.isOwedReplies && !shard.hasOwnWork
-        && !acceptors.contains { $0.isPaused },
+        && !shard.awaitsMaster && !acceptors.contains { $0.isPaused },
       checkIdleMilliseconds: configuration.proxy.checkIdleMilliseconds,
       nowMilliseconds: nowMilliseconds)
   }

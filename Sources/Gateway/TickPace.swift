@@ -22,6 +22,11 @@ struct TickPace {
     nextMilliseconds = min(nextMilliseconds, now + Self.everyMilliseconds)
   }
 
+  /// Something has begun to wait whose deadline may be near.
+  mutating func hurry(nowMilliseconds now: Int64) {
+    nextMilliseconds = min(nextMilliseconds, now + Self.restlessMilliseconds)
+  }
+
   /// A tick is over.
   ///
   /// - Parameters:

@@ -35,6 +35,13 @@ struct TickPaceTests {
     #expect(Self.pause(after: 2, checkIdle: 0) == 100)
   }
 
+  @Test func aHurryBringsTheNextTickForward() {
+    var pace = TickPace()
+    pace.ticked(isRestless: false, mayRest: false, checkIdleMilliseconds: 5000, nowMilliseconds: 0)
+    for now: Int64 in [10, 25] { pace.hurry(nowMilliseconds: now) }
+    #expect(pace.nextMilliseconds == 30)
+  }
+
   @Test func anEventEndsTheRest() {
     var pace = TickPace()
     for _ in 0..<2 {

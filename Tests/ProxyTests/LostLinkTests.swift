@@ -73,11 +73,37 @@ private func words(_ replies: [String]) -> [String] {
     rig.isRefusing = true
     rig.serve(FakeMaster())
     rig.advance(10_000)
-    // 20, 40 … 640 ms, then each second: about 15 for each of five places.
-    #expect(rig.connectCount <= 5 * 20, "\(rig.connectCount) attempts in 10 s")
+    // 20, 40 … 640 ms, then each second: about 15 each for the shared link and one spare.
+    #expect(rig.connectCount <= 2 * 20, "\(rig.connectCount) attempts in 10 s")
     rig.isRefusing = false
     rig.advance(1_100)
     #expect(rig.shard.statistics.linksReady == 5)
+  }
+
+  @Test(arguments: [true, false]) func aNewMasterGetsItsSparesOneByOne(isOldOneLost: Bool) {
+    let old = FakeMaster()
+    let rig = Rig.serving(old) { $0.sparesMax = 4 }
+    #expect(rig.shard.statistics.linksReady == 1 + 4)
+    if isOldOneLost {
+      rig.isRefusing = true
+      rig.cut(old)
+      rig.advance(100)
+      rig.isRefusing = false
+    }
+    rig.serve(FakeMaster(port: 6380, runID: "run-b"))
+    for spares in [1, 2, 3, 4, 4] {
+      #expect(rig.shard.statistics.linksReady == 1 + spares)
+      rig.advance(LinkTable.growthMilliseconds)
+    }
+  }
+
+  @Test func waitingForAMasterNeedsFewTicks() {
+    let rig = Rig.serving()
+    rig.fence()
+    #expect(rig.send(rig.connect(), "SET a 1").isEmpty)
+    #expect(rig.shard.awaitsMaster && !rig.shard.isRestless)
+    rig.liftFence()
+    #expect(!rig.shard.awaitsMaster)
   }
 
   @Test func silentHandshakeIsGivenUp() {

@@ -63,8 +63,10 @@ struct Waiting {
     handOversLeft = handOversMax
   }
 
-  /// Whether no client is in a list.
-  var isEmpty: Bool { lists.isEmpty && leases.count == 0 }
+  /// Whether a client is in another list than that of `block`.
+  func hasOthers(than block: Client.Block) -> Bool {
+    leases.count > 0 || lists.count > (count(block) > 0 ? 1 : 0)
+  }
 
   /// How many clients began to wait for `block`; for a lease, not counting those of `process`.
   /// Clients that wait for a master and for the end of a fence are in one list.

@@ -23,6 +23,8 @@ struct LinkTable {
   private(set) var leasedCount = 0
   /// How many links are leased, by the client's process.
   private var leasesByProcess: [UInt64: Int] = [:]
+  /// When a master last took another one's place; nil: none has yet.
+  private var switchedMilliseconds: Int64?
 
   /// All links, in the order of their slots.
   var all: some Sequence<Link> { places.lazy.compactMap { $0 } }
@@ -117,6 +119,22 @@ struct LinkTable {
   }
 
   // MARK: Leased
+
+  /// After a switch the pool grows by one connection in this time. All hosts come to a new master
+  /// at once, and requests wait behind every connection that it accepts.
+  static let growthMilliseconds: Int64 = 2000
+
+  /// Another master has taken over: the pool begins anew. The former master's links are closed.
+  mutating func switched(at now: Int64) {
+    switchedMilliseconds = now
+    for link in all where link.purpose == .spare && link.state == .idle { remove(link) }
+  }
+
+  /// How many links, spare or leased, are kept for leases now.
+  func poolSize(of sparesMax: Int, at now: Int64) -> Int {
+    guard let switchedMilliseconds else { return sparesMax }
+    return min(sparesMax, 1 + Int((now - switchedMilliseconds) / Self.growthMilliseconds))
+  }
 
   /// Adds a link that is ready to be leased.
   mutating func addSpare(_ link: Link) { spares.append(link) }

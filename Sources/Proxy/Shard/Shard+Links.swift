@@ -16,7 +16,7 @@ extension Shard {
       }
     }
     makeSpares()
-    for link in links.all where link.state == .idle { connect(link) }
+    for link in links.all where link.state == .idle && link.purpose != .spare { connect(link) }
   }
 
   /// Database and protocol version of a client that has chosen neither.
@@ -69,19 +69,23 @@ extension Shard {
   }
 
   /// Makes spare connections: one for each client that waits, at least one, and `sparesMax`
-  /// together with the leased ones.
+  /// together with the leased ones. A new master gets those that nobody waits for one by one.
   func makeSpares() {
-    guard view.isServing, !waiting.isDraining else { return }
+    guard view.isServing else { return }
     let greediest = links.greediestProcess(of: configuration.leasesMax)
     let reserve = max(
       waiting.count(.lease, but: greediest) + waiting.count(.moving),
       min(1, configuration.sparesMax))
-    while links.spareCount < reserve
-      || links.spareCount + links.leasedCount < configuration.sparesMax,
+    let pool = links.poolSize(of: configuration.sparesMax, at: now)
+    while !waiting.isDraining,
+      links.spareCount < reserve || links.spareCount + links.leasedCount < pool,
       links.spareCount + links.leasedCount < configuration.leasesMax
     {
-      connect(links.make(.spare, configuration.replyLimits))
+      _ = links.make(.spare, configuration.replyLimits)
     }
+    // A master that may be dead is tried by no more spares than are needed.
+    let count = links.all.contains(where: \.isReady) ? links.spareCount : reserve
+    for link in links.all.lazy.filter({ $0.purpose == .spare }).prefix(count) { connect(link) }
   }
 
   func report(_ link: Link, _ event: LinkEvent) {

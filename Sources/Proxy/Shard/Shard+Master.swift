@@ -10,6 +10,7 @@ extension Shard {
     now = nowMilliseconds
     noteCalm()
     let isNewGeneration = view.generation != self.view.generation
+    let hadMaster = self.view.address != nil
     let wasFenced = isFenced
     let isNewFailover = view.failoverNumber != self.view.failoverNumber
     // The provisional writes were never confirmed. They count for the failover so far, not for a
@@ -32,6 +33,7 @@ extension Shard {
       for link in links.all where link.state != .idle && link.generation != view.generation {
         closeLink(link, event: nil)
       }
+      if hadMaster { links.switched(at: now) }
       for link in links.all {
         link.failureCount = 0
         link.connectMilliseconds = now

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
+import Failover
 import RESP
 
 // How things stand: for operators, metrics and tests.
@@ -51,11 +52,16 @@ extension Shard {
   /// Whether something is waiting that ends soon, so that ``tick(nowMilliseconds:)`` must be called
   /// often.
   public var isRestless: Bool {
-    !waiting.isEmpty || !held.isEmpty || !natives.waiters.isEmpty || !memory.answers.askers.isEmpty
+    waiting.hasOthers(than: .master) || !held.isEmpty || !natives.waiters.isEmpty
+      || !memory.answers.askers.isEmpty
       || !exits.isEmpty || !waiting.guesses.isEmpty || budget.hasUnfinished || budget.hasHeldBack
       || waiting.isDraining
-      || links.all.contains { $0.state != .ready || !$0.deferred.isEmpty }
+      || view.isServing && links.all.contains { $0.state != .ready || !$0.deferred.isEmpty }
   }
+
+  /// Whether something waits for a master, or for the end of a fence. The control plane ends such a
+  /// wait, and its deadline is seconds away.
+  public var awaitsMaster: Bool { !view.isServing || waiting.count(.master) > 0 }
 
   /// Whether a replica has yet to confirm the end of sessions.
   public var hasOwnWork: Bool { natives.hasOwnWork }
