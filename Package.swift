@@ -82,7 +82,8 @@ let package = Package(
     // Input and output.
     .target(name: "Clocks", swiftSettings: strict),
     .target(name: "Threads", swiftSettings: strict),
-    // For whoever asks and waits: a pipelined client, and a blocking one.
+    // For whoever asks and waits: a blocking client, which needs no NIO, and a pipelined one.
+    .target(name: "RESPBlockingClient", dependencies: ["RESP"], swiftSettings: strict),
     .target(
       name: "RESPClient", dependencies: ["RESP", .product(name: "NIOCore", package: "swift-nio")],
       swiftSettings: strict),
@@ -140,7 +141,7 @@ let package = Package(
     .executableTarget(
       name: "holdfast",
       dependencies: [
-        "Clocks", "Failover", "RESP", "RESPClient", "Wording",
+        "Clocks", "Failover", "RESP", "RESPBlockingClient", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),
@@ -178,7 +179,7 @@ let package = Package(
     // Real Redis and Sentinel processes, for the demo, the tests and the benchmarks.
     .target(
       name: "RedisLab",
-      dependencies: ["RESP", "RESPClient", "Threads"],
+      dependencies: ["RESP", "RESPBlockingClient", "Threads"],
       swiftSettings: strict),
     .executableTarget(
       name: "holdfast-lab",
@@ -200,7 +201,7 @@ let package = Package(
     .testTarget(
       name: "RESPClientTests",
       dependencies: [
-        "RESP", "RESPClient", .product(name: "NIOCore", package: "swift-nio"),
+        "RESP", "RESPBlockingClient", "RESPClient", .product(name: "NIOCore", package: "swift-nio"),
         .product(name: "NIOEmbedded", package: "swift-nio"),
       ],
       swiftSettings: strict),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 import RESP
-import RESPClient
+import RESPBlockingClient
 
 /// A small RESP client on a blocking socket, for load threads; not shared between threads.
 ///

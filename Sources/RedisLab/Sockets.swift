@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
-import RESPClient
+import RESPBlockingClient
 
 /// The address of a server.
 public enum Endpoint: Equatable, Sendable, CustomStringConvertible {

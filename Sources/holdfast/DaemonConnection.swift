@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 import RESP
-import RESPClient
+import RESPBlockingClient
 
 /// A blocking connection to the daemon, in RESP3.
 final class DaemonConnection {

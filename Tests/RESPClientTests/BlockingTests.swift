@@ -3,7 +3,7 @@ import Glibc
 import RESP
 import Testing
 
-@testable import RESPClient
+@testable import RESPBlockingClient
 
 struct BlockingTests {
   /// A connection, and its other end.
