@@ -119,6 +119,12 @@ class Watch(threading.Thread):
             time.sleep(SAMPLE)
 
 
+def sentinel_events(lab):
+    """How often the sentinels have tried to fail over, and how often one has promoted a replica."""
+    text = "".join(lab.log_of(f"sentinel{number}", sys.maxsize) for number in (1, 2, 3))
+    return text.count("+try-failover"), text.count("+promoted-slave")
+
+
 def start_daemons(lab, count, more):
     seeds = ",".join(f"{topology.HOST}:{port}" for port in lab.sentinels)
     paths = [os.path.join(lab.folder, f"h{number}.sock") for number in range(count)]
@@ -157,7 +163,7 @@ def main(arguments):
             clients.take()
             began = time.monotonic()
             used, stolen = cpu.process_seconds(*daemons), cpu.stolen_seconds()
-            old = lab.master_port
+            old, before = lab.master_port, sentinel_events(lab)
             if kind == "planned":
                 lab.command_failover()
             else:
@@ -170,6 +176,9 @@ def main(arguments):
             print(f"{kind}: longest wait {longest:.2f} s, {errors} errors; a daemon took "
                   f"{1000 * (cpu.process_seconds(*daemons) - used) / count:.0f} ms of CPU in {took:.1f} s, "
                   f"the hypervisor {(cpu.stolen_seconds() - stolen) / took:.2f} cores")
+            tries, promotions = (now - then for now, then in zip(sentinel_events(lab), before))
+            # Sentinels that begin at the same moment may split the vote, and try again much later.
+            print(f"  sentinels: {tries} tries, {promotions} promotions")
             print(f"  most commands from each host in {WINDOW:g} s, and CPU of a core")
             for server in servers:
                 commands, seconds, calls = server.busiest(began - 0.5)
@@ -178,6 +187,8 @@ def main(arguments):
                       f"{100 * seconds / WINDOW:5.1f} %  "
                       + ("" if server.is_sentinel else
                          " ".join(f"{name} {calls[name] / count:.1f}" for name in names)))
+            if promotions > 1:
+                lab.adopt_new_master()
             if kind == "kill":
                 lab.restart_node(old)
             lab.wait_until_replicated(60.0)

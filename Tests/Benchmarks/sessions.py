@@ -166,8 +166,8 @@ def redis_cpu(port):
     return float(fields["used_cpu_sys_main_thread"]) + float(fields["used_cpu_user_main_thread"])
 
 
-def redis_costs(path, port):
-    """What commands cost Redis, in its CPU-microseconds: 50 clients, 300 B, medians of interleaved rounds."""
+def command_costs(path, process, port):
+    """What commands cost Redis and the daemon in each round, in CPU-microseconds: 50 clients, 300 B."""
     connections = [resp.Connection(path, timeout=30) for _ in range(COST_CLIENTS)]
     sessions = [c.call("SESSION.CREATE", "x" * 300, "USER", f"user{i}")[0].decode()
                 for i, c in enumerate(connections)]
@@ -186,29 +186,36 @@ def redis_costs(path, port):
         "SESSION.SET, unchanged": lambda i: ("SESSION.SET", sessions[i], "the same" * 37),
         "SESSION.CREATE": lambda i: ("SESSION.CREATE", data()),
     }
-    costs = {name: [] for name in commands}
+
+    def run(command, turns):
+        nonlocal turn
+        before = redis_cpu(port), cpu.process_seconds(process)
+        for _ in range(turns):
+            turn += 1
+            for number, connection in enumerate(connections):
+                connection.send(resp.encode(*command(number)))
+            for connection in connections:
+                connection.reply()
+        return redis_cpu(port) - before[0], cpu.process_seconds(process) - before[1]
+
+    costs = {who: {name: [] for name in commands} for who in ("Redis", "holdfastd")}
     for _ in range(COST_ROUNDS):
         for name, command in commands.items():
-            for count in (2, COST_TURNS):  # the first turns only make things known
-                before = redis_cpu(port)
-                for _ in range(count):
-                    turn += 1
-                    for number, connection in enumerate(connections):
-                        connection.send(resp.encode(*command(number)))
-                    for connection in connections:
-                        connection.reply()
-            costs[name].append((redis_cpu(port) - before) / COST_TURNS / COST_CLIENTS * 1e6)
+            run(command, 2)  # the first turns only make things known
+            for rounds, seconds in zip(costs.values(), run(command, COST_TURNS)):
+                rounds[name].append(seconds / COST_TURNS / COST_CLIENTS * 1e6)
     for connection in connections:
         connection.close()
     return costs
 
 
 def print_costs(costs):
-    for name, values in costs.items():
-        base = "GET" if name in ("GET", "SESSION.GET", "SESSION.SET, unchanged") else "SETEX"
-        ratios = sorted(value / other for value, other in zip(values, costs[base]))
-        print(f"Redis' CPU for {name}: {median(values):.2f} us, {median(ratios):.2f} times {base} "
-              f"({ratios[0]:.2f} to {ratios[-1]:.2f})")
+    for who, rounds in costs.items():
+        for name, values in rounds.items():
+            base = "GET" if name in ("GET", "SESSION.GET", "SESSION.SET, unchanged") else "SETEX"
+            ratios = sorted(value / other for value, other in zip(values, rounds[base]))
+            print(f"CPU of {who} for {name}: {median(values):.2f} us, {median(ratios):.2f} times {base} "
+                  f"({ratios[0]:.2f} to {ratios[-1]:.2f})")
 
 
 def replication_bytes(path, port):
@@ -292,7 +299,7 @@ def main():
     lab = Lab()
     try:
         path, process = lab.holdfast("native")
-        print_costs(redis_costs(path, lab.port))
+        print_costs(command_costs(path, process, lab.port))
         if "--costs" in sys.argv:
             return
         site_cycles(path, process)
