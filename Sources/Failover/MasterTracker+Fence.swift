@@ -67,6 +67,7 @@ extension MasterTracker {
     if failover?.selected != replica {
       failover?.coverage.replicaChanged()
       failover?.wasPromoted = false
+      failover?.hasSelectedClosed = false
     }
     failover?.selected = replica
     failover?.selectedBy = leader
@@ -141,6 +142,15 @@ extension MasterTracker {
   }
 
   // MARK: What its nodes say
+
+  /// A node has closed our connection. Outside of a failover the shards' links report the same.
+  mutating func nodeClosed(_ address: NodeAddress) {
+    guard takesPart(address) else { return }
+    // Requests wait for the promotion, which closes the connection once.
+    let isPromotion = address == failover?.selected && failover?.hasSelectedClosed == false
+    if isPromotion { failover?.hasSelectedClosed = true }
+    wantProbe(address, urgently: isPromotion)
+  }
 
   mutating func updateCoverage(_ address: NodeAddress, _ node: NodeRecord) {
     guard let failover, let identity = node.identity else { return }

@@ -102,9 +102,7 @@ public struct MasterTracker: Tracker {
       announced(by: sentinel, name: name, payload: payload, now)
     case .nodeProbed(let address, let identity): probed(address, .identified(identity), now)
     case .nodeFailed(let address, let failure): probed(address, .failed(failure), now)
-    case .nodeClosed(let address):
-      // At other times the shards' links report the same.
-      if takesPart(address) { wantProbe(address) }
+    case .nodeClosed(let address): nodeClosed(address)
     case .linkReported(let report): linkReported(report, now)
     case .waitChanged(let milliseconds): configuration.waitMilliseconds = milliseconds
     case .tick: break

@@ -23,6 +23,8 @@ struct PendingFailover {
   var selectedAt: Int64 = .min
   /// That replica has said that it is master.
   var wasPromoted = false
+  /// That replica has closed our connection.
+  var hasSelectedClosed = false
 
   /// Answers in a row in which the leader led no failover. A sentinel is asked one question at a
   /// time, so the second was surely asked after the fence began.

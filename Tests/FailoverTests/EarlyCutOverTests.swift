@@ -72,6 +72,21 @@ import Testing
     #expect(evidence.first?.contains("before a sentinel named it") == true)
   }
 
+  /// The promotion closes the connection, also a moment after a question.
+  @Test(arguments: [0, 5, 15, 30]) func itIsTakenWithoutATick(afterMilliseconds: Int64) {
+    var driver = Driver.planned(selecting: true)
+    driver.now += afterMilliseconds
+    driver.change(Self.b, to: .promoted())
+    #expect(driver.view.address == Self.b)
+  }
+
+  @Test func aReplicaThatKeepsClosingIsNotAskedInALoop() {
+    var driver = Driver.planned(selecting: true)
+    driver.probes = []
+    for _ in 0..<10 { driver.send(.nodeClosed(Self.b)) }
+    #expect(driver.probes.count { $0 == Self.b } == 1)
+  }
+
   /// Selections that must not be followed although the node says master.
   static let refused: [(why: String, events: @Sendable (inout Driver) -> Void)] = [
     (
