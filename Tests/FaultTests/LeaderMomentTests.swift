@@ -44,21 +44,27 @@ struct LeaderMomentTests {
       let never = try await Daemon.start(
         for: lab, arguments: setting("failover.earlyCutOver=never"))
       try await withDaemon(never) { never in
+        let recorder = try await EventRecorder.start(lab)
+        defer { recorder.stop() }
         let struck = Moment()
         let gone = Moment()
         let neverHistory = Held(History())
         let history = try await Load.on(early, name: "early", sessions: 1, counters: 1) { _ in
           neverHistory.value = try await Load.on(never, name: "never", sessions: 1, counters: 1) {
             _ in
-            try await Self.failOver(lab, loss, struck, gone)
+            try await Self.failOver(lab, loss, recorder, struck, gone)
             try await lab.waitUntilAgreed()
             let master = try await lab.currentMaster()
             for daemon in [early, never] { try await daemon.waitUntilServing(master) }
           }
         }
         let master = try await lab.masterAgreed(with: early)
-        // What no replica had yet is lost with a crashed master, whoever leads.
-        let lag = loss.isCrash ? [struck.lag] : []
+        // What no replica had yet is lost with a crashed master, whoever leads. So it is where
+        // Sentinel replaces the promoted node before another one has copied it.
+        let again = recorder.secondFailover(after: lab.initialMaster)
+        let lag =
+          (loss.isCrash ? [struck.lag] : [])
+          + again.map { struck.time...max(struck.time, $0.upperBound) }
         try await neverHistory.value.verify(at: master, excused: lag, mayRefuse: true)
         try await Self.verify(history, of: early, at: master, lag, gone)
       }
@@ -90,10 +96,8 @@ struct LeaderMomentTests {
   }
 
   private static func failOver(
-    _ lab: Topology, _ loss: Loss, _ struck: Moment, _ gone: Moment
+    _ lab: Topology, _ loss: Loss, _ recorder: EventRecorder, _ struck: Moment, _ gone: Moment
   ) async throws {
-    let recorder = try await EventRecorder.start(lab)
-    defer { recorder.stop() }
     struck.mark()
     if loss.isCrash { await lab.initialMaster.kill() } else { try await lab.commandFailover() }
     try await eventually("a promotion", every: 1) {
