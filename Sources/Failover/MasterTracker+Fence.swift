@@ -91,7 +91,10 @@ extension MasterTracker {
       let promoted = list?.first { $0.flags.contains(.promoted) }?.address
       if let choice = word.master == master ? promoted : word.master {
         selected(choice, by: index, now)
-      } else if list == nil, word.hasChosen, failover?.leadersChoice == nil {
+      } else if list == nil, word.hasChosen, let failover, failover.leader == record.address,
+        failover.leadersChoice == nil
+      {
+        // The next poll brings the list.
         sentinels[index].isPollWanted = true
       }
     } else if failover?.leader == record.address, record.isHeardAsPolled {

@@ -35,6 +35,15 @@ import Testing
     #expect(driver.polls.map(\.withLists) == [true])
   }
 
+  /// A leader that stood still may say so for minutes.
+  @Test func aFailoverOfAnotherNodeIsNotAskedAboutInALoop() {
+    var driver = Self.idle()
+    driver.poll(1, names: Driver.c, epoch: 0, flags: .failoverInProgress, state: "wait_promotion")
+    driver.polls = []
+    driver.poll(1, names: Driver.c, epoch: 0, flags: .failoverInProgress, state: "wait_promotion")
+    #expect(driver.polls.isEmpty)
+  }
+
   @Test func aChoiceThatNoListHasIsAskedForAtOnce() {
     var driver = Self.idle()
     driver.announce(1, "+try-failover", FenceTests.aboutA)
