@@ -63,7 +63,9 @@ extension MasterTracker {
       return "a sentinel that knows a master named '\(configuration.masterName)'"
     }
     if view.isHopeless { return old + "a failover to become possible" }
-    if let leader = reachable.first(where: { $0.opinion == .leads }) {
+    // A sentinel that waits for votes may never get them.
+    let leader = reachable.first { $0.opinion == .leads && $0.word?.failoverState != "wait_start" }
+    if let leader {
       return "sentinel \(leader.address), which leads a failover, to promote a replica"
     }
     return old + awaitedOfSentinels(opinions)
@@ -75,8 +77,11 @@ extension MasterTracker {
     if deciding < needed, deciding < opinions.count {
       return "the sentinels, which decide nothing while in TILT (30 s)"
     }
-    if opinions.contains(.quorumDown) { return "the sentinels to elect a leader" }
+    if opinions.contains(.quorumDown) || opinions.contains(.leads) {
+      return "the sentinels to elect a leader"
+    }
     let missing = opinions.count { $0 == .down }
+    if missing >= needed { return "the sentinels to agree that it is down" }
     if missing > 0 { return "more sentinels to take it for down (\(missing) of \(needed) do)" }
     if opinions.contains(.silent) {
       let patience = Self.usual(votes.values.map(\.downAfterMilliseconds)) ?? 0

@@ -48,8 +48,12 @@ import Testing
     awaits("take it for down (after", "it is silent")
     driver.poll(1, names: Driver.a, flags: .subjectivelyDown)
     awaits("(1 of 2 do)", "one sentinel is not enough")
+    driver.poll(3, names: Driver.a, flags: .subjectivelyDown)
+    awaits("to agree that it is down", "enough miss it, and have not asked each other yet")
     driver.poll(2, names: Driver.a, flags: [.subjectivelyDown, .objectivelyDown])
     awaits("elect a leader", "a quorum agrees")
+    driver.poll(2, names: Driver.a, flags: .failoverInProgress, state: "wait_start")
+    awaits("elect a leader", "one has only asked for votes")
     driver.poll(2, names: Driver.a, flags: .failoverInProgress, state: "select_slave")
     awaits("sentinel sentinel-2:26379, which leads", "one leads")
     for number in 1...3 { driver.lose(number) }
