@@ -348,7 +348,7 @@ advanced:
 
     # [connections; default 4] Kept ready for transactions, blocking commands and subscriptions. Raise it where many
     # apps use MULTI or BLPOP at the same time; each costs Redis a connection. A new master gets one at once, and one
-    # more every 2 s or as soon as a client needs it.
+    # more about every 2 s or as soon as a client needs it.
     #sparesPerShard: 4
 
     # [milliseconds; default 5000] After how long without traffic a connection is checked with PING. Shorter finds dead
