@@ -104,10 +104,12 @@ private struct Pair: Sendable {
     return total
   }
 
+  /// Counts tries, not time: beside the simulators one pause may take most of a minute.
   func until(_ condition: () -> Bool) async throws {
-    let deadline = ContinuousClock.now + .seconds(20)
+    var triesLeft = 10_000
     while !condition() {
-      try #require(ContinuousClock.now < deadline)
+      triesLeft -= 1
+      try #require(triesLeft > 0)
       try await Task.sleep(for: .milliseconds(2))
     }
   }
