@@ -68,6 +68,12 @@ public final class LabClient: Sendable {
     try await run { try $0.send(arguments) }
   }
 
+  /// Sends a short command without suspending. On a busy machine a suspended test resumes late,
+  /// and the daemon has noticed the fault that the command was to meet.
+  public func sendAtOnce(_ arguments: [String]) throws {
+    try client.withLock { try $0.send(arguments) }
+  }
+
   /// The next reply or push.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
   public func receive(

@@ -15,8 +15,9 @@ struct FailoverReportTests {
       let history = try await Load.on(daemon) { _ in
         // With a request under way that cannot be sent again: a frozen master does not answer.
         let client = try await daemon.connect()
+        #expect(try await client.command("GET", "mine") == .null)
         old.freeze()
-        try await client.send(["INCR", "mine"])
+        try client.sendAtOnce(["INCR", "mine"])
         _ = try await daemon.info()
         await old.kill()
         #expect(try await client.receive().errorWord == "UNCERTAIN")

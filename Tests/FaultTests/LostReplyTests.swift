@@ -111,11 +111,13 @@ struct LostReplyTests {
       let client = try await daemon.connect()
       let counter = try await daemon.connect()
       #expect(try await client.command("SET", "k", "before") == .simple("OK"))
-      relay.mode = .drop
+      // Its link may be another one, and must be ready too.
+      #expect(try await counter.command("GET", "n") == .null)
       let start = ContinuousClock.now
+      relay.mode = .drop
       // Both at once: the connection is soon known to be silent, and nothing more is sent then.
-      try await client.send(["SET", "k", "after"])
-      try await counter.send(["INCR", "n"])
+      try counter.sendAtOnce(["INCR", "n"])
+      try client.sendAtOnce(["SET", "k", "after"])
       // Its own link, perhaps: its fate is known once that is given up.
       #expect(try await counter.receive().errorWord == "UNCERTAIN")
       #expect(ContinuousClock.now - start > .milliseconds(700))
@@ -141,8 +143,8 @@ struct LostReplyTests {
         #expect(try await client.command("SET", "k", "old") == .simple("OK"))
         #expect(try await other.command("SET", "n", "1") == .simple("OK"))
         relay.stick()
-        try await client.send(["SET", "k", "stale"])
-        try await other.send(["INCR", "n"])
+        try other.sendAtOnce(["INCR", "n"])
+        try client.sendAtOnce(["SET", "k", "stale"])
         // Sent again on a connection that passes, while the first may still execute.
         #expect(try await client.receive() == .simple("OK"))
         #expect(try await other.receive().errorWord == "UNCERTAIN")

@@ -37,8 +37,8 @@ struct OperatorFaultTests {
       let master = lab.initialMaster
       let history = try await Load.on(daemon) { load in
         let client = try await daemon.connect()
-        try await master.pauseClients(milliseconds: 1000, writesOnly: true)
         let start = ContinuousClock.now
+        try await master.pauseClients(milliseconds: 1000, writesOnly: true)
         #expect(try await client.command("INCR", "mine") == .integer(1))
         #expect(ContinuousClock.now - start > .milliseconds(500))
         try await load.waitForProgress()

@@ -35,7 +35,7 @@ struct ZombieTests {
     }
     master.freeze()
     for (index, client) in clients.enumerated() {
-      try await client.send(["INCRBY", "k\(round):\(index)", "7"])
+      try client.sendAtOnce(["INCRBY", "k\(round):\(index)", "7"])
     }
     for client in clients {
       #expect(try await client.receive().errorWord == "UNCERTAIN")
@@ -88,8 +88,8 @@ struct ZombieTests {
         try await Self.waitForReplicas(of: old)
         old.freeze()
         frozen.mark()
-        try await absolute.send(["SET", "k", "stale"])
-        try await once.send(["INCRBY", "n", "7"])
+        try once.sendAtOnce(["INCRBY", "n", "7"])
+        try absolute.sendAtOnce(["SET", "k", "stale"])
         #expect(try await once.receive().errorWord == "UNCERTAIN")
         #expect(try await absolute.receive() == .simple("OK"))
         try await lab.waitForPromotion(insteadOf: old)
