@@ -276,10 +276,6 @@ extension MasterTracker {
   }
 
   private mutating func noteDisagreement(_ votes: [String: SentinelWord]) {
-    guard votes.values.contains(where: { $0.master != generation?.address }) else {
-      notedDisagreement = []
-      return
-    }
     let highest = votes.values.map(\.epoch).max() ?? 0
     var masters = Set(votes.values.filter { $0.epoch == highest }.map(\.master))
     if let generation, generation.early == nil, generation.epoch == highest, !masters.isEmpty {

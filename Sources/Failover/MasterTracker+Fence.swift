@@ -72,7 +72,7 @@ extension MasterTracker {
     failover?.selected = replica
     failover?.selectedBy = leader
     failover?.selectedAt = now
-    if !isKnownReplica(replica) { sentinels[index].isPollWanted = true }
+    if mustListChoice(of: sentinels[index]) { sentinels[index].isPollWanted = true }
     if timeline?.cutOverMilliseconds == nil { timeline?.selectedMilliseconds = now }
     wantProbe(replica, urgently: true)
   }
@@ -91,9 +91,7 @@ extension MasterTracker {
       let promoted = list?.first { $0.flags.contains(.promoted) }?.address
       if let choice = word.master == master ? promoted : word.master {
         selected(choice, by: index, now)
-      } else if list == nil, word.hasChosen, let failover, failover.leader == record.address,
-        failover.leadersChoice == nil
-      {
+      } else if list == nil, word.hasChosen, mustListChoice(of: record) {
         // The next poll brings the list.
         sentinels[index].isPollWanted = true
       }

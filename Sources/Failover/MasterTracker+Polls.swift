@@ -63,8 +63,8 @@ extension MasterTracker {
     guard record.replicas != nil, record.replicasMaster == record.word?.master,
       !record.areListsOld
     else { return true }
-    if let failover {
-      if failover.leader == record.address, mustListChoice(of: record, failover) { return true }
+    if failover != nil {
+      if mustListChoice(of: record) { return true }
       // Requests wait, and all hosts ask at once: lists that are only old can wait.
       if isFastFailover(now) { return false }
     }
@@ -78,8 +78,10 @@ extension MasterTracker {
     return now - record.replicasAt >= age
   }
 
-  /// Whether only the leader's list of replicas can tell its choice, or show that it is a replica.
-  private func mustListChoice(of leader: SentinelRecord, _ failover: PendingFailover) -> Bool {
+  /// Whether a sentinel leads the failover, and only its list of replicas can tell its choice or
+  /// show that the choice is a replica.
+  func mustListChoice(of leader: SentinelRecord) -> Bool {
+    guard let failover, failover.leader == leader.address else { return false }
     if let choice = failover.leadersChoice { return !isKnownReplica(choice) }
     return leader.word?.hasChosen != false || !leader.isHeard || !leader.isHeardAsPolled
   }
