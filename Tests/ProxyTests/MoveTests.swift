@@ -183,7 +183,7 @@ import Testing
     #expect(!client.isClosed)
     rig.advance(200)
     #expect(client.isClosed)
-    #expect(!rig.shard.waiting.hasOthers(than: .master) && rig.shard.waiting.count(.master) == 0)
+    #expect(!rig.shard.waiting.hasOthersThanForMaster && rig.shard.waiting.count(.master) == 0)
     rig.expectNothingHeld()
   }
 
@@ -221,7 +221,7 @@ import Testing
     rig.cut(master)
     rig.leave(client)
     rig.advance(200)
-    #expect(!rig.shard.waiting.hasOthers(than: .master) && rig.shard.waiting.count(.master) == 0)
+    #expect(!rig.shard.waiting.hasOthersThanForMaster && rig.shard.waiting.count(.master) == 0)
     #expect(rig.shard.links.spares.count == 1)
   }
 

@@ -63,9 +63,9 @@ struct Waiting {
     handOversLeft = handOversMax
   }
 
-  /// Whether a client is in another list than that of `block`.
-  func hasOthers(than block: Client.Block) -> Bool {
-    leases.count > 0 || lists.count > (count(block) > 0 ? 1 : 0)
+  /// Whether a client waits for anything but a master or the end of a fence.
+  var hasOthersThanForMaster: Bool {
+    leases.count > 0 || lists.count > (count(.master) > 0 ? 1 : 0)
   }
 
   /// How many clients began to wait for `block`; for a lease, not counting those of `process`.

@@ -16,7 +16,10 @@ extension Shard {
       }
     }
     makeSpares()
-    for link in links.all where link.state == .idle && link.purpose != .spare { connect(link) }
+    // A master that may be dead is tried by no more spares than are needed.
+    let count = links.all.contains(where: \.isReady) ? links.spareCount : neededSpareCount
+    for link in links.all.lazy.filter({ $0.purpose == .spare }).prefix(count) { connect(link) }
+    for link in links.all where link.purpose != .spare { connect(link) }
   }
 
   /// Database and protocol version of a client that has chosen neither.
@@ -72,20 +75,21 @@ extension Shard {
   /// together with the leased ones. A new master gets those that nobody waits for one by one.
   func makeSpares() {
     guard view.isServing else { return }
-    let greediest = links.greediestProcess(of: configuration.leasesMax)
-    let reserve = max(
-      waiting.count(.lease, but: greediest) + waiting.count(.moving),
-      min(1, configuration.sparesMax))
+    let needed = neededSpareCount
     let pool = links.poolSize(of: configuration.sparesMax, at: now)
     while !waiting.isDraining,
-      links.spareCount < reserve || links.spareCount + links.leasedCount < pool,
+      links.spareCount < needed || links.spareCount + links.leasedCount < pool,
       links.spareCount + links.leasedCount < configuration.leasesMax
     {
-      _ = links.make(.spare, configuration.replyLimits)
+      connect(links.make(.spare, configuration.replyLimits))
     }
-    // A master that may be dead is tried by no more spares than are needed.
-    let count = links.all.contains(where: \.isReady) ? links.spareCount : reserve
-    for link in links.all.lazy.filter({ $0.purpose == .spare }).prefix(count) { connect(link) }
+  }
+
+  private var neededSpareCount: Int {
+    let greediest = links.greediestProcess(of: configuration.leasesMax)
+    return max(
+      waiting.count(.lease, but: greediest) + waiting.count(.moving),
+      min(1, configuration.sparesMax))
   }
 
   func report(_ link: Link, _ event: LinkEvent) {

@@ -52,7 +52,7 @@ extension Shard {
   /// Whether something is waiting that ends soon, so that ``tick(nowMilliseconds:)`` must be called
   /// often.
   public var isRestless: Bool {
-    waiting.hasOthers(than: .master) || !held.isEmpty || !natives.waiters.isEmpty
+    waiting.hasOthersThanForMaster || !held.isEmpty || !natives.waiters.isEmpty
       || !memory.answers.askers.isEmpty
       || !exits.isEmpty || !waiting.guesses.isEmpty || budget.hasUnfinished || budget.hasHeldBack
       || waiting.isDraining
