@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Dispatch
 import Failover
 import NIOCore
 import Proxy
@@ -54,6 +55,19 @@ extension ShardLoop {
           bound.value.shard.setWatching(ask.client, isWatching)
         }
         bound.value.answerAsk(ask.client, ask.position, .value(answer.reply))
+      }
+    }
+  }
+
+  /// Has a session's large data compressed on another thread.
+  func pack(_ data: [UInt8], of id: ClientID, _ command: UInt64) {
+    let bound = NIOLoopBound(self, eventLoop: loop)
+    packing.async { [loop, level = configuration.proxy.sessions.compressionLevel] in
+      let stored = StoredData(packing: data, level: level)
+      loop.execute {
+        let shard = bound.value
+        shard.shard.packed(
+          id, command: command, stored, nowMilliseconds: shard.nowMilliseconds)
       }
     }
   }

@@ -35,7 +35,7 @@ final class ShardLoop: ReactorWork {
   /// Work that must wait until the shard's current work is done.
   private var later: [() -> Void] = []
   /// Compresses sessions' large data, one after another.
-  private let packing = DispatchQueue(label: "packing")
+  let packing = DispatchQueue(label: "packing")
   private var ticks = TickPace()
   /// When this thread meant to take its next turn, at the latest.
   private var dueMilliseconds = Int64.max
@@ -341,18 +341,6 @@ final class ShardLoop: ReactorWork {
     case .figures(let number, let figures):
       shared.reports.record(
         figures, shard: index, failover: number, nowMilliseconds: nowMilliseconds)
-    }
-  }
-
-  private func pack(_ data: [UInt8], of id: ClientID, _ command: UInt64) {
-    let bound = NIOLoopBound(self, eventLoop: loop)
-    packing.async { [loop, level = configuration.proxy.sessions.compressionLevel] in
-      let stored = StoredData(packing: data, level: level)
-      loop.execute {
-        let shard = bound.value
-        shard.shard.packed(
-          id, command: command, stored, nowMilliseconds: shard.nowMilliseconds)
-      }
     }
   }
 
