@@ -55,9 +55,26 @@ public struct RequestWriter {
 
   /// The next argument.
   public mutating func write(_ argument: [UInt8]) {
-    precondition(argument.count <= room.count - count - numberLineBytesMax - 2, "too little room")
-    writeLine(ReplyType.bulk, argument.count)
+    beginArgument(byteCount: argument.count)
     copy(argument)
+    endArgument()
+  }
+
+  /// The next argument, from three parts: nothing is allocated to put them together.
+  public mutating func write(_ head: [UInt8], _ middle: [UInt8], _ tail: [UInt8]) {
+    beginArgument(byteCount: head.count + middle.count + tail.count)
+    copy(head)
+    copy(middle)
+    copy(tail)
+    endArgument()
+  }
+
+  private mutating func beginArgument(byteCount: Int) {
+    precondition(byteCount <= room.count - count - numberLineBytesMax - 2, "too little room")
+    writeLine(ReplyType.bulk, byteCount)
+  }
+
+  private mutating func endArgument() {
     room[count] = ASCII.carriageReturn
     room[count + 1] = ASCII.lineFeed
     count += 2

@@ -24,30 +24,42 @@ public struct SessionKeys: Sendable, Equatable {
 
   /// What all keys begin with.
   public let prefix: [UInt8]
-  /// What a session's key begins with: it is made for nearly every command.
-  private let sessionPrefix: [UInt8]
+  /// The keys that nearly every command names.
+  let sessions: Spelling
+  let userEpochs: Spelling
+
+  /// What stands before and behind the name in each key of one kind.
+  struct Spelling: Sendable, Equatable {
+    let head: [UInt8]
+    let tail: [UInt8]
+
+    func byteCount(_ name: [UInt8]) -> Int { head.count + name.count + tail.count }
+
+    func key(_ name: [UInt8]) -> [UInt8] {
+      var key: [UInt8] = []
+      key.reserveCapacity(byteCount(name))
+      key += head
+      key += name
+      key += tail
+      return key
+    }
+  }
 
   /// Keys under this prefix.
   public init(prefix: String) {
-    self.prefix = Array(prefix.utf8)
-    sessionPrefix = self.prefix + Array("session:{".utf8)
+    self.prefix = bytes(prefix)
+    sessions = Spelling(head: bytes(prefix + "session:{"), tail: bytes("}"))
+    userEpochs = Spelling(head: bytes(prefix + "user:{"), tail: bytes("}:epoch"))
   }
 
   /// The hash that holds a session, by its stored id ``SessionID/stored(as:)``.
-  public func session(_ stored: [UInt8]) -> [UInt8] {
-    var key = [UInt8](repeating: UInt8(ascii: "}"), count: sessionPrefix.count + stored.count + 1)
-    key.withUnsafeMutableBytes { room in
-      room.copyBytes(from: sessionPrefix)
-      UnsafeMutableRawBufferPointer(rebasing: room[sessionPrefix.count...]).copyBytes(from: stored)
-    }
-    return key
-  }
+  public func session(_ stored: [UInt8]) -> [UInt8] { sessions.key(stored) }
   /// The lock of a session: a string, the owner's token, with a TTL.
   public func lock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:{", stored, "}") }
   /// A user's sessions: a sorted set of ``IndexMember`` by absolute deadline.
   public func index(ofUser user: [UInt8]) -> [UInt8] { key("user:{", user, "}:sessions") }
   /// A user's epoch.
-  public func epoch(ofUser user: [UInt8]) -> [UInt8] { key("user:{", user, "}:epoch") }
+  public func epoch(ofUser user: [UInt8]) -> [UInt8] { userEpochs.key(user) }
   /// Frameworks' own session keys of a user: a sorted set of ``IndexMember`` by when each was
   /// attached. No script needs another key beside it, so all versions spell it alike.
   public func attached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":keys") }

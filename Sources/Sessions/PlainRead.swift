@@ -11,6 +11,8 @@ struct PlainRead: Sendable {
   private static let slidesEarlyMilliseconds: Int64 = 500
   /// Nor for its end, as replies take time.
   private static let endsTogetherMilliseconds: Int64 = 1000
+  /// Once Redis' clock has gone on by so much, another use of the session has another time.
+  private static let distinctMilliseconds: Int64 = 2
   /// A longer user's name was not written by the daemon.
   static let userBytesMax = 256
 
@@ -27,7 +29,7 @@ struct PlainRead: Sendable {
   let beganMilliseconds: Int64
   /// When it ends, as far as is known: its times are not asked for as long as that is so. Whoever
   /// uses it or gives it another lifetime changes that. Nil: they are.
-  private let expectedEndMilliseconds: Int64?
+  private let expectedEnd: SessionHint.End?
   private var session = Session.unclear
   /// The expected user's epoch.
   private var epoch: [UInt8]?
@@ -84,9 +86,8 @@ struct PlainRead: Sendable {
     self.slides = slides
     self.slidingPercent = slidingPercent
     expectedUser = known?.user
-    expectedEndMilliseconds =
-      nowMilliseconds < known?.content?.slidesMilliseconds ?? .min
-      ? known?.content?.endsMilliseconds : nil
+    expectedEnd =
+      nowMilliseconds < known?.content?.slidesMilliseconds ?? .min ? known?.content?.end : nil
     self.globalEpoch = globalEpoch
     asksGlobalEpoch = !globalEpoch.isFresh(at: nowMilliseconds)
     comparesGlobalEpoch = globalEpoch.value != nil
@@ -109,7 +110,11 @@ struct PlainRead: Sendable {
   }
 
   private static let names = ["data", "version", "user", "epoch", "size", "network"]
+  /// A user's epoch is random, so it stands for the user too.
+  private static let briefNames = names.map { $0 == "user" ? "seen" : $0 }
   private static let timeNames = ["absolute", "idle", "seen"]
+  private static let brief = Fields(briefNames)
+  private static let briefWithGlobalEpoch = Fields(briefNames + ["all"])
   private static let short = Fields(names)
   private static let shortWithGlobalEpoch = Fields(names + ["all"])
   private static let whole = Fields(names + timeNames)
@@ -118,42 +123,51 @@ struct PlainRead: Sendable {
   private static let get = Array("*2\r\n$3\r\nGET\r\n".utf8)
   private static let mget = [2, 3, 4].map { Array("*\($0)\r\n$4\r\nMGET\r\n".utf8) }
 
+  private static let headsBytesMax = pttl.count + mget[2].count
+
   /// Whether it relies on what is known of its lifetime: if it finds anything else, a whole read is
   /// to follow.
-  var isShort: Bool { expectedEndMilliseconds != nil }
+  var isShort: Bool { expectedEnd != nil }
+
+  /// Whether it is a short read of a user's session, which does without `PTTL`. The lifetime is the
+  /// known one while `seen` is: a script that sets one sets the other.
+  private var isBrief: Bool { isShort && expectedUser != nil }
 
   private var fields: Fields {
+    if isBrief { return comparesGlobalEpoch ? Self.briefWithGlobalEpoch : Self.brief }
     if isShort { return comparesGlobalEpoch ? Self.shortWithGlobalEpoch : Self.short }
     return comparesGlobalEpoch ? Self.wholeWithGlobalEpoch : Self.whole
   }
-  private var leadCount: Int { expectedUser != nil || asksGlobalEpoch ? 2 : 1 }
+  private var leadCount: Int { !isBrief && (expectedUser != nil || asksGlobalEpoch) ? 2 : 1 }
 
   /// Fields, epochs and lifetime, in one write.
   func call(_ stored: [UInt8], _ keys: SessionKeys) -> RedisCall {
-    let key = keys.session(stored)
-    var epochs: [[UInt8]] = []
-    if let expectedUser { epochs.append(keys.epoch(ofUser: expectedUser)) }
-    if asksGlobalEpoch { epochs += [keys.globalEpoch, keys.layout] }
-    let fields = fields
+    let (session, userEpoch, fields) = (keys.sessions, keys.userEpochs, fields)
+    let shared = asksGlobalEpoch ? [keys.globalEpoch, keys.layout] : []
+    let epochCount = shared.count + (expectedUser == nil ? 0 : 1)
+    let keyBytes = 2 * session.byteCount(stored) + userEpoch.byteCount(expectedUser ?? [])
+    let heads = fields.hmget.count + fields.names.count + Self.headsBytesMax
     var lead = RedisCall.Lead()
     lead.count = leadCount
-    let heads = fields.hmget.count + fields.names.count + Self.pttl.count + Self.mget[1].count
     let frame = RequestWriter.requests(
-      headCount: 5, byteCount: heads + epochs.reduce(2 * key.count) { $0 + $1.count }
+      headCount: 5, byteCount: shared.reduce(heads + keyBytes) { $0 + $1.count }
     ) { writer in
       writer.begin(encoded: fields.hmget, argumentsDue: 1 + fields.count)
-      writer.write(key)
+      writer.write(session.head, stored, session.tail)
       writer.write(encoded: fields.names, count: fields.count)
-      if !epochs.isEmpty {
+      if epochCount > 0 {
         lead.secondOffset = writer.begin(
-          encoded: asksGlobalEpoch ? Self.mget[epochs.count - 1] : Self.get,
-          argumentsDue: epochs.count)
-        for epoch in epochs { writer.write(epoch) }
+          encoded: asksGlobalEpoch ? Self.mget[epochCount - 1] : Self.get, argumentsDue: epochCount)
+        if let expectedUser { writer.write(userEpoch.head, expectedUser, userEpoch.tail) }
+        for key in shared { writer.write(key) }
       }
-      lead.byteCount = writer.begin(encoded: Self.pttl, argumentsDue: 1)
-      writer.write(key)
+      if !isBrief {
+        lead.byteCount = writer.begin(encoded: Self.pttl, argumentsDue: 1)
+        writer.write(session.head, stored, session.tail)
+      }
     }
-    if epochs.isEmpty { lead.secondOffset = lead.byteCount }
+    if epochCount == 0 { lead.secondOffset = lead.byteCount }
+    if isBrief { lead.byteCount = lead.secondOffset }
     return RedisCall(reading: frame, after: lead)
   }
 
@@ -173,28 +187,39 @@ struct PlainRead: Sendable {
     repliesCount += 1
     if repliesCount == 1 {
       session = readSession(reply)
-    } else if asksGlobalEpoch {
-      guard var epochs = BulkFields(reply), epochs.count == (expectedUser == nil ? 2 : 3) else {
-        session = .unclear
-        return
-      }
-      if expectedUser != nil { epoch = Self.bytes(epochs.next()) }
-      globalEpoch = GlobalEpoch(
-        value: Self.bytes(epochs.next()), layout: Self.bytes(epochs.next()),
-        askedMilliseconds: beganMilliseconds)
-    } else if case .bulk(let value)? = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?
-      .value
-    {
-      epoch = value
+    } else {
+      receiveEpochs((try? RESPValue.parse(reply, from: 0, limits: ScanLimits()))?.value ?? .null)
     }
   }
 
-  /// - Parameter ttl: The reply to the call.
-  func finding(ttl: RESPValue) -> Finding {
-    // Numbers beyond 2^53 are nobody's, and the script's to judge.
-    guard repliesCount == leadCount, case .integer(let ttl) = ttl, ttl <= Self.numberMax else {
-      return .unclear
+  /// Takes the reply to the call.
+  mutating func receive(_ reply: RESPValue, nowMilliseconds now: Int64) -> Finding {
+    guard repliesCount == leadCount else { return .unclear }
+    if isBrief, let end = expectedEnd {
+      receiveEpochs(reply)
+      return finding(ttl: end.milliseconds - now)
     }
+    // Numbers beyond 2^53 are nobody's, and the script's to judge.
+    guard case .integer(let ttl) = reply, ttl <= Self.numberMax else { return .unclear }
+    return finding(ttl: ttl)
+  }
+
+  private mutating func receiveEpochs(_ reply: RESPValue) {
+    guard asksGlobalEpoch else {
+      epoch = Self.bytes(reply)
+      return
+    }
+    guard let values = reply.elements, values.count == (expectedUser == nil ? 2 : 3) else {
+      session = .unclear
+      return
+    }
+    if expectedUser != nil { epoch = Self.bytes(values[0]) }
+    globalEpoch = GlobalEpoch(
+      value: Self.bytes(values[values.count - 2]), layout: Self.bytes(values[values.count - 1]),
+      askedMilliseconds: beganMilliseconds)
+  }
+
+  private func finding(ttl: Int64) -> Finding {
     switch session {
     case .unclear: return .unclear
     // A tombstone has none of these fields either, and a session may have another spelling.
@@ -223,7 +248,7 @@ struct PlainRead: Sendable {
   private func mustSlide(_ living: Living, _ ttl: Int64) -> Bool {
     guard let times = living.times else {
       let end = beganMilliseconds.addingClamped(ttl)
-      return abs(end - (expectedEndMilliseconds ?? 0)) > Self.endsTogetherMilliseconds
+      return !isBrief && abs(end - (expectedEnd?.milliseconds ?? 0)) > Self.endsTogetherMilliseconds
     }
     let unseen = times.unseenMilliseconds(ttl: ttl)
     // A second below zero is the rounding of clocks; more is damage, and the script's to judge.
@@ -235,15 +260,19 @@ struct PlainRead: Sendable {
     _ stored: [UInt8], _ living: Living, ttlMilliseconds ttl: Int64, nowMilliseconds now: Int64,
     known: SessionHint?, _ knownEpoch: GlobalEpoch
   ) -> SessionHint? {
-    let ends = now.addingClamped(ttl)
     let idle: Int64
     let slides: Int64
+    var end: SessionHint.End?
     if let times = living.times {
+      let unseen = times.unseenMilliseconds(ttl: ttl)
       idle = times.idleMilliseconds
-      slides = now.addingClamped(
-        times.slidingMilliseconds(slidingPercent) - times.unseenMilliseconds(ttl: ttl))
+      slides = now.addingClamped(times.slidingMilliseconds(slidingPercent) - unseen)
+      if unseen >= Self.distinctMilliseconds || living.user == nil {
+        end = SessionHint.End(
+          milliseconds: now.addingClamped(ttl), seenMilliseconds: times.seenMilliseconds)
+      }
     } else if let content = known?.content {
-      (idle, slides) = (content.idleMilliseconds, content.slidesMilliseconds)
+      (idle, slides, end) = (content.idleMilliseconds, content.slidesMilliseconds, content.end)
     } else {
       return nil
     }
@@ -252,7 +281,7 @@ struct PlainRead: Sendable {
       content.version == living.version, content.epoch == living.epoch,
       content.idleMilliseconds == idle, globalEpoch == knownEpoch,
       abs(content.slidesMilliseconds - slides) < Self.slidesEarlyMilliseconds,
-      let former = content.endsMilliseconds, abs(former - ends) < Self.slidesEarlyMilliseconds
+      content.end?.seenMilliseconds == end?.seenMilliseconds
     {
       return nil
     }
@@ -261,7 +290,7 @@ struct PlainRead: Sendable {
       content: SessionHint.Content(
         version: living.version, digest: living.data.digest,
         isPacked: living.data.expandedBytes != nil, idleMilliseconds: idle, epoch: living.epoch,
-        slidesMilliseconds: slides, endsMilliseconds: ends),
+        slidesMilliseconds: slides, end: end),
       globalEpoch: globalEpoch)
   }
 
@@ -269,7 +298,9 @@ struct PlainRead: Sendable {
     guard var values = BulkFields(reply), values.count == fields.count else { return .unclear }
     let data = Self.bytes(values.next())
     let version = Self.number(values.next())
-    let (user, epoch) = (Self.bytes(values.next()), Self.bytes(values.next()))
+    let third = values.next()
+    if isBrief, Self.number(third) != expectedEnd?.seenMilliseconds { return .unclear }
+    let (user, epoch) = (isBrief ? expectedUser : Self.bytes(third), Self.bytes(values.next()))
     let size = values.next()
     let isBound = !Self.isNull(values.next())
     if !isBound, Self.isNull(size), data == nil, version == nil, user == nil { return .nothing }
@@ -295,6 +326,10 @@ struct PlainRead: Sendable {
 
   private static func bytes(_ element: BulkFields.Element) -> [UInt8]? {
     if case .bytes(let bytes) = element { Array(bytes) } else { nil }
+  }
+
+  private static func bytes(_ value: RESPValue) -> [UInt8]? {
+    if case .bulk(let bytes) = value { bytes } else { nil }
   }
 
   private static func isNull(_ element: BulkFields.Element) -> Bool {

@@ -223,7 +223,7 @@ struct SessionRead: Procedure {
     switch stage {
     case .script: return take(answer, nowMilliseconds: nowMilliseconds)
     case .plain:
-      switch plain?.finding(ttl: answer) {
+      switch plain?.receive(answer, nowMilliseconds: nowMilliseconds) {
       case .living(let living, let ttl): return .reply(found(living, ttl, nowMilliseconds))
       case .nothing: return .reply(missing(.unknown))
       case .needsEpoch(let user, let living, let ttl):

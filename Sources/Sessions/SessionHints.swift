@@ -25,8 +25,16 @@ public struct SessionHint: Sendable, Equatable {
     var epoch: [UInt8]?
     /// When its expiry is next to slide, by the daemon's clock.
     var slidesMilliseconds: Int64
-    /// When it ends if nobody uses it, by the same clock; nil: unknown.
-    var endsMilliseconds: Int64?
+    /// Nil: unknown.
+    var end: End?
+  }
+
+  /// When a session ends if nobody uses it.
+  struct End: Sendable, Equatable {
+    /// By the daemon's clock.
+    var milliseconds: Int64
+    /// The session's field `seen`, for which that holds.
+    var seenMilliseconds: Int64
   }
 }
 
@@ -91,7 +99,8 @@ struct RedisClock: Sendable, Equatable {
 /// on: others write too, and what is wrong or missing costs a look more.
 public struct SessionHints: Sendable {
   private static let places = 4096
-  /// By the beginning of the stored id, which is as good as random; a later one takes the place.
+  /// By the beginning of the stored id, which is as good as random. A session has two places, side
+  /// by side: a new one takes the first, and the one that was there the second.
   private var hints: [SessionHint?] = []
   private(set) var globalEpoch = GlobalEpoch()
   private(set) var clock: RedisClock?
@@ -104,13 +113,16 @@ public struct SessionHints: Sendable {
     globalEpoch.adapt(call, context.keys)
   }
 
-  subscript(_ stored: [UInt8]) -> SessionHint? {
-    let place = Self.place(stored)
-    // Compared by memcmp: `==` looks at the bytes one by one.
-    guard !hints.isEmpty, let known = hints[place]?.stored, known.count == stored.count,
-      memcmp(known, stored, stored.count) == 0
-    else { return nil }
-    return hints[place]
+  subscript(_ stored: [UInt8]) -> SessionHint? { place(of: stored).flatMap { hints[$0] } }
+
+  private func place(of stored: [UInt8]) -> Int? {
+    guard !hints.isEmpty else { return nil }
+    let first = Self.firstPlace(stored)
+    return (first...first + 1).first { place in
+      // Compared by memcmp: `==` looks at the bytes one by one.
+      guard let known = hints[place]?.stored, known.count == stored.count else { return false }
+      return memcmp(known, stored, stored.count) == 0
+    }
   }
 
   /// Notes what was found out. Whatever an app wrote to Redis, a user's name is short.
@@ -125,14 +137,20 @@ public struct SessionHints: Sendable {
       hint.user?.count ?? 0 <= PlainRead.userBytesMax
     else { return }
     if hints.isEmpty { hints = Array(repeating: nil, count: Self.places) }
-    hints[Self.place(hint.stored)] = hint
+    if let place = place(of: hint.stored) {
+      hints[place] = hint
+    } else {
+      let first = Self.firstPlace(hint.stored)
+      hints.swapAt(first, first + 1)
+      hints[first] = hint
+    }
   }
 
-  private static func place(_ stored: [UInt8]) -> Int {
+  private static func firstPlace(_ stored: [UInt8]) -> Int {
     stored.withUnsafeBytes { bytes in
       guard bytes.count >= 8 else { return 0 }
       let mixed = bytes.loadUnaligned(as: UInt64.self) &* 0x9E37_79B9_7F4A_7C15
-      return Int(mixed >> 32) & (places - 1)
+      return Int(mixed >> 32) & (places - 2)
     }
   }
 }

@@ -183,8 +183,9 @@ struct SessionSet: Procedure {
 
   mutating func received(_ answer: RESPValue, nowMilliseconds now: Int64) -> SessionStep {
     switch stage {
-    case .comparing(let read):
-      guard case .living(let living, let ttl) = read.finding(ttl: answer), living.data == data,
+    case .comparing(var read):
+      guard case .living(let living, let ttl) = read.receive(answer, nowMilliseconds: now),
+        living.data == data,
         version ?? living.version == living.version
       else {
         flow.epochs = read.epochs

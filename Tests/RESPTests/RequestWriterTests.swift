@@ -18,6 +18,14 @@ struct RequestWriterTests {
     }
   }
 
+  @Test("An argument in parts is one argument")
+  func parts() {
+    let written = RequestWriter.request(argumentCount: 1, byteCount: 11) {
+      $0.write(bytes("user:{"), bytes("name"), bytes("}"))
+    }
+    #expect(written == bytes("*1\r\n$11\r\nuser:{name}\r\n"))
+  }
+
   @Test("Arguments that are encoded already stay as they are")
   func encoded() {
     var head: [UInt8] = []

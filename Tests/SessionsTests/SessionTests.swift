@@ -66,7 +66,7 @@ import Testing
         return runner.calls.map { call in
           var text = ""
           call.forEachRequest { request, _ in text += String(decoding: request, as: UTF8.self) }
-          return text.contains("seen")
+          return text.contains("absolute")
         }
       }
       #expect(try asks().first == true)
