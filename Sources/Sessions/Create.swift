@@ -58,6 +58,7 @@ struct SessionCreate: Procedure {
   private var lifeMilliseconds: Int64
   private var clock: RedisClock?
   private var isClockNew = false
+  private(set) var activation: Activation?
   private var isMade = false
   /// The imported key may be gone.
   private var isTaken = false
@@ -118,9 +119,9 @@ struct SessionCreate: Procedure {
       SessionScript.visit, [keys.session(new.stored)],
       [bytes(idleMilliseconds), bytes(now), bytes(now + lifeMilliseconds)] + content(data)
         + (global.value.map { [bytes("all"), $0] } ?? []))
-    return send([context.activating(new.stored, at: now, until: now + idleMilliseconds), call]) {
-      $1.last == .integer(1) ? .reply($0.result) : .unexpected
-    }
+    activation = Activation(
+      stored: new.stored, nowMilliseconds: now, expiryMilliseconds: now + idleMilliseconds)
+    return send([call]) { $1 == [.integer(1)] ? .reply($0.result) : .unexpected }
   }
 
   private mutating func create(_ data: StoredData) -> SessionStep {

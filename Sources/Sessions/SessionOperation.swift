@@ -158,6 +158,10 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   /// once, and made so by ``retry(_:_:)`` until that answers `confirmed`.
   public var pendingDenials: [PendingDenial] { work.pendingDenials }
 
+  /// The session that the first step makes, where the caller is to have it counted, in the same
+  /// write: ``activating(_:_:)`` takes those of many commands at once.
+  public var activation: Activation? { work.activation }
+
   /// What is left to be tidied up once the client has its answer, which holds already; nil:
   /// nothing.
   public var remainder: SessionOperation? {

@@ -41,6 +41,8 @@ protocol SessionWork: Sendable {
   var notes: [SessionNote] { get }
   /// See ``SessionOperation/pendingDenials``.
   var pendingDenials: [PendingDenial] { get }
+  /// See ``SessionOperation/activation``.
+  var activation: Activation? { get }
   /// See ``SessionOperation/remainder``.
   var remainder: (any SessionWork)? { get }
 }
@@ -61,6 +63,7 @@ extension SessionWork {
   var isLogin: Bool { false }
   var notes: [SessionNote] { [] }
   var pendingDenials: [PendingDenial] { [] }
+  var activation: Activation? { nil }
   var remainder: (any SessionWork)? { nil }
 }
 

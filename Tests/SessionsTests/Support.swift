@@ -120,6 +120,12 @@ final class Runner {
       if let hint = operation.learned { hints.learn(hint) }
     }
     var step = operation.start(nowMilliseconds: now(), isFenced: isFenced, hints: hints)
+    if let activation = operation.activation {
+      var counting = SessionOperation.activating([activation], SessionContext(configuration))
+      if case .call(let call) = counting.start(nowMilliseconds: now(), hints: hints) {
+        _ = try send(call)
+      }
+    }
     for _ in 0..<100_000 {
       switch step {
       case .call(let call):

@@ -48,6 +48,20 @@ import Testing
     #expect(arguments.suffix(2) == [bytes("all"), bytes("epoch")])
   }
 
+  @Test func manyAreCountedByOneCall() async throws {
+    try await withSessions { rig, runner in
+      let active = runner.keys.active
+      _ = try runner.redis(bytes("ZADD"), active, bytes(1), bytes("over"))
+      let activations = (1...Activation.perCallMax).map {
+        Activation(stored: bytes($0), nowMilliseconds: 5, expiryMilliseconds: Int64($0) * 60_000)
+      }
+      try runner.run(.activating(activations, SessionContext(rig.configuration)))
+      #expect(try runner.redis(bytes("ZCARD"), active) == .integer(100))
+      #expect(try runner.redis(bytes("ZSCORE"), active, bytes(7)) == .text("420000"))
+      #expect(try runner.redis(bytes("PTTL"), active).integerValue ?? 0 > 5_900_000)
+    }
+  }
+
   @Test(arguments: [false, true], [false, true])
   func bothAreTheSame(isAfterLogout: Bool, replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { rig, runner in

@@ -135,7 +135,7 @@ public final class Client {
   // Where its commands go.
   /// Which of its group's links. A client stays with one while it is owed replies, so that these
   /// keep their order.
-  let linkChoice: Int
+  var linkChoice: Int
   /// Its shared link, once it has used one.
   var link: Link?
   /// What it has begun on a connection of its own.

@@ -9,7 +9,7 @@ final class NativeRun {
     case client(isSilent: Bool)
     /// The daemon: it makes certain that sessions stay ended, as a client was told.
     case end(PendingEnds.Attempt)
-    /// The daemon: it tidies up what a client's command has left.
+    /// The daemon: it does what a client's command has left, and nobody waits for that.
     case tidying
     /// The queue of locks: one call, whose reply it gets with this ticket.
     case call(ticket: UInt64)

@@ -17,6 +17,8 @@ struct Natives {
   /// What clients' commands have left to be tidied up. What is beyond a few is met and dropped
   /// later.
   private var remainders: [SessionOperation] = []
+  /// New sessions of this turn that are still to be counted, each list for one call on one link.
+  private var activations: [(linkChoice: Int, entries: [Activation])] = []
   /// Clients that have left, and whose commands are still being finished.
   private(set) var absent: [ClientID] = []
   /// The clients in whose names the daemon runs native commands of its own.
@@ -24,7 +26,11 @@ struct Natives {
 
   /// What the daemon does by itself. Calls of the queue of locks must not queue up behind the
   /// others, which may take minutes.
-  enum OwnWork: Hashable { case locks, ends }
+  enum OwnWork: Hashable {
+    case locks, ends
+    /// On the link of the commands that make the sessions.
+    case activations(linkChoice: Int)
+  }
 
   init(_ configuration: ProxyConfiguration) {
     context = SessionContext(configuration.sessions)
@@ -60,6 +66,25 @@ struct Natives {
     let finished = absent.filter(isFinished)
     if !finished.isEmpty { absent.removeAll(where: isFinished) }
     return finished
+  }
+
+  // MARK: New sessions
+
+  var hasActivations: Bool { !activations.isEmpty }
+
+  mutating func activateWithTurn(_ activation: Activation, linkChoice: Int) {
+    if let last = activations.lastIndex(where: { $0.linkChoice == linkChoice }),
+      activations[last].entries.count < Activation.perCallMax
+    {
+      activations[last].entries.append(activation)
+    } else {
+      activations.append((linkChoice, [activation]))
+    }
+  }
+
+  mutating func takeActivations() -> [(linkChoice: Int, entries: [Activation])] {
+    defer { activations = [] }
+    return activations
   }
 
   // MARK: Compressed data

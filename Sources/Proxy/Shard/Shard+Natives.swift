@@ -323,6 +323,16 @@ extension Shard {
     }
   }
 
+  /// Has the new sessions of this turn counted, in the write that makes them. A script costs Redis
+  /// more than what it does for one session.
+  func sendActivations() {
+    for (linkChoice, entries) in natives.takeActivations() {
+      var operation = SessionOperation.activating(entries, natives.context)
+      let step = operation.start(nowMilliseconds: now, hints: natives.hints)
+      beginNative(ownClient(for: .activations(linkChoice: linkChoice)), operation, step, .tidying)
+    }
+  }
+
   /// A client in whose name the daemon runs native commands of its own. It has no connection.
   func ownClient(for work: Natives.OwnWork) -> Client {
     if let client = natives.ownClients[work].flatMap({ clients[$0] }) { return client }
@@ -334,7 +344,8 @@ extension Shard {
     client.isInternal = true
     // A lock that no replica has could be given twice. Ends of sessions ask for replicas anyway.
     if work == .locks { held.setDurability(client, configuration.durability) }
-    client.hasOwnDurability = work == .ends
+    client.hasOwnDurability = work != .locks
+    if case .activations(let linkChoice) = work { client.linkChoice = linkChoice }
     natives.ownClients[work] = client.id
     return client
   }

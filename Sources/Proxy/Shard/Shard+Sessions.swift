@@ -82,6 +82,10 @@ extension Shard {
       }
     }
     noteLogin(operation, of: client, arguments)
+    if kind == .create, let activation = operation.activation {
+      natives.activateWithTurn(
+        activation, linkChoice: client.linkChoice % configuration.linksPerGroup)
+    }
     beginNative(
       client, operation, step, .client(isSilent: consumeReplyMode(client)), scope,
       keeping: keptBytes, on: link)

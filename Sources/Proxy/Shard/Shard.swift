@@ -97,26 +97,4 @@ public final class Shard {
     }
     outbox.reuse(&taken)
   }
-
-  /// Hands over commands, for each link that has any and can take them. `write` answers how many
-  /// bytes the kernel has taken; the rest stays here until ``linkWritable(_:_:)``.
-  public func takeLinkOutput(_ write: (LinkID, UnsafeRawBufferPointer) -> Int) {
-    var taken = outbox.takeLinks()
-    for slot in taken {
-      guard let link = links[slot: slot] else { continue }
-      link.isOutputQueued = false
-      guard link.isWritable else { continue }
-      switch link.state {
-      case .handshake:
-        link.greeting.removeFirst(link.greeting.withUnsafeBytes { write(link.id, $0) })
-        if link.greeting.isEmpty { link.greeting = [] } else { link.isWritable = false }
-      case .ready:
-        guard link.queue.unsentBytes > 0 else { continue }
-        link.queue.takeUnsent { write(link.id, $0) }
-        if link.queue.unsentBytes > 0 { link.isWritable = false }
-      case .idle, .connecting: continue
-      }
-    }
-    outbox.reuse(&taken)
-  }
 }

@@ -7,18 +7,19 @@ enum StatisticsScript {
   /// From so many sessions on a user is noted as one who has many.
   static let crowdedFrom = 100
 
-  /// Notes until when a session lives. `ARGV`: its stored id, now, its expiry.
+  /// Notes until when sessions live. `ARGV`: now, then the expiry and the stored id of each, the
+  /// latest expiry first.
   ///
   /// Times stay text: a number costs Redis twice as much as an argument.
   static let activate = Script(
     "activate",
     """
-    local call, key, h, now, expiry = redis.call, KEYS[1], ARGV[1], ARGV[2], ARGV[3]
-    call('ZADD', key, expiry, h)
+    local call, key, now, expiry = redis.call, KEYS[1], ARGV[1], ARGV[2]
+    call('ZADD', key, unpack(ARGV, 2))
 
     """ + Fragment.lengthen("key", to: "expiry - now") + """
-      -- One in sixteen clears away those that are over, more than come in meanwhile.
-      if h:byte(-1) % 16 == 0 then
+      -- One session in sixteen clears away those that are over, more than come in meanwhile.
+      if ARGV[3]:byte(-1) % 16 < (#ARGV - 1) / 2 then
 
       """ + Fragment.clear(atMost: 128) + "end return 1")
 

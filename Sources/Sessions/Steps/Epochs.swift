@@ -132,18 +132,3 @@ extension Procedure {
     return [context.activating(stored, at: times[0], until: times[1])]
   }
 }
-
-extension SessionContext {
-  /// Counts a session among the living ones. Both times are of Redis' clock, in milliseconds.
-  func activating(_ stored: [UInt8], at now: Int64, until expiry: Int64) -> RedisCall {
-    RedisCall(
-      StatisticsScript.activate, [keys.active], [stored, bytes(now), bytes(expiry)], .aside
-    )
-    .optional
-  }
-
-  /// Counts sessions no longer.
-  func deactivating(_ stored: [[UInt8]]) -> [RedisCall] {
-    stored.isEmpty ? [] : [.command("ZREM", [keys.active] + stored, .aside).optional]
-  }
-}

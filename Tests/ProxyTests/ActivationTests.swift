@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import RESP
+import Testing
+
+@testable import Proxy
+
+/// Visitors' new sessions of one turn are counted by one script for each link.
+@Suite struct ActivationTests {
+  /// A master whose scripts answer as those of a new session do.
+  private static func master() -> FakeMaster {
+    let master = NativeCommands.master()
+    master.scriptAnswer = { command in
+      let isCreate = command.count > 9 && !command[3].hasSuffix("sessions:active")
+      return isCreate
+        ? NativeCommands.answer([5000, 9000, 5000].map { .integer($0) }) : Array(":1\r\n".utf8)
+    }
+    master.store.values[1] = ["sessions:layout": "braces"]
+    return master
+  }
+
+  /// So many clients ask for a session in the same turn; Redis' clock is known from the first one.
+  private static func visit(_ rig: Rig, count: Int) -> [FakeClient] {
+    rig.send(rig.connect(), "SESSION.CREATE first")
+    for master in rig.masters.values { master.log = [] }
+    let clients = (0..<count).map { _ in rig.connect() }
+    for client in clients {
+      Rig.bytes(["SESSION.CREATE visitor"]).withUnsafeBytes {
+        rig.shard.clientReceived(client.id, $0, nowMilliseconds: rig.now)
+      }
+    }
+    return clients
+  }
+
+  /// How many sessions each call has counted.
+  private static func counted(at master: FakeMaster) -> [Int] {
+    master.store.executed.filter { $0.contains("sessions:active") }
+      .map { ($0.split(separator: " ").count - 5) / 2 }
+  }
+
+  @Test(arguments: [(1, 1, [1]), (1, 2, [1]), (10, 2, [5, 5]), (250, 1, [100, 100, 50])])
+  func oneCallForEachLink(clients: Int, links: Int, calls: [Int]) {
+    let master = Self.master()
+    let rig = Rig.serving(master) { $0.linksPerGroup = links }
+    let visitors = Self.visit(rig, count: clients)
+    rig.endTurn()
+    #expect(master.readyConnections.count { !$0.inbox.isEmpty } == min(clients, links))
+    rig.pump()
+    #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
+    #expect(Self.counted(at: master) == [1] + calls)
+    #expect(rig.shard.statistics.clients == clients + 1)
+    rig.expectNothingHeld()
+  }
+
+  @Test func theyAreCountedAtTheMasterThatMakesThem() {
+    let (old, next) = (Self.master(), Self.master())
+    let rig = Rig.serving(old) { $0.linksPerGroup = 1 }
+    let visitors = Self.visit(rig, count: 3)
+    old.isFrozen = true
+    rig.pump()
+    rig.serve(next)
+    rig.advance(500)
+    #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
+    #expect(Self.counted(at: next) == [3])
+    rig.expectNothingHeld()
+  }
+}
