@@ -70,7 +70,7 @@ let package = Package(
     .target(
       name: "Proxy",
       dependencies: [
-        "Clocks", "Failover", "RESP", "Sessions",
+        "Clocks", "Failover", "RESP", "Sessions", "Wording",
         .product(name: "DequeModule", package: "swift-collections"),
         .product(name: "Histogram", package: "hdrhistogram-swift"),
       ],

@@ -49,7 +49,7 @@ public struct FailoverTimeline: Sendable, Equatable {
     case returned
     /// The daemon ended before the failover did.
     case unfinished
-    /// A promotion that was followed early was not completed: its writes are lost.
+    /// A promotion that was followed early was not completed: its writes may be lost.
     case abandoned
   }
 
@@ -82,6 +82,8 @@ public struct FailoverTimeline: Sendable, Equatable {
   public var promotionSeenMilliseconds: Int64?
   /// The shards were told of the new master.
   public var cutOverMilliseconds: Int64?
+  /// Writes began to wait again, as no majority had confirmed the promotion.
+  public var doubtedMilliseconds: Int64?
   /// A sentinel named the new master.
   public var confirmedMilliseconds: Int64?
   /// It was over: a majority follows, or the old master stays.

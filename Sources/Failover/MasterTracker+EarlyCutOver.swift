@@ -120,6 +120,7 @@ extension MasterTracker {
       number: fencesRaised,
       reason: "no majority has confirmed the promotion of \(generation.address): \(doubt)",
       sinceMilliseconds: now)
+    recordDoubt(now)
     becomeUrgent(now)
     wantPolls()
     if let previous = generation.previous { wantProbe(previous, urgently: true) }

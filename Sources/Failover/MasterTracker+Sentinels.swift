@@ -73,6 +73,15 @@ extension MasterTracker {
     }
   }
 
+  private mutating func updateStrangers() {
+    let before = strangers
+    strangers = findStrangers()
+    guard strangers != before else { return }
+    for record in sentinels where isStranger(record) && !before.contains(record.id ?? "") {
+      note(.strangerFound(record.address))
+    }
+  }
+
   /// Finds sentinels of another deployment whose master has the same name: neither they nor their
   /// nodes have anything to do with ours.
   private func findStrangers() -> Set<String> {
@@ -145,7 +154,7 @@ extension MasterTracker {
     takeWord(of: poll, into: &record, now)
     if poll.replicas != nil { record.replicasMaster = record.word?.master }
     sentinels[index] = record
-    strangers = findStrangers()
+    updateStrangers()
     if !isStranger(record) { failoverPolled(index, now) }
     if reset != nil { reset?.polls += 1 }
     noteReplicas()

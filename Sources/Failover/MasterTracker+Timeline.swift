@@ -67,6 +67,10 @@ extension MasterTracker {
     timeline?.fencedMilliseconds = now
   }
 
+  mutating func recordDoubt(_ now: Int64) {
+    if timeline?.doubtedMilliseconds == nil { timeline?.doubtedMilliseconds = now }
+  }
+
   mutating func recordPromotion(_ address: NodeAddress, _ identity: NodeIdentity, _ now: Int64) {
     guard identity.isMaster, address == failover?.selected, address != generation?.address,
       timeline?.cutOverMilliseconds == nil, timeline?.promotionSeenMilliseconds == nil
@@ -84,8 +88,10 @@ extension MasterTracker {
       return
     }
     if old.early != nil {
+      let isWayBack = new.address == old.previous
+      if isWayBack { timeline?.evidence += "; back to \(new.address): \(evidence)" }
       closeTimeline(.abandoned, now)
-      if new.address == old.previous { return }
+      if isWayBack { return }
       firstSignAt = now
     }
     recordFailover(new.address == old.address ? .restart : .unknown, now)
@@ -93,7 +99,9 @@ extension MasterTracker {
     timeline?.newAddress = new.address
     timeline?.newGeneration = new.number
     timeline?.evidence = evidence
-    if timeline?.promotionSeenMilliseconds == nil { timeline?.promotionSeenMilliseconds = now }
+    if timeline?.promotionSeenMilliseconds == nil, new.address != old.address {
+      timeline?.promotionSeenMilliseconds = now
+    }
     timeline?.cutOverMilliseconds = now
     if new.early == nil {
       timeline?.epoch = new.epoch

@@ -15,7 +15,8 @@ public enum TrackerNote: Sendable, Equatable {
   case staleMasterRefused(NodeAddress, reason: String)
   /// A majority of the sentinels follows: the generation is no longer provisional.
   case generationConfirmed(UInt64, epoch: UInt64)
-  /// A promotion that was followed early was not completed: what was written to it is lost.
+  /// A promotion that was followed early was not completed: what was written to it is lost, unless
+  /// its leader comes back and completes it.
   case generationAbandoned(UInt64, NodeAddress)
   /// Writes wait.
   case fenceRaised(number: UInt64, reason: String)
@@ -47,6 +48,8 @@ public enum TrackerNote: Sendable, Equatable {
   case quorumRestored(alive: Int, needed: Int)
   /// Sentinels name different masters by the same epoch.
   case sentinelsDisagree(epoch: UInt64, masters: [NodeAddress])
+  /// A sentinel watches another deployment whose master has the same name.
+  case strangerFound(NodeAddress)
   /// The watched sentinels changed.
   case sentinelSetChanged([NodeAddress])
   /// A sentinel entered or left TILT (its clock jumped; it decides nothing meanwhile).
@@ -80,7 +83,7 @@ extension TrackerNote: CustomStringConvertible {
     case .generationConfirmed(let generation, let epoch):
       "generation \(generation) is confirmed (epoch \(epoch)) by most of the sentinels that answer"
     case .generationAbandoned(let generation, let node):
-      "generation \(generation) is abandoned, writes to \(node) since its promotion are lost"
+      "generation \(generation) is abandoned, writes to \(node) since its promotion may be lost"
     case .fenceRaised(let number, let reason): "writes wait (fence \(number)): \(reason)"
     case .fenceLifted(let number, let reason): "writes go on (fence \(number)): \(reason)"
     case .hopeless(let reason): "no master, and no failover can come: \(reason)"
@@ -107,6 +110,9 @@ extension TrackerNote: CustomStringConvertible {
     case .sentinelsDisagree(let epoch, let masters):
       "sentinels name \(masters.map(\.description).joined(separator: " and ")) "
         + "by the same epoch \(epoch): keeping what we have"
+    case .strangerFound(let sentinel):
+      "sentinel \(sentinel) watches another deployment whose master has the same name: "
+        + "it has no vote here"
     case .sentinelSetChanged(let sentinels):
       "watching sentinels \(sentinels.map(\.description).joined(separator: ", "))"
     case .tilt(let sentinel, let isOn):

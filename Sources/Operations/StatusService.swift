@@ -6,6 +6,7 @@ import SentinelMonitor
 import ServiceLifecycle
 import Settings
 import Systemd
+import Wording
 
 /// Keeps `STATUS=` up to date, checks the files of passwords and certificates, and logs failovers.
 package struct StatusService: Service {
@@ -98,6 +99,6 @@ package struct StatusService: Service {
       }
     let refused = refusedDatabases.map { ", database \($0) refused" }.joined()
     return "\(head), generation \(status.view.generation), \(sentinels), "
-      + "\(waiting) requests waiting\(refused)"
+      + "\(counted(waiting, "request")) waiting\(refused)"
   }
 }

@@ -24,6 +24,11 @@ public struct Fields: Sendable {
   /// 0 where there is none.
   public func number(_ name: String) -> Int64 { self[name].integerValue ?? 0 }
 
+  /// The number with its noun: `1 request`, `2 requests`.
+  public func counted(_ name: String, _ noun: String) -> String {
+    self[name].integerValue.map { Wording.counted($0, noun) } ?? "- \(noun)s"
+  }
+
   /// A time in milliseconds as people read it; `-` where it is not known.
   public func duration(_ name: String) -> String {
     self[name].integerValue.map { Wording.duration(milliseconds: $0) } ?? "-"

@@ -21,6 +21,11 @@ public func duration(milliseconds: Int64) -> String {
   }
 }
 
+/// `1 request`, `2 requests`.
+public func counted(_ number: some BinaryInteger, _ noun: String) -> String {
+  "\(number) \(noun)\(number == 1 ? "" : "s")"
+}
+
 /// `1.2 MiB`.
 public func size(bytes: Int64) -> String {
   var value = Double(bytes)

@@ -42,6 +42,7 @@ struct Timeline {
     ("selected", "the leader chose a replica"),
     ("promotion-seen", "the replica says that it is master"),
     ("cut-over", "requests go to the new master"),
+    ("doubted", "not confirmed: writes wait again"),
     ("confirmed", "most sentinels name the new master"),
     ("ended", "it is over"),
   ]
@@ -98,8 +99,9 @@ struct Timeline {
 
   /// The first ones by command and key; `--json` has up to a hundred.
   private func lostWrites(_ failover: Fields) -> String {
-    (failover["possibly-lost"].elements ?? []).prefix(10).map { "    \(clean($0.text ?? ""))\n" }
-      .joined()
+    let writes = (failover["possibly-lost"].elements ?? []).prefix(10).map { clean($0.text ?? "") }
+    let legend = writes.isEmpty ? [] : ["(* stands for the rest of a key, which may be a secret)"]
+    return (writes + legend).map { "    \($0)\n" }.joined()
   }
 
   private func figures(_ failover: Fields) -> String {
@@ -109,7 +111,7 @@ struct Timeline {
         .contains { failover.number($0) > 0 }
     let soFar = failover.text("outcome") == "underway" ? " and wait no more" : ""
     let line =
-      "  \(failover.text("waited")) requests waited\(soFar) (p50 \(failover.text("wait-p50-ms")), p99 "
+      "  \(failover.counted("waited", "request")) waited\(soFar) (p50 \(failover.text("wait-p50-ms")), p99 "
       + "\(failover.text("wait-p99-ms")), longest \(failover.text("wait-max-ms")) ms); "
       + "\(failover.text("resent")) sent again, \(failover.text("uncertain")) uncertain, "
       + "\(failover.text("nomaster")) without a master; "

@@ -57,8 +57,10 @@ struct StatusScreen {
       status.text("mode") == "fixed"
       ? "no Sentinel"
       : "\(status.text("sentinels-reachable")) of \(status.text("sentinels-known")) sentinels answer"
+    let strangers = status.list("sentinels").filter { $0.isTrue("stranger") }
+      .map { "; \($0.text("address")) watches another deployment" }.joined()
     return drawing.paint(word + risk, risk.isEmpty ? tone : .bad)
-      + "; \(master), \(status.text("waiting")) waiting, \(sentinels)\n"
+      + "; \(master), \(status.text("waiting")) waiting, \(sentinels)\(strangers)\n"
   }
 
   static func isServing(_ status: Fields) -> Bool {
@@ -147,7 +149,10 @@ struct StatusScreen {
       text += ", used for \(status.duration("master-ms"))"
     }
     guard !isFixed else { return text + "; fixed by redis.address, no Sentinel\n" }
-    text += "; '\(status.text("master-name"))' by epoch \(status.text("epoch"))"
+    // Until a sentinel names a promoted node, the epoch is still that of the master before.
+    let isProvisional = status.text("state") == "provisional"
+    text += "; '\(status.text("master-name"))'"
+    text += isProvisional ? ", not confirmed yet" : " by epoch \(status.text("epoch"))"
     if isServing {
       text += ", verified at the node"
       if !status.isNull("verified-ms") { text += " \(status.duration("verified-ms")) ago" }
@@ -164,14 +169,16 @@ struct StatusScreen {
     guard status.text("state") == "waiting" else { return "fail at once with NOMASTER" }
     let limit = status.duration("wait-limit-ms")
     let failed = Self.underway(status)?.number("nomaster") ?? 0
-    let past = failed > 0 ? "; \(failed) have failed" : ""
+    let past = failed > 0 ? "; \(failed) \(failed == 1 ? "has" : "have") failed" : ""
     guard status.number("waiting") > 0, !status.isNull("fails-in-ms") else {
       // They were sent before the master was missed, and are sent again or told UNCERTAIN.
       let sent = status.number("in-flight")
       let open = sent > 0 ? "\(sent) sent and not answered, " : ""
       return "\(open)none waits now; each may wait \(limit), then fails with NOMASTER\(past)"
     }
-    return "\(status.text("waiting")) wait, the longest for \(status.duration("oldest-wait-ms")); "
+    let verb = status.number("waiting") == 1 ? "waits" : "wait"
+    return
+      "\(status.text("waiting")) \(verb), the longest for \(status.duration("oldest-wait-ms")); "
       + "the next fails with NOMASTER in \(status.duration("fails-in-ms"))\(past)"
   }
 
@@ -236,18 +243,18 @@ struct StatusScreen {
     let waiting = status.number("waiting")
     var text = "Clients: \(status.text("clients")) connected, "
     text += drawing.paint("\(waiting) waiting", waiting > 0 ? .warning : nil)
-    text += ", \(status.text("in-flight")) requests in flight\n"
+    text += ", \(status.counted("in-flight", "request")) in flight\n"
     text += "Links:   \(ready) of \(links.count) ready"
     let uses = Dictionary(grouping: links) { $0.text("use") }.sorted { $0.key < $1.key }
     text +=
       uses.isEmpty
       ? "\n" : " (" + uses.map { "\($0.value.count) \($0.key)" }.joined(separator: ", ") + ")\n"
     text +=
-      "Since the start: \(counters.text("commands")) commands, \(counters.text("resent")) sent "
+      "Since the start: \(counters.counted("commands", "command")), \(counters.text("resent")) sent "
     text +=
       "again, \(counters.text("uncertain")) uncertain, \(counters.text("nomaster")) without a "
     text += "master, \(counters.text("overloaded")) overloaded, \(counters.text("denied")) denied, "
-    text += "\(counters.text("refused-clients")) clients refused by limits; "
+    text += "\(counters.counted("refused-clients", "client")) refused by limits; "
     text += "longest wait \(duration(milliseconds: counters.number("longest-wait-ms")))\n"
     text += "Locks:   \(locks.text("granted")) granted (\(locks.text("handed-over")) handed over), "
     text +=

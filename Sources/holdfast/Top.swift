@@ -78,7 +78,7 @@ struct TopScreen {
     }
     text += "\(isServing ? "master" : "last master") \(now.text("master")), "
     text += "generation \(now.text("generation"))\n"
-    text += "\(now.text("clients")) clients, \(now.text("in-flight")) in flight, "
+    text += "\(now.counted("clients", "client")), \(now.text("in-flight")) in flight, "
     return text + drawing.paint("\(waiting) waiting", waiting > 0 ? .warning : nil) + "\n\n"
   }
 

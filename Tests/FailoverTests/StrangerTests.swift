@@ -72,6 +72,14 @@ import Testing
     return driver
   }
 
+  @Test func theJournalNamesAStrangerOnce() {
+    var driver = Self.besideAStranger()
+    driver.poll(3, names: Self.foreign, epoch: 9, peers: Self.peers(4, 5), replicas: [])
+    driver.pass(2000)
+    let lines = driver.notes.map(\.description).filter { $0.contains("another deployment") }
+    #expect(lines.count == 1 && lines.first?.contains("\(Driver.sentinels[2])") == true)
+  }
+
   /// Its epoch is the highest, and it would fail over a master that is none of ours.
   @Test func aStrangerIsNotToldToFailOver() {
     let commanded = Self.besideAStranger().tracker.status.sentinelsToCommand
@@ -96,7 +104,7 @@ import Testing
     driver.poll(3, names: Self.foreign, epoch: 9, peers: Self.peers(4, 5), replicas: replicas)
     driver.announce(3, "+odown", "master sessions 10.9.0.1 6379")
     driver.announce(3, "-failover-abort-no-good-slave", "master sessions 10.9.0.1 6379")
-    #expect(Array(driver.notes[told...]) == [])
+    #expect(Array(driver.notes[told...]) == [.strangerFound(Driver.sentinels[2])])
   }
 
   /// Doctor logs in at the replicas that the status names.
@@ -146,7 +154,7 @@ import Testing
       driver.poll(3, names: Self.foreign, id: "stranger", peers: [], replicas: [])
       driver.pass(20)
     }
-    #expect(Array(driver.notes[told...]) == [])
+    #expect(Array(driver.notes[told...]) == [.strangerFound(Driver.sentinels[2])])
     driver.pass(70_000, tick: 1000) { driver in
       driver.poll(1, names: Driver.a, peers: Self.peers(2))
       driver.poll(2, names: Driver.a, peers: Self.peers(1))

@@ -138,6 +138,8 @@ import Testing
     #expect(driver.timelines.last?.outcome == .abandoned)
     #expect(driver.timelines.last?.confirmedMilliseconds == nil)
     #expect(driver.timelines.allSatisfy { $0.number == 1 })
+    #expect(driver.timelines.last?.evidence.contains("; back to \(Self.a): 2 of 3") == true)
+    #expect(driver.timelines.last?.doubtedMilliseconds != nil, "writes waited a second time")
   }
 
   @Test func aRestartIsOneOfItsKind() {
@@ -149,6 +151,7 @@ import Testing
     driver.poll(2, names: Self.a)
     #expect(driver.timelines.last?.kind == .restart)
     #expect(driver.timelines.last?.history == .restarted)
+    #expect(driver.timelines.last?.promotionSeenMilliseconds == nil, "nobody was promoted")
     #expect(driver.timelines.last?.outcome == .switched)
     #expect(driver.timelines.last?.newAddress == Self.a)
     #expect(driver.timelines.last?.firstSignMilliseconds ?? .max <= reported)

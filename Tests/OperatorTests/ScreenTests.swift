@@ -5,9 +5,9 @@ import Wording
 
 @testable import holdfast
 
-/// What operators see, from answers as the daemon gives them.
+/// What operators see of status and failovers, from answers as the daemon gives them.
 struct ScreenTests {
-  private static func status(_ changes: [(String, RESPValue)] = []) -> Fields {
+  static func status(_ changes: [(String, RESPValue)] = []) -> Fields {
     var fields: [(String, RESPValue)] = [
       ("version", .text("0.1.0")), ("pid", .integer(7)), ("uptime-seconds", .integer(93_784)),
       ("state", .text("serving")), ("reason", .text("")), ("mode", .text("sentinel")),
@@ -229,6 +229,35 @@ struct ScreenTests {
     #expect(text.contains("another deployment") && !text.contains("down"))
   }
 
+  @Test func theLineForPromptsTellsOfAStranger() {
+    let stranger = RESPValue.fields([("address", .text("x:1")), ("stranger", .boolean(true))])
+    let line = StatusScreen().line(Self.status([("sentinels", .array([stranger]))]))
+    #expect(line.hasSuffix("2 of 3 sentinels answer; x:1 watches another deployment\n"))
+  }
+
+  /// Until a sentinel names the promoted node, the epoch at hand is the former master's.
+  @Test func aProvisionalMasterIsNamedByNoEpoch() {
+    let text = StatusScreen().text(Self.status([("state", .text("provisional"))]))
+    #expect(text.contains("'main', not confirmed yet") && !text.contains("by epoch"))
+  }
+
+  @Test func oneIsNoPlural() {
+    let one = RESPValue.integer(1)
+    let text = StatusScreen().text(
+      Self.status([
+        ("state", .text("waiting")), ("waiting", one), ("fails-in-ms", one), ("in-flight", one),
+        ("counters", .fields([("commands", one), ("refused-clients", one)])),
+      ]))
+    for part in ["1 waits, ", "1 request in flight", "1 command, ", "1 client refused"] {
+      #expect(text.contains(part), "\(part)")
+    }
+  }
+
+  @Test func lostWritesSayWhyTheirKeysAreNotWhole() {
+    let failover = Fields(.fields([("possibly-lost", .array([.text("INCR *")]))]))
+    #expect(Timeline().text(failover).contains("    INCR *\n    (* stands for the rest of a key"))
+  }
+
   @Test func nobodyIsThereToReplaceTheMaster() {
     let alone = Self.status([("risk", .text("no replica can be promoted"))])
     #expect(!StatusScreen.isWell(alone) && StatusScreen.isWell(Self.status()))
@@ -300,179 +329,5 @@ struct ScreenTests {
       let text = StatusScreen().text(Self.status([change]))
       #expect(text.contains("Replicas: unknown") && !text.contains("none: a failover"))
     }
-  }
-
-  @Test func locksShowAnUnknownTimeAsUnknown() {
-    let text = Locks.text(
-      .array([
-        .fields([
-          ("lock", .text("l")), ("pid", .integer(7)), ("uid", .integer(33)), ("ttl", .null),
-          ("waiters", .integer(2)),
-        ])
-      ]))
-    #expect(text.split(separator: "\n").last?.split(separator: " ") == ["l", "7", "33", "-", "2"])
-  }
-
-  @Test func topShowsRates() {
-    func answer(_ time: Int64, _ count: Int64) -> Fields {
-      Fields(
-        .fields([
-          ("time-ms", .integer(time)), ("state", .text("serving")), ("master", .text("a:1")),
-          (
-            "classes",
-            .array([
-              .fields([
-                ("class", .text("read")), ("commands", .integer(count)), ("p50-us", .integer(70)),
-              ])
-            ])
-          ),
-          ("commands", .array([.fields([("command", .text("GET")), ("count", .integer(count))])])),
-        ]))
-    }
-    let text = TopScreen().text(answer(3000, 700), after: answer(1000, 200))
-    #expect(text.hasPrefix("SERVING\nmaster a:1, generation -\n"), "\(text)")
-    #expect(text.contains("read   250.0       -       70"), "\(text)")
-    #expect(text.contains("GET      250.0       700"), "\(text)")
-  }
-
-  /// As `status` says it: what waits is not what fails at once, and a master may be there and take
-  /// no writes.
-  @Test(
-    arguments: [
-      (
-        "waiting", [("wait-limit-ms", 15_000), ("oldest-wait-ms", 2000), ("fails-in-ms", 13_000)],
-        "WAITING since 2.0 s for a master: refused\n"
-          + "requests 3 wait, the longest for 2.0 s; the next fails with NOMASTER in 13.0 s\nlast master"
-      ),
-      (
-        "no-master", [],
-        "NO MASTER since 2.0 s: refused\nrequests fail at once with NOMASTER\nlast master"
-      ), ("serving", [], "SERVING\nmaster"),
-      (
-        "serving", [("unanswered-ms", 2300)],
-        "SERVING, but Redis has not answered for 2.3 s\nmaster"
-      ),
-    ] as [(String, [(String, Int64)], String)]) func topBeginsWithWhatRequestsGoThrough(
-      state: String, times: [(String, Int64)], begin: String
-    )
-  {
-    let head = TopScreen().head(
-      Fields(
-        .fields(
-          [
-            ("state", .text(state)), ("reason", .text("refused")), ("state-ms", .integer(2000)),
-            ("master", .text("a:1")), ("generation", .integer(2)), ("clients", .integer(4)),
-            ("in-flight", .integer(0)), ("waiting", .integer(3)),
-          ] + times.map { ($0.0, .integer($0.1)) })))
-    #expect(head == "\(begin) a:1, generation 2\n4 clients, 0 in flight, 3 waiting\n\n")
-  }
-
-  @Test func topShowsAFence() {
-    let head = TopScreen().head(
-      Self.status([("fence", .text("a failover")), ("fenced-ms", .integer(400))]))
-    #expect(head.hasPrefix("SERVING, writes wait\nwrites wait since 400 ms: a failover\nmaster "))
-  }
-
-  @Test func json() {
-    let value = RESPValue.fields([
-      ("text", .text("a \"b\"\n\u{1}\\")), ("list", .array([.integer(1), .null, .boolean(true)])),
-      ("empty", .array([])), ("number", .double(1.5)),
-    ])
-    #expect(
-      value.json() == """
-        {
-          "text": "a \\"b\\"\\n\\u0001\\\\",
-          "list": [
-            1,
-            null,
-            true
-          ],
-          "empty": [],
-          "number": 1.5
-        }
-        """)
-  }
-
-  @Test func noEventIsToldApartFromAMisspeltKind() {
-    let events = ["started", "master-switched", "started"].map { name in
-      Fields(.fields([("event", .text(name))]))
-    }
-    let text = Events.nothing(among: events)
-    #expect(text == "none of 3 events; their kinds are master-switched, started\n")
-    #expect(Events.nothing(among: []) == "no event since then\n")
-  }
-
-  @Test func settingsAreShownWithWhatTheyWillBe() {
-    func line(_ key: String, _ source: String, _ changes: [(String, RESPValue)] = []) -> RESPValue {
-      .fields([("key", .text(key)), ("value", .text("1")), ("source", .text(source))] + changes)
-    }
-    let rare = ("advanced", RESPValue.boolean(true))
-    let answer = RESPValue.array([
-      line("a", "default", [rare]), line("b", "/f:3", [rare]), line("c", "default"),
-      line("d", "default", [("next", .text("2")), ("next-after", .text("restart"))]),
-    ])
-    #expect(
-      Config.Show.table(answer, isChangedOnly: false)
-        == "key  value  from\nc    1      default\nd    1      default; 2 after a "
-        + "restart\nadvanced:\na    1      default\nb    1      /f:3\n")
-    #expect(
-      Config.Show.table(answer)
-        == "key  value  from\nd    1      default; 2 after a restart\nadvanced:\n"
-        + "b    1      /f:3\n")
-  }
-
-  @Test func findings() {
-    let text = FindingList().text([
-      Fields(
-        .fields([
-          ("severity", .text("critical")), ("subject", .text("a:1")), ("title", .text("bad")),
-          ("advice", .text("do this")), ("code", .text("bad-thing")),
-        ]))
-    ])
-    #expect(text == "CRITICAL  a:1: bad\n          do this  [bad-thing]\n")
-    #expect(FindingList().text([]) == "nothing to change was found\n")
-  }
-
-  @Test(arguments: [
-    (Int64(250), "250 ms"), (1500, "1.5 s"), (65_000, "1 min 5 s"), (3_660_000, "1 h 1 min"),
-    (90_000_000, "1 d 1 h"),
-  ]) func durations(milliseconds: Int64, text: String) {
-    #expect(duration(milliseconds: milliseconds) == text)
-  }
-
-  @Test(arguments: [(Int64(0), "0 B"), (1023, "1023 B"), (1536, "1.5 KiB"), (3 << 20, "3.0 MiB")])
-  func sizes(bytes: Int64, text: String) { #expect(size(bytes: bytes) == text) }
-}
-
-/// What a window has room for.
-struct TerminalTests {
-  private let narrow = Terminal(columns: 20, rows: 4)
-
-  @Test func longLinesGoOnBetweenWords() {
-    #expect(narrow.wrapped("short\n") == "short\n")
-    #expect(narrow.wrapped("one two three four five six") == "one two three four\n  five six")
-    #expect(narrow.wrapped("  a  one two three four five") == "  a  one two three\n    four five")
-    #expect(
-      narrow.wrapped("a-word-that-is-longer-than-that b") == "a-word-that-is-longer-than-that\n  b")
-    let red = "\u{1B}[31m12345678901234567890\u{1B}[0m"
-    #expect(narrow.wrapped(red) == red, "colours take no room")
-  }
-
-  @Test func aScreenKeepsItsFirstLines() {
-    let text = narrow.cropped("SERVING and much more than fits\nb\nc\nd\ne\n")
-    #expect(text == "SERVING and much\u{1B}[0m\nb\nc")
-    #expect(narrow.cropped("max µs  12345  678901") == "max µs  12345 \u{1B}[0m", "no 67890")
-  }
-
-  @Test func whatMattersMostDoesNotScrollAway() {
-    #expect(narrow.ending("WAITING\nb\nc\n", with: "WAITING\n") == "WAITING\nb\nc\n")
-    #expect(narrow.ending("WAITING\nb\nc\nd\n", with: "WAITING\n").hasSuffix("d\n\nWAITING\n"))
-  }
-
-  @Test(arguments: [20, 60, 80, 200]) func nothingEndsInTheMiddleOfAWord(columns: Int) {
-    let words = "every word of this text is found again in what is shown at any width"
-    let shown = Terminal(columns: columns, rows: 9).wrapped("    " + words)
-    #expect(shown.split { $0 == " " || $0 == "\n" }.joined(separator: " ") == words)
-    #expect(shown.split(separator: "\n").allSatisfy { $0.count <= columns })
   }
 }

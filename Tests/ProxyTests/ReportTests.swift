@@ -156,6 +156,18 @@ import Testing
     #expect(reports.outageCount == 1 && reports.failoverCount == 0)
   }
 
+  @Test func aRestartIsNoFailoverToItself() {
+    var restart = timeline(4)
+    (restart.kind, restart.newAddress) = (.restart, restart.oldAddress)
+    var figures = FailoverFigures()
+    figures.addWait(7)
+    let report = FailoverReport(
+      number: 4, beganMilliseconds: 0, timeline: restart, figures: figures)
+    #expect(
+      report.summary.hasPrefix(
+        "restart 4 of 10.0.0.1:6379: used again after 500 ms; 1 request waited, 7 ms"))
+  }
+
   @Test func oneThatWasGivenUpSaysWhy() {
     var aborted = timeline(5)
     (aborted.outcome, aborted.newAddress) = (.aborted, nil)

@@ -30,7 +30,7 @@ extension JournalEvent {
     case .sentinelBack: .sentinelBack
     case .quorumLost: .quorumLost
     case .quorumRestored: .quorumRestored
-    case .sentinelsDisagree: .sentinelsDisagree
+    case .sentinelsDisagree, .strangerFound: .sentinelsDisagree
     case .sentinelSetChanged: .sentinelSetChanged
     case .tilt: .sentinelTilt
     case .replicaChanged, .formerMaster: .replicaChanged
@@ -60,7 +60,7 @@ extension JournalEvent {
       [("HOLDFAST_NODE", "\(node)"), ("HOLDFAST_SENTINEL", "\(sentinel)")]
     case .failoverStarted(let sentinel), .failoverAborted(let sentinel, _),
       .sentinelLost(let sentinel, _), .sentinelBack(let sentinel), .tilt(let sentinel, _),
-      .masterNameUnknown(let sentinel):
+      .masterNameUnknown(let sentinel), .strangerFound(let sentinel):
       [("HOLDFAST_SENTINEL", "\(sentinel)")]
     case .generationConfirmed(let generation, let epoch):
       [("HOLDFAST_GENERATION", "\(generation)"), ("HOLDFAST_EPOCH", "\(epoch)")]

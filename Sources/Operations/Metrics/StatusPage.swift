@@ -74,8 +74,8 @@ struct StatusPage {
   private var requests: String {
     let counters = Fields(status["counters"])
     return
-      "<h2>Requests</h2><p>\(cell(status, "clients")) clients, \(cell(status, "waiting")) waiting, "
-      + "\(cell(status, "in-flight")) in flight. Since the start \(cell(counters, "commands")) commands, "
+      "<h2>Requests</h2><p>\(status.counted("clients", "client")), \(cell(status, "waiting")) waiting, "
+      + "\(cell(status, "in-flight")) in flight. Since the start \(counters.counted("commands", "command")), "
       + "\(cell(counters, "nomaster")) without a master, \(cell(counters, "uncertain")) uncertain.</p>"
   }
 
@@ -92,14 +92,15 @@ struct StatusPage {
           : isUnfinished ? "the daemon ended before it did" : "goes on"
         let master = row.isNull("old") ? "from the start" : "of \(cell(row, "old"))"
         return "<p>\(cell(row, "number")). \(cell(row, "kind")) \(master), "
-          + "\(cell(row, "outcome")): \(lasted); \(cell(row, "waited")) requests waited, "
+          + "\(cell(row, "outcome")): \(lasted); \(row.counted("waited", "request")) waited, "
           + "\(cell(row, "wait-max-ms")) ms at most</p>" + Self.drawing(row)
       }.joined()
   }
 
   private static func drawing(_ row: Fields) -> String {
     let names = [
-      "odown", "hastened", "fenced", "selected", "promotion-seen", "cut-over", "confirmed", "ended",
+      "odown", "hastened", "fenced", "selected", "promotion-seen", "cut-over", "doubted",
+      "confirmed", "ended",
     ]
     let steps = names.compactMap { name in
       row["\(name)-ms"].integerValue.map { (name, $0) }

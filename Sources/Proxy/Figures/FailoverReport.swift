@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import RESP
+import Wording
 
 /// One failover or outage: what happened when, and what requests went through.
 public struct FailoverReport: Sendable, Equatable {
@@ -20,8 +21,8 @@ public struct FailoverReport: Sendable, Equatable {
       ("hastened", timeline.hastenedMilliseconds), ("fenced", timeline.fencedMilliseconds),
       ("selected", timeline.selectedMilliseconds),
       ("promotion-seen", timeline.promotionSeenMilliseconds),
-      ("cut-over", timeline.cutOverMilliseconds), ("confirmed", timeline.confirmedMilliseconds),
-      ("ended", timeline.endedMilliseconds),
+      ("cut-over", timeline.cutOverMilliseconds), ("doubted", timeline.doubtedMilliseconds),
+      ("confirmed", timeline.confirmedMilliseconds), ("ended", timeline.endedMilliseconds),
     ]
     let start = timeline.startMilliseconds ?? 0
     return times.compactMap { name, time in time.map { (name, $0 - start) } }
@@ -43,22 +44,28 @@ public struct FailoverReport: Sendable, Equatable {
 
   /// The report in plain words, on one line.
   public var summary: String {
-    let target = timeline.newAddress.map { " to \($0)" } ?? ""
-    let steps = steps.map { "\($0.name) \($0.milliseconds)" }.joined(separator: ", ")
-    let old = timeline.oldAddress.map { "\($0)" } ?? "an unknown master"
-    let isExplained = timeline.outcome == .aborted && !timeline.evidence.isEmpty
-    let reason = isExplained ? " (\(timeline.evidence))" : ""
-    let head =
-      timeline.kind == .outage
-      ? "outage \(number) of \(old), no failover: \(timeline.evidence); "
-        + "\(timeline.outcome.rawValue) after \(durationMilliseconds ?? 0) ms; "
-      : "failover \(number) (\(timeline.kind.rawValue)) from \(old)"
-        + "\(target): \(timeline.outcome.rawValue)\(reason); milliseconds from the first sign: \(steps); "
-    return head
-      + "\(figures.waited) requests waited, \(figures.longestMilliseconds) ms at most; "
+    "\(head); \(counted(figures.waited, "request")) waited, \(figures.longestMilliseconds) ms at most; "
       + "\(figures.resent) sent again, \(figures.uncertain) uncertain, \(figures.noMaster) without "
       + "a master, \(figures.closedBlocked) queue workers' connections closed; "
       + loss
+  }
+
+  /// What happened, and when.
+  private var head: String {
+    let old = timeline.oldAddress.map { "\($0)" } ?? "an unknown master"
+    if timeline.kind == .outage {
+      return "outage \(number) of \(old), no failover: \(timeline.evidence); "
+        + "\(timeline.outcome.rawValue) after \(durationMilliseconds ?? 0) ms"
+    }
+    if timeline.kind == .restart, let used = steps.first(where: { $0.name == "cut-over" }) {
+      return "restart \(number) of \(old): used again after \(used.milliseconds) ms"
+    }
+    let target = timeline.newAddress.map { " to \($0)" } ?? ""
+    let steps = steps.map { "\($0.name) \($0.milliseconds)" }.joined(separator: ", ")
+    let isExplained = timeline.outcome == .aborted && !timeline.evidence.isEmpty
+    let reason = isExplained ? " (\(timeline.evidence))" : ""
+    return "failover \(number) (\(timeline.kind.rawValue)) from \(old)\(target): "
+      + "\(timeline.outcome.rawValue)\(reason); milliseconds from the first sign: \(steps)"
   }
 
   /// What became of the old master's writes.
@@ -67,7 +74,7 @@ public struct FailoverReport: Sendable, Equatable {
     case .continued where figures.possiblyLost.count == 0:
       "no acknowledged write is known to be lost"
         + (timeline.kind == .crash ? ", but replicas may not have had the last ones" : "")
-    case .continued: "\(figures.possiblyLost.count) acknowledged writes possibly lost"
+    case .continued: "\(counted(figures.possiblyLost.count, "acknowledged write")) possibly lost"
     case .behind:
       "the new master lacks at least \(timeline.possiblyLostBytes ?? 0) bytes of the old one's "
         + "replication stream: acknowledged writes may be among them"
