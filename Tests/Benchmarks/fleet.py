@@ -125,13 +125,22 @@ def sentinel_events(lab):
     return text.count("+try-failover"), text.count("+promoted-slave")
 
 
+def is_replaced(lab):
+    """Whether a sentinel names another master than the one that was adopted: there was a second failover."""
+    named = (topology.ask((topology.HOST, port), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.MASTER_NAME)
+             for port in lab.sentinels)
+    return any(int(port) != lab.master_port for _, port in named)
+
+
 def start_daemons(lab, count, more):
     seeds = ",".join(f"{topology.HOST}:{port}" for port in lab.sentinels)
     paths = [os.path.join(lab.folder, f"h{number}.sock") for number in range(count)]
     daemons = []
     for number, path in enumerate(paths):
-        daemons.append(lab.run(f"holdfastd{number}", topology.holdfastd_program(), [
-            "holdfastd", "--listen", path, "--sentinels", seeds, "--master", topology.MASTER_NAME, *more]))
+        # At a site no sentinel waits for a core behind the hundred daemons that its own events wake. One that does
+        # asks for votes so late that the others have begun too, and nobody is elected.
+        daemons.append(lab.run(f"holdfastd{number}", "nice", [
+            "nice", "-n", "19", topology.holdfastd_program(), "--listen", path, "--sentinels", seeds, "--master", topology.MASTER_NAME, *more]))
         topology.wait_until("holdfastd", lambda path=path: topology.ask(path, "SET", "ready", "1", "EX", 60) == b"OK")
     return paths, daemons
 
@@ -187,7 +196,7 @@ def main(arguments):
                       f"{100 * seconds / WINDOW:5.1f} %  "
                       + ("" if server.is_sentinel else
                          " ".join(f"{name} {calls[name] / count:.1f}" for name in names)))
-            if promotions > 1:
+            if is_replaced(lab):
                 lab.adopt_new_master()
             if kind == "kill":
                 lab.restart_node(old)
