@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ProxyTestKit
+import Sessions
 import Testing
 
 @testable import Proxy
@@ -69,6 +70,23 @@ extension NativeCommands {
     #expect(names.first == "EVALSHA" && names.last == "ZREM")
     #expect(client.replies() == ["[:1 confirmed]"])
     rig.expectNothingHeld()
+  }
+
+  @Test func aClientFollowsSessionsToAnotherDatabase() {
+    let master = Self.master()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    rig.send(client, "SESSION.TOUCH \(Self.id)")
+    var configuration = rig.shard.configuration
+    configuration.sessions.database = 2
+    rig.shard.reconfigure(configuration)
+    var databases: Set<Int> = []
+    master.fault = { line, connection in
+      if line.hasPrefix("EVALSHA") { databases.insert(connection.database) }
+      return nil
+    }
+    #expect(rig.send(client, "SESSION.TOUCH \(Self.id)") == [":7"])
+    #expect(databases == [2])
   }
 
   @Test func dataThatWaitForTheirCallAreCounted() {

@@ -126,8 +126,8 @@ extension Shard {
 
   /// The link that a client's native commands travel on.
   func nativeLink(of client: Client) -> Link? {
-    if let link = client.nativeLink, links.has(link) { return link }
     let key = nativeGroup
+    if let link = client.nativeLink, link.purpose == .shared(key), links.has(link) { return link }
     var group = links.group(key)
     if group == nil, view.isServing, links.databases.mayAsk(key, now: now) {
       addGroup(key)
