@@ -163,7 +163,7 @@ extension Shard {
       let bytes = client.pinned.subscriptions.commands + Self.markerPing
       bytes.withUnsafeBytes { enqueue($0, client.id, 0, .move, on: spare) }
     }
-    if waiting.count(.moving) > 0 { makeSpares() }
+    if waiting.count(.moving) > 0 { makeLinks() }
   }
 
   /// A subscriber has all its subscriptions again.

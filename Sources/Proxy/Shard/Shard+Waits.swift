@@ -70,7 +70,7 @@ extension Shard {
     case .master, .fence, .retry, .answer: _ = deadline(of: client, client.order.issued)
     case .lease:
       _ = deadline(of: client, client.order.issued)
-      makeSpares()
+      makeLinks()
       notePool()
     case .setup, .inFlight, .deferred, .settle, .reply, .marker, .guess, .moving, .packing, .turn,
       .nextDaemon, .closing:
