@@ -13,6 +13,8 @@ struct PlainRead: Sendable {
   private static let endsTogetherMilliseconds: Int64 = 1000
   /// Once Redis' clock has gone on by so much, another use of the session has another time.
   private static let distinctMilliseconds: Int64 = 2
+  /// A lifetime whose reply took longer says too little of when the session ends.
+  private static let delayMillisecondsMax: Int64 = 100
   /// A longer user's name was not written by the daemon.
   static let userBytesMax = 256
 
@@ -267,7 +269,8 @@ struct PlainRead: Sendable {
       let unseen = times.unseenMilliseconds(ttl: ttl)
       idle = times.idleMilliseconds
       slides = now.addingClamped(times.slidingMilliseconds(slidingPercent) - unseen)
-      if unseen >= Self.distinctMilliseconds || living.user == nil {
+      let isPrompt = now - beganMilliseconds <= Self.delayMillisecondsMax
+      if isPrompt && unseen >= Self.distinctMilliseconds || living.user == nil {
         end = SessionHint.End(
           milliseconds: now.addingClamped(ttl), seenMilliseconds: times.seenMilliseconds)
       }

@@ -95,8 +95,8 @@ struct RedisClock: Sendable, Equatable {
   }
 }
 
-/// What is known of the sessions that were used here last. It saves Redis work and is never relied
-/// on: others write too, and what is wrong or missing costs a look more.
+/// What is known of the sessions that were used here last. It saves Redis work, and each reply is
+/// checked against it: others write too, and what is wrong or missing costs a look more.
 public struct SessionHints: Sendable {
   private static let places = 4096
   /// By the beginning of the stored id, which is as good as random. A session has two places, side
@@ -113,7 +113,10 @@ public struct SessionHints: Sendable {
     globalEpoch.adapt(call, context.keys)
   }
 
-  subscript(_ stored: [UInt8]) -> SessionHint? { place(of: stored).flatMap { hints[$0] } }
+  subscript(_ stored: [UInt8]) -> SessionHint? {
+    guard let place = place(of: stored) else { return nil }
+    return hints[place]
+  }
 
   private func place(of stored: [UInt8]) -> Int? {
     guard !hints.isEmpty else { return nil }

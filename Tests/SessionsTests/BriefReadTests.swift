@@ -55,16 +55,17 @@ import Testing
     }
   }
 
-  /// `seen` would not tell of a change in the same millisecond.
-  @Test(arguments: [(0, false), (1, false), (2, true)])
-  func aSessionThatWasJustUsedHasNoKnownEnd(unseenMilliseconds: Int64, isKnown: Bool) {
+  /// `seen` would not tell of a change in the same millisecond, and a late reply is an old one.
+  @Test(arguments: [(0, 0, false), (1, 0, false), (2, 0, true), (2, 100, true), (2, 101, false)])
+  func anEndIsNotAlwaysKnown(unseenMilliseconds: Int64, delayMilliseconds: Int64, isKnown: Bool) {
     let read = PlainRead(
       slides: true, slidingPercent: 5, known: nil, globalEpoch: GlobalEpoch(), nowMilliseconds: 0)
     let living = PlainRead.Living(
       data: StoredData(bytes: [], expandedBytes: nil), version: 1, user: bytes("u"),
       times: .init(absoluteMilliseconds: 9000, idleMilliseconds: 1000, seenMilliseconds: 7))
     let hint = read.hint(
-      bytes("id"), living, ttlMilliseconds: 1000 - unseenMilliseconds, nowMilliseconds: 0,
+      bytes("id"), living, ttlMilliseconds: 1000 - unseenMilliseconds,
+      nowMilliseconds: delayMilliseconds,
       known: nil, GlobalEpoch())
     #expect((hint?.content?.end != nil) == isKnown)
   }
