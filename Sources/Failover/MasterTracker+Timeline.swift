@@ -68,8 +68,12 @@ extension MasterTracker {
   }
 
   mutating func recordDoubt(_ now: Int64) {
-    if timeline?.doubtedMilliseconds == nil { timeline?.doubtedMilliseconds = now }
+    guard isOfPresentMaster, timeline?.doubtedMilliseconds == nil else { return }
+    timeline?.doubtedMilliseconds = now
   }
+
+  /// Whether the open record is that of the failover which made the master in use.
+  private var isOfPresentMaster: Bool { timeline?.newGeneration == generation?.number }
 
   mutating func recordPromotion(_ address: NodeAddress, _ identity: NodeIdentity, _ now: Int64) {
     guard identity.isMaster, address == failover?.selected, address != generation?.address,
@@ -89,7 +93,9 @@ extension MasterTracker {
     }
     if old.early != nil {
       let isWayBack = new.address == old.previous
-      if isWayBack { timeline?.evidence += "; back to \(new.address): \(evidence)" }
+      if isWayBack, isOfPresentMaster {
+        timeline?.evidence += "; back to \(new.address): \(evidence)"
+      }
       closeTimeline(.abandoned, now)
       if isWayBack { return }
       firstSignAt = now

@@ -104,7 +104,7 @@ import Testing
     driver.poll(3, names: Self.foreign, epoch: 9, peers: Self.peers(4, 5), replicas: replicas)
     driver.announce(3, "+odown", "master sessions 10.9.0.1 6379")
     driver.announce(3, "-failover-abort-no-good-slave", "master sessions 10.9.0.1 6379")
-    #expect(Array(driver.notes[told...]) == [.strangerFound(Driver.sentinels[2])])
+    #expect(Array(driver.notes[told...]) == [])
   }
 
   /// Doctor logs in at the replicas that the status names.
