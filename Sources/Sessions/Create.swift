@@ -59,6 +59,7 @@ struct SessionCreate: Procedure {
   private var clock: RedisClock?
   private var isClockNew = false
   private(set) var activation: Activation?
+  private var hasMasterChanged = false
   private var isMade = false
   /// The imported key may be gone.
   private var isTaken = false
@@ -91,6 +92,11 @@ struct SessionCreate: Procedure {
     clock = hints.clock
   }
 
+  mutating func masterChanged() {
+    flow.masterChanged()
+    hasMasterChanged = true
+  }
+
   mutating func begin() -> SessionStep {
     guard let data else { return fetch() }
     guard options.user.isEmpty else {
@@ -119,9 +125,15 @@ struct SessionCreate: Procedure {
       SessionScript.visit, [keys.session(new.stored)],
       [bytes(idleMilliseconds), bytes(now), bytes(now + lifeMilliseconds)] + content(data)
         + (global.value.map { [bytes("all"), $0] } ?? []))
-    activation = Activation(
-      stored: new.stored, nowMilliseconds: now, expiryMilliseconds: now + idleMilliseconds)
-    return send([call]) { $1 == [.integer(1)] ? .reply($0.result) : .unexpected }
+    let expiry = now + idleMilliseconds
+    activation = Activation(stored: new.stored, nowMilliseconds: now, expiryMilliseconds: expiry)
+    return send([call]) { work, replies in
+      guard replies == [.integer(1)] else { return .unexpected }
+      guard work.hasMasterChanged else { return .reply(work.result) }
+      // Perhaps only the former master has counted it.
+      let again = work.context.activating(work.new.stored, at: now, until: expiry)
+      return work.reply(work.result, after: [again])
+    }
   }
 
   private mutating func create(_ data: StoredData) -> SessionStep {

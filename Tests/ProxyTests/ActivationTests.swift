@@ -49,6 +49,7 @@ import Testing
     #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
     #expect(Self.counted(at: master) == [1] + calls)
     #expect(rig.shard.statistics.clients == clients + 1)
+    #expect(rig.shard.statistics.commands == clients + 1)
     rig.expectNothingHeld()
   }
 
@@ -61,7 +62,40 @@ import Testing
     rig.serve(next)
     rig.advance(500)
     #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
-    #expect(Self.counted(at: next) == [3])
+    #expect(Self.counted(at: next).contains(3))
+    #expect(rig.shard.statistics.resent == 3, "what the apps sent")
     rig.expectNothingHeld()
+  }
+
+  /// The former master has answered both calls, but the session's reply was held for a replica.
+  @Test func oneThatIsMadeAgainIsCountedAgain() {
+    let (old, next) = (Self.master(), Self.master())
+    let rig = Rig.serving(old) { $0.durability = .replicated(.all, timeoutMilliseconds: 5000) }
+    let visitors = Self.visit(rig, count: 1)
+    old.isHoldingWaits = true
+    rig.pump()
+    #expect(Self.counted(at: old) == [1, 1] && visitors[0].replies() == [])
+    rig.serve(next)
+    rig.advance(500)
+    #expect(visitors[0].replies().first?.hasPrefix("[") == true)
+    #expect(Self.counted(at: next) == [1])
+  }
+
+  @Test func aRefusedCallIsNotEndedByALaterOne() {
+    let master = Self.master()
+    let rig = Rig.serving(master) { $0.linksPerGroup = 1 }
+    var refusals = 1
+    let visitors = Self.visit(rig, count: 3)
+    master.fault = { line, _ in
+      guard line.contains("sessions:active"), refusals > 0 else { return nil }
+      refusals -= 1
+      return .bytes(Array("-NOSCRIPT No matching script\r\n".utf8), isLast: false)
+    }
+    rig.endTurn()
+    rig.push(rig.connect(), "SESSION.CREATE later")
+    rig.advance(500)
+    #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
+    #expect(Self.counted(at: master).sorted() == [1, 1, 3])
+    #expect(rig.shard.statistics.noMaster == 0)
   }
 }

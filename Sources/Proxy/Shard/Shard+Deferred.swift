@@ -26,7 +26,7 @@ extension Shard {
     guard let client = clients[command.due.client] else { return refund(command) }
     client.deferred.removeOne()
     noteWrite(client)
-    if command.isReplyLost, command.due.kind != .driverLock { meter.resent() }
+    if command.isReplyLost, isCounted(command) { meter.resent() }
     // One that Redis refuses is tried again and again, and has waited once.
     if command.due.tries == 0 { noteWait(command) }
     if command.due.kind == .keysScan { return restartKeys(client, on: link) }
@@ -43,9 +43,8 @@ extension Shard {
     reconsider(client)
   }
 
-  /// A driver's lock that is asked for again is no effect of a failover.
   private func noteWait(_ command: DeferredCommand) {
-    guard command.due.kind != .driverLock else { return }
+    guard isCounted(command) else { return }
     meter.waited(
       milliseconds: now - (command.deadlineMilliseconds - configuration.waitMilliseconds),
       for: .master)
@@ -67,7 +66,7 @@ extension Shard {
   /// answered. Sent now, they would undo this write, or see it.
   func endOvertaken(_ link: Link) {
     guard let entry = link.queue.entries.first, entry.kind.hasPosition,
-      let client = clients[entry.client], client.deferred.count > 0,
+      let client = clients[entry.client], client.deferred.count > 0, !client.isAside,
       let command = reader.first(of: link)
     else { return }
     let write = facts(
@@ -179,7 +178,7 @@ extension Shard {
     switch ending {
     case .uncertain: answerUncertain(client, command.due)
     case .unexecuted(let text):
-      meter.noMaster()
+      if !client.isAside { meter.noMaster() }
       if command.due.kind == .keysScan {
         endKeys(client, error: text)
       } else {

@@ -12,7 +12,7 @@ extension Shard {
     on link: Link? = nil
   ) {
     let position = client.order.issue()
-    meter.sent()
+    if !client.isAside { meter.sent() }
     let run = NativeRun(operation: operation, purpose: purpose, scope: scope)
     run.keptBytes = keptBytes
     budget.keep(client, keptBytes)
@@ -65,12 +65,12 @@ extension Shard {
     client.nativeLink = link
     if call.isWrite { noteWrite(client) }
     budget.charge(client, call.byteCount)
-    noteSender(client.id, on: link)
+    if !client.isAside { noteSender(client.id, on: link) }
     run.leadReplies = 0
     call.forEachRequest { request, isLead in
       enqueue(
         request, client.id, position, isLead ? .lead : .native, on: link,
-        traffic: isLead ? nil : .session)
+        traffic: isLead || client.isAside ? nil : .session)
     }
     run.call?.forgetFrame()
   }
@@ -345,7 +345,10 @@ extension Shard {
     // A lock that no replica has could be given twice. Ends of sessions ask for replicas anyway.
     if work == .locks { held.setDurability(client, configuration.durability) }
     client.hasOwnDurability = work != .locks
-    if case .activations(let linkChoice) = work { client.linkChoice = linkChoice }
+    if case .activations(let linkChoice) = work {
+      client.linkChoice = linkChoice
+      client.isAside = true
+    }
     natives.ownClients[work] = client.id
     return client
   }

@@ -25,7 +25,7 @@ extension Shard {
     if client.isWorker, due.kind != .native, configuration.areLostPopsClosed {
       return closeWorker(client)
     }
-    meter.uncertain()
+    if !client.isAside { meter.uncertain() }
     answerError(client, due, text)
   }
 
@@ -41,6 +41,12 @@ extension Shard {
     var bytes: [UInt8] = []
     if due.isSeen { bytes.writeSimple(text) }
     bytes.withUnsafeBytes { answer(client, due.position, $0) }
+  }
+
+  /// Whether an app waits for the master with this command. A driver's lock that is asked for again
+  /// waits for its holder.
+  func isCounted(_ command: DeferredCommand) -> Bool {
+    command.due.kind != .driverLock && clients[command.due.client]?.isAside != true
   }
 
   /// Takes back what a command was charged, unless it is the daemon's own.

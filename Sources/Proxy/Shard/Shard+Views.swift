@@ -31,7 +31,7 @@ extension Shard {
       deadlines[client.id] = client.deadlineMilliseconds
     }
     for link in links.all {
-      for command in link.deferred.commands where command.due.kind != .driverLock {
+      for command in link.deferred.commands where isCounted(command) {
         deadlines[command.due.client] = min(
           deadlines[command.due.client] ?? .max, command.deadlineMilliseconds)
       }
