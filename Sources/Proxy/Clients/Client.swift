@@ -161,8 +161,8 @@ public final class Client {
   /// It has no connection: the daemon itself, for native commands of its own, or a client that has
   /// left in the middle of one.
   var isInternal = false
-  /// Its commands keep statistics. Nobody waits for them, their order does not matter, and no figure
-  /// counts them.
+  /// Its commands keep statistics. Nobody waits for them, their order does not matter, and no
+  /// figure counts them.
   var isAside = false
   /// Its native commands that are not answered, by their position.
   var natives = NativeRuns()
