@@ -33,7 +33,7 @@ import Testing
     meter.noteCalm(isQuiet: false, nowMilliseconds: 1_400)
     meter.nowMicroseconds = 1_500_000
     meter.waited(milliseconds: 500, for: .master)
-    meter.endFailover()
+    meter.endFailover(nowMilliseconds: 1_500)
     meter.noteCalm(isQuiet: true, nowMilliseconds: 1_520)
     #expect(meter.beginFailover(nowMilliseconds: 1_800)?.waited == 1)
     #expect(meter.failover.total == 0)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import ProxyTestKit
+import Sessions
 import Testing
 
 @testable import Proxy
@@ -67,7 +68,7 @@ import Testing
     let rig = Rig.serving(master) { $0.waitMilliseconds = 500 }
     let client = rig.connect()
     rig.send(client, "GET a")
-    let waited = rig.shard.meter.failover.waited
+    let waited = rig.shard.statistics.waits[.master].count
     master.fault = { line, _ in line.hasPrefix("SET") ? .error(error) : nil }
     for _ in 0..<3 {
       rig.push(client, "SET a 1")
@@ -79,7 +80,8 @@ import Testing
     #expect(rig.shardNotes == (isTold ? [.masterRefuses(error)] : []), "once, when it begins")
     let waits = isTold && !error.hasPrefix("OOM") ? 3 : 0
     #expect(
-      rig.shard.meter.failover.waited - waited == waits, "each has waited once, however often tried"
+      rig.shard.statistics.waits[.master].count - waited == waits,
+      "each has waited once, however often tried"
     )
     rig.serve(FakeMaster(port: 6380, runID: "run-b"))
     #expect(rig.shard.statistics.trouble == nil, "it is the old master's")

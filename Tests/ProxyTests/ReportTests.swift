@@ -199,6 +199,19 @@ import Testing
     #expect(rig.send(client, "HOLDFAST.FAILOVERS x")[0].hasPrefix("-ERR syntax"))
   }
 
+  /// The first client of another database waits for its link, as at any time.
+  @Test func aWaitThatBeginsAfterTheEndIsNotOfTheFailover() {
+    let rig = Rig.serving()
+    rig.failoverNumber = 1
+    rig.fence()
+    rig.serve(FakeMaster(port: 6380, runID: "run-b"))
+    rig.advance(1000)
+    #expect(rig.send(rig.connect(), "SELECT 3", "GET a").count == 2)
+    rig.advance(200)
+    rig.failovers.record(timeline(1))
+    #expect(rig.failovers.all[0].figures.waited == 0)
+  }
+
   /// The master pauses, and then answers on the same connection.
   @Test func whoWasUnderWayInAPauseHasWaited() {
     let master = FakeMaster()

@@ -20,6 +20,8 @@ struct Meter {
   private var unquietMilliseconds: Int64 = 0
   /// The failover is over, but for those who still wait.
   private var isEnding = false
+  /// When the last failover ended; nil: one is under way, or its first signs are there.
+  private var endedMilliseconds: Int64?
   /// Commands that were counted and are to be taken again. Their counts stay: to whoever reads a
   /// counter now and then, a fall is a restart, and all of it is added once more.
   private var withdrawnCount = 0
@@ -146,6 +148,8 @@ struct Meter {
   mutating func waited(milliseconds: Int64, for reason: WaitTimes.Reason) {
     counts.waits.add(milliseconds, reason)
     counts.longestWaitMilliseconds = max(counts.longestWaitMilliseconds, milliseconds)
+    // The first client of a database waits for its link at any time.
+    if let endedMilliseconds, nowMicroseconds / 1000 - milliseconds > endedMilliseconds { return }
     failover.addWait(milliseconds)
   }
 
@@ -175,7 +179,13 @@ struct Meter {
 
   /// The control plane says that the failover is over. What is counted until nobody waits any more
   /// still belongs to it, however soon the next one comes.
-  mutating func endFailover() { isEnding = true }
+  mutating func endFailover(nowMilliseconds now: Int64) {
+    isEnding = true
+    endedMilliseconds = now
+  }
+
+  /// The master is missed, fenced or not confirmed: waits are a failover's doing again.
+  mutating func noteUnrest() { endedMilliseconds = nil }
 
   mutating func rotate(nowMilliseconds now: Int64) { traffic.rotate(nowMilliseconds: now) }
 
@@ -197,6 +207,7 @@ struct Meter {
     quiet = FailoverFigures()
     unquietMilliseconds = now
     isEnding = false
+    endedMilliseconds = nil
     toldTotal = 0
     return last
   }

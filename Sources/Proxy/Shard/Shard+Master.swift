@@ -24,7 +24,8 @@ extension Shard {
     {
       outbox.append(.figures(self.view.failoverNumber, last))
     }
-    if view.allowsLocks, !self.view.allowsLocks { meter.endFailover() }
+    if view.allowsLocks, !self.view.allowsLocks { meter.endFailover(nowMilliseconds: now) }
+    if !view.allowsLocks { meter.noteUnrest() }
     if !view.isServing, self.view.isServing { meter.lostMaster() }
     follow(view)
     if isNewGeneration {
