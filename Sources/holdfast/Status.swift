@@ -59,7 +59,9 @@ struct StatusScreen {
       : "\(status.text("sentinels-reachable")) of \(status.text("sentinels-known")) sentinels answer"
     let strangers = status.list("sentinels").filter { $0.isTrue("stranger") }
       .map { "; \($0.text("address")) watches another deployment" }.joined()
-    return drawing.paint(word + risk, risk.isEmpty ? tone : .bad)
+    let isFenced = isServing && status.isNull("refuses") && !status.isNull("fence")
+    let fence = isFenced ? "\(since(status, "fenced-ms")): \(status.text("fence"))" : ""
+    return drawing.paint(word + fence + risk, risk.isEmpty ? tone : .bad)
       + "; \(master), \(status.text("waiting")) waiting, \(sentinels)\(strangers)\n"
   }
 
@@ -270,7 +272,8 @@ struct StatusScreen {
   private static func loss(_ failover: Fields) -> String {
     let count = failover.number("possibly-lost-writes")
     return switch failover.text("history") {
-    case "continued": "\(count)"
+    // A crashed master may have acknowledged writes that no replica had.
+    case "continued": failover.text("kind") == "crash" ? "\(count) known" : "\(count)"
     case "broken": "all"
     case "behind": "some"
     case "restarted": "unsaved"

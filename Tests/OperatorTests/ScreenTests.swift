@@ -180,9 +180,9 @@ struct ScreenTests {
   }
 
   @Test func whatIsLostIsNeverNothingWhereNobodyKnows() {
-    func row(_ history: String) -> String {
+    func row(_ history: String, kind: String = "planned") -> String {
       let failover = RESPValue.fields([
-        ("history", .text(history)), ("possibly-lost-writes", .integer(0)),
+        ("history", .text(history)), ("possibly-lost-writes", .integer(0)), ("kind", .text(kind)),
       ])
       let text = StatusScreen().text(Self.status([("failovers", .array([failover]))]))
       return text.split(separator: " ").last.map { $0.trimmingPrefix("\n") }.map(String.init) ?? ""
@@ -190,6 +190,7 @@ struct ScreenTests {
     #expect(row("broken") == "all\n" && row("unknown") == "?\n" && row("behind") == "some\n")
     #expect(row("continued") == "0\n" && row("unfenced") == "?\n")
     #expect(row("of a later daemon") == "?\n")
+    #expect(row("continued", kind: "crash") == "known\n", "replicas may have lacked the last ones")
   }
 
   @Test(arguments: ["continued", "behind", "unfenced", "broken", "unknown", "restarted"])
@@ -276,7 +277,8 @@ struct ScreenTests {
     let text = StatusScreen().line(Self.status())
     #expect(text == "SERVING; master 10.0.0.1:6379, 0 waiting, 2 of 3 sentinels answer\n")
     #expect(
-      StatusScreen().line(Self.status([("fence", .text("x"))])).contains("SERVING, writes wait;"))
+      StatusScreen().line(Self.status([("fence", .text("x")), ("fenced-ms", .integer(400))]))
+        .hasPrefix("SERVING, writes wait since 400 ms: x; master"))
     let alone = Self.status([
       ("mode", .text("fixed")), ("state", .text("waiting")), ("reason", .text("refused")),
       ("master", .null),

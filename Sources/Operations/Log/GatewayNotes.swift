@@ -9,11 +9,13 @@ extension JournalEvent {
   package init(_ note: GatewayNote) {
     switch note {
     case .session(.bindingMismatch(let handle, let address, let isEnforced), let leftOut):
-      let from = address.map { "from \($0)" } ?? "without an address"
+      let from =
+        address.map { "from \($0), outside of its binding" }
+        ?? "without an address, though it is bound"
       let more = leftOut > 0 ? "; \(leftOut) more such uses were not told" : ""
       self.init(
         .bindingMismatch,
-        "session \(handle) was used \(from), where it is not bound to: "
+        "session \(handle) was used \(from): "
           + (isEnforced ? "refused" : "let through, its binding only reports") + more,
         fields: [("HOLDFAST_SESSION", handle), ("HOLDFAST_ADDRESS", address ?? "")])
     case .shard(let note): self.init(note)

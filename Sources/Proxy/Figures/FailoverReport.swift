@@ -83,7 +83,7 @@ public struct FailoverReport: Sendable, Equatable {
     case .broken:
       "the new master began with other data, or none: all that was written to the old one may be lost"
     case .unknown: "it is not known what was lost, as failovers in between were not seen"
-    case .restarted: "it has what it had saved, the rest is lost"
+    case .restarted: "it has what it had saved; anything that it had not saved is lost"
     }
   }
 
