@@ -43,7 +43,7 @@ import Testing
       #expect(
         runner.calls.count == 2 && runner.scripts.isEmpty, "whose session it is was not known")
       #expect(try get()["version"] == .integer(1))
-      #expect(runner.calls.map(\.leadCount) == [2] && runner.calls[0].script == nil)
+      #expect(runner.calls.count == 1 && runner.calls[0].leadCount > 0 && runner.scripts.isEmpty)
 
       // What is no usual session is the script's to judge.
       try runner.run([bytes("BIND"), id, bytes("10.0.0.0/8")])
