@@ -66,7 +66,7 @@ struct LeaderMomentTests {
         let ofNever = try await Self.told(again, by: never, loss)
         try await neverHistory.value.verify(at: master, excused: lag + ofNever, mayRefuse: true)
         let ofEarly = try await Self.told(again, by: early, loss)
-        try await Self.verify(history, of: early, at: master, lag + ofEarly, gone)
+        try await Self.verify(history, of: early, at: master, lag + ofEarly, struck, gone)
       }
     }
   }
@@ -89,16 +89,19 @@ struct LeaderMomentTests {
   private static let unnoticed = Duration.milliseconds(750 + 400)
 
   private static func verify(
-    _ history: History, of daemon: Daemon, at master: Node, _ lag: [TimeSpan], _ gone: Moment
+    _ history: History, of daemon: Daemon, at master: Node, _ lag: [TimeSpan], _ struck: Moment,
+    _ gone: Moment
   ) async throws {
     let lost = try await history.lostWrites(at: master).map(\.write.acknowledged).filter { time in
       !lag.contains { $0.contains(time) }
     }
-    let end = gone.time + unnoticed
+    // The others may never hear of the promotion, though its leader lives for seconds. So the loss
+    // may lie anywhere until the leader is missed; how long it lasts is checked below.
+    let unconfirmed = struck.time...gone.time + unnoticed
     // A leader that is gone right after its announcement may come back with it: writes wait until
     // the others have taken the promotion back, which may take 20 s.
     try await history.verify(
-      at: master, excused: lag + [end - exposed - unnoticed...end], mayRefuse: true)
+      at: master, excused: lag + [unconfirmed], mayRefuse: true)
     guard let first = lost.min(), let last = lost.max() else { return }
     #expect(last - first <= exposed)
     let listed = try await daemon.failovers().reduce(0) {
