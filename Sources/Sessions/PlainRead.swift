@@ -13,8 +13,6 @@ struct PlainRead: Sendable {
   private static let endsTogetherMilliseconds: Int64 = 1000
   /// Once Redis' clock has gone on by so much, another use of the session has another time.
   private static let distinctMilliseconds: Int64 = 2
-  /// A lifetime whose reply took longer says too little of when the session ends.
-  private static let delayMillisecondsMax: Int64 = 100
   /// A longer user's name was not written by the daemon.
   static let userBytesMax = 256
 
@@ -208,16 +206,16 @@ struct PlainRead: Sendable {
 
   private mutating func receiveEpochs(_ reply: RESPValue) {
     guard asksGlobalEpoch else {
-      epoch = Self.bytes(reply)
+      epoch = reply.bulk
       return
     }
     guard let values = reply.elements, values.count == (expectedUser == nil ? 2 : 3) else {
       session = .unclear
       return
     }
-    if expectedUser != nil { epoch = Self.bytes(values[0]) }
+    if expectedUser != nil { epoch = values[0].bulk }
     globalEpoch = GlobalEpoch(
-      value: Self.bytes(values[values.count - 2]), layout: Self.bytes(values[values.count - 1]),
+      value: values[values.count - 2].bulk, layout: values[values.count - 1].bulk,
       askedMilliseconds: beganMilliseconds)
   }
 
@@ -269,7 +267,7 @@ struct PlainRead: Sendable {
       let unseen = times.unseenMilliseconds(ttl: ttl)
       idle = times.idleMilliseconds
       slides = now.addingClamped(times.slidingMilliseconds(slidingPercent) - unseen)
-      let isPrompt = now - beganMilliseconds <= Self.delayMillisecondsMax
+      let isPrompt = now - beganMilliseconds <= RedisClock.delayMillisecondsMax
       if isPrompt && unseen >= Self.distinctMilliseconds || living.user == nil {
         end = SessionHint.End(
           milliseconds: now.addingClamped(ttl), seenMilliseconds: times.seenMilliseconds)
@@ -329,10 +327,6 @@ struct PlainRead: Sendable {
 
   private static func bytes(_ element: BulkFields.Element) -> [UInt8]? {
     if case .bytes(let bytes) = element { Array(bytes) } else { nil }
-  }
-
-  private static func bytes(_ value: RESPValue) -> [UInt8]? {
-    if case .bulk(let bytes) = value { bytes } else { nil }
   }
 
   private static func isNull(_ element: BulkFields.Element) -> Bool {

@@ -74,8 +74,8 @@ public struct GlobalEpoch: Sendable, Equatable {
 struct RedisClock: Sendable, Equatable {
   /// It counts for so long.
   private static let freshMilliseconds: Int64 = 1000
-  /// An answer that took longer says too little.
-  private static let delayMillisecondsMax: Int64 = 100
+  /// An answer that took longer says too little of a time at Redis.
+  static let delayMillisecondsMax: Int64 = 100
 
   private let aheadMilliseconds: Int64
   private let askedMilliseconds: Int64
