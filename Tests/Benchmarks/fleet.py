@@ -127,9 +127,7 @@ def sentinel_events(lab):
 
 def is_replaced(lab):
     """Whether a sentinel names another master than the one that was adopted: there was a second failover."""
-    named = (topology.ask((topology.HOST, port), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.MASTER_NAME)
-             for port in lab.sentinels)
-    return any(int(port) != lab.master_port for _, port in named)
+    return any(int(port) != lab.master_port for _, port in lab.named_masters())
 
 
 def start_daemons(lab, count, more):
@@ -140,7 +138,8 @@ def start_daemons(lab, count, more):
         # At a site no sentinel waits for a core behind the hundred daemons that its own events wake. One that does
         # asks for votes so late that the others have begun too, and nobody is elected.
         daemons.append(lab.run(f"holdfastd{number}", "nice", [
-            "nice", "-n", "19", topology.holdfastd_program(), "--listen", path, "--sentinels", seeds, "--master", topology.MASTER_NAME, *more]))
+            "nice", "-n", "19", topology.holdfastd_program(), "--listen", path, "--sentinels", seeds,
+            "--master", topology.MASTER_NAME, *more]))
         topology.wait_until("holdfastd", lambda path=path: topology.ask(path, "SET", "ready", "1", "EX", 60) == b"OK")
     return paths, daemons
 

@@ -332,11 +332,14 @@ class Topology:
         command = [*self.ports[port].args, "--replicaof", HOST, str(self.master_port)]
         self.ports[port] = self.run(f"redis{port}", server_program(), command)
 
+    def named_masters(self):
+        """The addresses that the sentinels name as master."""
+        return {tuple(ask((HOST, port), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME)) for port in self.sentinels}
+
     def wait_for_new_master(self):
         """The address of the promoted replica, once every sentinel names it and it says so itself."""
         def agreed():
-            named = {tuple(ask((HOST, port), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME))
-                     for port in self.sentinels}
+            named = self.named_masters()
             port = int(next(iter(named))[1])
             is_new = len(named) == 1 and port != self.master_port
             return port if is_new and ask((HOST, port), "ROLE")[0] == b"master" else None

@@ -130,10 +130,7 @@ import Testing
   }
 
   @Test func anAbandonedOneSaysSo() {
-    var driver = Driver.planned(selecting: true)
-    driver.promoteB()
-    driver.lose(1)
-    driver.pass(14_000, each: WayBackTests.survivors)
+    let driver = WayBackTests.longAfterTheLeaderWasLost()
     #expect(driver.view.address == Self.a)
     #expect(driver.timelines.last?.outcome == .abandoned)
     #expect(driver.timelines.last?.confirmedMilliseconds == nil)

@@ -12,6 +12,15 @@ import Testing
   static let c = Driver.c
   static let cOfA = "slave c 10.0.0.3 6379 @ sessions 10.0.0.1 6379"
 
+  /// `b` was promoted, its leader fell silent, and the others have named `a` for 14 s since.
+  static func longAfterTheLeaderWasLost() -> Driver {
+    var driver = Driver.planned(selecting: true)
+    driver.promoteB()
+    driver.lose(1)
+    driver.pass(14_000, each: survivors)
+    return driver
+  }
+
   /// Survivors name the old master and later demote the promoted one.
   @Test(arguments: [true, false]) func theOldMasterIsTakenBackOnceAMajorityNamesIt(isDemoted: Bool)
   {
@@ -195,10 +204,7 @@ import Testing
   }
 
   @Test func aFrozenLeaderThatReturnsIsFollowedOnlyByItsWord() {
-    var driver = Driver.planned(selecting: true)
-    driver.promoteB()
-    driver.lose(1)
-    driver.pass(14_000, each: Self.survivors)
+    var driver = Self.longAfterTheLeaderWasLost()
     #expect(driver.view.address == Self.a)
     driver.leading(promoted: Self.b)
     driver.pass(500, tick: 5) { if $0.now % 50 < 5 { $0.leading(promoted: Self.b) } }
