@@ -22,7 +22,14 @@ extension Doctor {
 
   /// After how long a silent master is replaced. With `failover.hasten` one that is gone is not
   /// waited for, and Sentinel must leave time to find that out.
-  static func downAfterMilliseconds(isHastened: Bool) -> Int { isHastened ? 5000 : 1000 }
+  static func downAfterMilliseconds(isHastened: Bool) -> Int {
+    isHastened ? 5000 : downAfterMillisecondsMin
+  }
+
+  /// A sentinel counts a new master's silence from the switch on, but connects once a second at
+  /// most (`sentinel.c`, `sentinelResetMaster`, `sentinelReconnectInstance`). With little more than
+  /// that second it takes the new master for down before it has asked it.
+  static let downAfterMillisecondsMin = 2000
 
   static let failoverTimeoutMilliseconds = 15_000
   static let minReplicasMaxLagSeconds = 10

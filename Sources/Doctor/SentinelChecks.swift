@@ -300,6 +300,14 @@ extension Doctor {
           "A pause of Redis (a fork, a slow command) becomes a failover. \(set).")
       ]
     }
+    if value < downAfterMillisecondsMin {
+      return [
+        Finding(
+          .advice, "down-after-tight", deployment, "down-after-milliseconds is \(value)",
+          "After a crash Sentinel may take the new master for down, too, and replace it: that can "
+            + "lose the writes in between. \(set).")
+      ]
+    }
     guard value > 10_000 else { return [] }
     return [
       Finding(

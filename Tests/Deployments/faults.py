@@ -188,7 +188,7 @@ FAULTS = (
     Fault("sentinels that refuse the daemon's password", ("not-serving", "sentinel-refuses-credentials"),
           "Mend sentinel.passwordFile", wrong_password("sentinel.passwordFile")),
     Fault("a sentinel in TILT", ("sentinel-tilt",), "clock", after=tilt),
-    Fault("down-after-milliseconds 30000", ("down-after-beyond-wait",), "down-after-milliseconds 1000",
+    Fault("down-after-milliseconds 30000", ("down-after-beyond-wait",), "down-after-milliseconds 2000",
           lambda d: everywhere(d.sentinels, "sentinel down-after-milliseconds", f"{NAME} 30000")),
     Fault("no replica", ("replicas-too-few",), "Run two", no_replica),
     Fault("a replica on the master's host", ("replica-with-master",), "another host", replica_at_master),

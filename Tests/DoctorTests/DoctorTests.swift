@@ -124,6 +124,12 @@ struct DoctorTests {
       "crashes-wait", .advice, { $0.isHastened = false }
     ),
     (
+      "down-after-tight", .advice,
+      { facts in
+        for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "1000" }
+      }
+    ),
+    (
       "down-after-long", .advice,
       { facts in
         for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "11000" }
