@@ -39,7 +39,11 @@ struct LeaderMomentTests {
 
   @Test("The default loses little and tells all of it, never loses nothing", arguments: losses)
   func lost(_ loss: Loss) async throws {
-    let options = TopologyOptions { $0.failoverTimeoutMilliseconds = 2500 }
+    let options = TopologyOptions {
+      $0.failoverTimeoutMilliseconds = 2500
+      // What doctor advises. With less, Sentinel may replace the new master, too, whoever leads.
+      $0.downAfterMilliseconds = 2000
+    }
     try await withLab(options) { lab, early in
       let never = try await Daemon.start(
         for: lab, arguments: setting("failover.earlyCutOver=never"))
@@ -61,26 +65,10 @@ struct LeaderMomentTests {
         let master = try await lab.masterAgreed(with: early)
         // What no replica had yet is lost with a crashed master, whoever leads.
         let lag = loss.isCrash ? [struck.lag] : []
-        let again = recorder.secondFailover(after: lab.initialMaster)
-          .map { struck.time...max(struck.time, $0.upperBound) }
-        let ofNever = try await Self.told(again, by: never, loss)
-        try await neverHistory.value.verify(at: master, excused: lag + ofNever, mayRefuse: true)
-        let ofEarly = try await Self.told(again, by: early, loss)
-        try await Self.verify(history, of: early, at: master, lag + ofEarly, struck, gone)
+        try await neverHistory.value.verify(at: master, excused: lag, mayRefuse: true)
+        try await Self.verify(history, of: early, at: master, lag, struck, gone)
       }
     }
-  }
-
-  /// Sentinel may replace the promoted node by a replica that has never copied it. What that loses
-  /// is excused only where the daemon's report tells of it.
-  private static func told(
-    _ again: [TimeSpan], by daemon: Daemon, _ loss: Loss
-  ) async throws -> [TimeSpan] {
-    guard !again.isEmpty,
-      try await daemon.failovers().contains(where: { $0.text("history") != "continued" })
-    else { return [] }
-    print("\(loss.testDescription): Sentinel has failed over again, and a report tells of a loss")
-    return again
   }
 
   /// `failover.provisionalMilliseconds`, and what a busy machine adds.
