@@ -138,12 +138,10 @@ let package = Package(
       ] + nio,
       swiftSettings: strict),
 
+    .systemLibrary(name: "CArgp"),
     .executableTarget(
       name: "holdfast",
-      dependencies: [
-        "Clocks", "Failover", "RESP", "RESPBlockingClient", "Wording",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
-      ],
+      dependencies: ["CArgp", "Clocks", "Failover", "RESP", "RESPBlockingClient", "Wording"],
       swiftSettings: strict),
 
     // For apps in Swift.

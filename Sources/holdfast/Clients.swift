@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Glibc
 import RESP
 import Wording
 
-struct Clients: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Clients: Command {
+  static let manual = Manual(
     abstract: "Processes that are connected, and what they do.")
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
   func run() throws {
     try common.show(["HOLDFAST.CLIENTS"], format) { answer in

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Glibc
 import RESP
 import Wording
 
-struct Config: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Config: Command {
+  static let manual = Manual(
     abstract: "Checks a settings file, or shows what is in force.",
-    subcommands: [Check.self, Show.self])
+    groups: [CommandGroup(commands: [Check.self, Show.self])])
 
-  struct Check: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Check: Command {
+    static let manual = Manual(
       abstract: "Checks a file without touching the daemon; every problem with line and key.",
       discussion: """
         The daemon's own program checks it, as it would at its start. Passwords' and certificates' \
@@ -39,13 +38,13 @@ struct Config: ParsableCommand {
     }
   }
 
-  struct Show: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Show: Command {
+    static let manual = Manual(
       abstract: "Every key as the daemon has it, and where its value comes from.",
       discussion: "Secrets are in files of their own: only their names are shown.")
 
-    @OptionGroup var common: Common
-    @OptionGroup var format: JSONFlag
+    let common = Common()
+    let format = JSONFlag()
 
     @Flag(help: "Leave out what is as it is by default.")
     var changed = false

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import RESP
 import Wording
 
-struct Doctor: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Doctor: Command {
+  static let manual = Manual(
     abstract: "Checks the deployment, and says what to change and why.",
     discussion: """
       The daemon asks every sentinel and every node with its own credentials. It says what it was \
@@ -12,8 +11,8 @@ struct Doctor: ParsableCommand {
       findings.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
   func run() throws {
     let networks = Self.allowedNetworks()

@@ -1,29 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Clocks
 import Glibc
 import RESP
 import Wording
 
-struct Drill: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Drill: Command {
+  static let manual = Manual(
     abstract: "Rehearses a failover: commands one, and measures what apps saw.",
     discussion: """
       A key of its own (holdfast:drill, one minute) is written and read through the socket all the \
       while. Afterwards it is checked that no acknowledged write is missing.
 
-        holdfast drill --planned         says whether a replica lags, asks, then commands SENTINEL FAILOVER
-        holdfast drill --report          shows what the last failover cost, and commands nothing
+      With --planned it says whether a replica lags, asks, then commands SENTINEL FAILOVER. With \
+      --report it shows what the last failover cost, and commands nothing.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
   @Flag(help: "Command a failover.") var planned = false
   @Flag(help: "Only report the last failover.") var report = false
   @Flag(help: "Do not ask first.") var yes = false
 
   func validate() throws {
-    guard planned != report else { throw ValidationError("give --planned or --report") }
+    guard planned != report else { throw UsageError("give --planned or --report") }
     try format.refuseQuestions(isAsked: planned && !yes)
   }
 

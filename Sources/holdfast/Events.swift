@@ -1,29 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import RESP
 import Wording
 
-struct Events: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Events: Command {
+  static let manual = Manual(
     abstract: "What happened: the daemon's last events, the newest last.",
     discussion: """
       The same events are in the journal, for longer: journalctl -u holdfastd, or all of a kind with \
       journalctl MESSAGE_ID=..., as --json shows it.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
-  @Option(help: "Only events after this number.")
+  @Option("NUMBER", help: "Only events after this number.")
   var since = 0
 
-  @Option(help: "At most so many, the newest.")
+  @Option("COUNT", help: "At most so many, the newest.")
   var count = 50
 
-  @Option(help: "Only of this kind, as the list names it: master-switched.")
+  @Option("KIND", help: "Only of this kind, as the list names it: master-switched.")
   var kind: String?
 
-  @Option(help: "Only this grave or graver: notice, warning, err, crit.")
+  @Option("PRIORITY", help: "Only this grave or graver: notice, warning, err, crit.")
   var priority: String?
 
   /// The priorities of syslog, the gravest first.
@@ -33,7 +32,7 @@ struct Events: ParsableCommand {
 
   func validate() throws {
     if let priority, !Self.priorities.contains(priority) {
-      throw ValidationError("--priority is one of \(Self.priorities.joined(separator: ", "))")
+      throw UsageError("--priority is one of \(Self.priorities.joined(separator: ", "))")
     }
   }
 

@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import RESP
 import Wording
 
-struct Failovers: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Failovers: Command {
+  static let manual = Manual(
     abstract: "The last failovers and outages: what happened when, and what requests went through.",
     discussion: """
       The last 32 are kept, under systemd also across restarts of the daemon. Times are milliseconds from the first \
       sign, of this host's view. Other hosts may have seen it otherwise. `holdfast failovers 1` shows the last one alone.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
   @Argument(help: "How many, the newest first.")
   var count = 3

@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Glibc
 import RESP
 import Wording
 
 /// The operator's command line: asks the daemon on its socket, and draws what it says.
 @main
-struct Holdfast: ParsableCommand {
+struct Holdfast: Command {
   static let version = "0.1.0"
 
-  static let configuration = CommandConfiguration(
-    commandName: "holdfast",
+  static let manual = Manual(
     abstract:
       "Looks after holdfastd, the daemon that keeps web sessions reachable while Redis moves.",
     discussion: """
@@ -25,26 +23,44 @@ struct Holdfast: ParsableCommand {
       Exit status: 0 all is well, 1 it is not, 2 the daemon cannot be asked (or, from `doctor`, a \
       critical finding), 64 wrong usage.
       """,
-    version: "holdfast \(version)",
-    groupedSubcommands: [
+    groups: [
       CommandGroup(
-        name: "Look",
-        subcommands: [
+        title: "Look",
+        commands: [
           Status.self, Top.self, Events.self, Failovers.self, Ping.self, Report.self,
         ]),
       CommandGroup(
-        name: "Sessions", subcommands: [Sessions.self, Locks.self, Clients.self]),
+        title: "Sessions", commands: [Sessions.self, Locks.self, Clients.self]),
       CommandGroup(
-        name: "Check and change",
-        subcommands: [
+        title: "Check and change",
+        commands: [
           Doctor.self, HandOver.self, Drill.self, Maintenance.self, Reload.self, Config.self,
         ]),
     ])
 
+  @Flag(help: "Print the version.") var version = false
+
+  func run() throws {
+    guard version else { throw UsageError.noCommand }
+    put("holdfast \(Self.version)\n")
+  }
+
   static func main() {
-    let words = reordered(Array(CommandLine.arguments.dropFirst()))
-    if let hint = hint(for: words) { exit(withError: fail(hint, 64)) }
-    main(words)
+    let words = Array(CommandLine.arguments.dropFirst())
+    // The scripts of `systemd/completions` ask what may follow the other words.
+    guard words.first != "--complete" else {
+      let offers = Invocation(reordered(Array(words.dropFirst()))).offers
+      return put(offers.map { "\($0.word)\t\($0.help)\n" }.joined())
+    }
+    let invocation = Invocation(
+      words.first == "help" ? words.dropFirst() + ["--help"] : reordered(words))
+    do {
+      try invocation.parse().run()
+    } catch let error as UsageError {
+      exit(fail("\(error.text)\nSee \(invocation.name) --help.", UsageError.status).status)
+    } catch {
+      exit((error as? ExitCode ?? fail("\(error)", 1)).status)
+    }
   }
 
   /// Moves the options that name the daemon behind the command: other tools take them before it.
@@ -59,43 +75,21 @@ struct Holdfast: ParsableCommand {
     }
     return rest.isEmpty ? words : rest + options
   }
-
-  /// The error for a misspelt command, with the nearest one; nil where all are known or none is
-  /// near.
-  static func hint(for words: [String]) -> String? {
-    var commands = configuration.subcommands
-    var path = [_commandName]
-    for word in words {
-      if let command = commands.first(where: { $0._commandName == word }) {
-        commands = command.configuration.subcommands
-        path.append(word)
-        continue
-      }
-      let names = commands.map { $0._commandName }
-      guard !word.hasPrefix("-"), word != "help",
-        let near = Nearest.candidate(to: word, among: names)
-      else { return nil }
-      path.append(near)
-      return "there is no command '\(word)'; did you mean '\(path.joined(separator: " "))'?"
-    }
-    return nil
-  }
 }
 
 /// The options of every subcommand.
-struct Common: ParsableArguments {
+struct Common: Parameters {
   @Option(
-    help: ArgumentHelp(
-      "The daemon's socket; else the variable HOLDFAST_SOCKET, else \(Common.defaultSocket).",
-      valueName: "path"))
+    "PATH",
+    help: "The daemon's socket; else the variable HOLDFAST_SOCKET, else \(Common.defaultSocket).")
   var socket: String?
 
   @Option(
-    help: ArgumentHelp(
-      """
+    "PATH",
+    help: """
       A file with the password that the daemon asks its clients for (listen.passwordFile); else the \
       variable HOLDFAST_PASSWORD_FILE. What asks Redis itself needs it: sessions, failover, drill, maintenance.
-      """, valueName: "path"))
+      """)
   var passwordFile: String?
 
   static let defaultSocket = "/run/holdfast/holdfast.sock"
@@ -146,7 +140,7 @@ struct Common: ParsableArguments {
 }
 
 /// The option for JSON instead of text.
-struct JSONFlag: ParsableArguments {
+struct JSONFlag: Parameters {
   @Flag(help: "Print JSON, for programs.")
   var json = false
 }

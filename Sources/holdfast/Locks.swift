@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import RESP
 import Wording
 
-struct Locks: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Locks: Command {
+  static let manual = Manual(
     abstract: "Locks that this host holds or waits for.")
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
   func run() throws {
     try common.show(["HOLDFAST.LOCKS"], format, Self.text)

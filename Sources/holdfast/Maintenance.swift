@@ -1,27 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Failover
 import Glibc
 import RESP
 import Wording
 
-struct Maintenance: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Maintenance: Command {
+  static let manual = Manual(
     abstract:
       "Says that Redis is stopped on purpose: failover.hasten replaces no master meanwhile.",
     discussion: """
       The mark is a key in Redis (\(MasterTracker.maintenanceKey), database 0) that all hosts see. It ends by itself.
 
-        holdfast maintenance 10m     for ten minutes; 30s and 1h are other ways to say how long
+        holdfast maintenance 10m     for ten minutes
         holdfast maintenance off     ends it
         holdfast maintenance         shows how long it lasts
 
       Sentinel itself is not held up: it fails over after down-after-milliseconds as always.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
-  @Argument(help: "How long, or off.") var duration: String?
+  let common = Common()
+  let format = JSONFlag()
+  @Argument(help: "How long, as 30s, 10m or 1h; or off.") var duration: String?
 
   static let secondsMax = 86_400
   private static let heardMicroseconds: UInt32 = 2_200_000
@@ -29,7 +28,7 @@ struct Maintenance: ParsableCommand {
   func validate() throws {
     guard let duration, duration != "off" else { return }
     guard Self.seconds(duration) != nil else {
-      throw ValidationError("'\(duration)' is no time: say 30s, 10m or 1h, a day at most, or off")
+      throw UsageError("'\(duration)' is no time: say 30s, 10m or 1h, a day at most, or off")
     }
   }
 

@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import RESP
 import Wording
 
-struct Ping: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Ping: Command {
+  static let manual = Manual(
     abstract: "For health checks: live and ready.",
     discussion: """
       Prints READY where a verified master is used, WAITING where requests wait for one. Exit status \
       0 for READY (with --live also for WAITING), otherwise 1; 2 where the daemon does not answer.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
   @Flag(help: "Succeed if the daemon answers, also without a master.")
   var live = false

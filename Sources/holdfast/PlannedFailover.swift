@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Clocks
 import Glibc
 import RESP
 import Wording
 
-struct HandOver: ParsableCommand {
-  static let configuration = CommandConfiguration(
-    commandName: "failover",
+struct HandOver: Command {
+  static let manual = Manual(
+    name: "failover",
     abstract: "Hands the master's role over to a replica, for all hosts.",
     discussion: """
       Checks first that no replica lags, which would lose what it lacks. Requests wait for some tenths \
@@ -15,8 +14,8 @@ struct HandOver: ParsableCommand {
       See also holdfast drill, which measures what apps see.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
   @Flag(help: "Also where a replica lags.") var force = false
   @Flag(help: "Do not ask first.") var yes = false
 
@@ -136,7 +135,7 @@ struct PlannedFailover {
 extension JSONFlag {
   /// Throws where a question would stand in the middle of the JSON that a program reads.
   func refuseQuestions(isAsked: Bool) throws {
-    if json, isAsked { throw ValidationError("with --json nobody is asked: give --yes too") }
+    if json, isAsked { throw UsageError("with --json nobody is asked: give --yes too") }
   }
 
   /// Prints one failover.

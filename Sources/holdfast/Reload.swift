@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import RESP
 import Wording
 
-struct Reload: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Reload: Command {
+  static let manual = Manual(
     abstract: "Reads the settings again, and waits for the outcome.",
     discussion: """
       A file with an error changes nothing: it is said here and in the journal, with file, line and \
@@ -12,8 +11,8 @@ struct Reload: ParsableCommand {
       of passwords or certificates have changed since the last reload.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
   func run() throws {
     let value = try common.ask(["HOLDFAST.RELOAD"], timeoutSeconds: 30)

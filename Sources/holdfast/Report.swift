@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Clocks
 import Glibc
 import RESP
 import Wording
 
-struct Report: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Report: Command {
+  static let manual = Manual(
     abstract: "All that a bug report needs, as one text, and no secret.",
     discussion: """
       Versions, status, changed settings, what the doctor finds, the last failovers and events, figures, \
@@ -16,7 +15,7 @@ struct Report: ParsableCommand {
         holdfast report > report.txt
       """)
 
-  @OptionGroup var common: Common
+  let common = Common()
 
   func run() throws {
     put("Holdfast's report of \(EventLine.time(HostClock.wallMilliseconds)), in this host's time\n")

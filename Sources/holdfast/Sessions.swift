@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Glibc
 import RESP
 import Wording
 
-struct Sessions: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Sessions: Command {
+  static let manual = Manual(
     abstract: "Sessions of a user, or one of them.",
     discussion: """
       A session's id is a secret: it is read from standard input, never from the command line, which \
@@ -16,15 +15,17 @@ struct Sessions: ParsableCommand {
         holdfast sessions logout alice
         holdfast sessions show < id-file
       """,
-    subcommands: [
-      List.self, Show.self, Kill.self, Logout.self, Stats.self, Sweep.self, Rekey.self,
-      Upgrade.self,
+    groups: [
+      CommandGroup(commands: [
+        List.self, Show.self, Kill.self, Logout.self, Stats.self, Sweep.self, Rekey.self,
+        Upgrade.self,
+      ])
     ])
 
-  struct List: ParsableCommand {
-    static let configuration = CommandConfiguration(abstract: "A user's sessions.")
-    @OptionGroup var common: Common
-    @OptionGroup var format: JSONFlag
+  struct List: Command {
+    static let manual = Manual(abstract: "A user's sessions.")
+    let common = Common()
+    let format = JSONFlag()
     @Argument(help: "The user.") var user: String
 
     func run() throws {
@@ -51,11 +52,11 @@ struct Sessions: ParsableCommand {
     }
   }
 
-  struct Show: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Show: Command {
+    static let manual = Manual(
       abstract: "One session, whose id is read from standard input; its expiry does not move.")
-    @OptionGroup var common: Common
-    @OptionGroup var format: JSONFlag
+    let common = Common()
+    let format = JSONFlag()
     @Flag(help: "Print its data too.") var data = false
 
     func run() throws {
@@ -77,11 +78,11 @@ struct Sessions: ParsableCommand {
     }
   }
 
-  struct Kill: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Kill: Command {
+    static let manual = Manual(
       abstract: "Ends one session: by user and handle, or by the id on standard input.")
-    @OptionGroup var common: Common
-    @OptionGroup var format: JSONFlag
+    let common = Common()
+    let format = JSONFlag()
     @Argument(help: "The user.") var user: String?
     @Argument(help: "The handle, as `sessions list` shows it.") var handle: String?
 
@@ -92,22 +93,22 @@ struct Sessions: ParsableCommand {
       } else if user == nil {
         words = ["SESSION.DESTROY", try readID()]
       } else {
-        throw ValidationError("give user and handle, or neither and the id on standard input")
+        throw UsageError("give user and handle, or neither and the id on standard input")
       }
       try tellEnded(try common.ask(words, timeoutSeconds: Common.redisSeconds), format)
     }
   }
 
-  struct Logout: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Logout: Command {
+    static let manual = Manual(
       abstract: "Ends all sessions of a user, or those of all users.")
-    @OptionGroup var common: Common
-    @OptionGroup var format: JSONFlag
+    let common = Common()
+    let format = JSONFlag()
     @Argument(help: "The user.") var user: String?
     @Flag(help: "Of all users, as after a leak of cookies.") var everybody = false
 
     func validate() throws {
-      if everybody == (user != nil) { throw ValidationError("give a user or --everybody") }
+      if everybody == (user != nil) { throw UsageError("give a user or --everybody") }
     }
 
     func run() throws {
@@ -117,26 +118,25 @@ struct Sessions: ParsableCommand {
     }
   }
 
-  struct Stats: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Stats: Command {
+    static let manual = Manual(
       abstract: "How many sessions live, how long they last, who logged in.",
       discussion: "Without options: the active ones and a sample of their durations.")
-    @OptionGroup var common: Common
-    @OptionGroup var format: JSONFlag
-    @Option(help: "Logins from this day on, as 2026-01-31.") var from: String?
-    @Option(help: "Logins up to this day; the first by default.") var to: String?
+    let common = Common()
+    let format = JSONFlag()
+    @Option("DAY", help: "Logins from this day on, as 2026-01-31.") var from: String?
+    @Option("DAY", help: "Logins up to this day; the first by default.") var to: String?
     @Option(
-      help: ArgumentHelp(
-        "Users and addresses with most failed logins of this day, as 2026-01-31 (UTC).",
-        valueName: "day"))
+      "DAY",
+      help: "Users and addresses with most failed logins of this day, as 2026-01-31 (UTC).")
     var failed: String?
-    @Option(help: "Of this user.") var user: String?
+    @Option("USER", help: "Of this user.") var user: String?
 
     func validate() throws {
       if [from, failed, user].count(where: { $0 != nil }) > 1 {
-        throw ValidationError("give one of --from, --failed and --user")
+        throw UsageError("give one of --from, --failed and --user")
       }
-      if to != nil, from == nil { throw ValidationError("--to needs --from") }
+      if to != nil, from == nil { throw UsageError("--to needs --from") }
     }
 
     func run() throws {
@@ -160,24 +160,24 @@ struct Sessions: ParsableCommand {
     }
   }
 
-  struct Sweep: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Sweep: Command {
+    static let manual = Manual(
       abstract: "Finds session keys without a time to live, and gives them one.",
       discussion: "Without an option nothing is changed: it only counts.")
-    @OptionGroup var common: Common
+    let common = Common()
     // The answer is JSON anyway; the option is here because all subcommands have it.
-    @OptionGroup var format: JSONFlag
+    let format = JSONFlag()
     @Flag(help: "Give them the idle time.") var repair = false
     @Flag(help: "Delete them.") var remove = false
-    @Option(help: "Keys of this pattern instead of sessions', as drivers write them.")
+    @Option("PATTERN", help: "Keys of this pattern instead of sessions', as drivers write them.")
     var pattern: String?
-    @Option(help: "The database of these keys, where it is not that of sessions.")
+    @Option("NUMBER", help: "The database of these keys, where it is not that of sessions.")
     var database: Int?
-    @Option(help: "Keys looked at in a second.") var rate: Int?
+    @Option("COUNT", help: "Keys looked at in a second.") var rate: Int?
 
     func validate() throws {
-      if repair, remove { throw ValidationError("give --repair or --remove, not both") }
-      if database != nil, pattern == nil { throw ValidationError("--database needs --pattern") }
+      if repair, remove { throw UsageError("give --repair or --remove, not both") }
+      if database != nil, pattern == nil { throw UsageError("--database needs --pattern") }
     }
 
     func run() throws {
@@ -190,22 +190,22 @@ struct Sessions: ParsableCommand {
     }
   }
 
-  struct Upgrade: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Upgrade: Command {
+    static let manual = Manual(
       abstract: "Gives the keys that earlier versions have written their present names.",
       discussion: """
         Run it after the last host is upgraded: an earlier daemon finds no session afterwards, and its \
         logouts end none. Run it again where it was cut short. Nobody is logged out, but for users whose \
         names stand in braces.
         """)
-    @OptionGroup var common: Common
-    @OptionGroup var format: JSONFlag
+    let common = Common()
+    let format = JSONFlag()
     @Flag(help: "No earlier daemon runs any more, on any host.") var yes = false
-    @Option(help: "Keys looked at in a second.") var rate: Int?
+    @Option("COUNT", help: "Keys looked at in a second.") var rate: Int?
 
     func validate() throws {
       guard !yes else { return }
-      throw ValidationError("this cannot be undone: give --yes once every host runs this version")
+      throw UsageError("this cannot be undone: give --yes once every host runs this version")
     }
 
     func run() throws {
@@ -216,16 +216,16 @@ struct Sessions: ParsableCommand {
     }
   }
 
-  struct Rekey: ParsableCommand {
-    static let configuration = CommandConfiguration(
+  struct Rekey: Command {
+    static let manual = Manual(
       abstract: "Writes sessions' data anew that the present encryption key has not written.",
       discussion: """
         After it no session needs a former key of sessions.encryptionKeyFiles any more; keep that key \
         while any data are unreadable. Exit status 1 where some are.
         """)
-    @OptionGroup var common: Common
-    @OptionGroup var format: JSONFlag
-    @Option(help: "Keys looked at in a second.") var rate: Int?
+    let common = Common()
+    let format = JSONFlag()
+    @Option("COUNT", help: "Keys looked at in a second.") var rate: Int?
 
     private static let walksMax = 5
 

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import RESP
 import Wording
 
-struct Status: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Status: Command {
+  static let manual = Manual(
     abstract: "One screen: the master and how it is known, who waits, the last failovers.",
     discussion: """
       Exit status 0 where a verified master is used, 1 where requests wait or fail, where nobody could replace the \
@@ -14,8 +13,8 @@ struct Status: ParsableCommand {
         holdfast status --json | jq .master
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
   @Flag(help: "One line, for prompts and messages of the day.")
   var brief = false

@@ -1,29 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import Glibc
 import RESP
 import Wording
 
-struct Top: ParsableCommand {
-  static let configuration = CommandConfiguration(
+struct Top: Command {
+  static let manual = Manual(
     abstract: "Live: requests by class and command, latencies, processes, waits.",
     discussion: """
       Latencies are from when a request is handed on to its reply, Redis included, of the last ten to \
       twenty seconds, in microseconds. In a terminal it ends with q.
       """)
 
-  @OptionGroup var common: Common
-  @OptionGroup var format: JSONFlag
+  let common = Common()
+  let format = JSONFlag()
 
   @Flag(help: "Show one screen and end.")
   var once = false
 
-  @Option(help: "Seconds between two looks.")
+  @Option("SECONDS", help: "Seconds between two looks.")
   var interval = 1.0
 
   func validate() throws {
     guard (0.1...3600).contains(interval) else {
-      throw ValidationError("--interval must be from 0.1 to 3600 seconds")
+      throw UsageError("--interval must be from 0.1 to 3600 seconds")
     }
   }
 

@@ -254,7 +254,7 @@ def terminal(_, check):
     check("failovers draws a timeline", "●" in text and "requests go to the new master" in text, text)
     for command in ("", "status", "top", "events", "failovers", "sessions", "doctor", "drill", "config"):
         code, text = holdfast(*command.split(), "--help")
-        check(f"holdfast {command} --help teaches", code == 0 and "OVERVIEW" in text, text)
+        check(f"holdfast {command} --help teaches", code == 0 and f"Usage: holdfast {command}" in text, text)
 
 
 STEPS = (access, reload, keep_alive, watchdog, metrics, doctor, silent_journal, drill, terminal)
