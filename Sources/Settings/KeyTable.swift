@@ -317,6 +317,10 @@ extension KeyTable {
       "outputBytesTotal", \.outputBytesMax, .bytes(kibibyte...64 * gibibyte), unit: "bytes",
       "replies that all clients together have not read"),
     Field(
+      "largeReadBytesPerSecond", \.largeReadBytesPerSecond, .bytes(0...64 * gibibyte),
+      unit: "bytes", "what a repeated read of 16 MiB or more gets in a second; 0: any amount",
+      isAdvanced: true),
+    Field(
       "idleClientSeconds", \.idleClientMilliseconds, .secondsKeptInMilliseconds(0...2_592_000),
       unit: "seconds",
       "when an idle client is disconnected; 0: never", isAdvanced: true),

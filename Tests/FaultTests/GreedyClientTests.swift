@@ -68,7 +68,11 @@ struct GreedyClientTests {
 
   private static func summary(_ latencies: [Double]) -> String {
     guard let longest = latencies.last else { return "for an unknown time" }
-    return "\(Int(latencies[latencies.count * 99 / 100])) ms at p99, \(Int(longest)) at most"
+    // A client that waits asks nothing: a percentile of its requests hides how long stalls last.
+    let stalled = latencies.reduce(0) { $0 + max(0, $1 - 20) }
+    let all = latencies.reduce(0) { $0 + $1 + 2 }
+    return "\(Int(latencies[latencies.count * 99 / 100])) ms at p99, \(Int(longest)) at most, "
+      + "above 20 ms in \(Int((stalled * 100 / all).rounded())) % of the time"
   }
 
   /// How long an honest client waits for each of its replies, in milliseconds, the shortest first.

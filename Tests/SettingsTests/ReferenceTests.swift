@@ -171,7 +171,7 @@ struct ReferenceTests {
     "limits.requestBytes": "7MiB", "limits.requestArguments": "7", "limits.inFlightPerClient": "7",
     "limits.inFlightBytesPerClient": "7MiB", "limits.inFlightTotal": "7",
     "limits.inFlightBytesTotal": "7GiB", "limits.outputBytesPerClient": "7MiB",
-    "limits.outputBytesTotal": "7GiB",
+    "limits.outputBytesTotal": "7GiB", "limits.largeReadBytesPerSecond": "7MiB",
     "limits.idleClientSeconds": "7", "commands.open": "[KEYS, CONFIG|SET]",
     "listen.passwordFile": "/p", "tcp.address": "127.0.0.1:6390", "tcp.passwordFile": "/p",
     "tcp.tls": "true", "tcp.certificateFile": "/c", "tcp.keyFile": "/k",

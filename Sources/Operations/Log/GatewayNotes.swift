@@ -67,6 +67,10 @@ extension JournalEvent {
         .clientRefused,
         "a client (pid \(pid)) was refused or cut off by \(limit)",
         fields: [("HOLDFAST_LIMIT", limit), ("HOLDFAST_CLIENT_PID", "\(pid)")])
+    case .clientSlowed(let limit, let pid):
+      self.init(
+        .clientRefused, "a client (pid \(pid)) is slowed down by \(limit)",
+        fields: [("HOLDFAST_LIMIT", limit), ("HOLDFAST_CLIENT_PID", "\(pid)")])
     case .passwordRefused(let entrance, let pid, let total):
       let place =
         switch entrance {

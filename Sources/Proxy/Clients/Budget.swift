@@ -20,6 +20,8 @@ struct Budget {
 
   /// The places for clients.
   var places = Admission()
+  /// The share of Redis' time for very large replies.
+  var largeReads = LargeReads()
   /// Clients that have begun a large request and not ended it.
   private var unfinished: [ClientID] = []
 

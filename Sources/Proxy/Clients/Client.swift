@@ -25,7 +25,7 @@ public final class Client {
     case reply
     /// The confirmations of its subscription commands must have arrived.
     case marker
-    /// Redis could not execute its command now: it is taken again a little later.
+    /// Its command cannot be executed now: it is taken again a little later.
     case retry
     /// The master is being asked, once for all clients that want the answer (``MasterAnswers``).
     case answer

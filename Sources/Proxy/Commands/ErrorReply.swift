@@ -41,6 +41,10 @@ enum ErrorReply {
   static let overloaded =
     "\(ErrorWord.overloaded) too many commands are waiting for the master; nothing was executed, try again later"
 
+  static let largeRead =
+    "\(ErrorWord.overloaded) this read has a very large reply and is asked for too often (limits.largeReadBytesPerSecond); "
+    + "nothing was executed, ask for less at a time"
+
   static let unfinishedTooLarge =
     "\(ErrorWord.overloaded) unfinished requests take all the room that there is (limits.inFlightBytesTotal), and this one takes most; "
     + "nothing of it was executed"

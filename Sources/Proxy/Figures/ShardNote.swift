@@ -9,6 +9,8 @@ public enum ShardNote: Sendable, Equatable {
   case everybodyLoggedOut(uid: UInt32, pid: Int32)
   /// A client was refused or cut off by a limit; told at most once in ten seconds for each limit.
   case clientRefused(limit: String, pid: Int32)
+  /// A client's command waits because of a limit; told as rarely.
+  case clientSlowed(limit: String, pid: Int32)
   /// A client gave a wrong password; told at most once in ten seconds for each entrance. `total`:
   /// wrong passwords in this shard so far.
   case passwordRefused(entrance: Entrance, pid: Int32, total: UInt64)

@@ -63,6 +63,9 @@ public struct ProxyConfiguration: Sendable {
   /// Bytes of replies that all clients have not read, unfinished replies included; above this limit
   /// the client with the most unread bytes is cut off.
   public var outputBytesMax = 128 << 20
+  /// Bytes a second that one read gets, where it is repeated and its replies are very large; 0: any
+  /// amount.
+  public var largeReadBytesPerSecond = 32 << 20
   /// How long a client may be idle before it is closed; 0: for ever.
   public var idleClientMilliseconds: Int64 = 0
   /// Commands that the settings open, in upper case; otherwise they are refused, or answered by the
@@ -118,6 +121,9 @@ public struct ProxyConfiguration: Sendable {
     let request = requestBytesMax + 8 * requestLimits.elementsMax + 1 << 20
     configuration.inFlightBytesMax = max(part(inFlightBytesMax), request / 3 * 4)
     configuration.outputBytesMax = max(part(outputBytesMax), outputBytesPerClientMax)
+    if largeReadBytesPerSecond > 0 {
+      configuration.largeReadBytesPerSecond = part(largeReadBytesPerSecond)
+    }
     for index in access?.rules.indices ?? 0..<0 {
       configuration.access?.rules[index].connectionsMax = access?.rules[index].connectionsMax.map(
         part)

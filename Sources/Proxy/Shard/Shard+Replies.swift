@@ -289,6 +289,7 @@ extension Shard {
   /// Gives up a reply that is too large for its client, before all of it has come.
   func limitReply(_ link: Link) {
     let size = max(link.input.count, link.scanner.bytesNeeded)
+    if size >= LargeReads.replyBytesMin, !link.isDiscarding { noteLargeRead(link, size) }
     var isTooLarge = size > configuration.outputBytesPerClientMax
     if !isTooLarge, !link.isDiscarding, budget.isOutputOver(configuration) {
       isTooLarge = !cutLargestOutput(atLeast: size)
@@ -300,6 +301,17 @@ extension Shard {
     guard link.isDiscarding else { return }
     link.input.releaseFirst(link.scanner.discard(of: link.input.count))
     if link.input.isEmpty { link.input = [] }
+  }
+
+  /// Notes the command whose large reply is arriving, again as the reply grows.
+  private func noteLargeRead(_ link: Link, _ size: Int) {
+    guard case .shared(let group) = link.purpose, let entry = link.queue.entries.first,
+      entry.kind == .client, entry.byteCount <= LargeReads.commandBytesMax,
+      let command = reader.first(of: link)
+    else { return }
+    budget.largeReads.note(
+      command, database: group.database, replyBytes: size,
+      bytesPerSecond: configuration.largeReadBytesPerSecond, at: now)
   }
 
   private func refuseByLimit(_ link: Link, _ size: Int) {

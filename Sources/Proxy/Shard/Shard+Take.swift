@@ -170,6 +170,8 @@ extension Shard {
       if facts.isWrite {
         if isFenced { return awaitFence(client) }
         noteWrite(client)
+      } else if !budget.largeReads.isEmpty, let taken = paceLargeRead(client, frame) {
+        return taken
       }
       if let kind = configuration.driverLocks?.kind(of: table[index].name, arguments) {
         return withRepairs(index, arguments, frame) { forwardDriver(client, $0, kind) }

@@ -49,6 +49,23 @@ extension Shard {
     return .wait(.lease)
   }
 
+  /// Lets a read wait whose last reply was very large. Nil: the read may be sent.
+  func paceLargeRead(_ client: Client, _ frame: UnsafeRawBufferPointer) -> Taken? {
+    // A read must not use its turn up while something else holds it back.
+    guard view.isServing, hasRoom(client, frame.count),
+      !budget.largeReads.admit(frame, database: client.database, at: now)
+    else { return nil }
+    guard !client.isFailingFast else {
+      meter.overloaded()
+      reply(client) { $0.writeError(ErrorReply.largeRead) }
+      return .done
+    }
+    let limit = "limits.largeReadBytesPerSecond"
+    note(.clientSlowed(limit: limit, pid: client.peer?.pid ?? 0), about: limit)
+    client.retryMilliseconds = now + 50
+    return .wait(.retry)
+  }
+
   func isShareLeased(_ client: Client) -> Bool {
     links.greediestProcess(of: configuration.leasesMax).map { $0 == client.peer?.processKey }
       ?? false

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import RESP
+import Testing
+
+@testable import Proxy
+
+/// A read with a very large reply keeps Redis from everybody: it is not repeated without a pause.
+@Suite struct LargeReadTests {
+  private static let large = String(repeating: "x", count: LargeReads.replyBytesMin)
+
+  private let master = FakeMaster()
+
+  private var readCount: Int { master.store.executed.count { $0 == "GET big" } }
+
+  /// A rig that has seen one large reply. The reply is too large for a client, which spares copies.
+  private func rig(_ change: (inout ProxyConfiguration) -> Void = { _ in }) -> Rig {
+    master.store.values[0] = ["big": Self.large]
+    let rig = Rig.serving(master) {
+      $0.outputBytesPerClientMax = 1 << 20
+      change(&$0)
+    }
+    rig.push(rig.connect(), "GET big")
+    deliverInPieces(rig)
+    return rig
+  }
+
+  /// As a socket gives a large reply.
+  private func deliverInPieces(_ rig: Rig) {
+    rig.endTurn()
+    for (id, connection) in rig.sortedConnections {
+      connection.run()
+      if !connection.outbox.isEmpty { rig.deliver(id, connection, limit: 100_000) }
+    }
+    rig.pump()
+  }
+
+  private func tick(_ rig: Rig, after milliseconds: Int64) {
+    rig.now += milliseconds
+    rig.shard.tick(nowMilliseconds: rig.now)
+    deliverInPieces(rig)
+  }
+
+  @Test func theSameReadTakesTurnsAndOthersGoOn() {
+    let rig = rig()
+    let readers = [rig.connect(), rig.connect()]
+    for reader in readers { #expect(rig.send(reader, "GET big", "GET a") == []) }
+    #expect(rig.send(rig.connect(), "GET a", "SELECT 1", "GET big") == ["nil", "+OK", "nil"])
+    let before = readCount
+    tick(rig, after: 450)
+    #expect(readCount == before)
+    tick(rig, after: 100)
+    #expect(readCount == before + 1)
+    tick(rig, after: 550)
+    #expect(readCount == before + 2)
+    for reader in readers { #expect(reader.replies().map { $0.prefix(7) } == ["-TOOBIG", "nil"]) }
+    #expect(rig.shardNotes.contains(.clientSlowed(limit: "limits.largeReadBytesPerSecond", pid: 0)))
+    rig.expectNothingHeld()
+  }
+
+  @Test func aReadWhoseTurnComesTooLateIsRefused() {
+    let rig = rig { $0.waitMilliseconds = 200 }
+    let reader = rig.connect()
+    rig.send(reader, "GET big", "GET a")
+    rig.advance(220)
+    #expect(reader.replies() == ["-" + ErrorReply.largeRead, "nil"])
+    #expect(readCount == 1)
+    rig.expectNothingHeld()
+  }
+
+  @Test func aReadWhoseReplyHasShrunkIsFreeAgain() {
+    let rig = rig()
+    let reader = rig.connect()
+    #expect(rig.send(reader, "SET big small", "GET big") == ["+OK"])
+    rig.advance(1_600)
+    #expect(rig.send(reader, "GET big", "GET big") == ["small", "small", "small"])
+    #expect(rig.shard.budget.largeReads.isEmpty)
+  }
+
+  @Test func theSettingSwitchesItOff() {
+    let rig = rig { $0.largeReadBytesPerSecond = 0 }
+    rig.send(rig.connect(), "GET big")
+    #expect(readCount == 2)
+  }
+
+  @Test func fewReadsAreRememberedAndNoneForLong() {
+    var reads = LargeReads()
+    for key in UInt8(0)..<17 {
+      reads.note([key], database: 0, replyBytes: 1 << 40, bytesPerSecond: 1, at: 0)
+    }
+    func admit(_ key: UInt8, at now: Int64) -> Bool {
+      [key].withUnsafeBytes { reads.admit($0, database: 0, at: now) }
+    }
+    #expect(admit(0, at: 0) && !admit(1, at: 4_999) && admit(1, at: 5_000))
+    #expect(admit(99, at: 65_000) && reads.isEmpty)
+  }
+}
