@@ -425,9 +425,9 @@ advanced:
     # [bytes; default 64MiB] Replies that one client has not read; beyond it the client is cut off.
     #outputBytesPerClient: 64MiB
 
-    # [bytes; default 32MiB] What one read gets in a second where it is repeated, by whichever clients, and its replies
-    # have 16 MiB or more. Redis serves nobody else while it builds such a reply. The read waits for its turn, and answers
-    # OVERLOADED after failover.waitMilliseconds. 0: any amount.
+    # [bytes; default 32MiB] What one read gets in a second where clients of a shard repeat it, and its replies have
+    # 16 MiB or more. Redis serves nobody else while it builds such a reply. The pause between two is 5 s at most. A
+    # connection that has waited for 6 s gets OVERLOADED for such reads. 0: any amount.
     #largeReadBytesPerSecond: 32MiB
 
     # [seconds; default 0: never] After how long without traffic a client is disconnected. Pools of apps keep idle

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import ProxyTestKit
 import RESP
 import Testing
@@ -68,11 +69,68 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// Drivers of Node and Java send all that an app asks over one connection.
+  @Test func aConnectionThatAsksTooOftenIsNotHeldUpForEver() {
+    let rig = rig { $0.waitMilliseconds = 1_000 }
+    let reader = rig.connect()
+    rig.push(reader, Rig.bytes(Array(repeating: "GET big", count: 20) + ["GET a"]))
+    for _ in 0..<2 { tick(rig, after: 550) }
+    let words = reader.replies().map { $0.prefix(7) }
+    #expect(words == ["-TOOBIG", "-TOOBIG"] + Array(repeating: "-OVERLO", count: 18) + ["nil"])
+    #expect(rig.send(reader, "GET big") == [], "its next read may wait again")
+  }
+
+  @Test func othersWaitHoweverLongRedisTakesForTheReply() {
+    let rig = rig()
+    master.isHoldingReplies = true
+    for _ in 0..<3 { rig.send(rig.connect(), "GET big") }
+    rig.advance(1_800)
+    #expect(readCount == 2)
+  }
+
+  @Test func theWaitForATurnIsNoWaitForAMaster() {
+    let rig = rig { $0.waitMilliseconds = 1_000 }
+    let reader = rig.connect()
+    rig.send(reader, "GET big")
+    rig.advance(400)
+    rig.announce(.waiting(reason: "it is gone"))
+    rig.advance(900)
+    #expect(reader.replies() == [])
+    rig.advance(200)
+    #expect(reader.replies().map { $0.prefix(9) } == ["-NOMASTER"])
+  }
+
+  @Test func aDaemonThatStopsAnswersWhoWaits() {
+    let rig = rig()
+    let reader = rig.connect()
+    rig.send(reader, "GET big")
+    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.advance(300)
+    #expect(reader.replies() == ["-" + ErrorReply.largeRead])
+  }
+
+  /// The reply is given up after its first part, long before its size is known.
+  @Test func aReplyOfManyPartsCountsWhole() {
+    let rig = Rig.serving(master) { $0.outputBytesPerClientMax = 1 << 20 }
+    let part = Array("$\(1 << 20)\r\n".utf8) + [UInt8](repeating: 120, count: 1 << 20) + [13, 10]
+    master.fault = { command, _ in
+      command.hasPrefix("LRANGE") ? .bytes(Array("*20\r\n".utf8), isLast: false) : nil
+    }
+    let reader = rig.connect()
+    rig.send(reader, "LRANGE big 0 -1")
+    for _ in 0..<20 {
+      rig.shared(master)?.outbox = part
+      rig.pump()
+    }
+    #expect(rig.send(reader, "LRANGE big 0 -1").map { $0.prefix(7) } == ["-TOOBIG"])
+    #expect(rig.shard.waiting.count(.pace) == 1)
+  }
+
   @Test func aReadWhoseReplyHasShrunkIsFreeAgain() {
     let rig = rig()
     let reader = rig.connect()
     #expect(rig.send(reader, "SET big small", "GET big") == ["+OK"])
-    rig.advance(1_600)
+    rig.advance(520)
     #expect(rig.send(reader, "GET big", "GET big") == ["small", "small", "small"])
     #expect(rig.shard.budget.largeReads.isEmpty)
   }
@@ -89,7 +147,9 @@ import Testing
       reads.note([key], database: 0, replyBytes: 1 << 40, bytesPerSecond: 1, at: 0)
     }
     func admit(_ key: UInt8, at now: Int64) -> Bool {
-      [key].withUnsafeBytes { reads.admit($0, database: 0, at: now) }
+      [key].withUnsafeBytes {
+        reads.admit($0, database: 0, as: .init(client: .nobody, position: 0), at: now) { _ in true }
+      }
     }
     #expect(admit(0, at: 0) && !admit(1, at: 4_999) && admit(1, at: 5_000))
     #expect(admit(99, at: 65_000) && reads.isEmpty)

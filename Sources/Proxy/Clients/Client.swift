@@ -25,8 +25,10 @@ public final class Client {
     case reply
     /// The confirmations of its subscription commands must have arrived.
     case marker
-    /// Its command cannot be executed now: it is taken again a little later.
+    /// Redis could not execute its command now: it is taken again a little later.
     case retry
+    /// Its next command is a read with a very large reply, and waits for its turn (``LargeReads``).
+    case pace
     /// The master is being asked, once for all clients that want the answer (``MasterAnswers``).
     case answer
     /// The password that it gave is not answered yet.
@@ -78,6 +80,8 @@ public final class Client {
   var isFailingFast = false
   /// When its command is taken again (``Block/retry``).
   var retryMilliseconds: Int64 = 0
+  /// Since when large reads hold up its input (``Block/pace``); nil once it waits no more.
+  var pacedMilliseconds: Int64?
   /// The first command that had to wait and is not answered yet, and until when it is tried.
   var deadlinePosition: UInt64 = 0
   var deadlineMilliseconds: Int64 = 0

@@ -132,7 +132,7 @@ struct Waiting {
 
   private static func isListed(_ block: Client.Block) -> Bool {
     switch block {
-    case .master, .fence, .lease, .retry, .moving, .turn: true
+    case .master, .fence, .lease, .retry, .pace, .moving, .turn: true
     case .setup, .inFlight, .deferred, .settle, .reply, .marker, .answer, .guess, .packing,
       .nextDaemon, .closing:
       false

@@ -57,6 +57,7 @@ final class Link {
   var countedInputBytes = 0
   /// The reply that is arriving is too large: its bytes are dropped.
   var isDiscarding = false
+  var discardedBytes = 0
   var isOutputQueued = false
   var isWritable = true
   /// It is leased for one command that ends a script (``Shard/interrupt(_:_:)``).
@@ -108,6 +109,7 @@ final class Link {
     greeting = []
     input = []
     isDiscarding = false
+    discardedBytes = 0
     scanner.reset()
     isWritable = true
   }

@@ -121,9 +121,6 @@ public struct ProxyConfiguration: Sendable {
     let request = requestBytesMax + 8 * requestLimits.elementsMax + 1 << 20
     configuration.inFlightBytesMax = max(part(inFlightBytesMax), request / 3 * 4)
     configuration.outputBytesMax = max(part(outputBytesMax), outputBytesPerClientMax)
-    if largeReadBytesPerSecond > 0 {
-      configuration.largeReadBytesPerSecond = part(largeReadBytesPerSecond)
-    }
     for index in access?.rules.indices ?? 0..<0 {
       configuration.access?.rules[index].connectionsMax = access?.rules[index].connectionsMax.map(
         part)

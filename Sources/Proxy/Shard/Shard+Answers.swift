@@ -149,7 +149,7 @@ extension Shard {
   func reconsider(_ client: Client) {
     switch client.block {
     case nil, .master, .fence, .lease, .setup, .reply, .marker, .retry, .answer, .guess, .moving,
-      .packing, .turn, .nextDaemon:
+      .packing, .turn, .pace, .nextDaemon:
       return
     case .closing:
       if client.order.isSettled { close(client) }

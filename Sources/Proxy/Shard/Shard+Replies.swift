@@ -289,7 +289,7 @@ extension Shard {
   /// Gives up a reply that is too large for its client, before all of it has come.
   func limitReply(_ link: Link) {
     let size = max(link.input.count, link.scanner.bytesNeeded)
-    if size >= LargeReads.replyBytesMin, !link.isDiscarding { noteLargeRead(link, size) }
+    noteLargeRead(link, link.discardedBytes + size)
     var isTooLarge = size > configuration.outputBytesPerClientMax
     if !isTooLarge, !link.isDiscarding, budget.isOutputOver(configuration) {
       isTooLarge = !cutLargestOutput(atLeast: size)
@@ -299,15 +299,20 @@ extension Shard {
       refuseByLimit(link, size)
     }
     guard link.isDiscarding else { return }
-    link.input.releaseFirst(link.scanner.discard(of: link.input.count))
+    let count = link.scanner.discard(of: link.input.count)
+    link.discardedBytes += count
+    link.input.releaseFirst(count)
     if link.input.isEmpty { link.input = [] }
   }
 
-  /// Notes the command whose large reply is arriving, again as the reply grows.
+  /// Notes the read whose reply is arriving, if the reply is very large; again as the reply grows.
   private func noteLargeRead(_ link: Link, _ size: Int) {
-    guard case .shared(let group) = link.purpose, let entry = link.queue.entries.first,
-      entry.kind == .client, entry.byteCount <= LargeReads.commandBytesMax,
-      let command = reader.first(of: link)
+    guard size >= LargeReads.replyBytesMin, case .shared(let group) = link.purpose,
+      let entry = link.queue.entries.first, entry.kind == .client,
+      // A long command would be copied for each piece of its reply.
+      entry.byteCount <= Int(entry.count) * LargeReads.commandBytesMax,
+      let command = reader.first(of: link),
+      let index = reader.withArguments(command, { table.find($0) }), !table.facts(index).isWrite
     else { return }
     budget.largeReads.note(
       command, database: group.database, replyBytes: size,
@@ -326,6 +331,7 @@ extension Shard {
   /// The end of a reply that was given up has come: its command is answered with an error.
   private func deliverTooLarge(_ link: Link) {
     link.isDiscarding = false
+    link.discardedBytes = 0
     var error: [UInt8] = []
     error.writeError(ErrorReply.replyTooLarge(bytesMax: configuration.outputBytesPerClientMax))
     var scanner = ReplyScanner(limits: configuration.replyLimits)

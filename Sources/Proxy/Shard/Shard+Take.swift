@@ -45,6 +45,7 @@ extension Shard {
     client.consumeInput(taken)
     budget.inputChanged(client)
     if taken > 0 { client.unfinishedSinceMilliseconds = nil }
+    if client.block == nil { client.pacedMilliseconds = nil }
     budget.inputLeft(client, at: now)
     pauseReading(client)
     if client.hasInputEnded { closeIfSettled(client) }

@@ -11,6 +11,7 @@ extension Shard {
     repeatDoubt()
     endWaits()
     endRetries()
+    endPacedWaits()
     endGuessWaits()
     endUnfinished()
     for client in budget.stuck(clients, configuration, at: now) {
@@ -207,6 +208,13 @@ extension Shard {
       } else {
         waiting.keep(client, .retry)
       }
+    }
+  }
+
+  /// Lets large reads ask for their turn again. The last wait that ends is looked at first.
+  private func endPacedWaits() {
+    for id in waiting.take(.pace).reversed() {
+      if let client = clients[id], client.block == .pace { waiting.end(client) }
     }
   }
 

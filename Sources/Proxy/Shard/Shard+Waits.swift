@@ -51,19 +51,24 @@ extension Shard {
 
   /// Lets a read wait whose last reply was very large. Nil: the read may be sent.
   func paceLargeRead(_ client: Client, _ frame: UnsafeRawBufferPointer) -> Taken? {
-    // A read must not use its turn up while something else holds it back.
-    guard view.isServing, hasRoom(client, frame.count),
-      !budget.largeReads.admit(frame, database: client.database, at: now)
-    else { return nil }
-    guard !client.isFailingFast else {
-      meter.overloaded()
-      reply(client) { $0.writeError(ErrorReply.largeRead) }
-      return .done
+    // Without a master the read waits like any other.
+    guard view.isServing else { return nil }
+    let turn = LargeReads.Turn(client: client.id, position: client.order.issued)
+    let isAdmitted = budget.largeReads.admit(frame, database: client.database, as: turn, at: now) {
+      turn in clients[turn.client].map { $0.order.answered <= turn.position } ?? false
     }
+    guard !isAdmitted else { return nil }
     let limit = "limits.largeReadBytesPerSecond"
     note(.clientSlowed(limit: limit, pid: client.peer?.pid ?? 0), about: limit)
-    client.retryMilliseconds = now + 50
-    return .wait(.retry)
+    let since = client.pacedMilliseconds ?? now
+    client.pacedMilliseconds = since
+    let patience = min(LargeReads.patienceMilliseconds, configuration.waitMilliseconds)
+    if now - since < patience, !client.isFailingFast, !waiting.isDrainLate(at: now) {
+      return .wait(.pace)
+    }
+    meter.overloaded()
+    reply(client) { $0.writeError(ErrorReply.largeRead) }
+    return .done
   }
 
   func isShareLeased(_ client: Client) -> Bool {
@@ -90,7 +95,7 @@ extension Shard {
       makeLinks()
       notePool()
     case .setup, .inFlight, .deferred, .settle, .reply, .marker, .guess, .moving, .packing, .turn,
-      .nextDaemon, .closing:
+      .pace, .nextDaemon, .closing:
       break
     }
   }
