@@ -284,6 +284,8 @@ extension Doctor {
     let advised = downAfterMilliseconds(isHastened: facts.isHastened)
     let set =
       "SENTINEL SET \(facts.masterName ?? "") down-after-milliseconds \(advised), on every sentinel"
+      + (value < advised && advised + 3000 > facts.waitMilliseconds
+        ? ", and raise failover.waitMilliseconds to \(advised + 3000)" : "")
     if value + 3000 > facts.waitMilliseconds {
       return [
         Finding(
