@@ -113,6 +113,7 @@ struct StatusScreen {
     }
     if isServing, let fence = Self.fence(status) {
       text += drawing.paint("  FENCED      \(fence)", .warning) + "\n"
+      text += "  writes      \(patience(status))\n"
     }
     if status.isTrue("maintenance") {
       text += drawing.paint(
@@ -167,7 +168,9 @@ struct StatusScreen {
 
   /// How long requests have waited, and when the first of them fails.
   func patience(_ status: Fields) -> String {
-    guard status.text("state") == "waiting" else { return "fail at once with NOMASTER" }
+    guard status.text("state") == "waiting" || Self.isServing(status) else {
+      return "fail at once with NOMASTER"
+    }
     let limit = status.duration("wait-limit-ms")
     let failed = Self.underway(status)?.number("nomaster") ?? 0
     let past = failed > 0 ? "; \(failed) \(failed == 1 ? "has" : "have") failed" : ""

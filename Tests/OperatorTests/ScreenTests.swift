@@ -142,6 +142,14 @@ struct ScreenTests {
     #expect(StatusScreen().text(status).contains("FENCED      writes wait since 1.5 s: a leader"))
   }
 
+  @Test func underAFenceStatusSaysWhenWritesBeginToFail() {
+    let status = Self.status([
+      ("fence", .text("a leader")), ("waiting", .integer(4)), ("oldest-wait-ms", .integer(2000)),
+      ("fails-in-ms", .integer(13_000)),
+    ])
+    #expect(StatusScreen().text(status).contains("the next fails with NOMASTER in 13"))
+  }
+
   @Test func statusShowsWhatDoesNotWorkAsItWasSet() {
     let troubles = RESPValue.array([
       .text("metrics.listen: the port is taken\u{1B}[2J"), .text("b"),
