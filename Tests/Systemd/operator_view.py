@@ -252,9 +252,15 @@ def terminal(_, check):
     check("top shows classes and commands", all(word in text for word in ("p99.9", "SET", "write")), text)
     text = screen("failovers", "1")
     check("failovers draws a timeline", "●" in text and "requests go to the new master" in text, text)
-    for command in ("", "status", "top", "events", "failovers", "sessions", "doctor", "drill", "config"):
-        code, text = holdfast(*command.split(), "--help")
-        check(f"holdfast {command} --help teaches", code == 0 and f"Usage: holdfast {command}" in text, text)
+    # Every command, as the installed program names them to shells.
+    paths = [[]]
+    for path in paths:
+        command = " ".join(["holdfast", *path])
+        code, text = holdfast(*path, "--help")
+        check(f"{command} --help teaches", code == 0 and f"Usage: {command}" in text, text)
+        offers = [line.split("\t")[0] for line in holdfast("--complete", *path)[1].splitlines()]
+        paths += [[*path, word] for word in offers if not word.startswith("-")]
+    check("shells are told of commands below commands", ["sessions", "list"] in paths, paths)
 
 
 STEPS = (access, reload, keep_alive, watchdog, metrics, doctor, silent_journal, drill, terminal)

@@ -59,7 +59,9 @@ struct Argp {
   }
 
   private func options(_ keep: (String) -> UnsafeMutablePointer<CChar>?) -> [argp_option] {
-    entries.enumerated().map { index, entry in
+    // Not `argp_option()`: in an array literal, optimized Swift 6.3 leaves its last field unset.
+    let end = argp_option(name: nil, key: 0, arg: nil, flags: 0, doc: nil, group: 0)
+    return entries.enumerated().map { index, entry in
       switch entry {
       case .title(let title):
         argp_option(name: nil, key: 0, arg: nil, flags: 0, doc: keep("\(title):"), group: 0)
@@ -72,7 +74,7 @@ struct Argp {
           name: keep(name), key: Self.firstKey + Int32(index), arg: valueName.flatMap(keep),
           flags: 0, doc: keep(help), group: 0)
       }
-    } + [argp_option()]
+    } + [end]
   }
 
   /// What argp calls for each option and argument, and for steps of its own.
