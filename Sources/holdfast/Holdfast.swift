@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 import RESP
-import Wording
 
 /// The operator's command line: asks the daemon on its socket, and draws what it says.
 @main
@@ -18,7 +17,7 @@ struct Holdfast: Command {
       holdfast-admin.
 
       The daemon's socket is \(Common.defaultSocket), or what --socket or the variable \
-      HOLDFAST_SOCKET says.
+      HOLDFAST_SOCKET says. `holdfast COMMAND --help` explains a command, --version prints the version.
 
       Exit status: 0 all is well, 1 it is not, 2 the daemon cannot be asked (or, from `doctor`, a \
       critical finding), 64 wrong usage.
@@ -38,22 +37,14 @@ struct Holdfast: Command {
         ]),
     ])
 
-  @Flag(help: "Print the version.") var version = false
-
-  func run() throws {
-    guard version else { throw UsageError.noCommand }
-    put("holdfast \(Self.version)\n")
-  }
-
   static func main() {
     let words = Array(CommandLine.arguments.dropFirst())
     // The scripts of `systemd/completions` ask what may follow the other words.
     guard words.first != "--complete" else {
-      let offers = Invocation(reordered(Array(words.dropFirst()))).offers
+      let offers = Invocation(Array(words.dropFirst())).offers
       return put(offers.map { "\($0.word)\t\($0.help)\n" }.joined())
     }
-    let invocation = Invocation(
-      words.first == "help" ? words.dropFirst() + ["--help"] : reordered(words))
+    let invocation = Invocation(words)
     do {
       try invocation.parse().run()
     } catch let error as UsageError {
@@ -62,19 +53,13 @@ struct Holdfast: Command {
       exit((error as? ExitCode ?? fail("\(error)", 1)).status)
     }
   }
+}
 
-  /// Moves the options that name the daemon behind the command: other tools take them before it.
-  static func reordered(_ words: [String]) -> [String] {
-    var rest = words[...]
-    var options: [String] = []
-    while let first = rest.first, first.hasPrefix("--socket") || first.hasPrefix("--password-file")
-    {
-      let count = first.contains("=") ? 1 : 2
-      options += rest.prefix(count)
-      rest = rest.dropFirst(count)
-    }
-    return rest.isEmpty ? words : rest + options
-  }
+/// What `--version` asks for, wherever it stands.
+struct Version: Command {
+  static let manual = Manual(abstract: "Prints the version.")
+
+  func run() { put("holdfast \(Holdfast.version)\n") }
 }
 
 /// The options of every subcommand.

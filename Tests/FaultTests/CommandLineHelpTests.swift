@@ -7,7 +7,8 @@ import Testing
 @Suite struct CommandLineHelpTests {
   @Test(
     arguments: [
-      ("", 0, "Sessions:"), ("--version", 0, "holdfast 0."), ("help top", 0, "--interval=SECONDS"),
+      ("", 0, "Sessions:"), ("--socket /s --version", 0, "holdfast 0."),
+      ("help top", 0, "--interval=SECONDS"),
       ("sessions", 0, "logout"), ("sessions list -h", 0, "holdfast sessions list [OPTION...] USER"),
       ("events --count", 64, "'--count' requires an argument"), ("status -x", 64, "invalid option"),
       ("status --json=1", 64, "doesn't allow an argument"), ("statsu", 64, "did you mean"),

@@ -58,14 +58,6 @@ struct ScreenTests {
     #expect(StatusScreen().text(status).contains(words))
   }
 
-  @Test(arguments: [
-    (["--socket", "/s", "status", "--brief"], ["status", "--brief", "--socket", "/s"]),
-    (["--socket=/s", "ping"], ["ping", "--socket=/s"]), (["--socket", "/s"], ["--socket", "/s"]),
-    (["status"], ["status"]), ([], []),
-  ]) func theDaemonMayBeNamedFirst(words: [String], expected: [String]) {
-    #expect(Holdfast.reordered(words) == expected)
-  }
-
   /// What an operator needs first in an outage: since when, what is waited for, and when requests
   /// begin to fail.
   @Test func statusSaysSinceWhenAndUntilWhen() {

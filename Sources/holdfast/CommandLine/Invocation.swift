@@ -4,14 +4,26 @@ import Wording
 /// A command line: the command that its first words name, and the words that are left for it.
 struct Invocation {
   private var path: [any Command.Type] = [Holdfast.self]
-  private var rest: [String]
+  private var rest: [String] = []
+  /// A word that stands where a command's name belongs, and is none.
+  private var stray: String?
 
+  /// Options may stand before the command's name, as in an alias that names the socket.
   init(_ words: [String]) {
-    rest = words
-    while let below = type.subcommands.first(where: { $0.name == rest.first }) {
-      path.append(below)
-      rest.removeFirst()
+    var words = words[...]
+    while !type.subcommands.isEmpty, stray == nil, let word = words.popFirst() {
+      if let below = type.subcommands.first(where: { $0.name == word }) {
+        path.append(below)
+      } else if word.hasPrefix("-") {
+        rest.append(word)
+        if Common().parameters.takesValue(word), let value = words.popFirst() { rest.append(value) }
+      } else if word == "help" {
+        rest.append("--help")
+      } else {
+        stray = word
+      }
     }
+    rest += words
   }
 
   private var type: any Command.Type { path[path.count - 1] }
@@ -28,28 +40,33 @@ struct Invocation {
 
   /// The command, with what the words give it. Ends the program where they ask for help.
   func parse() throws -> any Command {
+    if let stray { throw unknown("command", stray, among: type.subcommands.map { $0.name }) }
     let command = type.init()
     let parameters = command.parameters
+    // A command that gathers others has no options but those that ask for something else.
+    let isGathering = !type.subcommands.isEmpty
+    if !isGathering { try checkOptions(parameters) }
     let options = rest.prefix { $0 != "--" }
-    let isHelpDue =
-      options.contains("-h") || options.contains("--help")
-      || rest.isEmpty && !type.subcommands.isEmpty
-    // The help of the command above would hide a misspelt name.
-    if let word = rest.first, !word.hasPrefix("-"), !type.subcommands.isEmpty {
-      throw unknown("command", word, among: type.subcommands.map { $0.name })
-    }
-    if !isHelpDue { try refuseUnknown(options) }
-    try Self.fill(parameters, with: argp(parameters).parse(isHelpDue ? ["--help"] : rest))
+    if options.contains("--version") { return Version() }
+    let isHelpDue = options.contains { ["-h", "-?", "--help"].contains($0) }
+    let words = isHelpDue || isGathering && rest.isEmpty ? ["--help"] : rest
+    if isGathering, words != ["--help"], words != ["--usage"] { throw UsageError.noCommand }
+    try Self.fill(parameters, with: argp(parameters).parse(words))
     try command.validate()
     return command
   }
 
-  /// argp would take the beginning of an option for all of it: `--e` must not log everybody out.
-  private func refuseUnknown(_ words: ArraySlice<String>) throws {
-    let known = offers.map(\.word).filter { $0.hasPrefix("--") } + ["--usage"]
-    for word in words where word.hasPrefix("--") {
+  /// Refuses what argp would guess at. It takes the beginning of an option for all of it, and `--e`
+  /// must not log everybody out. It takes any next word for a value, also another option.
+  private func checkOptions(_ parameters: [NamedParameter]) throws {
+    let known = offers.map(\.word) + ["--usage", "--version"]
+    for (word, next) in zip(rest.prefix { $0 != "--" }, rest.dropFirst() + [""])
+    where word.hasPrefix("--") {
       let option = String(word.prefix { $0 != "=" })
-      if !known.contains(option) { throw unknown("option", option, among: known) }
+      guard known.contains(option) else { throw unknown("option", option, among: known) }
+      if parameters.takesValue(word), next.hasPrefix("-") {
+        throw UsageError("\(word) needs a value; write one that begins with - as \(word)=VALUE")
+      }
     }
   }
 
@@ -81,7 +98,7 @@ struct Invocation {
     var words: [Argp.Entry] = manual.groups.flatMap { group in
       [.title(group.title)] + group.commands.map { .word($0.name, help: $0.manual.abstract) }
     }
-    var options: [Argp.Entry] = manual.groups.isEmpty ? [.title("Options")] : []
+    var options: [Argp.Entry] = []
     for (name, parameter) in parameters {
       switch parameter.form {
       case .flag: options.append(.option(name, valueName: nil, help: parameter.help))
@@ -93,10 +110,18 @@ struct Invocation {
     }
     return Argp(
       name: name, usage: usage.joined(separator: " "), abstract: manual.abstract,
-      discussion: manual.discussion, entries: words + options)
+      discussion: manual.discussion,
+      entries: words + (options.isEmpty ? [] : [.title("Options")] + options))
   }
 }
 
 extension ParameterForm {
   fileprivate var isArgument: Bool { if case .argument = self { true } else { false } }
+}
+
+extension [NamedParameter] {
+  /// Whether a word is an option whose value is the next word.
+  fileprivate func takesValue(_ word: String) -> Bool {
+    contains { "--\($0.name)" == word && $0.parameter.form != .flag }
+  }
 }
