@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 import RESP
+import Wording
 
 /// How a text stands out.
 enum Tone: String {
@@ -39,6 +40,22 @@ struct Drawing {
       }
       let line = indent + cells.joined(separator: "  ")
       return paint(line, index == 0 ? .dim : nil) + "\n"
+    }.joined()
+  }
+
+  /// Names and their values, one a line; what a value holds is indented below its name.
+  static func outline(_ value: RESPValue, indent: String = "") -> String {
+    func line(_ value: RESPValue) -> String {
+      value.elements?.map(line).joined(separator: " ") ?? clean(value.text ?? value.json(nil))
+    }
+    guard case .map(let pairs) = value else {
+      return (value.elements ?? [value]).map { "\(indent)\(line($0))\n" }.joined()
+    }
+    return pairs.map { pair in
+      let name = "\(indent)\(line(pair.key)):"
+      guard let elements = pair.value.elements else { return "\(name) \(line(pair.value))\n" }
+      return elements.isEmpty
+        ? "\(name) none\n" : "\(name)\n" + outline(pair.value, indent: indent + "  ")
     }.joined()
   }
 

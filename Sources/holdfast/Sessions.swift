@@ -109,6 +109,8 @@ struct Sessions: Command {
 
     func validate() throws {
       if everybody == (user != nil) { throw UsageError("give a user or --everybody") }
+      // To the daemon this name means everybody: a script may pass on what a user has typed.
+      if user == "*" { throw UsageError("* is no user: for all users give --everybody") }
     }
 
     func run() throws {
@@ -155,17 +157,15 @@ struct Sessions: Command {
         try ask("ACTIVE")
         try ask("DURATION")
       }
-      // The answers are names and numbers: JSON suits people too.
-      put(RESPValue.fields(answers).json() + "\n")
+      format.show(figures: answers)
     }
   }
 
   struct Sweep: Command {
     static let manual = Manual(
-      abstract: "Finds session keys without a time to live, and gives them one.",
+      abstract: "Counts session keys without a time to live; gives them one, or deletes them.",
       discussion: "Without an option nothing is changed: it only counts.")
     let common = Common()
-    // The answer is JSON anyway; the option is here because all subcommands have it.
     let format = JSONFlag()
     @Flag(help: "Give them the idle time.") var repair = false
     @Flag(help: "Delete them.") var remove = false
@@ -186,7 +186,7 @@ struct Sessions: Command {
       if let pattern { words += ["PATTERN", pattern] }
       if let database { words += ["DB", "\(database)"] }
       if let rate { words += ["RATE", "\(rate)"] }
-      put(RESPValue.fields(try walk(words, common)).json() + "\n")
+      format.show(figures: try walk(words, common))
     }
   }
 
@@ -251,7 +251,7 @@ struct Sessions: Command {
         ("sessions", last["scanned"] ?? .null), ("rewritten", .integer(total)),
         ("unreadable", .integer(unreadable)),
       ]
-      put(RESPValue.fields(fields).json() + "\n")
+      format.show(figures: fields)
       if last["rewritten"] != .integer(0) {
         throw fail("other hosts still write with another key: reload their settings first", 1)
       }
@@ -334,8 +334,24 @@ private func readID() throws -> String {
 private func tellEnded(_ answer: RESPValue, _ format: JSONFlag) throws {
   let count = Fields(answer).number("count")
   let isConfirmed = Fields(answer).text("state") == "confirmed"
-  let confirmation = isConfirmed ? "confirmed by a replica" : "not confirmed by a replica yet"
   let fields = [("ended", RESPValue.integer(count)), ("confirmed", .boolean(isConfirmed))]
-  put(format.json ? RESPValue.fields(fields).json() + "\n" : "\(count) ended, \(confirmation)\n")
+  let text = Sessions.text(ended: count, isConfirmed: isConfirmed)
+  put(format.json ? RESPValue.fields(fields).json() + "\n" : text)
   if count == 0 { throw ExitCode(1) }
+}
+
+extension Sessions {
+  /// `isConfirmed` names no replica: it holds too where the master has none.
+  static func text(ended count: Int64, isConfirmed: Bool) -> String {
+    let what = count == 0 ? "no session was found" : "\(count) ended"
+    guard isConfirmed else { return "\(what); not confirmed by a replica yet\n" }
+    return count == 0 ? "\(what)\n" : "\(what); a failover does not undo that\n"
+  }
+}
+
+extension JSONFlag {
+  fileprivate func show(figures: [(String, RESPValue)]) {
+    let value = RESPValue.fields(figures)
+    if json { put(value.json() + "\n") } else { holdfast.show(Drawing.outline(value)) }
+  }
 }

@@ -16,6 +16,14 @@ import Testing
     #expect(kill.common.socket == "/s" && kill.common.passwordFile == "/p")
   }
 
+  @Test(arguments: [
+    "--socket /s --json sessions list ann", "sessions --socket=/s list --json -- ann",
+    "--socket /other sessions list ann --socket /s --json",
+  ]) func theDaemonMayBeNamedFirst(line: String) throws {
+    let list = try #require(parse(line) as? Sessions.List)
+    #expect(list.common.socket == "/s" && list.user == "ann" && list.format.json)
+  }
+
   @Test func whatIsNotGivenHasItsDefault() throws {
     let events = try #require(parse("events --since 7") as? Events)
     #expect(events.since == 7 && events.count == 50 && events.kind == nil && !events.follow)
@@ -38,7 +46,16 @@ import Testing
       "there is no option '--every'; did you mean 'holdfast sessions logout --everybody'?"
     ),
     ("sessions show 0123456789abcdef", "too many arguments"),
-    ("sessions list", "USER is missing"),
+    ("sessions list", "USER is missing"), ("--socket status", "COMMAND is missing"),
+    (
+      "sessions sweep --pattern --remove",
+      "--pattern needs a value; write one that begins with - as --pattern=VALUE"
+    ),
+    (
+      "sessions logout --socket -- --every",
+      "--socket needs a value; write one that begins with - as --socket=VALUE"
+    ),
+    ("sessions logout *", "* is no user: for all users give --everybody"),
     ("events --count many", "--count must be a whole number"),
     ("failovers 1.5", "COUNT must be a whole number"),
     ("top --interval nan", "--interval must be from 0.1 to 3600 seconds"),

@@ -72,6 +72,24 @@ struct OtherScreenTests {
     #expect(head == "\(begin) a:1, generation 2\n4 clients, 0 in flight, 3 waiting\n\n")
   }
 
+  @Test func figuresAreAnOutline() {
+    let day = RESPValue.fields([("day", .text("2026-01-31")), ("logins", .integer(4))])
+    let figures = RESPValue.fields([
+      ("active", .fields([("count", .integer(7))])), ("days", .array([day])), ("keys", .array([])),
+      ("user", .text("a\u{1B}[2J")),
+    ])
+    let text = Drawing.outline(figures)
+    #expect(text.hasPrefix("active:\n  count: 7\ndays:\n  day 2026-01-31 logins 4\nkeys: none\n"))
+    #expect(!text.contains("\u{1B}"))
+  }
+
+  @Test func anEndClaimsNoReplicaAndNoSessionThatWasNotThere() {
+    #expect(Sessions.text(ended: 0, isConfirmed: true) == "no session was found\n")
+    #expect(
+      Sessions.text(ended: 2, isConfirmed: true) == "2 ended; a failover does not undo that\n")
+    #expect(Sessions.text(ended: 2, isConfirmed: false).hasSuffix("by a replica yet\n"))
+  }
+
   @Test func topShowsAFence() {
     let head = TopScreen().head(
       ScreenTests.status([("fence", .text("a failover")), ("fenced-ms", .integer(400))]))
