@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Glibc
 import ProxyTestKit
 import RESP
 import Testing
@@ -11,6 +12,18 @@ import Testing
 
   private static func unfinished(_ byteCount: Int) -> [UInt8] {
     Array("*2\r\n$3\r\nGET\r\n$60000000\r\n".utf8) + [UInt8](repeating: 120, count: byteCount)
+  }
+
+  /// An idle client may take 1.2 KiB. Its socket and the tables take 370 bytes of that.
+  @Test func aClientIsSmall() throws {
+    let rig = Rig.serving()
+    let id = rig.connect().id
+    let client = try #require(rig.shard.clients[id])
+    // Swift's module of glibc lacks this function.
+    let allocatedBytes = unsafeBitCast(
+      try #require(dlsym(nil, "malloc_usable_size")),
+      to: (@convention(c) (UnsafeRawPointer) -> Int).self)
+    #expect(allocatedBytes(Unmanaged.passUnretained(client).toOpaque()) <= 856)
   }
 
   @Test func repliesCountUntilTheKernelHasThem() {

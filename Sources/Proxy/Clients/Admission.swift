@@ -60,8 +60,8 @@ struct Admission {
 
   /// Counts a client for this rule, and no more for another one; nil: for none.
   mutating func count(_ client: Client, for rule: AccessPolicy.Rule?) {
-    if let former = client.countedRule { ruleCounts[former.text, default: 1] -= 1 }
-    client.countedRule = rule
+    if let former = client.countedRule { ruleCounts[former, default: 1] -= 1 }
+    client.countedRule = rule?.text
     if let rule { ruleCounts[rule.text, default: 0] += 1 }
   }
 

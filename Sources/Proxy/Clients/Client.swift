@@ -121,7 +121,7 @@ public final class Client {
   var deferred = DeferredSummary()
   /// The command that was first in line when the client's connection to this generation's master
   /// broke: its reply may be the cause.
-  var suspect: (position: UInt64, generation: UInt64, suspicion: Int)?
+  @Rare var suspect: (position: UInt64, generation: UInt64, suspicion: Int)?
   var replyMode = ReplyMode.on
 
   // Connection state, emulated.
@@ -146,11 +146,11 @@ public final class Client {
   var pinned = Pinned()
   /// It has waited for data that it takes away, as workers of job queues do.
   var isWorker = false
-  var keysScan: KeysScan?
+  @Rare var keysScan: KeysScan?
   /// What it may do; nil: all but administration.
-  var rule: AccessPolicy.Rule?
-  /// The rule whose connections it is one of; nil: of none, as it has no place.
-  var countedRule: AccessPolicy.Rule?
+  @Rare var rule: AccessPolicy.Rule?
+  /// The text of the rule whose connections it is one of; nil: of none, as it has no place.
+  var countedRule: String?
   /// How many commands without a reply it may have, and how many bytes they may take.
   var requestsMax: Int
   var bytesMax: Int
