@@ -277,6 +277,7 @@ import Testing
     rig.send(popping, "BLPOP q 0")
     #expect(rig.send(waiting, "SET a 1", "WAIT 9 600000") == ["+OK"])
     rig.send(quiet, "PING")
+    rig.advance(100)
     rig.shard.drain(nowMilliseconds: rig.now)
     rig.pump()
     #expect(popping.isClosed && popping.replies().isEmpty, "nothing was taken, and nothing said")

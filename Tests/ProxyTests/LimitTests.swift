@@ -355,10 +355,22 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.shard.clientLines(ClientFilter("")).contains("idle=0 flags=U"))
   }
 
+  @Test func drainLetsAPageFinishOnItsYoungConnection() {
+    let rig = Rig.serving(FakeMaster())
+    let page = rig.connect()
+    rig.send(page, "SELECT 1")
+    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.advance(80)
+    #expect(!page.isClosed && rig.send(page, "GET a") == ["nil"])
+    rig.advance(20)
+    #expect(page.isClosed && rig.shard.isDrained)
+  }
+
   @Test func drainDoesNotWaitForTheRestOfARequest() {
     let rig = Rig.serving(FakeMaster())
     let client = rig.connect()
     _ = rig.send(client, "PING")
+    rig.advance(100)
     let half = Array("*2\r\n$3\r\nGET".utf8)
     half.withUnsafeBytes { rig.shard.clientReceived(client.id, $0, nowMilliseconds: rig.now) }
     rig.shard.drain(nowMilliseconds: rig.now)

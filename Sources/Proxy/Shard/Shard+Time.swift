@@ -137,7 +137,8 @@ extension Shard {
   /// daemon can take once its connection to Redis is given back.
   private func sayGoodbye(_ client: Client) {
     let isLate = waiting.isDrainLate(at: now)
-    let isNew = client.order.issued == 0 && now - client.connectedMilliseconds < 500
+    let age = now - client.connectedMilliseconds
+    let isNew = age < (client.order.issued == 0 ? 500 : Self.pageMilliseconds)
     let isBusy = !client.order.isSettled && client.pinned.blocking == nil
     let mayStay =
       waiting.handOversLeft > 0 && client.pinned.isInUse && client.pinned.stream == .none
@@ -153,6 +154,10 @@ extension Shard {
       outbox.append(.endInput(client.id))
     }
   }
+
+  /// A connection this young may be one page's, and ends by itself. A goodbye can cross its next
+  /// request: phpredis takes a session that it could not read for empty, and writes that back.
+  private static let pageMilliseconds: Int64 = 100
 
   /// Between `WATCH` and `EXEC` an app computes: most drivers give up where they lose their
   /// connection there.
