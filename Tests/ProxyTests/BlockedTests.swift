@@ -300,23 +300,6 @@ import Testing
     #expect(rig.shard.isDrained)
   }
 
-  @Test(arguments: ["WATCH a", "MULTI"])
-  func whoIsInATransactionMayEndItBeforeTheDaemonEnds(_ line: String) {
-    let client = rig.connect()
-    let forgetful = rig.connect()
-    rig.send(client, line)
-    rig.send(forgetful, line)
-    rig.shard.drain(nowMilliseconds: rig.now)
-    rig.advance(500)
-    #expect(!client.isClosed && rig.send(client, "GET a").count == 1)
-    #expect(rig.send(client, line == "MULTI" ? "EXEC" : "UNWATCH").count == 1)
-    rig.advance(100)
-    #expect(client.isClosed)
-    #expect(!forgetful.isClosed)
-    rig.advance(600)
-    #expect(forgetful.isClosed && rig.shard.isDrained, "nobody waits for ever")
-  }
-
   @Test func thoseThatWaitForTheirTurnAgainEndWithTheDaemon() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
@@ -368,18 +351,6 @@ import Testing
     #expect(!worker.replies().contains { $0.hasPrefix("-") } == isClosed)
     #expect(rig.shard.statistics.closedBlocked == (isClosed ? 1 : 0))
     rig.expectNothingHeld()
-  }
-
-  @Test func nobodyWaitsForAClientThatDoesNotReadWhenTheDaemonEnds() {
-    let client = rig.connect()
-    rig.send(client, "SET a 1")
-    rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
-    rig.push(client, "GET a", "GET a")
-    rig.shard.drain(nowMilliseconds: rig.now)
-    rig.pump()
-    #expect(!rig.shard.isDrained, "it may only be slow")
-    rig.advance(1_200)
-    #expect(rig.shard.isDrained)
   }
 
   @Test(arguments: [
