@@ -97,7 +97,7 @@ enum CommandCases {
     ("ZADD k ch xx 1 a", .once, .pass), ("ZADD k GT CH 1 a", .once, .pass),
     ("ZADD k LT 1 a", .once, .pass), ("ZADD k INCR 1 a", .once, .pass),
     ("ZADD NX 1 NX", .settling, .pass), ("ZREM k a", .settling, .pass),
-    ("ZREMRANGEBYSCORE k 0 1", .once, .pass), ("ZREMRANGEBYLEX k - +", .settling, .pass),
+    ("ZREMRANGEBYSCORE k 0 1", .once, .pass), ("ZREMRANGEBYLEX k - +", .once, .pass),
     ("ZREMRANGEBYRANK k 0 1", .once, .pass), ("ZINCRBY k 1 a", .once, .pass),
     ("ZPOPMIN k", .once, .pass), ("ZMPOP 1 k MIN", .once, .pass),
     ("ZUNIONSTORE d 2 a b", .settling, .pass), ("ZUNIONSTORE d 2 a d", .once, .pass),

@@ -25,7 +25,8 @@ extension CommandTable {
 
     .write("ZADD", -4, .settling, .one, by: .sortedSetAdd),
     .write("ZREM", -3, .settling, .one),
-    .write("ZREMRANGEBYLEX", 4, .settling, .one),
+    // Where scores differ, the range ends at whatever member another client has put into it.
+    .write("ZREMRANGEBYLEX", 4, .once, .one),
     // Another client may have moved a member into the range meanwhile.
     .write("ZREMRANGEBYSCORE", 4, .once, .one),
     // The ranks of what is left begin at zero again.

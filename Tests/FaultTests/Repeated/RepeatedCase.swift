@@ -115,9 +115,10 @@ struct RepeatedCase {
   }
 
   /// Whether it takes an element by its place, or writes from one key to another. What was taken
-  /// comes back where the write that put it there runs again: README says so of the settling class.
+  /// comes back where the write that put it there runs again: the guide to failovers says so.
   private static func takes(_ words: [[UInt8]]) -> Bool {
-    let takers: Set = ["ZPOPMIN", "ZPOPMAX", "ZMPOP", "ZREMRANGEBYRANK"]
+    // Where scores differ, a range of names is a run of neighbours in the order of scores.
+    let takers: Set = ["ZPOPMIN", "ZPOPMAX", "ZMPOP", "ZREMRANGEBYRANK", "ZREMRANGEBYLEX"]
     return takers.contains(String(decoding: words.first ?? [], as: UTF8.self))
       || RequestArguments.withView(of: words) { arguments in
         guard let index = table.find(arguments) else { return false }
