@@ -101,8 +101,14 @@ struct RepeatedServer {
       end
       return parts
     end
+    -- Bytes 9 to 16 of a HyperLogLog are a cache of its count, and no data (hyperloglog.c).
+    local function text(key)
+      local value = redis.call('GET', key)
+      if value:sub(1, 4) == 'HYLL' then return value:sub(1, 8) .. value:sub(17) end
+      return value
+    end
     local read = {
-      string = function(key) return redis.call('GET', key) end,
+      string = text,
       list = function(key) return redis.call('LRANGE', key, 0, -1) end,
       set = function(key) return sorted(redis.call('SMEMBERS', key), 1) end,
       hash = hash,
