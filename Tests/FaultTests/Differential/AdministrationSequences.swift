@@ -44,7 +44,7 @@ enum AdministrationSequences {
     CONFIG SET 'set-max-intset-entries' ( 2 | 512 )
     CONFIG SET 'list-max-listpack-size' ( 2 | -2 )
     CONFIG SET 'maxmemory-samples' ( 3 | 5 ) 'hash-max-listpack-value' ( 8 | 64 )
-    CONFIG SET ( 'nosuch' | 'port' | 'maxclients' ) value
+    CONFIG SET ( 'nosuch' | 'databases' | 'maxmemory-samples' ) value
     CONFIG GET 'hash-max-listpack-entries'
     CONFIG GET ( 'zset-max-listpack-value' | 'MAXMEMORY-samples' | 'timeout' | 'requirepass' )
     CONFIG RESETSTAT
