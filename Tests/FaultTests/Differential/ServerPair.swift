@@ -48,6 +48,7 @@ private struct SequenceComparison {
   private var count = ReplyCount()
   /// The last requests, for whoever looks for the cause.
   private var history: [Request] = []
+  private var tracking = TrackingPeriods()
   private var random: SeededGenerator
   /// Whether the daemon refuses nothing.
   private let isOpen: Bool
@@ -72,6 +73,7 @@ private struct SequenceComparison {
         return difference.at("request \(index)").after(history)
       }
       history = history.suffix(15) + [request]
+      tracking.note(request)
     }
     if isLast { return compareInvalidations() }
     for other in round.others {
@@ -135,11 +137,30 @@ private struct SequenceComparison {
   }
 
   private func compareInvalidations() -> ReplyDifference? {
+    guard tracking.count <= 1 else { return nil }
     let exchange = Exchange(
       request: Request("CLIENT", "TRACKING"), plain: plain.invalidations,
       holdfast: holdfast.invalidations)
     guard exchange.plain != exchange.holdfast else { return nil }
     return ReplyDifference(exchange, "what was said of tracked keys")
+  }
+}
+
+/// How often tracking may have begun. Redis remembers what a connection has read beyond the end of
+/// its tracking (`tracking.c`, `disableTracking`), and tells of those keys in a later period. The
+/// client has no copy of them any more, and behind the daemon it may have another connection.
+private struct TrackingPeriods {
+  private(set) var count = 0
+  private var isOn = false
+
+  mutating func note(_ request: Request) {
+    let isTracking = request.word(0) == "CLIENT" && request.word(1) == "TRACKING"
+    if request.word(0) == "RESET" || isTracking && request.word(2) == "OFF" {
+      isOn = false
+    } else if isTracking, request.word(2) == "ON", !isOn {
+      isOn = true
+      count += 1
+    }
   }
 }
 
