@@ -155,8 +155,8 @@ extension Shard {
     }
   }
 
-  /// A connection this young may be one page's, and ends by itself. A goodbye can cross its next
-  /// request: phpredis takes a session that it could not read for empty, and writes that back.
+  /// A connection this young may be one page's, and ends by itself. The session handler of
+  /// phpredis 5 connects again without its database, finds no session, and writes an empty one.
   private static let pageMilliseconds: Int64 = 100
 
   /// Between `WATCH` and `EXEC` an app computes: most drivers give up where they lose their
