@@ -55,9 +55,8 @@ final class Link {
   var input: [UInt8] = []
   /// Written by ``Budget`` alone.
   var countedInputBytes = 0
-  /// The reply that is arriving is too large: its bytes are dropped.
-  var isDiscarding = false
-  var discardedBytes = 0
+  /// How much of the arriving reply was dropped, as the reply is too large; nil: the reply is kept.
+  var discardedBytes: Int?
   var isOutputQueued = false
   var isWritable = true
   /// It is leased for one command that ends a script (``Shard/interrupt(_:_:)``).
@@ -82,6 +81,7 @@ final class Link {
 
   var id: LinkID { LinkID(slot: slot, connection: connection) }
   var isReady: Bool { state == .ready }
+  var isDiscarding: Bool { discardedBytes != nil }
 
   /// Whether a new command would wait noticeably: behind many commands, a large one, or a large
   /// reply.
@@ -108,8 +108,7 @@ final class Link {
     handshake = nil
     greeting = []
     input = []
-    isDiscarding = false
-    discardedBytes = 0
+    discardedBytes = nil
     scanner.reset()
     isWritable = true
   }

@@ -289,18 +289,18 @@ extension Shard {
   /// Gives up a reply that is too large for its client, before all of it has come.
   func limitReply(_ link: Link) {
     let size = max(link.input.count, link.scanner.bytesNeeded)
-    noteLargeRead(link, link.discardedBytes + size)
+    noteLargeRead(link, (link.discardedBytes ?? 0) + size)
     var isTooLarge = size > configuration.outputBytesPerClientMax
     if !isTooLarge, !link.isDiscarding, budget.isOutputOver(configuration) {
       isTooLarge = !cutLargestOutput(atLeast: size)
     }
     if isTooLarge, !link.isDiscarding {
-      link.isDiscarding = true
+      link.discardedBytes = 0
       refuseByLimit(link, size)
     }
-    guard link.isDiscarding else { return }
+    guard let discardedBytes = link.discardedBytes else { return }
     let count = link.scanner.discard(of: link.input.count)
-    link.discardedBytes += count
+    link.discardedBytes = discardedBytes + count
     link.input.releaseFirst(count)
     if link.input.isEmpty { link.input = [] }
   }
@@ -311,8 +311,7 @@ extension Shard {
       let entry = link.queue.entries.first, entry.kind == .client,
       // A long command would be copied for each piece of its reply.
       entry.byteCount <= Int(entry.count) * LargeReads.commandBytesMax,
-      let command = reader.first(of: link),
-      let index = reader.withArguments(command, { table.find($0) }), !table.facts(index).isWrite
+      let command = reader.first(of: link), !reader.isWrite(command)
     else { return }
     budget.largeReads.note(
       command, database: group.database, replyBytes: size,
@@ -330,8 +329,7 @@ extension Shard {
 
   /// The end of a reply that was given up has come: its command is answered with an error.
   private func deliverTooLarge(_ link: Link) {
-    link.isDiscarding = false
-    link.discardedBytes = 0
+    link.discardedBytes = nil
     var error: [UInt8] = []
     error.writeError(ErrorReply.replyTooLarge(bytesMax: configuration.outputBytesPerClientMax))
     var scanner = ReplyScanner(limits: configuration.replyLimits)
