@@ -276,17 +276,23 @@ extension Doctor {
     }
   }
 
+  /// How long requests must wait for a master: Sentinel's patience, then 3 s for its failover.
+  private static func waitMillisecondsMin(downAfterMilliseconds: Int64) -> Int64 {
+    downAfterMilliseconds + 3000
+  }
+
   private static let downAfter: Check = { facts in
     guard
       let value = facts.reachableSentinels.compactMap({ $0.number("down-after-milliseconds") })
         .max()
     else { return [] }
     let advised = downAfterMilliseconds(isHastened: facts.isHastened)
+    let advisedWait = waitMillisecondsMin(downAfterMilliseconds: Int64(advised))
     let set =
       "SENTINEL SET \(facts.masterName ?? "") down-after-milliseconds \(advised), on every sentinel"
-      + (value < advised && advised + 3000 > facts.waitMilliseconds
-        ? ", and raise failover.waitMilliseconds to \(advised + 3000)" : "")
-    if value + 3000 > facts.waitMilliseconds {
+      + (value < advised && advisedWait > facts.waitMilliseconds
+        ? ", and raise failover.waitMilliseconds to \(advisedWait)" : "")
+    if waitMillisecondsMin(downAfterMilliseconds: value) > facts.waitMilliseconds {
       return [
         Finding(
           .critical, "down-after-beyond-wait", deployment,
@@ -321,7 +327,8 @@ extension Doctor {
   private static let haste: Check = { facts in
     guard !facts.isHastened,
       let value = facts.reachableSentinels.compactMap({ $0.number("down-after-milliseconds") })
-        .max(), value >= 3000, value + 3000 <= facts.waitMilliseconds
+        .max(), value >= 3000,
+      waitMillisecondsMin(downAfterMilliseconds: value) <= facts.waitMilliseconds
     else { return [] }
     return [
       Finding(

@@ -111,6 +111,16 @@ struct AdviceTests {
     #expect(Doctor.examine(facts).isEmpty)
   }
 
+  @Test(arguments: [(4000, true), (5000, false)] as [(Int64, Bool)])
+  func aLongerDownAfterIsAdvisedWithTheWaitThatItNeeds(waitMilliseconds: Int64, isRaised: Bool) {
+    var facts = DeploymentFacts.healthy
+    facts.isHastened = false
+    facts.waitMilliseconds = waitMilliseconds
+    for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "1000" }
+    let advice = Doctor.examine(facts).first { $0.code == "down-after-tight" }?.advice
+    #expect(advice?.contains("raise failover.waitMilliseconds to 5000") == isRaised)
+  }
+
   @Test(arguments: [
     ("10.0.0.0/8", "10.9.8.7", true), ("10.0.0.0/16", "10.1.0.0", false),
     ("fd00::/8", "fd12::1", true), ("fd00::/8", "fe80::1", false), ("::1", "::1", true),
