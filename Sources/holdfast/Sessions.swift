@@ -327,7 +327,7 @@ private func readID() throws -> String {
       put("\n")
     }
   }
-  guard let line = readLine(), !line.isEmpty else { throw fail("no id on standard input", 64) }
+  guard let line = readLine(), !line.isEmpty else { throw UsageError("no id on standard input") }
   return line
 }
 
