@@ -21,4 +21,27 @@ import Testing
       #expect(run.status == .exited(status) && run.output.contains(text), "\(run)")
     }
   }
+
+  /// As bash calls the script at a tab. `compopt` is how the script asks for files.
+  @Test(
+    arguments: [
+      ("holdfast stat", "status"), ("holdfast sessions l", "list logout"),
+      ("holdfast --socket /s config ", "check show"), ("holdfast status --j", "--json"),
+      ("holdfast --socket ", "files"), ("holdfast status --password-file=/e", "files"),
+      ("holdfast config check ", "files"),
+    ])
+  func bashCompletes(line: String, offers: String) async throws {
+    let script = """
+      compopt() { printf files; }
+      eval "$1"
+      COMP_LINE=$2 COMP_POINT=${#2} _holdfast "$0"
+      echo "${COMPREPLY[*]}"
+      """
+    let completion = try Project.text("systemd/completions/holdfast.bash")
+    try await withFolder { folder in
+      let words = ["-c", script, try Program.find("holdfast"), completion, line]
+      let run = try await runProgram("/bin/bash", words, in: folder)
+      #expect(run.output == offers + "\n", "\(run)")
+    }
+  }
 }
