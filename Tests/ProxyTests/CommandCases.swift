@@ -41,7 +41,7 @@ enum CommandCases {
     ("BITFIELD k INCRBY u8 0 1", .once, .pass), ("BITFIELD k OVERFLOW SAT", .once, .pass),
     ("BITFIELD_RO k GET u8 0", .read, .pass), ("BITOP AND d a b", .settling, .pass),
     ("BITOP XOR d a d", .once, .pass), ("PFADD k a", .settling, .pass),
-    ("PFCOUNT k", .read, .pass), ("PFMERGE k k l", .once, .pass),
+    ("PFCOUNT k", .read, .pass), ("PFMERGE k l", .once, .pass),
     ("PFDEBUG GETREG k", .once, refused), ("PFSELFTEST", .once, refused),
     // Keys
     ("EXISTS k", .read, .pass), ("TTL k", .read, .pass), ("TYPE k", .read, .pass),
@@ -116,7 +116,7 @@ enum CommandCases {
     ("XRANGE k - +", .read, .pass), ("XADD k * a b", .once, .pass),
     ("XACK k g 1", .settling, .pass),
     ("XDEL k 1", .settling, .pass), ("XTRIM k MAXLEN 5", .settling, .pass),
-    ("XTRIM k maxlen ~ 5", .settling, .pass), ("XTRIM k MINID = 5", .settling, .pass),
+    ("XTRIM k maxlen ~ 5", .once, .pass), ("XTRIM k MINID = 5", .settling, .pass),
     ("XTRIM k MAXLEN ~ 5 LIMIT 10", .once, .pass), ("XTRIM k MINID ~ 5 limit 10", .once, .pass),
     ("XTRIM k LIMIT 10 MAXLEN ~ 5", .once, .pass), ("XTRIM k MAXLEN 5 DELREF", .settling, .pass),
     ("XTRIM k MAXLEN 5 ACKED", .once, .pass), ("XDELEX k IDS 1 1", .settling, .pass),

@@ -37,7 +37,8 @@ extension CommandTable {
         // The second run fails: the group is there.
         .write("CREATE", -5, .once, .afterSubcommand),
         .write("CREATECONSUMER", 5, .settling, .afterSubcommand),
-        .write("DELCONSUMER", 5, .settling, .afterSubcommand),
+        // What the consumer has claimed between two runs would be pending for nobody.
+        .write("DELCONSUMER", 5, .once, .afterSubcommand),
         .write("DESTROY", 4, .settling, .afterSubcommand),
         .read("HELP", 2),
         // What a consumer has read between two runs is delivered again, or with `$` skipped.

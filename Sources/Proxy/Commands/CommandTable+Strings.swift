@@ -50,8 +50,8 @@ extension CommandTable {
 
   static let hyperLogLogRows: [CommandRow] = [
     .write("PFADD", -2, .settling, .one),
-    // A union with itself is itself, so the destination may be among the sources.
-    .write("PFMERGE", -2, .settling, .all, by: .destination),
+    // The destination is always a source: two runs add up a source and what has replaced it.
+    .write("PFMERGE", -2, .once, .all),
     // May write, but only a count that it has worked out.
     .write("PFCOUNT", -2, .read, .all),
     .refused(

@@ -6,7 +6,8 @@ import RESP
 /// What there is, one client's command, and what another client writes while the command's reply is
 /// on its way.
 struct RepeatedCase {
-  let seed: UInt64
+  /// Nil for a known case.
+  let seed: UInt64?
   /// Makes the data.
   let before: [[[UInt8]]]
   /// Its reply is lost.
@@ -64,6 +65,28 @@ struct RepeatedCase {
     before = (0..<random.number(in: 1..<12)).map { _ in take(Self.isWrite) }
     command = take { Self.isWrite($0) || isPipeline && Self.isRead($0) }
     other = take { Self.isWrite($0) && (isPipeline || !Self.takes($0)) }
+  }
+
+  /// Cases that chance finds rarely or never. Semicolons part the commands that make the data.
+  static let known: [RepeatedCase] = [
+    Self("ZADD z 0 b 2 c", "ZREMRANGEBYLEX z [b [c", "ZADD z 0 b 1 z"),
+    Self(
+      "XGROUP CREATE s g 0 MKSTREAM; XADD s 1 f v; XADD s 2 f v; "
+        + "XREADGROUP GROUP g c COUNT 1 STREAMS s >; XREADGROUP GROUP g d STREAMS s >",
+      "XGROUP DELCONSUMER s g c", "XAUTOCLAIM s g c 0 0 COUNT 1"),
+    Self(
+      (1...21_000).map { "XADD s \($0) f v" }.joined(separator: "; "), "XTRIM s MAXLEN ~ 10",
+      "XADD s 30000 f v"),
+    Self("HSET h a 1; EXPIRE h 1000", "HDEL h a", "HSET h a 2 b 2"),
+    Self("SADD s b; EXPIRE s 1000", "SADD s a c", "SREM s a b"),
+  ]
+
+  private init(_ before: String, _ command: String, _ other: String) {
+    func words(_ line: Substring) -> [[UInt8]] { line.split(separator: " ").map { Array($0.utf8) } }
+    seed = nil
+    self.before = before.split(separator: ";").map(words)
+    self.command = words(command[...])
+    self.other = words(other[...])
   }
 
   /// `set:1` for `set:2` and `set:3`.
@@ -135,7 +158,8 @@ extension RepeatedCase: CustomStringConvertible {
       words.map { String(decoding: $0.prefix(40), as: UTF8.self).debugDescription }
         .joined(separator: " ")
     }
-    return "HOLDFAST_SEED=\(seed): after \(before.map(text).joined(separator: "; ")): "
+    return (seed.map { "HOLDFAST_SEED=\($0): " } ?? "")
+      + "after \(before.suffix(12).map(text).joined(separator: "; ")): "
       + "\(text(command)), then \(text(other))"
   }
 }

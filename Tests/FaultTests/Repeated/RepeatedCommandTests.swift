@@ -30,8 +30,7 @@ struct RepeatedCommandTests {
         // One of each row is enough to see what is wrong with it.
         var failures: [String: String] = [:]
         var met: Set<String> = []
-        for seed in Self.seeds(4000) {
-          let example = RepeatedCase(seed: seed)
+        for example in RepeatedCase.known + Self.seeds(4000).map({ RepeatedCase(seed: $0) }) {
           guard let (name, replay) = example.classified, failures[name] == nil else { continue }
           switch replay {
           case .absolute, .settling: met.insert(name)
@@ -58,7 +57,7 @@ struct RepeatedCommandTests {
     let twice = try server.outcome(of: [command, other, command], after: example.before)
     let first = try server.outcome(of: [command, other], after: example.before)
     let second = try server.outcome(of: [other, command], after: example.before)
-    guard twice.state == first.state || twice.state == second.state else {
+    guard RepeatedServer.isExplained(twice.state, by: [first, second]) else {
       return "twice leaves \(twice), first \(first), second \(second)"
     }
     guard isAbsolute else { return nil }
@@ -155,7 +154,7 @@ private final class CutRig {
     } else {
       repeated += 1
     }
-    guard !outcomes.contains(where: { $0.state == state }) else { return nil }
+    guard !RepeatedServer.isExplained(state, by: outcomes) else { return nil }
     return "answered \(reply), which leaves \(RepeatedServer.Outcome(state: state, replies: []))"
       + ", not one of \(outcomes)"
   }

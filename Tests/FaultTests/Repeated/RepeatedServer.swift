@@ -21,6 +21,24 @@ struct RepeatedServer {
     }
   }
 
+  /// Whether a state is what one of these orders leaves. A collection that becomes empty loses its
+  /// expiry: its members may be those of one order, and its expiry that of another.
+  static func isExplained(_ state: RESPValue, by outcomes: [Outcome]) -> Bool {
+    let keys = state.elements ?? []
+    func hasExpiry(ofSomeOrder key: [RESPValue]) -> Bool {
+      ["hash", "set", "zset"].contains(key[1].text)
+        && outcomes.flatMap { $0.state.elements ?? [] }.compactMap(\.elements)
+          .contains { $0[0] == key[0] && $0[3] == key[3] }
+    }
+    return outcomes.contains { outcome in
+      (outcome.state.elements ?? []).elementsEqual(keys) { expected, found in
+        guard let expected = expected.elements, let found = found.elements else { return false }
+        return expected == found
+          || expected.dropLast() == found.dropLast() && hasExpiry(ofSomeOrder: found)
+      }
+    }
+  }
+
   /// Empties it and makes the data.
   func prepare(_ commands: [[[UInt8]]]) throws {
     _ = try client.pipeline([[Array("FLUSHALL".utf8)]] + commands)
