@@ -5,6 +5,21 @@ import Testing
 
 @Suite("Connections with state, across a failover", .logsKept)
 struct PinnedFailoverTests {
+  @Test("Tracking that begins anew tells of what is read then")
+  func trackingAgain() async throws {
+    try await withFixed { _, daemon in
+      let (tracker, writer) = (try await daemon.connect(), try await daemon.connect())
+      for (key, end) in [("a", ["CLIENT", "TRACKING", "OFF"]), ("b", ["RESET"]), ("c", ["PING"])] {
+        try await tracker.command("HELLO", "3")
+        #expect(try await tracker.command("CLIENT", "TRACKING", "ON") == .simple("OK"))
+        #expect(try await tracker.command("GET", key) == .null)
+        try await writer.command("SET", key, "1")
+        #expect(try await tracker.receive() == .push([.text("invalidate"), .array([.text(key)])]))
+        try await tracker.command(end)
+      }
+    }
+  }
+
   @Test("Transactions, WATCH, blocking commands, subscriptions, tracking, scripts")
   func acrossFailover() async throws {
     try await withLab { lab, daemon in

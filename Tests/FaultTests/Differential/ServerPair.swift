@@ -73,7 +73,6 @@ private struct SequenceComparison {
         return difference.at("request \(index)").after(history)
       }
       history = history.suffix(15) + [request]
-      tracking.note(request)
     }
     if isLast { return compareInvalidations() }
     for other in round.others {
@@ -109,7 +108,12 @@ private struct SequenceComparison {
     } catch {
       return ReplyDifference(exchange, "\(error)")
     }
-    return Differences.allow(exchange, isOpen: isOpen) ? nil : ReplyDifference(exchange)
+    guard Differences.allow(exchange, isOpen: isOpen) else { return ReplyDifference(exchange) }
+    // What was said until tracking begins anew is the last that can be compared.
+    var periods = tracking
+    periods.note(exchange)
+    defer { tracking = periods }
+    return periods.count > 1 ? compareInvalidations() : nil
   }
 
   /// A request of the other connection, and the messages that it sends to subscribers.
@@ -146,15 +150,17 @@ private struct SequenceComparison {
   }
 }
 
-/// How often tracking may have begun. Redis remembers what a connection has read beyond the end of
+/// How often tracking has begun. Redis remembers what a connection has read beyond the end of
 /// its tracking (`tracking.c`, `disableTracking`), and tells of those keys in a later period. The
 /// client has no copy of them any more, and behind the daemon it may have another connection.
 private struct TrackingPeriods {
   private(set) var count = 0
   private var isOn = false
 
-  mutating func note(_ request: Request) {
-    let isTracking = request.word(0) == "CLIENT" && request.word(1) == "TRACKING"
+  mutating func note(_ exchange: Exchange) {
+    guard exchange.plain.first?.first == UInt8(ascii: "+") else { return }
+    let request = exchange.request
+    let isTracking = request.name == "CLIENT|TRACKING"
     if request.word(0) == "RESET" || isTracking && request.word(2) == "OFF" {
       isOn = false
     } else if isTracking, request.word(2) == "ON", !isOn {
