@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import ProxyTestKit
+import RESP
+import Sessions
 import Testing
 
 @testable import Proxy
@@ -16,6 +18,20 @@ import Testing
     #expect(!page.isClosed && rig.send(page, "GET a") == ["nil"])
     rig.advance(20)
     #expect(page.isClosed && rig.shard.isDrained)
+  }
+
+  /// Its page goes on, and connects to the next daemon.
+  @Test func whoIsSentAwayKeepsItsLocks() throws {
+    let rig = Rig.serving()
+    let client = rig.connect()
+    rig.send(client, "SESSION.LOCK \(NativeCommands.id) SCOPE CONNECTION")
+    let ask = try #require(rig.asks.first)
+    rig.shard.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: rig.now)
+    rig.advance(1_000)
+    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.advance(100)
+    #expect(client.isClosed && rig.shard.isDrained)
+    #expect(rig.endings == [.connectionGone(client.id)] && rig.unread.isEmpty)
   }
 
   @Test func drainDoesNotWaitForTheRestOfARequest() {

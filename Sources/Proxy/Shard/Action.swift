@@ -53,7 +53,7 @@ public enum Action: Equatable, Sendable {
   /// Tell the queue of locks that a client which has used locks is gone.
   case connectionGone(ClientID)
   /// Tell the queue of locks that no command of this client, which is gone, can reach Redis any
-  /// more.
+  /// more. Not said of a client that goes while the daemon stops: its locks are kept.
   case connectionSettled(ClientID)
   /// Tell the queue of locks that no command of this process, which is gone, can reach Redis from
   /// this shard any more.

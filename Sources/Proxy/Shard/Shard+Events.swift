@@ -317,6 +317,8 @@ extension Shard {
       outbox.append(.answerUnread(client.id, position: client.order.issued - 1))
     }
     outbox.append(.connectionGone(client.id))
+    // A daemon that stops ends connections whose holders go on: their locks end with their time.
+    guard !waiting.isDraining else { return }
     exits.add(.connection(client.id), deadlineMilliseconds: now)
     settleExits()
   }
