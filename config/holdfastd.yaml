@@ -97,7 +97,7 @@ redis:
   #address: 127.0.0.1:6379
 
   # [number; default 0] The database of connections that send no SELECT. Redis must have it (databases in redis.conf),
-  # and an ACL user needs +select for any but the first. With the session handler of phpredis 5: that of its save path.
+  # and an ACL user needs +select for any but the first. Most drivers send no SELECT for database 0.
   #database: 0
 
   # [word; no default: the default user] An ACL user at Redis; needs passwordFile. redis.conf.example has its rules.
