@@ -46,6 +46,9 @@ enum Differences {
       why: "the connection's number; all around it is equal", names: ["HELLO"]
     ) { $0.plain.map(withoutID) == $0.holdfast.map(withoutID) },
     Rule(
+      why: "an error repeats at most 16 KiB of a wrong option", names: ["HELLO"]
+    ) { $0.plain.map { $0.prefix(16_384) } == $0.holdfast.map { $0.prefix(16_384) } },
+    Rule(
       why: "Redis answers in the order of a hash table, which each process seeds by chance",
       names: [
         "KEYS", "SCAN", "SSCAN", "SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", "HKEYS",
