@@ -74,7 +74,7 @@ private struct SequenceComparison {
       }
       history = history.suffix(15) + [request]
     }
-    if isLast { return compareInvalidations() }
+    if isLast { return tracking.hasBegunAnew ? nil : compareInvalidations() }
     for other in round.others {
       if let difference = try compareOther(other) { return difference.at("other connection") }
     }
@@ -109,11 +109,10 @@ private struct SequenceComparison {
       return ReplyDifference(exchange, "\(error)")
     }
     guard Differences.allow(exchange, isOpen: isOpen) else { return ReplyDifference(exchange) }
-    // What was said until tracking begins anew is the last that can be compared.
-    var periods = tracking
-    periods.note(exchange)
-    defer { tracking = periods }
-    return periods.count > 1 ? compareInvalidations() : nil
+    guard !tracking.hasBegunAnew else { return nil }
+    // Invalidations are compared where tracking begins anew, or else at the end.
+    tracking.note(exchange)
+    return tracking.hasBegunAnew ? compareInvalidations() : nil
   }
 
   /// A request of the other connection, and the messages that it sends to subscribers.
@@ -141,7 +140,6 @@ private struct SequenceComparison {
   }
 
   private func compareInvalidations() -> ReplyDifference? {
-    guard tracking.count <= 1 else { return nil }
     let exchange = Exchange(
       request: Request("CLIENT", "TRACKING"), plain: plain.invalidations,
       holdfast: holdfast.invalidations)
@@ -154,8 +152,10 @@ private struct SequenceComparison {
 /// its tracking (`tracking.c`, `disableTracking`), and tells of those keys in a later period. The
 /// client has no copy of them any more, and behind the daemon it may have another connection.
 private struct TrackingPeriods {
-  private(set) var count = 0
+  private var count = 0
   private var isOn = false
+
+  var hasBegunAnew: Bool { count > 1 }
 
   mutating func note(_ exchange: Exchange) {
     guard exchange.plain.first?.first == UInt8(ascii: "+") else { return }
