@@ -125,6 +125,13 @@ struct RepeatedServer {
       if value:sub(1, 4) == 'HYLL' then return value:sub(1, 8) .. value:sub(17) end
       return value
     end
+    -- The dump of a vector set has numbers that differ each time.
+    local function vectors(key)
+      local names = redis.call('VRANDMEMBER', key, 1000)
+      table.sort(names)
+      for i, name in ipairs(names) do names[i] = {name, redis.call('VGETATTR', key, name)} end
+      return names
+    end
     local read = {
       string = text,
       list = function(key) return redis.call('LRANGE', key, 0, -1) end,
@@ -132,6 +139,7 @@ struct RepeatedServer {
       hash = hash,
       zset = function(key) return redis.call('ZRANGE', key, 0, -1, 'WITHSCORES') end,
       stream = stream,
+      vectorset = vectors,
     }
     local keys, all = redis.call('KEYS', '*'), {}
     table.sort(keys)
