@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
 import TestSupport
 import RESP
 import Testing
@@ -287,6 +288,23 @@ extension InFlightQueue {
     #expect(Replay.verdicts([change, store], policy: .standard) == [.resend, .resend])
     let sort = command(.settling, write: true, keys: .any, sources: .any)
     #expect(Replay.verdicts([sort, expire], policy: .standard) == [.uncertain, .resend])
+  }
+
+  /// A second `EXPIRE` would find the key that a write behind it has made.
+  @Test(
+    arguments: [
+      ("SADD k a", Verdict.uncertain), ("HSET k f v", .uncertain), ("ZADD k 1 a", .uncertain),
+      ("PFADD k a", .uncertain), ("EXPIRE k 5; HSET k f v", .uncertain),
+      ("HSET k f v; EXPIRE j 5", .uncertain), ("HSET k f v; SCRIPT LOAD x", .uncertain),
+      ("SADD j a", .resend), ("SET k v", .resend), ("DEL k", .resend), ("SREM k a", .resend),
+      ("HSET k f v; EXPIRE k 5", .resend), ("SADD k a; SETEX k 5 v", .resend),
+    ] as [(String, Verdict)])
+  func anExpiryBeforeOtherWrites(_ lines: String, _ expected: Verdict) {
+    let reader = CommandReader()
+    let commands = (["EXPIRE k 9"] + lines.split(separator: "; ").map(String.init)).map {
+      reader.facts(Rig.bytes([$0]), of: alice, wasSent: true, isRepairing: false, call: nil)
+    }
+    #expect(Replay.verdicts(commands, policy: .standard).first == expected)
   }
 
   @Test func uncertaintyGoesOnFromWriteToWrite() {

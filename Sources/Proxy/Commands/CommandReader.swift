@@ -180,7 +180,8 @@ struct CommandReader {
       client: client, replay: replay, isWrite: facts?.isWrite ?? true, wasSent: wasSent,
       keys: keys,
       sources: replay == .read
-        ? keys : index.map { sources(of: $0, arguments) } ?? .none)
+        ? keys : index.map { sources(of: $0, arguments) } ?? .none,
+      isExpiring: facts?.rule == .expire, isAdding: facts?.isAdding ?? false)
   }
 
   private func facts(

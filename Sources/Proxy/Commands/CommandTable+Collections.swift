@@ -43,7 +43,7 @@ extension CommandTable {
     .read("SSCAN", -3, .one),
     .read("SUNION", -2, .all),
 
-    .write("SADD", -3, .settling, .one),
+    .adding("SADD", -3),
     .write("SREM", -3, .settling, .one),
     .write("SDIFFSTORE", -3, .settling, .all, by: .destination),
     .write("SINTERSTORE", -3, .settling, .all, by: .destination),
@@ -67,8 +67,8 @@ extension CommandTable {
 
     // These leave other fields as they are: run again behind a lost DEL, they would leave a part of
     // the hash.
-    .write("HMSET", -4, .settling, .one),
-    .write("HSET", -4, .settling, .one),
+    .adding("HMSET", -4),
+    .adding("HSET", -4),
     .write("HDEL", -3, .settling, .one),
     .write("HINCRBY", 4, .once, .one),
     .write("HINCRBYFLOAT", 4, .once, .one),
@@ -87,6 +87,6 @@ extension CommandTable {
     // The reply is what a second run no longer finds.
     .write("HGETDEL", -5, .once, .one),
     .write("HGETEX", -5, .once, .one, by: .getExpire),
-    .write("HSETEX", -6, .settling, .one, by: .hashSetExpire),
+    .adding("HSETEX", -6, by: .hashSetExpire),
   ]
 }

@@ -8,6 +8,7 @@ struct CommandRow: Sendable {
   let replay: ReplayClass
   let route: Route
   var isWrite = false
+  var isAdding = false
   var keys = KeyPositions.none
   var rule = ArgumentRule.none
   var subcommands: [CommandRow] = []
@@ -39,6 +40,13 @@ struct CommandRow: Sendable {
   ) -> CommandRow {
     CommandRow(
       name: name, arity: arity, replay: replay, route: .pass, isWrite: true, keys: keys, rule: rule)
+  }
+
+  /// A settling write that adds to its one key, and makes the key where there is none.
+  static func adding(_ name: String, _ arity: Int16, by rule: ArgumentRule = .none) -> CommandRow {
+    CommandRow(
+      name: name, arity: arity, replay: .settling, route: .pass, isWrite: true, isAdding: true,
+      keys: .one, rule: rule)
   }
 
   /// A write that waits for data, alone on its connection. It takes what comes: never sent twice.

@@ -23,7 +23,7 @@ extension CommandTable {
     .read("ZSCORE", 3, .one),
     .read("ZUNION", -3, .counted),
 
-    .write("ZADD", -4, .settling, .one, by: .sortedSetAdd),
+    .adding("ZADD", -4, by: .sortedSetAdd),
     .write("ZREM", -3, .settling, .one),
     // Where scores differ, the range ends at whatever member another client has put into it.
     .write("ZREMRANGEBYLEX", 4, .once, .one),
@@ -54,7 +54,7 @@ extension CommandTable {
     .read("GEORADIUS_RO", -6, .one),
     .read("GEOSEARCH", -7, .one),
 
-    .write("GEOADD", -5, .settling, .one, by: .geoAdd),
+    .adding("GEOADD", -5, by: .geoAdd),
     .write("GEOSEARCHSTORE", -8, .settling, .two, by: .destination),
     // Reads without STORE, though Redis marks them write.
     .write("GEORADIUS", -6, .settling, .one, by: .geoRadius),

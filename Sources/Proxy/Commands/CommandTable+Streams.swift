@@ -20,7 +20,8 @@ extension CommandTable {
     .write("XACKDEL", -6, .settling, .one, by: .streamAcknowledge),
     .write("XDEL", -3, .settling, .one),
     .write("XDELEX", -5, .settling, .one, by: .streamDelete),
-    .write("XSETID", -3, .settling, .one),
+    // An id that was refused is taken once a later write has removed the last entry.
+    .write("XSETID", -3, .once, .one),
     // By length or by least id, not by position.
     .write("XTRIM", -4, .settling, .one, by: .trim),
 

@@ -49,7 +49,7 @@ extension CommandTable {
   ]
 
   static let hyperLogLogRows: [CommandRow] = [
-    .write("PFADD", -2, .settling, .one),
+    .adding("PFADD", -2),
     // The destination is always a source: two runs add up a source and what has replaced it.
     .write("PFMERGE", -2, .once, .all),
     // May write, but only a count that it has worked out.

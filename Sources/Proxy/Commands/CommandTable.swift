@@ -35,6 +35,8 @@ public struct CommandFacts: Sendable {
   public let namesItsKeys: Bool
   /// Whether it is the first word of other commands, as `CLIENT` is.
   let isContainer: Bool
+  /// Whether it makes its key where there is none, and leaves the expiry of one that is there.
+  let isAdding: Bool
   let rule: ArgumentRule
 }
 
@@ -197,7 +199,7 @@ private struct Builder {
         route: row.route, keys: row.keys, arity: row.arity, replay: row.replay,
         isWrite: row.isWrite, isClassedByArguments: row.rule.givesClass,
         isRoutedByArguments: row.rule.givesRoute, namesItsKeys: row.namesItsKeys,
-        isContainer: !row.subcommands.isEmpty, rule: row.rule))
+        isContainer: !row.subcommands.isEmpty, isAdding: row.isAdding, rule: row.rule))
     insert(row.name, parent: container?.index ?? Slot.noParent, index: index)
     for subcommand in row.subcommands { add(subcommand, in: (name, index)) }
   }

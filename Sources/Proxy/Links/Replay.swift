@@ -18,6 +18,10 @@ struct Unanswered {
   let keys: KeyHashes
   /// The keys whose values decide what it answers or writes elsewhere.
   let sources: KeyHashes
+  /// Whether it gives its key an expiry, if the key is there.
+  var isExpiring = false
+  /// Whether it makes its key where there is none, and leaves the expiry of one that is there.
+  var isAdding = false
 }
 
 /// Decides for each command of a given-up link, in their order, whether it may be sent again.
@@ -63,9 +67,12 @@ enum Replay {
   /// Whether a command must not be sent again because of later writes. It could read what a later
   /// write has changed: `SUNIONSTORE d a`, then `DEL a`, would leave no `d`. Or it could undo part
   /// of a write that is not sent again: `SET k v`, then `RENAME k j`, would leave both keys.
+  /// Or it could find a key that a later write has made: `EXPIRE k 9`, then `SADD k a`, would let
+  /// a new key expire.
   private static func isOvertaken(_ command: Unanswered, _ behind: WritesBehind) -> Bool {
     behind.all.mayTouch(command.sources)
       || command.isWrite && behind.final.mayTouch(command.keys)
+      || command.isExpiring && behind.added.mayTouch(command.keys)
   }
 }
 
@@ -74,9 +81,17 @@ struct WritesBehind {
   private(set) var all = KeyHashes.none
   /// Keys of the writes that are not sent again and may have been executed.
   private(set) var final = KeyHashes.none
+  /// Keys that a write may have made, and whose expiry no write behind that one decides.
+  private(set) var added = KeyHashes.none
+  /// Keys whose expiry a write decides that is sent again.
+  private var timed = KeyHashes.none
 
   mutating func add(_ command: Unanswered, _ verdict: Verdict) {
     all.formUnion(command.keys)
+    if command.isAdding, !timed.mayTouch(command.keys) { added.formUnion(command.keys) }
+    if verdict == .resend, command.keys.isOne, command.isExpiring || command.replay == .absolute {
+      timed.formUnion(command.keys)
+    }
     // A repeatable write to a single key is left out: if an earlier command runs again after it,
     // the key looks as if this write had not been executed.
     if verdict == .uncertain, command.replay == .once || !command.keys.isOne {

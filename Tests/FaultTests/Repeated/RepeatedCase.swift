@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import TestSupport
-import Proxy
 import RESP
+
+@testable import Proxy
 
 /// What there is, one client's command, and what another client writes while the command's reply is
 /// on its way.
@@ -81,6 +82,12 @@ struct RepeatedCase {
     Self("SADD s b; EXPIRE s 1000", "SADD s a c", "SREM s a b"),
   ]
 
+  /// The same for two commands of one client.
+  static let knownPipelines = [
+    Self("SET other 1", "EXPIRE s 100", "SADD s a"),
+    Self("XADD s 3 f v", "XSETID s 1", "XTRIM s MAXLEN 0"),
+  ]
+
   private init(_ before: String, _ command: String, _ other: String) {
     func words(_ line: Substring) -> [[UInt8]] { line.split(separator: " ").map { Array($0.utf8) } }
     seed = nil
@@ -105,6 +112,17 @@ struct RepeatedCase {
   /// answers by time.
   var isPipeline: Bool {
     Self.isWrite(other) && (Self.isWrite(command) || Self.isRead(command))
+  }
+
+  /// Whether the daemon sends both again, where they are one client's and have no replies.
+  var isSentAgainAsPipeline: Bool {
+    let (reader, client) = (CommandReader(), ClientID(slot: 0, serial: 1))
+    let commands = [command, other].map { words in
+      var bytes: [UInt8] = []
+      bytes.writeCommand(words)
+      return reader.facts(bytes, of: client, wasSent: true, isRepairing: false, call: nil)
+    }
+    return isPipeline && Replay.verdicts(commands, policy: .standard) == [.resend, .resend]
   }
 
   static func isRead(_ words: [[UInt8]]) -> Bool {

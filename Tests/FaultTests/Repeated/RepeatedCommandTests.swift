@@ -66,6 +66,29 @@ struct RepeatedCommandTests {
       ? nil : "the reply is \(reply), not \(first.replies[0]) or \(second.replies[1])"
   }
 
+  @Test("Two writes of one client that are both sent again, on a Redis: twice is once")
+  func pairs() async throws {
+    try await Topology.withSingle { lab in
+      let node = lab.initialMaster
+      let (failures, count) = try await LabThread.run {
+        let server = try RepeatedServer(node)
+        var (failures, count) = ([String](), 0)
+        let examples = Self.seeds(4000).map { RepeatedCase(seed: $0, isPipeline: true) }
+        for example in RepeatedCase.knownPipelines + examples
+        where failures.count < 20 && example.isSentAgainAsPipeline {
+          count += 1
+          let both = [example.command, example.other]
+          let once = try server.outcome(of: both, after: example.before)
+          let twice = try server.outcome(of: both + both, after: example.before)
+          if twice.state != once.state { failures.append("\(twice), not \(once)\n  \(example)") }
+        }
+        return (failures, count)
+      }
+      for failure in failures { Issue.record("\(failure)") }
+      #expect(TestRun.seed != nil || count > 200)
+    }
+  }
+
   @Test(
     "Any write through the daemon, its reply cut and another client's write before the cut: once, or UNCERTAIN"
   )
