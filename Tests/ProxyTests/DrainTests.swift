@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import ProxyTestKit
-import RESP
-import Sessions
 import Testing
 
 @testable import Proxy
@@ -23,10 +21,7 @@ import Testing
   /// Its page goes on, and connects to the next daemon.
   @Test func whoIsSentAwayKeepsItsLocks() throws {
     let rig = Rig.serving()
-    let client = rig.connect()
-    rig.send(client, "SESSION.LOCK \(NativeCommands.id) SCOPE CONNECTION")
-    let ask = try #require(rig.asks.first)
-    rig.shard.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: rig.now)
+    let client = try rig.connectLockHolder()
     rig.advance(1_000)
     rig.shard.drain(nowMilliseconds: rig.now)
     rig.advance(100)

@@ -142,11 +142,7 @@ import Testing
 
   @Test func itsLocksAreNotFreed() throws {
     let rig = Rig.serving()
-    let client = rig.connect()
-    rig.send(client, "SESSION.LOCK \(NativeCommands.id) SCOPE CONNECTION")
-    let ask = try #require(rig.asks.first)
-    rig.shard.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: rig.now)
-    rig.pump()
+    _ = try rig.connectLockHolder()
     Self.drain(rig)
     #expect(rig.handedOver.count == 1)
     #expect(rig.endings.isEmpty)

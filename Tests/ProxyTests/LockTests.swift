@@ -7,6 +7,18 @@ import Testing
 
 @testable import Proxy
 
+extension Rig {
+  /// A client that was given a lock of scope connection.
+  func connectLockHolder() throws -> FakeClient {
+    let client = connect()
+    send(client, "SESSION.LOCK \(NativeCommands.id) SCOPE CONNECTION")
+    let ask = try #require(asks.last)
+    shard.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: now)
+    pump()
+    return client
+  }
+}
+
 /// What a shard does for the queue of locks: commands go there in order, calls come from there,
 /// ends are told.
 @Suite struct LockCommands {
