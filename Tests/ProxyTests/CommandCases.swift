@@ -41,7 +41,9 @@ enum CommandCases {
     ("BITFIELD k INCRBY u8 0 1", .once, .pass), ("BITFIELD k OVERFLOW SAT", .once, .pass),
     ("BITFIELD_RO k GET u8 0", .read, .pass), ("BITOP AND d a b", .settling, .pass),
     ("BITOP XOR d a d", .once, .pass), ("PFADD k a", .settling, .pass),
-    ("PFCOUNT k", .read, .pass), ("PFMERGE k l", .once, .pass),
+    ("PFCOUNT k", .read, .pass), ("PFMERGE k k l", .once, .pass),
+    ("PFMERGE k l", .once, .pass), ("XSETID k 1", .once, .pass),
+    ("XGROUP DELCONSUMER k g c", .once, .pass),
     ("PFDEBUG GETREG k", .once, refused), ("PFSELFTEST", .once, refused),
     // Keys
     ("EXISTS k", .read, .pass), ("TTL k", .read, .pass), ("TYPE k", .read, .pass),
