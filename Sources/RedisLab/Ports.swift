@@ -4,46 +4,56 @@ import Synchronization
 
 /// Free ports on the loopback interface.
 ///
-/// From below the range that the kernel takes for outgoing connections: a client that dials a dead
-/// node's port inside that range can be connected to itself, or hold the port when the node
-/// returns.
+/// The ports lie below the kernel's ephemeral range. Inside that range, a client that dials a dead
+/// node's port can connect to itself, or hold the port when the node returns.
+///
+/// A killed node's port looks free, but its sentinels keep dialing it and would join whichever
+/// topology they found there. So each process reserves its own block of ports, and reuses a port
+/// only after it has gone through the whole block.
 enum Ports {
   private static let range = 12_000..<31_000
+  private static let blockSize = 1_900
   private static let state = Mutex(State())
 
   private struct State {
-    /// Given out, or released not long ago.
+    var block: Range<Int>?
+    var offset = 0
     var taken: Set<Int> = []
-    /// Released, the first one first.
-    var resting: [Int] = []
   }
 
-  /// So many released ports are not given out again. Sentinels that outlive their master for a
-  /// moment go on dialling its port: they would meet another test's master there, and join its
-  /// sentinels.
-  private static let restingMax = 8_000
-
-  /// Takes one port that nobody of this process has had for a while.
+  /// Returns the next free port of this process's block.
   static func take() throws -> Int {
-    for _ in 0..<1000 {
-      let port = Int.random(in: range)
-      guard state.withLock({ $0.taken.insert(port).inserted }) else { continue }
-      // Bound, never listening: a process that is just being started holds a copy for a moment, and
-      // a copy that listens would keep the port from its owner.
-      if let probe = try? Sockets.bind(port: port) {
+    try state.withLock { state in
+      let block = try state.block ?? reserveBlock()
+      state.block = block
+      for _ in block {
+        let port = block.lowerBound + state.offset
+        state.offset = (state.offset + 1) % block.count
+        // The probe never listens: a child that is being spawned holds a copy of it for a moment,
+        // and a listening copy would keep the port from its owner.
+        guard !state.taken.contains(port), let probe = try? Sockets.bind(port: port) else {
+          continue
+        }
         close(probe)
+        state.taken.insert(port)
         return port
       }
-      state.withLock { _ = $0.taken.remove(port) }
+      throw LabError.failed("no free port on 127.0.0.1 in \(block)")
     }
-    throw LabError.failed("no free port on 127.0.0.1 in \(range)")
   }
 
   static func release(_ port: Int) {
-    state.withLock { state in
-      state.resting.append(port)
-      guard state.resting.count > restingMax else { return }
-      state.taken.remove(state.resting.removeFirst())
+    state.withLock { _ = $0.taken.remove(port) }
+  }
+
+  /// Reserves a block by listening on its first port until the process exits.
+  private static func reserveBlock() throws -> Range<Int> {
+    for first in stride(from: range.lowerBound, to: range.upperBound, by: blockSize).shuffled()
+    where (try? Sockets.listen(port: first)) != nil {
+      return first + 1..<first + blockSize
     }
+    throw LabError.failed(
+      "all port blocks in \(range) are reserved: run at most \(range.count / blockSize) test "
+        + "processes at a time")
   }
 }
