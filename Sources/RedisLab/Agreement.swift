@@ -4,15 +4,30 @@ import RESP
 extension Topology {
   /// Waits until every node and sentinel that answers sees the same: one master, all other nodes
   /// its linked replicas, all sentinels connected to each other.
+  ///
+  /// Sentinel's timers are shortened meanwhile, unless ``TopologyOptions/keepsSentinelTimers`` is
+  /// set.
   /// - Throws: `LabError.timeout`, with what did not agree last.
   public func waitUntilAgreed(timeoutMilliseconds: Int = 90_000) async throws {
-    try await eventually("agreement of all", within: timeoutMilliseconds, every: 50) {
-      let master = try await self.currentMaster()
-      try await self.checkNodes(under: master)
-      for sentinel in self.sentinels where sentinel.isAnswering {
-        try await self.check(sentinel, master: master)
+    let timers = options.keepsSentinelTimers ? nil : ConvergenceTimers(self)
+    do {
+      try await eventually("agreement of all", within: timeoutMilliseconds, every: 100) {
+        try await timers?.update()
+        try await self.checkAgreement()
+        return true
       }
-      return true
+    } catch {
+      await timers?.restore()
+      throw error
+    }
+    await timers?.restore()
+  }
+
+  private func checkAgreement() async throws {
+    let master = try await currentMaster()
+    try await checkNodes(under: master)
+    for sentinel in sentinels where sentinel.isAnswering {
+      try await check(sentinel, master: master)
     }
   }
 

@@ -37,6 +37,9 @@ public struct TopologyOptions: Sendable {
   public var downAfterMilliseconds = 1000
   /// Sentinel's failover-timeout.
   public var failoverTimeoutMilliseconds = 5000
+  /// Whether ``Topology/waitUntilAgreed(timeoutMilliseconds:)`` leaves Sentinel's timers unchanged.
+  /// Set it if the test depends on when Sentinel demotes a node.
+  public var keepsSentinelTimers = false
   /// The name that the sentinels monitor the master under.
   public var masterName = "mymaster"
   /// `requirepass` and `masterauth` of all Redis nodes.

@@ -9,7 +9,10 @@ import Testing
 /// following a promotion early, and its bounds.
 @Suite("The leader is killed while it waits for the promotion", .logsKept)
 struct LeaderLossTests {
-  private static let options = TopologyOptions { $0.failoverTimeoutMilliseconds = 2500 }
+  private static let options = TopologyOptions {
+    $0.failoverTimeoutMilliseconds = 2500
+    $0.keepsSentinelTimers = true
+  }
 
   @Test(
     "The old master lives and goes on: what the promoted one took meanwhile is listed as lost",

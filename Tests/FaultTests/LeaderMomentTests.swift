@@ -43,6 +43,7 @@ struct LeaderMomentTests {
       $0.failoverTimeoutMilliseconds = 2500
       // What doctor advises. With less, Sentinel may replace the new master, too, whoever leads.
       $0.downAfterMilliseconds = 2000
+      $0.keepsSentinelTimers = true
     }
     try await withLab(options) { lab, early in
       let never = try await Daemon.start(

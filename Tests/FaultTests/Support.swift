@@ -118,17 +118,9 @@ extension Topology {
     }
   }
 
-  /// Sentinels look every second instead of every ten, and take a promotion that is not theirs back
-  /// after two instead of eight. Those of Redis 6.2 cannot be told.
+  /// Shortens Sentinel's timers for the rest of the test, failovers included.
   func hastenSentinels() async throws {
-    for sentinel in sentinels {
-      let reply = try await sentinel.query([
-        "SENTINEL", "DEBUG", "info-period", "1000", "publish-period", "500",
-      ])
-      guard reply == .simple("OK") || "\(reply)".contains("Unknown subcommand") else {
-        throw LabError.failed("\(sentinel): SENTINEL DEBUG: \(reply)")
-      }
-    }
+    for sentinel in sentinels { try await sentinel.setTimers(.short) }
   }
 
   /// The master that the daemon uses, once a majority of the sentinels names it too: it may know of
