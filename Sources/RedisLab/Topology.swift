@@ -91,23 +91,23 @@ public final class Topology: Sendable {
     try await start(TopologyOptions(singleWith: change))
   }
 
-  /// Starts a topology, runs the body and stops it, whatever happens. Waits for a slot first (by
-  /// default two topologies at a time, `HOLDFAST_LAB_SLOTS`): do not nest.
+  /// Starts a topology, runs the body and stops it, whatever happens. Waits for a slot first:
+  /// `HOLDFAST_LAB_SLOTS` limits how many topologies run at a time.
   public static func with<R: Sendable>(
     _ options: TopologyOptions = TopologyOptions(),
     _ body: @Sendable (Topology) async throws -> R
   ) async throws -> R {
-    await Slots.shared.acquire()
-    defer { Slots.shared.release() }
-    let topology = try await start(options)
-    let result: Result<R, any Error>
-    do {
-      result = .success(try await body(topology))
-    } catch {
-      result = .failure(error)
+    try await Slots.shared.run(.waiting) {
+      let topology = try await start(options)
+      let result: Result<R, any Error>
+      do {
+        result = .success(try await body(topology))
+      } catch {
+        result = .failure(error)
+      }
+      await topology.stop()
+      return try result.get()
     }
-    await topology.stop()
-    return try result.get()
   }
 
   /// ``with(_:_:)`` for one Redis without sentinels.

@@ -7,7 +7,7 @@ import Testing
 
 /// The user that `config/redis.conf.example` proposes: enough for all that Holdfast does, too
 /// little to forge a sentinel.
-@Suite("The proposed ACL user")
+@Suite("The proposed ACL user", .faultTest)
 struct AccessControlTests {
   private static let hello = "__sentinel__:hello"
   private static let forged =

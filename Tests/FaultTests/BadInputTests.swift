@@ -5,7 +5,7 @@ import RedisLab
 import Synchronization
 import Testing
 
-@Suite("Hostile and broken clients", .logsKept)
+@Suite("Hostile and broken clients", .faultTest(.cpuBound))
 struct BadInputTests {
   struct Input: Sendable, CustomTestStringConvertible {
     let bytes: String

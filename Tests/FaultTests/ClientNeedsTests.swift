@@ -5,7 +5,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("What some clients need besides", .logsKept)
+@Suite("What some clients need besides", .faultTest)
 struct ClientNeedsTests {
   @Test("Over TCP: only with the password, which may change, and across a failover")
   func tcp() async throws {

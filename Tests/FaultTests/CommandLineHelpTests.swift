@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// What ends `holdfast` before it asks a daemon. The unit tests have all that leaves it running.
-@Suite struct CommandLineHelpTests {
+@Suite(.faultTest) struct CommandLineHelpTests {
   @Test(
     arguments: [
       ("", 0, "Sessions:"), ("--socket /s --version", 0, "holdfast 0."),

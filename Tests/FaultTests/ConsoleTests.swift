@@ -4,7 +4,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("The operator's console", .logsKept)
+@Suite("The operator's console", .faultTest)
 struct ConsoleTests {
   private static func fields(_ value: RESPValue) -> [String: RESPValue] { value.dictionary ?? [:] }
 

@@ -6,7 +6,7 @@ import Testing
 
 /// `failover.hasten` at several hosts, and a service that crashes again and again. The killed
 /// master comes back at any moment, also in the middle of its replacement.
-@Suite("Crash after crash, hastened by several hosts", .logsKept)
+@Suite("Crash after crash, hastened by several hosts", .faultTest)
 struct CrashSeriesTests {
   private static let hastened = setting("failover.hasten=refused")
   private static let options = TopologyOptions {

@@ -4,7 +4,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("Passwords from files", .logsKept)
+@Suite("Passwords from files", .faultTest)
 struct CredentialTests {
   private static func options() -> TopologyOptions {
     TopologyOptions {
@@ -85,7 +85,7 @@ struct CredentialTests {
   }
 }
 
-@Suite("TLS to Redis and sentinels", .logsKept)
+@Suite("TLS to Redis and sentinels", .faultTest)
 struct TLSTests {
   @Test("Full verification by address and by name; another authority and a wrong name are refused")
   func verification() async throws {

@@ -6,7 +6,7 @@ import Synchronization
 import Testing
 
 /// Many clients, each with values that nobody else has; every reply must be its own.
-@Suite("A reply never goes to another client", .logsKept)
+@Suite("A reply never goes to another client", .faultTest(.cpuBound))
 struct CrossedReplyTests {
   private final class Judge: Sendable {
     let wrong = Mutex<[String]>([])

@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Acknowledged means replicated, by choice", .logsKept)
+@Suite("Acknowledged means replicated, by choice", .faultTest)
 struct DurabilityTests {
   /// Sentinels must not take the frozen replicas for dead: then nobody could be promoted.
   private static let options = TopologyOptions {

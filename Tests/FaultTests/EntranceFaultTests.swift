@@ -27,7 +27,7 @@ extension Daemon {
   }
 }
 
-@Suite("Databases that Redis does not have, or does not let us have")
+@Suite("Databases that Redis does not have, or does not let us have", .faultTest)
 struct DatabaseFaultTests {
   private static let outOfRange = RESPValue.error("ERR DB index is out of range")
 
@@ -114,7 +114,7 @@ struct DatabaseFaultTests {
   }
 }
 
-@Suite("What outlives the daemon")
+@Suite("What outlives the daemon", .faultTest)
 struct StateTests {
   private struct Kept {
     let lines: [Substring]
@@ -238,7 +238,7 @@ struct StateTests {
   }
 }
 
-@Suite("The TCP entrance and the socket's file")
+@Suite("The TCP entrance and the socket's file", .faultTest)
 struct EntranceFaultTests {
   @Test("Guesses of passwords are slow, on one connection and on many, and told")
   func guesses() async throws {

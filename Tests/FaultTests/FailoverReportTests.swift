@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("HOLDFAST.FAILOVERS tells what happened", .logsKept)
+@Suite("HOLDFAST.FAILOVERS tells what happened", .faultTest)
 struct FailoverReportTests {
   @Test("A crash: from the first sign to the majority's word, and what requests went through")
   func crash() async throws {

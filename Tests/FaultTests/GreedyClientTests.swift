@@ -5,7 +5,7 @@ import RedisLab
 import Testing
 
 /// What one client, or one process, does to the memory of the daemon and to everybody else.
-@Suite("Greedy clients", .logsKept)
+@Suite("Greedy clients", .faultTest(.cpuBound))
 struct GreedyClientTests {
   enum Attack: String, CaseIterable, CustomTestStringConvertible {
     case unreadReplies = "24 clients ask for 60 MiB each, and read nothing"

@@ -4,7 +4,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("Outages heal by themselves, once their cause is gone", .logsKept)
+@Suite("Outages heal by themselves, once their cause is gone", .faultTest)
 struct HealingTests {
   private static let secret = "healing-secret"
   private static let user = ["ACL", "SETUSER", "app", "on", ">\(secret)", "~*", "&*", "+@all"]

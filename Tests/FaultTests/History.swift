@@ -82,9 +82,11 @@ extension History {
     at node: Node, excused: [TimeSpan] = [], mayRefuse: Bool = false,
     longest: Duration = longestDefaultWait
   ) async throws {
-    let excusable = mayRefuse ? ["NOMASTER", "UNCERTAIN"] : []
-    #expect(errors.filter { error in !excusable.contains { error.contains($0) } } == [])
-    #expect(longestWait <= longest)
+    let isTimeout = { (error: String) in ["NOMASTER", "UNCERTAIN"].contains(where: error.contains) }
+    #expect(errors.filter { !isTimeout($0) } == [])
+    let timeouts = errors.filter(isTimeout)
+    expectInTime(mayRefuse || timeouts.isEmpty, "requests timed out: \(timeouts)")
+    expectInTime(longestWait <= longest, "a request waited \(longestWait), more than \(longest)")
     verifyReplies(excused)
     try await verifyWrites(at: node, excused)
     try await verifyCounters(at: node, excused)
@@ -115,11 +117,17 @@ extension History {
       + lists.values.reduce(0) { $0 + $1.uncertain.count }
   }
 
-  private func verifyReplies(_ excused: [TimeSpan]) {
-    // What was lost reads as nothing; another's value is never excused.
-    let wrong = wrongReads.filter { !excused.cover($0.write.acknowledged) || $0.reply != .null }
-    #expect(wrong.map { "\($0.write.key): \($0.reply)" } == [])
+  /// Checks for replies that no fault can explain: another request's value, or a counter that has
+  /// grown by more than its client added.
+  func verifyNoWrongValues() {
+    #expect(wrongReads.filter { $0.reply != .null }.map { "\($0.write.key): \($0.reply)" } == [])
     #expect(counters.values.flatMap(\.wrongReplies) == [])
+  }
+
+  private func verifyReplies(_ excused: [TimeSpan]) {
+    verifyNoWrongValues()
+    let lost = wrongReads.filter { $0.reply == .null && !excused.cover($0.write.acknowledged) }
+    #expect(lost.map(\.write.key) == [], "acknowledged, then read as missing")
   }
 
   /// The acknowledged writes that a node does not hold, with what it says instead.

@@ -5,7 +5,7 @@ import RedisLab
 import Synchronization
 import Testing
 
-@Suite("The lab itself", .logsKept)
+@Suite("The lab itself", .faultTest)
 struct LabTests {
   @Test("Start: everything agrees; a kill promotes a replica; the old master returns as one")
   func killAndRestart() async throws {
@@ -179,7 +179,7 @@ private func isGone(_ pid: pid_t) -> Bool {
   return stat.contains(") Z ")
 }
 
-@Suite("Relay modes", .logsKept)
+@Suite("Relay modes", .faultTest)
 struct RelayTests {
   @Test("Each mode does what it says, and pass mends it")
   func modes() async throws {

@@ -7,7 +7,7 @@ import Testing
 
 /// The leader dies after it has promoted a replica and before it has told the others: the price of
 /// following a promotion early, and its bounds.
-@Suite("The leader is killed while it waits for the promotion", .logsKept)
+@Suite("The leader is killed while it waits for the promotion", .faultTest)
 struct LeaderLossTests {
   private static let options = TopologyOptions {
     $0.failoverTimeoutMilliseconds = 2500

@@ -7,7 +7,7 @@ import Testing
 
 /// Whenever the leader of a failover is lost after the promotion: what that costs a host which
 /// follows promotions early, and one that never does.
-@Suite("The leader is killed or stopped at any moment after the promotion", .logsKept)
+@Suite("The leader is killed or stopped at any moment after the promotion", .faultTest)
 struct LeaderMomentTests {
   struct Loss: CustomTestStringConvertible, Sendable {
     /// After the promotion.

@@ -5,7 +5,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("Start and stop, the socket file, the command line", .logsKept)
+@Suite("Start and stop, the socket file, the command line", .faultTest)
 struct LifecycleTests {
   @Test("A dead daemon's socket is replaced, a live one's and other files never; mode and group")
   func socketFile() async throws {
@@ -235,7 +235,7 @@ struct LifecycleTests {
   }
 }
 
-@Suite("One fixed Redis", .logsKept)
+@Suite("One fixed Redis", .faultTest)
 struct FixedRedisTests {
   @Test("It restarts, with a gap and at once: requests wait and go on")
   func restart() async throws {

@@ -3,6 +3,7 @@ import Glibc
 import RESP
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 /// What a website's workers do while things break; their ``History`` tells how it went.
@@ -45,7 +46,9 @@ final class Load: Sendable {
       try await body(load)
       try await load.waitForProgress()
     } catch {
-      _ = try? await load.stop()
+      // The test may be rerun after a timeout, so this attempt's replies are checked now.
+      let history = (try? await load.stop()) ?? load.history.withLock { $0 }
+      history.verifyNoWrongValues()
       throw error
     }
     return try await load.stop()
@@ -78,6 +81,7 @@ final class Load: Sendable {
   private func writeSessions(_ worker: Int) throws {
     let client = try WorkerConnection(endpoint, mayEnd: mayDaemonEnd)
     var mine: [History.Write] = []
+    var random = SeededGenerator(seed: UInt64(worker))
     var round = 0
     while !isStopping.load(ordering: .relaxed) {
       round += 1
@@ -92,7 +96,7 @@ final class Load: Sendable {
         history.withLock { $0.note(reply, to: "SETEX") }
       }
       // Mostly a recent one: what was written just before something broke.
-      if let write = mine.suffix(10).randomElement() {
+      if let write = mine.suffix(10).randomElement(using: &random) {
         let reply = try timed { try client.command(["GET", write.key]) }
         if case .error = reply {
           history.withLock { $0.note(reply, to: "GET") }

@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Requests and replies are lost on the way", .logsKept)
+@Suite("Requests and replies are lost on the way", .faultTest)
 struct LostReplyTests {
   private static let fast = setting("redis.commandTimeoutMilliseconds=1000")
 

@@ -6,7 +6,7 @@ import Testing
 
 /// What `INFO` and `CONFIG GET` tell is the master's, and what an operator opens works as at Redis
 /// itself.
-@Suite("What the daemon tells of its master is true")
+@Suite("What the daemon tells of its master is true", .faultTest)
 struct MasterWordTests {
   private static let evicting = ["maxmemory 200mb", "maxmemory-policy allkeys-lru"]
 

@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Sentinels are told anew what to monitor", .logsKept)
+@Suite("Sentinels are told anew what to monitor", .faultTest)
 struct MonitorAgainTests {
   @Test("SENTINEL REMOVE and MONITOR on one: nothing changes")
   func one() async throws {

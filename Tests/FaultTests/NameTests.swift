@@ -7,7 +7,7 @@ import Testing
 
 /// Redis and sentinels that are known by names (`resolve-hostnames`, `announce-hostnames`), and a
 /// web host that loses its DNS.
-@Suite("Host names", .enabled(if: Namespace.isAllowed, Namespace.comment))
+@Suite("Host names", .enabled(if: Namespace.isAllowed, Namespace.comment), .faultTest)
 struct NameTests {
   private static let names = [
     "redis-a.test": "127.0.0.1", "redis-b.test": "127.0.0.1", "sentinel.test": "127.0.0.1",

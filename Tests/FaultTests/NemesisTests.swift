@@ -9,7 +9,7 @@ import Testing
 /// machine's affair. `HOLDFAST_NEMESIS_SECONDS` says for how long mixtures follow each other: an
 /// hour with `HOLDFAST_LONG`, a minute with `CI`, else one mixture. CI goes through seeds 1, 2 and
 /// so on, so that a change is judged by the same mixtures as the one before; others draw them.
-@Suite("The nemesis", .logsKept)
+@Suite("The nemesis", .faultTest)
 struct NemesisTests {
   @Test("Whatever breaks: nothing twice, nothing of another's, nothing lost without a reason")
   func mixtures() async throws {

@@ -6,7 +6,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Nonsense from all sides: the daemon lives, and answers")
+@Suite("Nonsense from all sides: the daemon lives, and answers", .faultTest(.cpuBound))
 struct NonsenseTests {
   /// `HOLDFAST_SEED` has the same nonsense again, as far as the order of things is the same.
   private static let seed = TestRun.seed ?? UInt64.random(in: 1...1 << 48)

@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Operators do things behind Sentinel's back", .logsKept)
+@Suite("Operators do things behind Sentinel's back", .faultTest)
 struct OperatorFaultTests {
   @Test("A bare FAILOVER: writes wait until the sentinels have understood, and none is lost")
   func bareFailover() async throws {

@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 /// What a website can do without must not end what it cannot.
-@Suite("Parts that sessions do not need")
+@Suite("Parts that sessions do not need", .faultTest)
 struct OptionalPartTests {
   @Test("The port of metrics.listen is taken: sessions are served, and figures once it is free")
   func metricsPort() async throws {

@@ -4,7 +4,7 @@ import RedisLab
 import Testing
 
 /// Partitions are made by relays that tell who connects.
-@Suite("The network is cut in two", .logsKept)
+@Suite("The network is cut in two", .faultTest)
 struct PartitionTests {
   private static let relayed = TopologyOptions { $0.relayed = true }
 

@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Connections with state, across a failover", .logsKept)
+@Suite("Connections with state, across a failover", .faultTest)
 struct PinnedFailoverTests {
   @Test("Tracking that begins anew tells of what is read then")
   func trackingAgain() async throws {

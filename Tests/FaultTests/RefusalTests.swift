@@ -7,7 +7,7 @@ import Testing
 
 /// A real Redis that refuses commands: what it did not execute is tried until it does, and then
 /// executed once.
-@Suite("Redis refuses what it is asked", .logsKept)
+@Suite("Redis refuses what it is asked", .faultTest)
 struct RefusalTests {
   /// How a Redis is brought to refuse, and how that ends.
   struct Refusal: Sendable, CustomStringConvertible {

@@ -7,7 +7,7 @@ import Testing
 
 /// Certificates run out and are renewed in place, by another authority at times: at Redis, at the
 /// sentinel, and here. Passwords likewise.
-@Suite("Renewed certificates and passwords")
+@Suite("Renewed certificates and passwords", .faultTest)
 struct RenewedSecretTests {
   @Test(
     "All are replaced under load and connections are lost: no error; a broken file changes nothing")

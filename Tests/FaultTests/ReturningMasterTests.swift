@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("A master that was given up comes back", .logsKept)
+@Suite("A master that was given up comes back", .faultTest)
 struct ReturningMasterTests {
   @Test("Restarted after its replacement, it says master for seconds: nobody uses it")
   func saysMaster() async throws {

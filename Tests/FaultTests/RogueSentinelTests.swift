@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Sentinels that are behind, forged or without memory", .logsKept)
+@Suite("Sentinels that are behind, forged or without memory", .faultTest)
 struct RogueSentinelTests {
   @Test("One is left behind with the old master, both within reach: the higher epoch counts")
   func stale() async throws {

@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Sentinels fail in the middle of their work", .logsKept)
+@Suite("Sentinels fail in the middle of their work", .faultTest)
 struct SentinelFaultTests {
   @Test("All in TILT when the master dies: requests wait until they are well")
   func tilt() async throws {

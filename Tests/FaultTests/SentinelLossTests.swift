@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Sentinels are silent, cut off or dead", .logsKept)
+@Suite("Sentinels are silent, cut off or dead", .faultTest)
 struct SentinelLossTests {
   @Test("A failover with one silent seed and one sentinel cut off")
   func silentSentinels() async throws {

@@ -6,7 +6,7 @@ import Testing
 
 /// The table of commands is compared with recorded answers of `COMMAND`; these with the server that
 /// the tests run on.
-@Suite("Commands of the server")
+@Suite("Commands of the server", .faultTest)
 struct ServerCommandsTests {
   private static let versions = [
     "redis-6.2", "redis-7.0", "redis-8.2", "valkey-8.1", "valkey-9.1",

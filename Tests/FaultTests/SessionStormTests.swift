@@ -8,7 +8,7 @@ import Testing
 
 /// Storms of all kinds of commands on one session after another, at two hosts, while masters are
 /// replaced in every way. Writes are replicated, so no crash excuses a loss.
-@Suite("Storms of session commands", .logsKept)
+@Suite("Storms of session commands", .faultTest)
 struct SessionStormTests {
   private static let options = TopologyOptions { $0.failoverTimeoutMilliseconds = 2500 }
 

@@ -62,7 +62,7 @@ private struct SessionClient: Sendable {
   }
 }
 
-@Suite("Native sessions through the daemon", .logsKept)
+@Suite("Native sessions through the daemon", .faultTest)
 struct SessionTests {
   private static func each(
     _ count: Int, on daemon: Daemon,

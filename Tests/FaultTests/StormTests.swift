@@ -5,7 +5,7 @@ import RedisLab
 import Synchronization
 import Testing
 
-@Suite("A storm of failovers", .logsKept)
+@Suite("A storm of failovers", .faultTest)
 struct StormTests {
   // Long enough for a promotion to be noticed by INFO once a second on a busy machine: a leader
   // that gives up starts over after twice that time.

@@ -25,7 +25,8 @@ extension Topology {
     try await history.verify(
       at: try await masterAgreed(with: daemon),
       replacing: old, recorder, excused: [killed.lag])
-    #expect(history.counters.values.allSatisfy { $0.refused.isEmpty })
+    let refused = history.counters.values.flatMap(\.refused)
+    expectInTime(refused.isEmpty, "requests timed out: \(refused)")
   }
 
   /// SIGSTOP until another one is promoted, then SIGCONT. No error, nothing lost.

@@ -3,7 +3,7 @@ import RedisLab
 import Testing
 
 /// `Tests/run servers` names the versions.
-@Suite("A rolling upgrade of Redis and Sentinel", .logsKept, .enabled(if: RedisServer.next != nil))
+@Suite("A rolling upgrade of Redis and Sentinel", .faultTest, .enabled(if: RedisServer.next != nil))
 struct UpgradeTests {
   @Test("Replicas, the old master, then each sentinel, under load: no error, nothing lost")
   func rolling() async throws {

@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("A crowd waits through the switch", .logsKept)
+@Suite("A crowd waits through the switch", .faultTest)
 struct WaitingCrowdTests {
   private static let count = 500
 

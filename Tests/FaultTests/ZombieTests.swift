@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("A frozen master wakes up with requests that it has not read", .logsKept)
+@Suite("A frozen master wakes up with requests that it has not read", .faultTest)
 struct ZombieTests {
   @Test("No failover: what a given-up connection still holds never wins over a newer write")
   func unreadBytes() async throws {

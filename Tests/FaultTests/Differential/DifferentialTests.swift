@@ -6,7 +6,7 @@ import Testing
 
 /// Random commands, sent to a plain Redis and through the daemon to another one: the replies are
 /// the same bytes, but for what ``Differences`` lists.
-@Suite("The same replies as from Redis itself", .logsKept)
+@Suite("The same replies as from Redis itself", .faultTest(.cpuBound))
 struct DifferentialTests {
   @Test("Data of all types, scripts, mistakes")
   func data() async throws { try await Self.check(.data, count: 500) }

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+import Foundation
+import RedisLab
+import Synchronization
+import Testing
+
+/// Runs each test case of a suite in a slot, prints how long it ran, and keeps the logs of a
+/// failure.
+///
+/// A test case is rerun only if the machine stalled while it was running (``Standstill``) and all
+/// its failures are timeouts. Every other failure is always recorded.
+struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
+  private static let attemptsMax = 3
+  let isRecursive = true
+  var workload = Workload.waiting
+  var slots = Slots.shared
+  var stallCount: @Sendable () -> Int = { Standstill.count }
+
+  func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? { testCase == nil ? nil : self }
+
+  func provideScope(
+    for test: Test, testCase: Test.Case?, performing function: @Sendable () async throws -> Void
+  ) async throws {
+    try await slots.run(workload) {
+      let start = ContinuousClock.now
+      defer { Self.printDuration(.now - start, of: test) }
+      for attempt in 1...Self.attemptsMax {
+        let mayRerun = attempt < Self.attemptsMax
+        guard try await run(test, testCase, function, mayRerun: mayRerun) else { return }
+        print("Rerunning '\(test.name)': it timed out while the machine was stalled.")
+      }
+    }
+  }
+
+  /// Runs one attempt and returns whether the test must be rerun.
+  private func run(
+    _ test: Test, _ testCase: Test.Case?, _ function: @Sendable () async throws -> Void,
+    mayRerun: Bool
+  ) async throws -> Bool {
+    let logs = LabLogs()
+    let stallsBefore = stallCount()
+    let failures = Mutex((excused: 0, recorded: 0))
+    @Sendable func isExcused(_ error: (any Error)?) -> Bool {
+      let isExcused = mayRerun && Self.isTimeout(error) && stallCount() != stallsBefore
+      failures.withLock { if isExcused { $0.excused += 1 } else { $0.recorded += 1 } }
+      return isExcused
+    }
+    defer { if failures.withLock({ $0 != (0, 0) }) { logs.report(testName: test.name) } }
+
+    let filter = IssueHandlingTrait.filterIssues { !isExcused($0.error) }
+    do {
+      try await filter.provideScope(for: test, testCase: testCase) {
+        try await LabLogs.$current.withValue(logs, operation: function)
+      }
+    } catch {
+      guard isExcused(error) else { throw error }
+    }
+    return failures.withLock { $0.excused > 0 && $0.recorded == 0 }
+  }
+
+  private static func isTimeout(_ error: (any Error)?) -> Bool {
+    if case .timeout = error as? LabError { true } else { false }
+  }
+
+  /// `Tests/run` reads these lines. Swift Testing's own durations include the wait for a slot.
+  private static func printDuration(_ duration: Duration, of test: Test) {
+    let name = test.id.nameComponents.joined(separator: "/")
+    let line = "TIME \(String(format: "%.1f", duration.inMilliseconds / 1000)) s \(name)\n"
+    FileHandle.standardError.write(Data(line.utf8))
+  }
+}
+
+extension Trait where Self == FaultTestTrait {
+  /// For suites that start real processes.
+  static var faultTest: Self { FaultTestTrait() }
+
+  static func faultTest(_ workload: Workload) -> Self { FaultTestTrait(workload: workload) }
+}
+
+/// Like `#expect`, for a condition that a stall of the whole machine can break, such as a deadline.
+/// Never use it to check data.
+func expectInTime(
+  _ condition: Bool, _ message: @autoclosure () -> String,
+  sourceLocation: SourceLocation = #_sourceLocation
+) {
+  if !condition { Issue.record(LabError.timeout(message()), sourceLocation: sourceLocation) }
+}

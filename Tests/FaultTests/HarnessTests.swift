@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+import RedisLab
+import Synchronization
+import TestSupport
+import Testing
+
+@Suite("The fault tests' scheduling and rerun rules")
+struct HarnessTests {
+  /// A machine whose stalls the test controls.
+  private final class Machine: Sendable {
+    private let stalls = Atomic(0)
+    private let started = Atomic(0)
+    let slots = Slots(waiting: 1, cpuBound: 1)
+
+    var attempts: Int { started.load(ordering: .relaxed) }
+
+    func stall() { stalls.add(1, ordering: .relaxed) }
+
+    /// Runs `body` like a fault test, passing it the number of the attempt.
+    func run(_ body: @Sendable (Int) async throws -> Void) async throws {
+      let trait = FaultTestTrait(slots: slots) { self.stalls.load(ordering: .relaxed) }
+      try await trait.provideScope(for: #require(Test.current), testCase: .current) {
+        try await body(started.add(1, ordering: .relaxed).newValue)
+      }
+    }
+  }
+
+  private actor Running {
+    private var workloads: [Workload] = []
+
+    func add(_ workload: Workload) -> [Workload] {
+      workloads.append(workload)
+      return workloads
+    }
+
+    func removeOne() { workloads.removeLast() }
+  }
+
+  @Test("A timeout during a stall causes a rerun", arguments: [false, true])
+  func timeoutDuringStall(isThrown: Bool) async throws {
+    let machine = Machine()
+    try await machine.run { attempt in
+      guard attempt == 1 else { return }
+      machine.stall()
+      if isThrown { throw LabError.timeout("promotion") }
+      expectInTime(false, "deadline")
+    }
+    #expect(machine.attempts == 2)
+  }
+
+  @Test("A wrong reply during a stall fails the test, even together with a timeout")
+  func wrongReplyDuringStall() async throws {
+    let machine = Machine()
+    let recorded = try await Self.issues {
+      try await machine.run { _ in
+        machine.stall()
+        var history = History()
+        history.counters["n"] = History.Counter(wrongReplies: [2])
+        history.verifyNoWrongValues()
+        expectInTime(false, "deadline")
+      }
+    }
+    #expect(recorded.count == 1 && recorded.first?.error == nil)
+    #expect(machine.attempts == 1)
+  }
+
+  @Test("An error other than a timeout is thrown, even during a stall")
+  func errorDuringStall() async throws {
+    let machine = Machine()
+    await #expect(throws: LabError.failed("lost write")) {
+      try await machine.run { _ in
+        machine.stall()
+        throw LabError.failed("lost write")
+      }
+    }
+    #expect(machine.attempts == 1)
+  }
+
+  @Test("A stall while the test is queued excuses nothing")
+  func stallWhileQueued() async throws {
+    let machine = Machine()
+    let (isOccupied, isQueued) = (Flag(), Flag())
+    async let occupant: Void = machine.slots.run(.waiting) {
+      isOccupied.set()
+      try await eventually("a queued test") { isQueued.isSet }
+      machine.stall()
+    }
+    try await eventually("an occupied slot") { isOccupied.isSet }
+    await #expect(throws: LabError.timeout("promotion")) {
+      isQueued.set()
+      try await machine.run { _ in throw LabError.timeout("promotion") }
+    }
+    try await occupant
+    #expect(machine.attempts == 1)
+  }
+
+  @Test("The third timeout fails the test")
+  func repeatedStalls() async throws {
+    let machine = Machine()
+    await #expect(throws: LabError.timeout("promotion")) {
+      try await machine.run { _ in
+        machine.stall()
+        throw LabError.timeout("promotion")
+      }
+    }
+    #expect(machine.attempts == 3)
+  }
+
+  @Test("Workloads never overlap or exceed their limits, and nested calls do not deadlock")
+  func workloads() async throws {
+    let slots = Slots(waiting: 3, cpuBound: 2)
+    let running = Running()
+    let finished = await withTaskGroup(of: Void.self) { group in
+      for index in 0..<60 {
+        let workload = index % 3 == 0 ? Workload.cpuBound : .waiting
+        group.addTask {
+          await slots.run(workload) {
+            let current = await running.add(workload)
+            #expect(current.allSatisfy { $0 == workload })
+            #expect(current.count <= (workload == .waiting ? 3 : 2))
+            await slots.run(.waiting) { await Task.yield() }
+            await running.removeOne()
+          }
+        }
+      }
+      return await group.reduce(0) { count, _ in count + 1 }
+    }
+    #expect(finished == 60)
+  }
+
+  /// The issues that `body` records. They do not fail the current test.
+  private static func issues(
+    _ body: @Sendable () async throws -> Void
+  ) async throws -> [Issue] {
+    let issues = Held<[Issue]>([])
+    let collector = IssueHandlingTrait.filterIssues { issue in
+      issues.value.append(issue)
+      return false
+    }
+    try await collector.provideScope(
+      for: #require(Test.current), testCase: .current, performing: body)
+    return issues.value
+  }
+}
