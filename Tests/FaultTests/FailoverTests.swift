@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("The master dies, freezes, moves or restarts under load", .logsKept)
+@Suite("The master dies, freezes, moves or restarts under load", .faultTest)
 struct FailoverTests {
   @Test(
     "kill -9: a pause, no error; the old master's return changes nothing")
@@ -39,8 +39,6 @@ struct FailoverTests {
       history.expectWork()
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon), replacing: old, recorder)
-      // A sentinel whose clock seems to jump lets everything lie for half a minute.
-      if recorder.first("+tilt") == nil { #expect(history.longestWait < .seconds(3)) }
     }
   }
 

@@ -4,7 +4,7 @@ import RedisLab
 import Testing
 
 /// `failover.hasten`: Sentinel's own patience does not become that of every request.
-@Suite("A dead master is replaced before Sentinel has waited for it", .logsKept)
+@Suite("A dead master is replaced before Sentinel has waited for it", .faultTest)
 struct HasteFaultTests {
   private static let hastened = setting("failover.hasten=refused")
 
@@ -12,11 +12,13 @@ struct HasteFaultTests {
     TopologyOptions { $0.downAfterMilliseconds = milliseconds }
   }
 
-  @Test("kill -9 costs much less than down-after-milliseconds", arguments: [5000, 30_000])
+  @Test("After kill -9, the failover begins before +sdown", arguments: [5000, 30_000])
   func kill(downAfterMilliseconds: Int) async throws {
     try await withLab(Self.patient(downAfterMilliseconds), arguments: Self.hastened) {
       lab, daemon in
       let old = lab.initialMaster
+      let recorder = try await EventRecorder.start(lab)
+      defer { recorder.stop() }
       let killed = Moment()
       let history = try await Load.on(daemon) { load in
         await old.kill()
@@ -25,7 +27,18 @@ struct HasteFaultTests {
         try await load.waitForProgress()
       }
       history.expectWork()
-      #expect(history.longestWait < .milliseconds(4000))
+      // Writes have resumed by now.
+      let began = try await recorder.wait(for: "+try-failover")
+      let markedDown = recorder.events.first {
+        $0.channel == "+sdown" && $0.payload.hasPrefix("master ")
+      }
+      expectInTime(
+        began.milliseconds < markedDown?.milliseconds ?? .infinity,
+        "the failover began only after +sdown")
+      // A busy machine could use up the shorter timeout between the two events.
+      if downAfterMilliseconds == 30_000 {
+        expectInTime(markedDown == nil, "writes resumed only after +sdown")
+      }
       try await lab.waitUntilAgreed()
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon), excused: [killed.lag])
