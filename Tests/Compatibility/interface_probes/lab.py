@@ -9,13 +9,14 @@ import subprocess
 import time
 from pathlib import Path
 
+import resp
 import topology
 
 from .client import Client
 
 PROJECT = Path(topology.PROJECT)
 HOST = topology.HOST
-# Long enough for a sentinel to leave TILT mode (30 s), which it enters when the machine stalls.
+# Long enough for a sentinel to leave TILT mode (30 s).
 TIMEOUT_SECONDS = 90
 
 # Keeps a slow machine from turning a reply into a timeout error.
@@ -36,6 +37,22 @@ def poll(probe, is_settled):
 
 def wait_until(what, condition):
     return topology.wait_until(what, condition, TIMEOUT_SECONDS)
+
+
+def started_once(start):
+    """Like functools.cached_property, but also remembers a failure, so that later subjects do not wait again."""
+    @functools.cache
+    def outcome(lab):
+        try:
+            return start(lab)
+        except Exception as error:
+            return error
+
+    def get(lab):
+        if isinstance(result := outcome(lab), Exception):
+            raise result
+        return result
+    return property(get, doc=start.__doc__)
 
 
 class Daemon:
@@ -135,21 +152,22 @@ class Lab:
         daemon.wait_until_ready()
         return daemon
 
-    @functools.cached_property
+    @started_once
     def standalone(self):
         return self.start_standalone("standalone")
 
-    @functools.cached_property
+    @started_once
     def masterless(self):
         """A daemon that never finds a master."""
         return self.start_daemon("masterless", ["--redis", self.refusing_address], ["failover.waitMilliseconds=100"])
 
-    @functools.cached_property
+    @started_once
     def replicated(self):
-        """A daemon after one planned failover, with a sentinel and a replica. `drill` is the drill's JSON output."""
+        """A daemon after one planned failover, with one sentinel. `drill` is the drill's JSON output."""
         master = self.start_redis("master")
-        replica = self.start_redis("replica", "--replicaof", HOST, str(master))
-        wait_until("the replica's first sync", lambda: self._is_linked(replica))
+        # With a second replica, there is no need to wait for the sentinel to demote the old master.
+        replicas = [self.start_redis(f"replica{number}", "--replicaof", HOST, str(master)) for number in (1, 2)]
+        wait_until("the replicas' first sync", lambda: all(map(self._is_linked, replicas)))
         sentinel = self._start_sentinel(master)
         daemon = self.start_daemon("replicated", ["--sentinels", f"{HOST}:{sentinel}", "--master", "main"],
                                    [*LONG_TIMEOUTS, "sentinel.pollMilliseconds=200"])
@@ -163,10 +181,6 @@ class Lab:
         if not has_switched(drill):
             raise RuntimeError(f"the planned failover did not complete: {drill.stdout}{drill.stderr}")
         daemon.drill = drill.stdout
-        old, new = (int(json.loads(drill.stdout)["failover"][name].rpartition(":")[2]) for name in ("old", "new"))
-        # The sentinel would take several seconds to demote the old master.
-        wait_until("the old master's demotion", lambda: topology.ask((HOST, old), "REPLICAOF", HOST, new))
-        wait_until("the old master's sync", lambda: self._is_linked(old))
         self._wait_until_healthy(daemon)
         return daemon
 
@@ -186,4 +200,9 @@ class Lab:
             settings = [f"bind {HOST}", f"port {port}", f"sentinel monitor main {HOST} {master} 1",
                         "sentinel down-after-milliseconds main 120000", ""]
             return ["redis-sentinel", self.write("sentinel.conf", "\n".join(settings)), "--sentinel"]
-        return self.processes._on_free_port("sentinel", command, {})[1]
+        port = self.processes._on_free_port("sentinel", command, {})[1]
+        # Refresh replica information quickly, and do not enter TILT mode when the machine stalls.
+        # Redis 6.2 lacks this command, which only makes the run slower.
+        with resp.Connection((HOST, port), TIMEOUT_SECONDS) as sentinel:
+            sentinel.pipeline([("SENTINEL", "DEBUG", "INFO-PERIOD", 1000, "TILT-TRIGGER", 600000)])
+        return port

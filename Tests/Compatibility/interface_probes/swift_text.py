@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reduces the text of a Swift declaration to what callers depend on.
 
-Attributes such as @available, parameter names, default values and type qualifiers are removed. They either do not
-affect callers or are printed differently by different toolchains.
+Attributes, parameter names, default values and type qualifiers are removed. They either do not affect callers, like
+@available, or may be printed differently by different toolchains, like @Sendable.
 """
 import re
 
 IGNORED = re.compile(
     r'@(?:available\((?:"(?:[^"\\]|\\.)*"|[^()"])*\)|inline\(\w+\)|_\w+(?:\([^()]*\))?|'
-    r'(?:inlinable|usableFromInline|discardableResult|frozen|preconcurrency|TaskLocal)\b)\s*|'
-    r'\b(?:public|final|indirect|convenience|nonisolated(?:\(\w+\))?|borrowing|consuming|__owned|__shared|any)\s+')
+    r'(?:inlinable|usableFromInline|discardableResult|frozen|preconcurrency|Sendable|TaskLocal)\b)\s*|'
+    r'\b(?:public|final|indirect|convenience|nonisolated(?:\(\w+\))?|borrowing|consuming|sending|__owned|__shared|'
+    r'any)\s+')
 TYPE_KEYWORD = re.compile(r"(actor|class|enum|protocol|struct) (\w+)")
 
 
