@@ -86,3 +86,9 @@ release_build=(
   swift build -c release --static-swift-stdlib --disable-local-rpath -Xswiftc -enforce-exclusivity=unchecked
   -Xswiftc -file-prefix-map -Xswiftc "$project=." -Xcc "-ffile-prefix-map=$project=." -Xlinker --no-export-dynamic
 )
+
+# Runs the Swift tests that `swift build --build-tests` has built, with the --filter and --skip options of `swift test`.
+# `swift test` itself locks the build directory, so two of them cannot run at once.
+swift_tests() {
+  "$project/.build/debug/holdfastPackageTests.xctest" --testing-library swift-testing "$@"
+}
