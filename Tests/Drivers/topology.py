@@ -8,6 +8,7 @@ temporary folder, and ends with this process, whatever ends it. Run by itself, i
 socket's path and waits:  python3 topology.py [--plain]
 """
 import atexit
+import contextlib
 import ctypes
 import fcntl
 import os
@@ -29,6 +30,7 @@ MASTER_NAME = "mymaster"
 PROJECT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PR_SET_PDEATHSIG = 1
 _libc = ctypes.CDLL(None)
+_port_claims = []  # Open until this process ends: see Topology.free_port.
 
 
 class Missing(Exception):
@@ -70,6 +72,22 @@ def wait_until(what, condition, seconds=20.0):
 def ask(address, *command):
     with resp.Connection(address, timeout=2.0) as connection:
         return connection.call(*command)
+
+
+@contextlib.contextmanager
+def short_sentinel_timers(ports):
+    """Makes the sentinels poll and announce more often, for a block that only waits for them.
+
+    Restores the timers afterwards, so that failovers run as in production. Does nothing on Redis 6.2, which has no
+    SENTINEL DEBUG.
+    """
+    def set_timers(info, publish):
+        for port in ports:
+            with contextlib.suppress(resp.ErrorReply), resp.Connection((HOST, port), timeout=20.0) as connection:
+                connection.call("SENTINEL", "DEBUG", "info-period", info, "publish-period", publish)
+    set_timers(1000, 500)
+    yield
+    set_timers(10000, 2000)
 
 
 def _die_with_parent():
@@ -183,8 +201,9 @@ class Topology:
         self.wait_until_replicated()
         for number in (1, 2, 3):
             self._sentinel(f"sentinel{number}")
-        wait_until("sentinels that know each other and both replicas", lambda: all(
-            self._knows(port) for port in self.sentinels), 30.0)
+        with short_sentinel_timers(self.sentinels):
+            wait_until("sentinels that know each other and both replicas", lambda: all(
+                self._knows(port) for port in self.sentinels), 30.0)
 
     def wait_until_replicated(self, seconds=20.0):
         wait_until("two replicas online", lambda: sum(
@@ -194,7 +213,13 @@ class Topology:
     def _knows(self, port):
         flat = ask((HOST, port), "SENTINEL", "MASTER", MASTER_NAME)
         about = dict(zip(flat[::2], flat[1::2]))
-        return (about[b"num-slaves"], about[b"num-other-sentinels"]) == (b"2", b"2")
+        if (about[b"num-slaves"], about[b"num-other-sentinels"]) != (b"2", b"2"):
+            return False
+        # A failover needs connections to all of them, and a first INFO reply from each replica.
+        others = [dict(zip(flat[::2], flat[1::2])) for kind in ("REPLICAS", "SENTINELS")
+                  for flat in ask((HOST, port), "SENTINEL", kind, MASTER_NAME)]
+        return all(other[b"flags"] in (b"slave", b"sentinel") and other.get(b"master-link-status", b"ok") == b"ok"
+                   for other in others)
 
     def _start_holdfastd(self):
         seeds = ",".join(f"{HOST}:{port}" for port in self.sentinels)
@@ -278,15 +303,23 @@ class Topology:
         raise RuntimeError(f"{name} does not start: {self.log_of(name)}")
 
     def free_port(self):
-        # Below the range that outgoing connections take theirs from.
+        """A port below the ephemeral range that no other topology on this machine uses or will be given.
+
+        An abstract socket claims the port until this process ends. Without it, a concurrent suite could take a port
+        that is not bound yet, or that of a killed master, which this topology's sentinels would then reconfigure.
+        """
         while True:
             port = random.randrange(15000, 32000)
+            claim = socket.socket(socket.AF_UNIX)
             with socket.socket() as probe:
                 try:
+                    claim.bind(f"\0holdfast-test-port-{port}")
                     probe.bind((HOST, port))
-                    return port
                 except OSError:
+                    claim.close()
                     continue
+            _port_claims.append(claim)
+            return port
 
     def run(self, name, executable, argv, **options):
         with open(os.path.join(self.folder, f"{name}.log"), "ab") as log:
