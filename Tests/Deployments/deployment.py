@@ -23,13 +23,19 @@ SECRETS = re.compile(r"^#(?=user |masteruser |masterauth |requirepass |sentinel 
 OPERATOR = ("user operator", f"on >{PASSWORD} ~* &* +@all")
 
 
+def unshare_command():
+    """The command prefix that runs a program in a new network namespace. Raises topology.Missing."""
+    user = [] if os.getuid() == 0 else ["--user", "--map-root-user"]
+    unshare = ["unshare", "--net", *user]
+    if not shutil.which("ip") or subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode:
+        raise topology.Missing("no network namespace can be had: needs unshare and ip, and the right to use them")
+    return unshare
+
+
 def enter_network():
     """Runs this program again where nothing of this machine's network is; returns there. Raises topology.Missing."""
     if os.environ.get("HOLDFAST_DEPLOYMENTS_NETWORK") != "own":
-        user = [] if os.getuid() == 0 else ["--user", "--map-root-user"]
-        unshare = ["unshare", "--net", *user]
-        if not shutil.which("ip") or subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode:
-            raise topology.Missing("no network namespace can be had: needs unshare and ip, and the right to use them")
+        unshare = unshare_command()
         os.environ["HOLDFAST_DEPLOYMENTS_NETWORK"] = "own"
         os.execvp("unshare", [*unshare, sys.executable, *sys.argv])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)

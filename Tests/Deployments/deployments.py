@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds deployments with one fault each, one after the other, and has `holdfast doctor` look at them.
+"""Builds deployments with one fault each and has `holdfast doctor` look at them.
+
+Several run concurrently, each in a process and a network namespace of its own.
 
 The fault must be told first, with what to do; nothing that is no fault may be told beside it; and the exit status
 must not be 0. Of the good one, which config/*.conf.example make, it must say nothing graver than advice.
 """
+import os
 import re
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor, as_completed
 
 import deployment
 import topology
@@ -16,22 +20,63 @@ from faults import FAULTS, Fault
 # With time to notice, on a busy machine too.
 PATIENCE_SECONDS = 30
 FINDING = re.compile(r"^(CRITICAL|WARNING) +(.+)\n +.+\[([a-z-]+)\]$", re.M)
+# A deployment mostly waits for its sentinels.
+JOBS = min(3 * len(os.sched_getaffinity(0)), 12)
+CASE_SECONDS = 300
+CASES = {fault.name: fault for fault in (Fault("a good deployment", (), "nothing to change"), *FAULTS)}
+# For --quick: one fault each in security, Sentinel's settings, Redis' settings, replication and liveness.
+QUICK = ("a good deployment", "no password, open to the network", "quorum 1", "Redis that evicts sessions",
+         "a wrong masterauth on a replica", "a dead sentinel")
 
 
-def main(names):
-    deployment.enter_network()
-    faults = [Fault("a good deployment", (), "nothing to change"), *FAULTS]
-    faults = [fault for fault in faults if not names or any(name in fault.name for name in names)]
-    if not faults:
+def main(arguments):
+    if arguments[:1] == ["--case"]:
+        deployment.enter_network()
+        return 0 if examine(CASES[arguments[1]]) else 1
+    deployment.unshare_command()  # Skips the suite once, and not every case.
+    topology.holdfastd_program()
+    topology.server_program()
+    names = [argument for argument in arguments if argument != "--quick"]
+    cases = [case for case in (QUICK if "--quick" in arguments else CASES)
+             if not names or any(name in case for name in names)]
+    if not cases:
         sys.exit(f"no deployment has one of these in its name: {' '.join(names)}")
-    failed = [fault.name for fault in faults if not examine(fault)]
-    print(f"FAILED: {len(failed)} of {len(faults)} deployments: {', '.join(failed)}" if failed
-          else f"{len(faults)} deployments were judged as they are")
+    began = time.monotonic()
+    failed = run_all(cases)
+    print(f"FAILED: {len(failed)} of {len(cases)} deployments: {', '.join(failed)}" if failed
+          else f"{len(cases)} deployments were judged as they are ({time.monotonic() - began:.1f} s)")
     return 1 if failed else 0
+
+
+def run_all(cases):
+    """Prints each case's output as one block when it ends. Returns the names of the cases that failed."""
+    failed = []
+    pool = ThreadPoolExecutor(JOBS)
+    try:
+        running = {pool.submit(run_case, case): case for case in cases}
+        for future in as_completed(running):
+            passed, output = future.result()
+            print(output, end="", flush=True)
+            if not passed:
+                failed.append(running[future])
+    finally:
+        pool.shutdown(cancel_futures=True)
+    return failed
+
+
+def run_case(case):
+    """Returns whether the case passed in a process of its own, and its output."""
+    try:
+        done = subprocess.run([sys.executable, __file__, "--case", case], stdin=subprocess.DEVNULL, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=CASE_SECONDS, check=False)
+    except subprocess.TimeoutExpired:
+        return False, f"FAILED  {case}: timed out after {CASE_SECONDS} s\n"
+    return done.returncode == 0, done.stdout
 
 
 def examine(fault):
     """Whether doctor says what is true, within some time; prints what it says."""
+    began = time.monotonic()
     bad = deployment.Deployment()
     try:
         fault.before(bad)
@@ -52,7 +97,8 @@ def examine(fault):
     finally:
         bad.stop()
     told = [f"{severity} {title}" for severity, title, _ in FINDING.findall(text)] or text.splitlines()[:1] or ["-"]
-    print(f"{'FAILED' if wrong else 'found ':6}  {fault.name:44}  {told[0][:120]}", flush=True)
+    seconds = time.monotonic() - began
+    print(f"{'FAILED' if wrong else 'found ':6}  {fault.name:44}  {seconds:4.1f} s  {told[0][:120]}", flush=True)
     if wrong:
         print(f"        {wrong}\n        {text.strip().replace(chr(10), chr(10) + ' ' * 8)}", flush=True)
     return not wrong
