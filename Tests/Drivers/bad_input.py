@@ -2,7 +2,8 @@
 """Bad input and bad manners against a running daemon, while well-behaved clients check that what they get is theirs.
 
 Called as `bad_input.py session SOCKET NAME` (see drivers.py). DRIVER_SERVER_PID is the daemon's process,
-DRIVER_PLAIN is set where it is a plain Redis, which has other limits.
+DRIVER_PLAIN is set where it is a plain Redis, which has other limits. The random input is the same in every run,
+unless HOLDFAST_SEED names another seed or HOLDFAST_LONG=1 draws one.
 """
 import os
 import random
@@ -21,6 +22,8 @@ MANY_CLIENTS = 5000
 MEMORY_GROWTH_MIB = 300
 plain = bool(os.environ.get("DRIVER_PLAIN"))
 server = int(os.environ.get("DRIVER_SERVER_PID") or 0)
+explores = os.environ.get("HOLDFAST_LONG") == "1"
+seed = int(os.environ.get("HOLDFAST_SEED") or (random.getrandbits(32) if explores else 0))
 
 
 def connect_patiently(path, database=0):
@@ -41,7 +44,7 @@ class Witness(threading.Thread):
     def __init__(self, path, number):
         super().__init__(daemon=True)
         self.path, self.number = path, number
-        self.random = random.Random(number)
+        self.random = random.Random(seed + number)
         self.stopping = threading.Event()
         self.batches, self.complaint = 0, ""
 
@@ -151,7 +154,7 @@ def words_that_close(path):
 
 def garbage(path):
     """Random bytes: any answer or none, but the daemon and the others stay as they were."""
-    source = random.Random(7)
+    source = random.Random(seed + 7)
     for number in range(60):
         data = source.randbytes(source.randrange(1, 20_000))
         if number % 3 == 0:
@@ -203,7 +206,7 @@ def truncated(path):
 
 def dying_readers(path):
     """Clients that leave with many replies still to come: nobody else gets them."""
-    source = random.Random(11)
+    source = random.Random(seed + 11)
     for number in range(200):
         with Connection(path, database=number % 2) as connection:
             burst = b"".join(encode("ECHO" if n % 3 else "EVAL", *(("dead",) if n % 3 else ("return 'dead'", 0)))
@@ -352,6 +355,7 @@ def main():
     except AssertionError as error:
         failures.append(str(error))
     print("version", f"{len(MALFORMED)} malformed requests")
+    print(f"note HOLDFAST_SEED={seed}")
     for failure in failures:
         print(failure, file=sys.stderr)
     return 1 if failures else 0

@@ -2,10 +2,11 @@
 """Runs every client against one holdfastd: a session's work each, then all of them while the master is killed, and then
 while holdfastd is restarted. Each is set as its page in config/frameworks advises.
 
-    python3 drivers.py [--plain | --table] [NAME ...]
+    python3 drivers.py [--plain | --table] [--quick] [NAME ...]
 
 --plain   against a Redis' own Unix socket, without the kill: shows that the tests themselves are right
 --table   both, and writes what came of it into config/frameworks/TESTED.md
+--quick   only a few clients from small Debian packages
 NAME      only drivers whose name contains it
 
 A client's program is called in two ways, and tells its results on standard output, line by line:
@@ -65,6 +66,7 @@ class Driver:
     load: dict = field(default_factory=dict)  # What the loop under the kill counted.
     process: subprocess.Popen = None
     output: str = ""
+    session_seconds: float = 0.0
 
     def key(self):
         return self.name.replace(" ", "-").replace(",", "").replace("'", "")
@@ -145,6 +147,14 @@ def all_drivers():
     ]
 
 
+def quick_drivers():
+    """The clients for --quick. They need only redis-tools, python3-redis, php-cli and php-redis."""
+    names = ("redis-cli", "phpredis", "phpredis sessions", "guide's example, php")
+    debian = Driver("redis-py, Debian's", ["/usr/bin/python3", "clients/redis_py.py"],
+                    {"DRIVER_PROTOCOL": "2", "DRIVER_PARSER": "python"})
+    return [*(driver for driver in all_drivers() if driver.name in names), debian]
+
+
 def start(driver, arguments, output, lab):
     environment = {**os.environ, **driver.environment, **lab.environment(), "PYTHONDONTWRITEBYTECODE": "1",
                    "PYTHONUNBUFFERED": "1", "PYTHONFAULTHANDLER": "1"}
@@ -173,7 +183,7 @@ def finish(driver, seconds):
 
 
 def run_session(driver, lab):
-    path = os.path.join(lab.folder, driver.key() + ".session")
+    path, began = os.path.join(lab.folder, driver.key() + ".session"), time.monotonic()
     with open(path, "w+", encoding="utf-8", errors="replace") as output:
         try:
             start(driver, driver.arguments("session", lab.socket, driver.key()), output, lab)
@@ -181,6 +191,7 @@ def run_session(driver, lab):
             driver.skipped = f"no {driver.command[0]} in PATH"
             return
         complaint, status = finish(driver, driver.seconds)
+        driver.session_seconds = time.monotonic() - began
         output.seek(0)
         for word, _, rest in (line.rstrip("\n").partition(" ") for line in output):
             if word == "version":
@@ -216,11 +227,11 @@ def under_load(drivers, lab):
             began = time.monotonic()
             address = lab.wait_for_new_master()
             print(f"   all sentinels name the new master {time.monotonic() - began:.1f} s after the kill")
-        time.sleep(AFTERWARDS_SECONDS)
+        go_on(drivers, files, dict.fromkeys(files, 0), ROUNDS_MIN)
         if not lab.plain:
             marks = {name: os.path.getsize(path) for name, path in files.items()}
             print(f"   holdfastd is restarted in {lab.restart_holdfastd():.1f} s")
-            go_on(drivers, files, marks)
+            go_on(drivers, files, marks, ROUNDS_AFTER_RESTART_MIN)
     finally:
         with open(stop_file, "w", encoding="ascii"):
             pass
@@ -234,16 +245,21 @@ def under_load(drivers, lab):
     return files, marks, address
 
 
-def go_on(drivers, files, marks):
-    """Waits until each has worked on for a few rounds, however slow the machine is; who does not is judged later."""
+def go_on(drivers, files, marks, rounds):
+    """Keeps the load up until each driver has done `rounds` rounds past its mark. One that stalls fails in judge()."""
     def has_gone_on(driver):
         with open(files[driver.name], "rb") as file:
             file.seek(marks[driver.name])
-            return words(file.read())[1] >= ROUNDS_AFTER_RESTART_MIN
+            return words(file.read())[1] >= (rounds if driver.name != "redis-benchmark" else 0)
+
+    def all_have_gone_on():
+        pending[:] = [d for d in pending if d.process.poll() is None and not has_gone_on(d)]
+        return not pending
+    pending = list(drivers)
+    # Not a wait for a condition: errors that come late must have time to show.
     time.sleep(AFTERWARDS_SECONDS)
     try:
-        topology.wait_until("rounds after the restart", lambda: all(
-            d.name == "redis-benchmark" or d.process.poll() is not None or has_gone_on(d) for d in drivers), 60.0)
+        topology.wait_until(f"{rounds} rounds of each driver", all_have_gone_on, 60.0)
     except RuntimeError:
         pass
 
@@ -332,7 +348,8 @@ def report(driver):
         result, reason = "FAIL", "; ".join(driver.failures + driver.notes)
     elif driver.skipped:
         result, reason = "SKIPPED", driver.skipped
-    print(f"{result:8}{driver.name:34}{driver.version or '-':34}{reason}", flush=True)
+    print(f"{result:8}{driver.name:34}{driver.version or '-':34}{driver.session_seconds:4.1f} s  {reason}",
+          flush=True)
     return result
 
 
@@ -344,9 +361,9 @@ def start_topology(plain):
     return lab
 
 
-def through(names, plain):
+def through(names, plain, quick):
     """Runs the drivers so named against one kind of server; returns them and the words reported about them."""
-    drivers = [d for d in all_drivers() if not (plain and d.needs_holdfastd)
+    drivers = [d for d in (quick_drivers() if quick else all_drivers()) if not (plain and d.needs_holdfastd)
                and (not names or any(n in d.name for n in names))]
     print(f"== {'Plain Redis' if plain else 'holdfastd'}")
     lab = start_topology(plain)
@@ -363,10 +380,12 @@ def through(names, plain):
     loops = [d for d in loops if not d.skipped]
     groups = -(-len(loops) // LOOPS_AT_ONCE)
     for number in range(groups if not ended else 0):
+        began = time.monotonic()
         if number > 0:
             lab.stop()
             lab = start_topology(plain)
         kill_phase(loops[number::groups], lab)
+        print(f"   group {number + 1} of {groups} under load done in {time.monotonic() - began:.1f} s", flush=True)
         ended = ended or lab.ended()
     lab.stop()
     results = [report(driver) for driver in drivers]
@@ -379,12 +398,15 @@ def through(names, plain):
 def main():
     options, names = [a for a in sys.argv[1:] if a.startswith("--")], [a for a in sys.argv[1:] if a[:2] != "--"]
     both, results, done = "--table" in options, [], {}
-    if both and names:
-        print("--table is about all drivers: give no names")
+    quick = "--quick" in options
+    if both and (names or quick):
+        print("--table is about all drivers: give no names and no --quick")
         return 2
+    if quick:
+        os.environ["HOLDFAST_DRIVERS_TCP"] = "0"  # None of these clients uses TLS.
     try:
         for plain in (True, False) if both else ("--plain" in options,):
-            done[plain], found = through(names, plain)
+            done[plain], found = through(names, plain, quick)
             results += found
     except topology.Missing as missing_program:
         print(f"SKIPPED: {missing_program}")

@@ -20,6 +20,7 @@ HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "workers")
 ARQ = os.path.join(topology.PROJECT, ".build-drivers", "venv-arq", "bin", "python")
 JOBS_BETWEEN = 30  # that are done before the next blow
 DONE_SECONDS = 90
+LOSABLE_SECONDS = 3  # Extra wait for jobs that may be lost. It affects the report, not the result.
 
 
 @dataclass
@@ -120,7 +121,8 @@ class Run:
             self.supervise()
             return put - {int(one) for one in self.ask("SMEMBERS", f"done:{worker.queue()}")}
         try:
-            topology.wait_until("all jobs done", lambda: not undone(), DONE_SECONDS)
+            topology.wait_until("all jobs done that must be", lambda: len(undone()) <= worker.losable, DONE_SECONDS)
+            topology.wait_until("all jobs done", lambda: not undone(), LOSABLE_SECONDS)
         except RuntimeError:
             worker.left = left = sorted(undone())
             if len(left) > worker.losable:
@@ -130,7 +132,7 @@ class Run:
         again = [line for line in self.lines(worker, "put") if line.startswith("again ")]
         twice = self.twice(worker)
         return f"{len(put)} jobs, {twice} of them twice, {len(again)} put again" + (
-            f", {len(worker.left)} lost" if worker.left else "") + (
+            f", {len(worker.left)} not done" if worker.left else "") + (
             f", the first for {' '.join(again[0].split()[2:])[:120]}" if again else "") + (
             "; the worker ended in doubt and was started again" if worker.in_doubt else "")
 
@@ -159,8 +161,10 @@ class Run:
                 worker.process = self.start(worker, "work", log="work")
                 worker.putter = self.start(worker, "put", self.stop_file, log="put")
             for what, blow in self.blows():
+                began = time.monotonic()
                 blow()
                 self.wait_for_work(what)
+                print(f"   {JOBS_BETWEEN} jobs of each {what}: {time.monotonic() - began:.1f} s", flush=True)
             with open(self.stop_file, "w", encoding="ascii"):
                 pass
             for worker in self.workers:

@@ -83,14 +83,16 @@ class Chromium:
                 return message
 
     def look(self, url, width, height, scheme):
-        """What the page says of itself, and a picture of it."""
+        """What the page says of itself."""
         self.ask("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1,
                  mobile=width < 500)
         self.ask("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
         self.ask("Page.navigate", url=url)
         self.wait_for(lambda message: message.get("method") == "Page.loadEventFired")
-        about = self.ask("Runtime.evaluate", expression=LOOK, returnByValue=True)["result"]["value"]
-        return about, base64.b64decode(self.ask("Page.captureScreenshot")["data"])
+        return self.ask("Runtime.evaluate", expression=LOOK, returnByValue=True)["result"]["value"]
+
+    def picture(self):
+        return base64.b64decode(self.ask("Page.captureScreenshot")["data"])
 
     def stop(self):
         self.process.kill()
@@ -110,15 +112,15 @@ def main():
         def check(situation, headlines, mentions):
             url = f"http://{topology.HOST}:{port}/"
             topology.wait_until(f"the page of {situation}", lambda: browser.look(
-                url, 1100, 800, "light")[0]["headline"] in headlines, 60.0)
+                url, 1100, 800, "light")["headline"] in headlines, 60.0)
             for name, width, height, scheme in WINDOWS:
-                about, picture = browser.look(url, width, height, scheme)
+                about = browser.look(url, width, height, scheme)
                 wrong = [text for text in mentions if text not in about["text"]]
                 if not about["fits"] or not about["dotsInside"] or wrong:
                     failures.append(f"{situation}, {name}: {about}, missing: {wrong}")
                 if len(sys.argv) > 1:
                     with open(os.path.join(sys.argv[1], f"{situation.replace(' ', '-')}-{name}.png"), "wb") as file:
-                        file.write(picture)
+                        file.write(browser.picture())
 
         old = lab.master_port
         check("all well", ["Serving"], [f"Master: {topology.HOST}:{old}", "None is known."])

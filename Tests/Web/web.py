@@ -21,7 +21,7 @@ import topology  # noqa: E402
 
 BROWSERS = 16
 PAUSE_SECONDS = 0.15  # between two visits
-CALM_SECONDS = 3.0  # before and after each blow
+VISITS_BETWEEN = 10  # by every browser, before and after each blow
 RESTARTS = 5
 FPM = """[global]
 error_log = {folder}/fpm.error.log
@@ -73,7 +73,7 @@ class Browser(threading.Thread):
     def __init__(self, stack, number, web):
         super().__init__(daemon=True)
         self.stack, self.web, self.has_two_tabs = stack, web, number % 4 == 0
-        self.cookie, self.visits = "", 0
+        self.cookie, self.visits, self.pages = "", 0, 0
 
     def ask(self, page):
         connection = http.client.HTTPConnection("127.0.0.1", self.stack.port, timeout=60)
@@ -110,6 +110,7 @@ class Browser(threading.Thread):
             except (OSError, RuntimeError, http.client.HTTPException) as error:
                 self.fail(f"{type(error).__name__}: {error}")
                 self.visits = 0  # Nobody knows whether that one was counted.
+            self.pages += 1
             self.stack.pages += 1
             self.stack.longest = max(self.stack.longest, time.monotonic() - began)
             time.sleep(PAUSE_SECONDS)
@@ -179,6 +180,19 @@ class Web:
         return stacks, skipped
 
 
+def wait_for_visits(browsers):
+    """Waits until every browser has made VISITS_BETWEEN more visits. One that stalls fails its stack."""
+    wanted = {browser: browser.pages + VISITS_BETWEEN for browser in browsers}
+
+    def behind():
+        return [browser for browser, pages in wanted.items() if browser.pages < pages]
+    try:
+        topology.wait_until(f"{VISITS_BETWEEN} visits by every browser", lambda: not behind(), 60.0)
+    except RuntimeError as error:
+        for browser in behind():
+            browser.fail(str(error))
+
+
 def main():
     lab = topology.Topology()
     try:
@@ -191,14 +205,14 @@ def main():
     browsers = [Browser(stack, number, web) for stack in stacks for number in range(BROWSERS)]
     for browser in browsers:
         browser.start()
-    time.sleep(CALM_SECONDS)
+    wait_for_visits(browsers)
 
     def strike(blow, work):
         web.blow = blow
         began = time.monotonic()
         work()
         print(f"   {blow}: {time.monotonic() - began:.1f} s")
-        time.sleep(CALM_SECONDS)
+        wait_for_visits(browsers)
 
     def fail_over():
         lab.command_failover()
@@ -210,8 +224,9 @@ def main():
 
     if stacks:
         strike("a planned failover", fail_over)
-        # Sentinel makes the old master a replica ten seconds later; before that there is only one to promote.
-        lab.wait_until_replicated(60.0)
+        # Until Sentinel makes the old master a replica, which takes ten seconds by default, only one can be promoted.
+        with topology.short_sentinel_timers(lab.sentinels):
+            lab.wait_until_replicated(60.0)
         strike("a killed master", crash)
         for _ in range(RESTARTS):
             strike("holdfastd's restart", lab.restart_holdfastd)

@@ -35,8 +35,10 @@ def connect(socket, database=1, password=None):
             right = file.read().strip()
         address = {"host": "127.0.0.1", "port": int(os.environ["DRIVER_TLS_PORT"]), "ssl": True,
                    "ssl_ca_certs": os.environ["DRIVER_TLS_CERTIFICATE"], "password": password or right}
+    # redis-py 4, which Debian 12 has, speaks only RESP2 and has no such argument.
+    options = {"protocol": int(protocol)} if redis.VERSION[0] >= 5 else {}
     # No retries of its own: an error must show.
-    return redis.Redis(**address, db=database, protocol=int(protocol), socket_timeout=25, retry=Retry(NoBackoff(), 0))
+    return redis.Redis(**address, **options, db=database, socket_timeout=25, retry=Retry(NoBackoff(), 0))
 
 
 def check_password(socket):

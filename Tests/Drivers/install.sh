@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Installs the clients that Tests/Drivers/run tests. Sourced after Tests/lib.sh.
+# A client that cannot be installed is reported as skipped by its test; the others still run.
+
+cache=${project:?}/.build-drivers
+venv=$cache/venv
+# Groups of missing Debian packages, one space-separated group per element.
+wanted=()
+
+want() { wanted+=("$*"); }
+
+# Installs all wanted packages in one apt call. If that fails, installs group by group, so that one unavailable
+# package does not keep out the rest.
+install_wanted() {
+  local group packages
+  [ ${#wanted[@]} -gt 0 ] || return 0
+  read -ra packages <<<"${wanted[*]}"
+  (need_packages "${packages[@]}") && return
+  for group in "${wanted[@]}"; do
+    read -ra packages <<<"$group"
+    (need_packages "${packages[@]}") || say "Going on without $group"
+  done
+}
+
+want_quick_clients() {
+  want redis-tools
+  command -v python3 >/dev/null || want python3
+  /usr/bin/python3 -c 'import redis' 2>/dev/null || want python3-redis
+  php -r 'exit(extension_loaded("redis") ? 0 : 1);' 2>/dev/null || want php-cli php-redis
+}
+
+has_gem() { ruby -e 'require ARGV[0]' "$1" 2>/dev/null; }
+
+# Debian's packages of single PHP components do not declare all their dependencies.
+has_php_components() {
+  local component
+  for component in "$@"; do [ -f "/usr/share/php/$component/autoload.php" ] || return; done
+}
+
+want_other_clients() {
+  command -v openssl >/dev/null || want openssl
+  /usr/bin/python3 -c 'import django, flask' 2>/dev/null || want python3-{django,flask}
+  python3 -c 'import ensurepip' 2>/dev/null || want python3-venv
+  [ -f /usr/share/php/Predis/autoload.php ] || want php-nrk-predis
+  command -v node >/dev/null || want nodejs
+  [ -d /usr/share/nodejs/redis ] || [ -d /usr/share/nodejs/@redis ] || want node-redis
+  has_gem redis || want ruby ruby-redis
+  has_gem rack || want ruby-rack
+  has_gem action_dispatch || want ruby-actionpack
+  has_gem sidekiq || want ruby ruby-sidekiq
+  perl -MRedis -e 1 2>/dev/null || want libredis-perl
+  # gccgo is a third of the size of the standard Go toolchain.
+  command -v go >/dev/null || want gccgo-go
+  [ -d /usr/share/gocode/src/github.com/gomodule/redigo ] || want golang-github-gomodule-redigo-dev
+  has_php_components Illuminate/{Session,Redis,Cache,Config,Container} \
+    || want php-illuminate-{session,redis,cache,config,container}
+  has_php_components Symfony/Component/{Cache,HttpFoundation,HttpKernel} \
+    || want php-symfony-{cache,http-foundation,http-kernel}
+  [ -d /usr/share/nodejs/express ] || want node-express
+  command -v puma >/dev/null || want puma
+  command -v chromium >/dev/null || want chromium
+  # php-fpm needs this library, and command-line PHP does not.
+  has_web_servers || want libapparmor1
+}
+
+has_web_servers() { compgen -G "$cache/web/usr/sbin/php-fpm*" >/dev/null; }
+
+# Installing nginx or php-fpm would start a service, so they are only unpacked.
+unpack_web_servers() {
+  local version
+  has_web_servers && return
+  version=$(php -r 'echo PHP_MAJOR_VERSION, ".", PHP_MINOR_VERSION;' 2>/dev/null)
+  if [ -z "$version" ] || ! unpack_packages "$cache/web" nginx "php$version-fpm"; then
+    say "Going on without nginx and php-fpm"
+  fi
+}
+
+# ruby-redis-store depends on the redis-server package, which would start a service, so it is only unpacked.
+unpack_redis_rack() {
+  local folder
+  has_gem redis-rack && return
+  [ -d "$cache/ruby/usr" ] || unpack_packages "$cache/ruby" ruby-redis-{rack,store} || say "Going on without redis-rack"
+  for folder in "$cache"/ruby/usr/{lib/ruby/vendor_ruby,share/rubygems-integration/all/gems/*/lib}; do
+    [ ! -d "$folder" ] || export RUBYLIB=$folder${RUBYLIB:+:$RUBYLIB}
+  done
+}
+
+# install_venv FOLDER MODULES PACKAGE...: installs the packages from PyPI unless the modules can be imported.
+install_venv() {
+  local folder=$1 modules=$2
+  shift 2
+  "$folder/bin/python" -c "import $modules" 2>/dev/null && return
+  say "Installing $* from PyPI into ${folder#"$project"/}"
+  [ -x "$folder/bin/python" ] || python3 -m venv "$folder"
+  "$folder/bin/python" -m pip install -q --disable-pip-version-check "$@" || say "Going on without some of: $*"
+}
+
+install_quick_clients() {
+  want_quick_clients
+  install_wanted
+  command -v redis-cli >/dev/null || say "redis-cli is not in PATH: install redis-tools"
+}
+
+install_all_clients() {
+  local modules='redis, hiredis, django, django_redis, flask_session, starsessions, starlette, httpx2, rq, celery'
+  want_other_clients
+  install_quick_clients
+  install_venv "$venv" "$modules, packaging, gunicorn" \
+    redis hiredis Django django-redis Flask-Session starsessions starlette httpx2 rq 'celery[redis]' gunicorn &
+  # arq needs an older redis-py than the others.
+  install_venv "$cache/venv-arq" arq arq
+  unpack_web_servers
+  unpack_redis_rack
+  # Compile before any sentinel runs. If this fails, the client's test reports why.
+  bash "$project/Tests/Drivers/clients/redigo.sh" build >/dev/null 2>&1
+  wait
+}
