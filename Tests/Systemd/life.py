@@ -357,10 +357,12 @@ def main():
     steps = [(step, ()) for step in (units, activation, readiness, failovers, restart, stop, crash)]
     steps += [(step, (check,)) for step in operator_view.STEPS + entrances.STEPS]
     for step, extra in [*steps, (secrets, ()), (quiet, ())]:
+        step_began = time.monotonic()
         try:
             step(lab, *extra)
         except Exception as error:  # one step's trouble is not the next one's
             check(step.__name__, False, f"{error!r} {traceback.format_exc(limit=-2)}")
+        print(f"      {step.__name__}: {time.monotonic() - step_began:.1f} s", flush=True)
     if failed:
         print(output("systemctl", "status", "--no-pager", "-n", "0", SERVICE, check=False))
         print(output("journalctl", "--no-pager", "-n", "60", "-u", SERVICE, check=False))
