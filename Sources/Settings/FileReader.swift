@@ -89,8 +89,6 @@ extension Reader {
         Assignment(path: key.path, texts: texts, source: source, lines: elements.map(\.line)))
     case .mapping:
       complain(at: source, key.path, "keys below it are not allowed; give \(key.allowed)")
-    case .alias:
-      complain(at: source, key.path, "an alias is not allowed; give \(key.allowed)")
     }
   }
 

@@ -9,8 +9,6 @@ struct YAMLNode {
     case scalar(String, isPlain: Bool)
     case sequence([YAMLNode])
     case mapping([(key: YAMLNode, value: YAMLNode)])
-    /// `*name`; what it stands for is not looked up.
-    case alias
   }
 
   let content: Content
@@ -43,7 +41,7 @@ struct YAMLReader: ~Copyable {
   private let text: UnsafeBufferPointer<UInt8>
 
   /// A file of settings has three levels.
-  private static let depthMax = 16
+  static let depthMax = 16
 
   /// The document's root; `nil` where the text has none.
   static func read(_ text: String) throws(YAMLError) -> YAMLNode? {
@@ -71,6 +69,7 @@ struct YAMLReader: ~Copyable {
 
   private func document() throws(YAMLError) -> YAMLNode? {
     var root: YAMLNode?
+    var anchors = YAMLAnchors()
     while true {
       var event = try next()
       defer { yaml_event_delete(&event) }
@@ -78,40 +77,67 @@ struct YAMLReader: ~Copyable {
       case YAML_STREAM_END_EVENT: return root
       case YAML_STREAM_START_EVENT, YAML_DOCUMENT_END_EVENT: continue
       case YAML_DOCUMENT_START_EVENT where root == nil:
-        root = try node(depth: 0)
+        root = try node(depth: 0, &anchors)
       default: throw YAMLError(problem: "one document is expected", line: Self.line(event))
       }
     }
   }
 
   /// The next node; `nil` where a sequence or mapping ends.
-  private func node(depth: Int) throws(YAMLError) -> YAMLNode? {
+  private func node(depth: Int, _ anchors: inout YAMLAnchors) throws(YAMLError) -> YAMLNode? {
     var event = try next()
     defer { yaml_event_delete(&event) }
     let line = Self.line(event)
     guard depth < Self.depthMax else {
       throw YAMLError(problem: "it is nested too deep", line: line)
     }
+    let name = Self.anchor(event)
+    if event.type == YAML_ALIAS_EVENT {
+      return try anchors.resolve(name ?? "", line: line, depth: depth)
+    }
+    let anchor = name.map { anchors.begin($0) }
+    guard let content = try content(event, depth: depth, &anchors) else { return nil }
+    let node = YAMLNode(content: content, line: line)
+    if let anchor { anchors.finish(anchor, with: node) }
+    return node
+  }
+
+  private func content(
+    _ event: yaml_event_t, depth: Int, _ anchors: inout YAMLAnchors
+  ) throws(YAMLError) -> YAMLNode.Content? {
     switch event.type {
     case YAML_SCALAR_EVENT:
       let scalar = event.data.scalar
       let bytes = UnsafeBufferPointer(start: scalar.value, count: scalar.length)
       let isPlain = scalar.style == YAML_PLAIN_SCALAR_STYLE
-      return YAMLNode(
-        content: .scalar(String(decoding: bytes, as: UTF8.self), isPlain: isPlain), line: line)
+      return .scalar(String(decoding: bytes, as: UTF8.self), isPlain: isPlain)
     case YAML_SEQUENCE_START_EVENT:
       var elements: [YAMLNode] = []
-      while let element = try node(depth: depth + 1) { elements.append(element) }
-      return YAMLNode(content: .sequence(elements), line: line)
+      while let element = try node(depth: depth + 1, &anchors) { elements.append(element) }
+      return .sequence(elements)
     case YAML_MAPPING_START_EVENT:
       var pairs: [(key: YAMLNode, value: YAMLNode)] = []
-      while let key = try node(depth: depth + 1), let value = try node(depth: depth + 1) {
+      while let key = try node(depth: depth + 1, &anchors),
+        let value = try node(depth: depth + 1, &anchors)
+      {
         pairs.append((key, value))
       }
-      return YAMLNode(content: .mapping(pairs), line: line)
-    case YAML_ALIAS_EVENT: return YAMLNode(content: .alias, line: line)
+      return .mapping(pairs)
     default: return nil
     }
+  }
+
+  /// The anchor that an event defines or, for an alias, refers to.
+  private static func anchor(_ event: yaml_event_t) -> String? {
+    let name: UnsafeMutablePointer<UInt8>? =
+      switch event.type {
+      case YAML_SCALAR_EVENT: event.data.scalar.anchor
+      case YAML_SEQUENCE_START_EVENT: event.data.sequence_start.anchor
+      case YAML_MAPPING_START_EVENT: event.data.mapping_start.anchor
+      case YAML_ALIAS_EVENT: event.data.alias.anchor
+      default: nil
+      }
+    return name.map { String(cString: $0) }
   }
 
   private func next() throws(YAMLError) -> yaml_event_t {

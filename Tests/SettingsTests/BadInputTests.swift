@@ -260,11 +260,11 @@ struct BadInputTests {
   /// What libyaml says of texts that people write, and what it does not say.
   static let broken: [Case] = [
     Case(
-      "pool: &a {shards: 1}\nfailover: *a\n",
+      "replay: &a strict\nfailover: *a\n",
       "f.yaml:2: failover: is a section: its keys stand indented below it"),
     Case(
       "redis:\n  address: *a\n",
-      "f.yaml:2: redis.address: an alias is not allowed; give host:port, such as 10.0.0.1:6379, redis1.example.net:6379 or [fd00::1]:6379"
+      "f.yaml:2: not YAML: an alias has no anchor; define &name before *name, or quote text that begins with *"
     ),
     Case("a: 1\n--- b\n", "f.yaml:2: not YAML: one document is expected"),
     Case("a: 1\nb: \u{1}\n", "f.yaml:2: not YAML: control characters are not allowed"),
