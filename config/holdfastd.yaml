@@ -306,6 +306,10 @@ metrics:
   # [path, PEM; no default] The key of certificateFile.
   #keyFile: /etc/holdfast/metrics.key
 
+  # [true or false; default false] Export holdfast_links and holdfast_locks_total with the label values of release
+  # 1d1f191, for dashboards written against it. See config/guide/upgrading.md.
+  #legacyLabels: false
+
 # The graceful stop.
 shutdown:
   # [milliseconds; default 5000] How long requests in flight may take to finish. Below TimeoutStopSec= of the unit.

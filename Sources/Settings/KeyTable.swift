@@ -357,6 +357,9 @@ extension KeyTable {
       "certificateFile", \.certificateFile, .optional(.path()),
       "the certificate chain it shows, PEM"),
     Field("keyFile", \.keyFile, .optional(.path()), "the certificate's key, PEM"),
+    Field(
+      "legacyLabels", \.hasLegacyLabels, .flag,
+      "whether link and lock metrics use the label values of release 1d1f191"),
   ]
 
   private static let shutdown: [Field<Settings>] = [

@@ -213,6 +213,8 @@ extension Settings {
     public var certificateFile: String?
     /// PEM file of the certificate's key.
     public var keyFile: String?
+    /// Whether `holdfast_links` and `holdfast_locks_total` use the label values of release 1d1f191.
+    public var hasLegacyLabels = false
 
     /// The defaults.
     public init() {}

@@ -179,7 +179,7 @@ struct ReferenceTests {
     "repairs.tombstonePrefixes": "[a_]", "repairs.tombstoneSeconds": "7",
     "commands.keyspaceEvents": "true",
     "commands.keysMax": "7", "shutdown.drainMilliseconds": "7", "log.level": "debug",
-    "log.format": "json",
+    "log.format": "json", "metrics.legacyLabels": "true",
   ].merging(
     ["sentinel", "redis"].flatMap { section in
       [

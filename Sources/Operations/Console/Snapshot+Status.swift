@@ -108,9 +108,8 @@ extension Snapshot {
   }
 
   private static func row(_ link: UpstreamView) -> RESPValue {
-    let group = [link.database.map { "db \($0)" }, link.version.map { "RESP\($0.rawValue)" }]
-    return .fields([
-      ("use", .text(([link.use] + group).compactMap { $0 }.joined(separator: " "))),
+    .fields([
+      ("use", .text(link.fullUse)),
       ("state", .text(link.state)),
       ("generation", .integer(Int64(link.generation))), ("in-flight", .count(link.inFlight)),
       ("deferred", .count(link.deferred)),
@@ -139,5 +138,13 @@ extension Snapshot {
         ("granted", locks.granted), ("handed-over", locks.handedOver), ("busy", locks.busy),
         ("nomaster", locks.noMaster), ("freed-by-death", locks.freedByDeath),
       ].map { ($0.0, .integer(Int64(clamping: $0.1))) })
+  }
+}
+
+extension UpstreamView {
+  /// The link's use with its database and protocol, such as `shared db 0 RESP2`.
+  var fullUse: String {
+    [use, database.map { "db \($0)" }, version.map { "RESP\($0.rawValue)" }]
+      .compactMap { $0 }.joined(separator: " ")
   }
 }

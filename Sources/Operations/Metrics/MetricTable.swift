@@ -107,8 +107,10 @@ extension Metric {
     Metric(
       name: "holdfast_links", kind: .gauge, help: "Connections to Redis by use and state."
     ) { snapshot in
-      Dictionary(grouping: snapshot.links) { link in
-        [
+      Dictionary(grouping: snapshot.links) { link -> [String] in
+        // Each link is in exactly one series, so that sums are right with either set of labels.
+        if snapshot.settings.metrics.hasLegacyLabels { return [link.fullUse, "", "", link.state] }
+        return [
           link.use, link.database.map { "\($0)" } ?? "",
           link.version.map { "\($0.rawValue)" } ?? "", link.state,
         ]
@@ -273,6 +275,11 @@ extension Metric {
       "holdfast_possibly_lost_writes_total",
       "Acknowledged writes that failovers may have lost."
     ) { UInt64($0.failovers.possiblyLostCount) },
+    .gauge(
+      "holdfast_possibly_lost_writes",
+      "Acknowledged writes that the failovers still on record may have lost. "
+        + "Deprecated: use holdfast_possibly_lost_writes_total."
+    ) { $0.failovers.all.reduce(0) { $0 + $1.figures.possiblyLost.count } },
     .counter(
       "holdfast_failovers_lossy_total",
       "How often the master has changed to one that lacks writes, or may."
@@ -298,12 +305,16 @@ extension Metric {
     },
     Metric(
       name: "holdfast_locks_total", kind: .counter, help: "Locks asked for, by the answer."
-    ) {
-      [
-        Sample($0.locks.granted, ("outcome", "granted")),
-        Sample($0.locks.busy, ("outcome", "busy")),
-        Sample($0.locks.noMaster, ("outcome", "nomaster")),
+    ) { snapshot in
+      let locks = snapshot.locks
+      var outcomes = [
+        ("granted", locks.granted), ("busy", locks.busy), ("nomaster", locks.noMaster),
       ]
+      // Opt-in: these locks were also granted, so a sum over all outcomes counts them twice.
+      if snapshot.settings.metrics.hasLegacyLabels {
+        outcomes += [("handed_over", locks.handedOver), ("freed_by_death", locks.freedByDeath)]
+      }
+      return outcomes.map { Sample($1, ("outcome", $0)) }
     },
     .counter(
       "holdfast_locks_handed_over_total",
