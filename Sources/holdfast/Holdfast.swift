@@ -17,7 +17,8 @@ struct Holdfast: Command {
       holdfast-admin.
 
       The daemon's socket is \(Common.defaultSocket), or what --socket or the variable \
-      HOLDFAST_SOCKET says. `holdfast COMMAND --help` explains a command, --version prints the version.
+      HOLDFAST_SOCKET says. `holdfast COMMAND --help` explains a command, --version prints the version. \
+      `holdfast --generate-completion-script SHELL` prints completions for bash, zsh or fish.
 
       Exit status: 0 all is well, 1 it is not, 2 the daemon cannot be asked (or, from `doctor`, a \
       critical finding), 64 wrong usage.
@@ -143,9 +144,14 @@ extension DaemonConnection {
 
 /// Writes the reason to standard error, and returns the error to throw.
 func fail(_ reason: String, _ status: Int32) -> ExitCode {
-  let bytes = Array("holdfast: \(reason)\n".utf8)
-  _ = write(STDERR_FILENO, bytes, bytes.count)
+  warn(reason)
   return ExitCode(status)
+}
+
+/// Writes a message to standard error.
+func warn(_ message: String) {
+  let bytes = Array("holdfast: \(message)\n".utf8)
+  _ = write(STDERR_FILENO, bytes, bytes.count)
 }
 
 /// Writes a text to standard output as it is.

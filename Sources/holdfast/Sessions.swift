@@ -135,27 +135,30 @@ struct Sessions: Command {
     @Option("USER", help: "Of this user.") var user: String?
 
     func validate() throws {
-      if [from, failed, user].count(where: { $0 != nil }) > 1 {
-        throw UsageError("give one of --from, --failed and --user")
+      if failed != nil, from != nil || to != nil || user != nil {
+        throw UsageError("--failed cannot be combined with --from, --to or --user")
       }
-      if to != nil, from == nil { throw UsageError("--to needs --from") }
+    }
+
+    /// The arguments of each `SESSION.STATS` command to send.
+    var queries: [[String]] {
+      if let from { return [["LOGINS", from, to ?? from]] }
+      if let failed { return [["FAILURES", failed]] }
+      if let user { return [["USER", user]] }
+      return [["ACTIVE"], ["DURATION"]]
+    }
+
+    /// Names an option that has no effect. Existing scripts pass these, so they are not errors.
+    var warning: String? {
+      if from != nil, user != nil { return "--user is ignored with --from; counting all users" }
+      if from == nil, to != nil { return "--to is ignored without --from" }
+      return nil
     }
 
     func run() throws {
-      var answers: [(String, RESPValue)] = []
-      func ask(_ words: String...) throws {
-        let name = words[0].lowercased()
-        answers.append((name, try common.ask(["SESSION.STATS"] + words, timeoutSeconds: 120)))
-      }
-      if let from {
-        try ask("LOGINS", from, to ?? from)
-      } else if let failed {
-        try ask("FAILURES", failed)
-      } else if let user {
-        try ask("USER", user)
-      } else {
-        try ask("ACTIVE")
-        try ask("DURATION")
+      if let warning { warn(warning) }
+      let answers = try queries.map { words in
+        (words[0].lowercased(), try common.ask(["SESSION.STATS"] + words, timeoutSeconds: 120))
       }
       format.show(figures: answers)
     }

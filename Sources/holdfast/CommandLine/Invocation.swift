@@ -4,12 +4,14 @@ import Wording
 /// A command line: the command that its first words name, and the words that are left for it.
 struct Invocation {
   private var path: [any Command.Type] = [Holdfast.self]
+  private let words: [String]
   private var rest: [String] = []
   /// A word that stands where a command's name belongs, and is none.
   private var stray: String?
 
   /// Options may stand before the command's name, as in an alias that names the socket.
   init(_ words: [String]) {
+    self.words = words
     var words = words[...]
     while !type.subcommands.isEmpty, stray == nil, let word = words.popFirst() {
       if let below = type.subcommands.first(where: { $0.name == word }) {
@@ -40,6 +42,7 @@ struct Invocation {
 
   /// The command, with what the words give it. Ends the program where they ask for help.
   func parse() throws -> any Command {
+    if let script = try CompletionScript.requested(by: words) { return script }
     if let stray { throw unknown("command", stray, among: type.subcommands.map { $0.name }) }
     let command = type.init()
     let parameters = command.parameters
