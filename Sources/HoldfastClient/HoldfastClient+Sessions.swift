@@ -101,7 +101,8 @@ extension HoldfastClient {
   /// See ``SessionStore/set(_:_:version:token:keepingTTL:)``.
   @discardableResult
   public func set(
-    _ id: SessionID, _ data: [UInt8], version: Int64?, token: LockToken?, keepingTTL: Bool
+    _ id: SessionID, _ data: [UInt8], version: Int64? = nil, token: LockToken? = nil,
+    keepingTTL: Bool = false
   ) async throws -> Int64 {
     var words = Words("SESSION.SET", id.text)
     words.add(data)

@@ -10,7 +10,7 @@ import Testing
 @testable import HoldfastClient
 
 /// Runs the body with a client of a daemon in front of one Redis.
-private func withClient(
+func withClient(
   _ body: @Sendable (HoldfastClient, Daemon) async throws -> Void
 ) async throws {
   try await Topology.with(

@@ -36,6 +36,8 @@ struct Meter {
 
   init(commandCount: Int) { traffic = Traffic(commandCount: commandCount) }
 
+  mutating func replaceTraffic(_ new: Traffic) { traffic = new }
+
   // MARK: Clients
 
   mutating func connected() { counts.connections += 1 }

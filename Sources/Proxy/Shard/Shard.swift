@@ -55,7 +55,13 @@ public final class Shard {
   }
 
   /// Counts and latencies of the commands carried so far.
-  public var traffic: Traffic { meter.traffic }
+  public var traffic: Traffic {
+    get { meter.traffic }
+    @available(
+      *, deprecated, message: "Subtract an earlier reading instead of resetting the counts."
+    )
+    set { meter.replaceTraffic(newValue) }
+  }
 
   /// Whether a client waits for a master, for the end of a fence or for a connection of its own.
   func isWaiting(_ client: Client) -> Bool {
