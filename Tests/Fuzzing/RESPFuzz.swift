@@ -7,8 +7,11 @@
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzOne(_ data: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
   let stream = [UInt8](UnsafeBufferPointer(start: data, count: count))
-  let limits = ScanLimits(
-    bulkBytesMax: 4096, elementsMax: 512, frameBytesMax: 8192, lineBytesMax: 1024)
+  // Inputs are short, so only tight limits are ever exceeded.
+  let limits =
+    count % 3 == 1
+    ? ScanLimits(bulkBytesMax: 32, elementsMax: 8, frameBytesMax: 48, lineBytesMax: 24)
+    : ScanLimits(bulkBytesMax: 4096, elementsMax: 512, frameBytesMax: 8192, lineBytesMax: 1024)
   let cuts = splitPlaces(of: stream)
 
   let requests = RequestScanner(limits: limits)
@@ -21,13 +24,22 @@ public func fuzzOne(_ data: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
   precondition(scanReplies(stream, cuts: cuts, compacts: false, replies) == wholeReplies)
   precondition(scanReplies(stream, cuts: cuts, compacts: true, replies) == wholeReplies)
   let parsed = parseReplies(stream, limits)
-  precondition(parsed.error == .depth || parsed == wholeReplies)
+  precondition(
+    parsed.error == .depth
+      || (parsed.found, parsed.error) == (wholeReplies.found, wholeReplies.error))
+
+  Outcomes.reach(wholeRequests.error, in: "request error")
+  Outcomes.reach(parsed.error, in: "reply error")
+  for kind in wholeRequests.kinds { Outcomes.reach(kind == 0 ? "request array" : "request inline") }
+  for type in wholeReplies.kinds { Outcomes.reach("reply \(UnicodeScalar(type))") }
   return 0
 }
 
 struct Outcome: Equatable {
   /// What was found, as numbers.
   var found: [Int] = []
+  /// The kinds of frames, each one once: a reply's type byte, or 1 for an inline request.
+  var kinds: [UInt8] = []
   var error: ProtocolError?
 }
 
@@ -45,7 +57,9 @@ func splitPlaces(of stream: [UInt8]) -> [Int] {
 /// compared.
 func feed(
   _ stream: [UInt8], cuts: [Int], compacts: Bool,
-  next: (UnsafeRawBufferPointer, Int) throws(ProtocolError) -> (byteCount: Int, rest: [Int])?
+  next: (UnsafeRawBufferPointer, Int) throws(ProtocolError) -> (
+    byteCount: Int, kind: UInt8, rest: [Int]
+  )?
 ) -> Outcome {
   var outcome = Outcome()
   var buffer: [UInt8] = []
@@ -63,10 +77,11 @@ func feed(
     defer { exact.deallocate() }
     exact.copyBytes(from: buffer)
     do throws(ProtocolError) {
-      while let (byteCount, rest) = try next(UnsafeRawBufferPointer(exact), start) {
+      while let (byteCount, kind, rest) = try next(UnsafeRawBufferPointer(exact), start) {
         precondition(byteCount > 0 && start + byteCount <= buffer.count)
         outcome.found.append(byteCount)
         outcome.found += rest
+        if !outcome.kinds.contains(kind) { outcome.kinds.append(kind) }
         start += byteCount
       }
     } catch {
@@ -88,7 +103,7 @@ func scanRequests(
     let end = request.isInline ? scanner.rewritten.count : request.byteCount
     for argument in scanner.arguments { precondition(argument.end + 2 <= end) }
     let places = scanner.arguments.flatMap { [$0.start, $0.count] }
-    return (request.byteCount, [request.isInline ? 1 : 0] + places)
+    return (request.byteCount, request.isInline ? 1 : 0, [request.isInline ? 1 : 0] + places)
   }
 }
 
@@ -109,7 +124,7 @@ func scanReplies(
   return feed(stream, cuts: cuts, compacts: compacts) { bytes, start throws(ProtocolError) in
     guard let frame = try scanner.next(in: bytes, from: start) else { return nil }
     precondition(bytes[start + frame.replyOffset] == frame.type)
-    return (frame.byteCount, [])
+    return (frame.byteCount, frame.type, [])
   }
 }
 
@@ -117,6 +132,6 @@ func parseReplies(_ stream: [UInt8], _ limits: ScanLimits) -> Outcome {
   feed(stream, cuts: [], compacts: false) { bytes, start throws(ProtocolError) in
     guard let (_, byteCount) = try RESPValue.parse(bytes, from: start, limits: limits)
     else { return nil }
-    return (byteCount, [])
+    return (byteCount, 0, [])
   }
 }
