@@ -14,6 +14,7 @@ private final class FakeDNS: Sendable {
     var isHanging = false
     var running = 0
     var most = 0
+    var finished = 0
     var lookups: [String] = []
   }
 
@@ -28,6 +29,9 @@ private final class FakeDNS: Sendable {
   var lookups: [String] { state.withLock { $0.lookups } }
   /// The most lookups at the same time.
   var most: Int { state.withLock { $0.most } }
+
+  /// How many lookups have read their answer.
+  var finished: Int { state.withLock { $0.finished } }
 
   func hang() { state.withLock { $0.isHanging = true } }
 
@@ -50,6 +54,7 @@ private final class FakeDNS: Sendable {
     if isHanging { gate.wait() }
     return state.withLock { state in
       state.running -= 1
+      state.finished += 1
       let found = state.addresses[name].flatMap { try? SocketAddress(ipAddress: $0, port: 0) }
       return found.map { .success([$0]) }
         ?? .failure(ResolveError(name: name, reason: "no such name"))
@@ -75,6 +80,17 @@ struct NameResolverTests {
     ).get().map { "\($0.ipAddress ?? ""):\($0.port ?? 0)" }
   }
 
+  /// The limit only keeps a broken resolver from hanging the run.
+  private static func eventually(
+    sourceLocation: SourceLocation = #_sourceLocation, _ condition: () async throws -> Bool
+  ) async throws {
+    for _ in 0..<60_000 {
+      if try await condition() { return }
+      try await Task.sleep(for: .milliseconds(1))
+    }
+    Issue.record("the condition never held", sourceLocation: sourceLocation)
+  }
+
   @Test("The last good address is used where resolving fails or hangs, and replaced by a new one")
   func lastGood() async throws {
     let dns = FakeDNS()
@@ -91,8 +107,9 @@ struct NameResolverTests {
     #expect(try await Self.ask(names, "a") == ["192.0.2.1:6379"])
     dns["a"] = "192.0.2.2"
     dns.release()
-    while try await Self.ask(names, "a") != ["192.0.2.2:6379"] {}
-    #expect(names.trouble(with: "a") == nil)
+    try await Self.eventually { try await Self.ask(names, "a") == ["192.0.2.2:6379"] }
+    // On a busy machine, the last lookup may itself be overdue for a moment.
+    try await Self.eventually { names.trouble(with: "a") == nil }
   }
 
   @Test("An unknown name whose lookup hangs fails within the limit, and says so")
@@ -121,11 +138,12 @@ struct NameResolverTests {
       }
     }
     #expect(dns.most <= 8)
-    #expect(Set(dns.lookups.dropFirst()).count == dns.lookups.dropFirst().count)
+    let lookups = dns.lookups.dropFirst()
+    #expect(Set(lookups).count == lookups.count)
     // All end, those that waited for a thread too.
-    while dns.lookups.count < 42 {
+    try await Self.eventually {
       dns.release()
-      try await Task.sleep(for: .milliseconds(1))
+      return dns.lookups.count >= 42
     }
     dns.release()
   }
@@ -136,7 +154,8 @@ struct NameResolverTests {
     dns["replica"] = "192.0.2.7"
     let names = Self.make(dns)
     names.lookAhead(["replica"])
-    while dns.lookups != ["replica"] { await Task.yield() }
+    try await Self.eventually { dns.finished == 1 }
+    #expect(dns.lookups == ["replica"])
     dns["replica"] = nil
     #expect(try await Self.ask(names, "replica") == ["192.0.2.7:6379"])
   }
