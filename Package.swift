@@ -243,6 +243,7 @@ let package = Package(
       name: "FuzzTests",
       dependencies: [
         "Doctor", "Failover", "Proxy", "ProxyTestKit", "RESP", "SentinelMonitor", "Sessions",
+        "TestSupport",
       ],
       swiftSettings: strict),
     .testTarget(

@@ -6,19 +6,22 @@ import Testing
 
 /// Any events in any order: nothing crashes, and what must always hold holds after each.
 @Suite struct RandomSequenceTests {
-  /// Those that found a fault once.
-  private static let telling: [UInt64] = [32, 85, 342, 11_326_416_536_090_908_427]
-  static let seeds = telling + Array(1...20) + [UInt64.random(in: .min ... .max)]
+  /// These found tracker bugs, such as a return to the old master that relied on an answer from
+  /// before a stall.
+  private static let regressions: [UInt64] = [32, 85, 342, 11_326_416_536_090_908_427]
+  static let seeds = TestRun.seeds(1...20, regressions: regressions, exploring: 1000)
 
   @Test(arguments: seeds) func invariantsHold(seed: UInt64) {
     var run = RandomRun(seed: seed)
     for step in 0..<1000 {
       if let broken = run.step() {
-        Issue.record("seed \(seed), step \(step): \(broken)")
+        Issue.record("HOLDFAST_SEED=\(seed), step \(step): \(broken)")
         return
       }
     }
-    if let broken = run.heal() { Issue.record("seed \(seed): when everything healed, \(broken)") }
+    if let broken = run.heal() {
+      Issue.record("HOLDFAST_SEED=\(seed): when everything healed, \(broken)")
+    }
   }
 
   @Test func theSequencesReachEarlyGenerationsAndFences() {
@@ -64,6 +67,9 @@ private struct RandomRun {
   var plot: [TrackerEvent] = []
 
   init(seed: UInt64) { random = SeededGenerator(seed: seed) }
+
+  /// A set's own order differs from one process to the next.
+  var sortedOutstanding: [NodeAddress] { outstanding.sorted { $0.description < $1.description } }
 
   /// One random event; returns what broke.
   mutating func step() -> String? {
@@ -185,15 +191,20 @@ private struct RandomRun {
   /// All agree on a new master by a higher epoch, and every node answers.
   mutating func heal() -> String? {
     let master = Self.addresses[0]
-    for _ in 0..<1000 {
-      now += 20
+    func isHealed(_ view: MasterView) -> Bool {
+      view.address == master && view.state == .serving(isProvisional: false)
+    }
+    let end = now + 20_000
+    while now < end {
+      // Longer steps once it has healed: the remaining time shows that it stays so.
+      now = min(end, now + (isHealed(last) ? 200 : 20))
       var events: [TrackerEvent] = [.tick]
       for index in 0..<3 {
         var poll = word(index, master, 1000)
         poll.peers = []
         events.append(.sentinelPolled(poll))
       }
-      for address in outstanding {
+      for address in sortedOutstanding {
         let role = address == master ? "master" : "slave"
         events.append(.nodeProbed(address, NodeIdentity(role: role, runID: "healed")))
       }
@@ -201,9 +212,7 @@ private struct RandomRun {
         if let broken = check(event, tracker.handle(event, nowMilliseconds: now)) { return broken }
       }
     }
-    let view = tracker.view
-    let isServing = view.address == master && view.state == .serving(isProvisional: false)
-    return isServing ? nil : "the view is \(view)"
+    return isHealed(tracker.view) ? nil : "the view is \(tracker.view)"
   }
 
   func word(_ index: Int, _ master: NodeAddress, _ epoch: UInt64) -> SentinelPoll {
@@ -224,7 +233,7 @@ private struct RandomRun {
     case 3: return .sentinelFailed(sentinel, pick([.timedOut, .authentication("x")]))
     case 4, 12: return randomAnnouncement(sentinel, node)
     case 5...7:
-      let asked = outstanding.sorted { $0.description < $1.description }
+      let asked = sortedOutstanding
       let target = asked.isEmpty ? node : pick(asked)
       let role = pick(["master", "master", "slave"])
       return .nodeProbed(target, NodeIdentity(role: role, runID: pick(["r1", "r1", "r2"])))

@@ -2,6 +2,7 @@
 import ProxyTestKit
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 /// `failover.hasten` at several hosts, and a service that crashes again and again. The killed
@@ -16,15 +17,17 @@ struct CrashSeriesTests {
     $0.appendOnly = true
   }
 
-  @Test("Three crashes, three hosts: never more failovers than crashes, nothing lost but the lag")
-  func three() async throws { try await series(of: 3, hosts: 3) }
+  @Test(
+    "Three crashes, three hosts: never more failovers than crashes, nothing lost but the lag",
+    arguments: TestRun.seeds([1], exploring: 1))
+  func three(seed: UInt64) async throws { try await series(of: 3, hosts: 3, seed: seed) }
 
-  @Test("A hundred crashes, ten hosts", .enabled(if: TestRun.isLong))
-  func hundred() async throws { try await series(of: 100, hosts: 10) }
+  @Test(
+    "A hundred crashes, ten hosts", .enabled(if: TestRun.isLong),
+    arguments: TestRun.seeds([], exploring: 1))
+  func hundred(seed: UInt64) async throws { try await series(of: 100, hosts: 10, seed: seed) }
 
-  private func series(of count: Int, hosts: Int) async throws {
-    let seed = TestRun.seed ?? UInt64.random(in: 1...1 << 32)
-    print("crashes: HOLDFAST_SEED=\(seed)")
+  private func series(of count: Int, hosts: Int, seed: UInt64) async throws {
     try await Topology.with(Self.options) { lab in
       try await lab.hastenSentinels()
       try await Self.withDaemons(hosts, for: lab) { daemons in

@@ -3,6 +3,7 @@ import Glibc
 import RESP
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 /// Many clients, each with values that nobody else has; every reply must be its own.
@@ -22,8 +23,8 @@ struct CrossedReplyTests {
 
   @Test(
     "Pipelines, transactions, sudden ends in mid-reply; with connections to Redis cut as well",
-    arguments: [false, true])
-  func unique(isCut: Bool) async throws {
+    arguments: [false, true], TestRun.seeds([1], exploring: 2))
+  func unique(isCut: Bool, seed: UInt64) async throws {
     try await Topology.withSingle { lab in
       let relay = try Relay(to: lab.initialMaster.endpoint)
       defer { relay.stop() }
@@ -32,18 +33,23 @@ struct CrossedReplyTests {
         let judge = Judge()
         let rounds = isCut ? 150 : 300
         try await withThrowingTaskGroup(of: Void.self) { tasks in
+          var seeds = SeededGenerator(seed: seed)
           for worker in 0..<24 {
+            let workerSeed = seeds.next()
             tasks.addTask {
               try await LabThread.run {
-                try Self.work(worker, rounds, daemon.endpoint, judge, isCut: isCut)
+                try Self.work(
+                  worker, rounds, daemon.endpoint, judge, isCut: isCut, seed: workerSeed)
               }
             }
           }
           if isCut {
+            let cutSeed = seeds.next()
             try LabThread.start {
+              var random = SeededGenerator(seed: cutSeed)
               var seen = 0
               while !judge.isOver.load(ordering: .relaxed) {
-                usleep(UInt32.random(in: 20_000...150_000))
+                usleep(UInt32.random(in: 20_000...150_000, using: &random))
                 // Everybody gets on in between, however slow the machine is: a command whose reply
                 // breaks two connections is given up.
                 let replies = judge.replies.load(ordering: .relaxed)
@@ -63,19 +69,20 @@ struct CrossedReplyTests {
   }
 
   private static func work(
-    _ worker: Int, _ rounds: Int, _ endpoint: Endpoint, _ judge: Judge, isCut: Bool
+    _ worker: Int, _ rounds: Int, _ endpoint: Endpoint, _ judge: Judge, isCut: Bool, seed: UInt64
   ) throws {
+    var random = SeededGenerator(seed: seed)
     var client = try BlockingClient(endpoint)
     for round in 0..<rounds {
-      let token = "\(worker)-\(round)-\(UInt32.random(in: 0...UInt32.max))"
-      switch Int.random(in: 0..<(isCut ? 8 : 10)) {
-      case 0..<4: try pipeline(client, token, judge)
+      let token = "\(worker)-\(round)-\(UInt32.random(in: 0...UInt32.max, using: &random))"
+      switch Int.random(in: 0..<(isCut ? 8 : 10), using: &random) {
+      case 0..<4: try pipeline(client, token, judge, &random)
       case 4..<6:
         let reply = try client.command(["ECHO", token])
         judge.expect(reply, .text(token), "ECHO")
       case 6..<8:
         // Gone in mid-reply, or before it; its replies must fall on nobody.
-        try leave(client, token)
+        try leave(client, token, &random)
         client = try BlockingClient(endpoint)
       case 8: try transaction(client, token, judge)
       default:
@@ -85,8 +92,10 @@ struct CrossedReplyTests {
     }
   }
 
-  private static func pipeline(_ client: BlockingClient, _ token: String, _ judge: Judge) throws {
-    let size = Int.random(in: 1...20)
+  private static func pipeline(
+    _ client: BlockingClient, _ token: String, _ judge: Judge, _ random: inout SeededGenerator
+  ) throws {
+    let size = Int.random(in: 1...20, using: &random)
     for index in 0..<size {
       try client.send(["SET", "k:\(token):\(index)", "\(token):\(index)"])
     }
@@ -109,11 +118,15 @@ struct CrossedReplyTests {
     judge.expect(try client.receive(), .array([.simple("OK"), .text(token)]), "EXEC")
   }
 
-  private static func leave(_ client: BlockingClient, _ token: String) throws {
-    let big = String(repeating: token, count: Int.random(in: 1...2000))
+  private static func leave(
+    _ client: BlockingClient, _ token: String, _ random: inout SeededGenerator
+  ) throws {
+    let big = String(repeating: token, count: Int.random(in: 1...2000, using: &random))
     try client.send(["SET", "b:\(token)", big])
-    for _ in 0..<Int.random(in: 1...10) { try client.send(["GET", "b:\(token)"]) }
-    if Bool.random() { _ = try client.read(atMost: Int.random(in: 1...500)) }
-    if Bool.random() { client.resetOnClose() }
+    for _ in 0..<Int.random(in: 1...10, using: &random) { try client.send(["GET", "b:\(token)"]) }
+    if Bool.random(using: &random) {
+      _ = try client.read(atMost: Int.random(in: 1...500, using: &random))
+    }
+    if Bool.random(using: &random) { client.resetOnClose() }
   }
 }

@@ -3,6 +3,7 @@ import Glibc
 import ProxyTestKit
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 /// The leader dies after it has promoted a replica and before it has told the others: the price of

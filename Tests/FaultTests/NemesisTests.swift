@@ -1,31 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-import ProxyTestKit
-import RedisLab
+import TestSupport
 import Testing
 
-/// Faults at random, one upon another, on real processes, with two daemons under load.
+/// Random faults, one upon another, on real processes, with two daemons under load.
 ///
-/// `HOLDFAST_SEED` has the faults of one mixture again; when each of them strikes a request is the
-/// machine's affair. `HOLDFAST_NEMESIS_SECONDS` says for how long mixtures follow each other: an
-/// hour with `HOLDFAST_LONG`, a minute with `CI`, else one mixture. CI goes through seeds 1, 2 and
-/// so on, so that a change is judged by the same mixtures as the one before; others draw them.
+/// A seed fixes the faults of one mixture. Which request each fault strikes depends on scheduling.
 @Suite("The nemesis", .faultTest)
 struct NemesisTests {
-  @Test("Whatever breaks: nothing twice, nothing of another's, nothing lost without a reason")
-  func mixtures() async throws {
-    let seconds = TestRun.seconds("HOLDFAST_NEMESIS_SECONDS", usual: 0)
-    let end = ContinuousClock.now + .seconds(seconds)
-    var round: UInt64 = 0
+  private static let regressions: [UInt64] = [
+    1,  // Replies that a replaced master sent during a stall were acknowledged.
+    7,  // A daemon that restarted during a failover read from the old master.
+    3_164_335_000,  // A write was lost in a planned failover with a killed replica.
+    3_459_305_179,  // A thawed replica copied a restarted master's old file and was promoted.
+  ]
+  private static let explorationTime = TestRun.explorationTime("HOLDFAST_NEMESIS_SECONDS")
+
+  @Test(
+    "Whatever breaks: nothing twice, nothing of another's, nothing lost without a reason",
+    .enabled(if: TestRun.runsRandomFaults),
+    arguments: TestRun.seeds(1...2, regressions: regressions))
+  func mixtures(seed: UInt64) async throws {
+    try await Nemesis(seed: seed).run()
+  }
+
+  @Test("New mixtures, for HOLDFAST_NEMESIS_SECONDS", .enabled(if: explorationTime != nil))
+  func newMixtures() async throws {
+    let end = ContinuousClock.now + (try #require(Self.explorationTime))
+    var seed = TestRun.newSeed()
     repeat {
-      round += 1
-      let isKnown = TestRun.isCI && !TestRun.isLong
-      let seed = TestRun.seed ?? (isKnown ? round : UInt64.random(in: 1...1 << 32))
-      do {
-        try await Nemesis(seed: seed).run()
-      } catch {
-        Issue.record("HOLDFAST_SEED=\(seed): \(error)")
-        return
-      }
-    } while TestRun.seed == nil && ContinuousClock.now < end
+      try await TestRun.naming(seed) { [seed] in try await Nemesis(seed: seed).run() }
+      seed += 1
+    } while ContinuousClock.now < end
   }
 }

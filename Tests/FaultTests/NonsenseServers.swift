@@ -15,6 +15,7 @@ final class NonsenseServers: Sendable {
   private let listeners: [Listener]
   private let isOver = Atomic(false)
   private let isHonest = Atomic(false)
+  private let reached = Held(Coverage())
 
   /// Begins to serve, on a thread of its own.
   init(seed: UInt64) throws {
@@ -26,12 +27,16 @@ final class NonsenseServers: Sendable {
       while !isOver.load(ordering: .relaxed) {
         if isHonest.load(ordering: .relaxed) { loop.beHonest() }
         loop.turn()
+        reached.value = loop.coverage
       }
       loop.end()
     }
   }
 
   var sentinelList: String { sentinelPorts.map { "127.0.0.1:\($0)" }.joined(separator: ",") }
+
+  /// What the daemon has asked the servers so far, and what they have answered.
+  var coverage: Coverage { reached.value }
 
   func beHonest() { isHonest.store(true, ordering: .relaxed) }
   func stop() { isOver.store(true, ordering: .relaxed) }
@@ -50,6 +55,7 @@ private final class NonsenseLoop {
   private var said: SentinelNonsense
   private var peers: [Int32: Peer] = [:]
   private var isHonest = false
+  private var reached = Coverage()
   private var buffer = [UInt8](repeating: 0, count: 65_536)
 
   init(_ listeners: [Listener], seed: UInt64) {
@@ -66,6 +72,15 @@ private final class NonsenseLoop {
     master.fault = { [nonsense] _, connection in nonsense.fault(for: connection) }
   }
 
+  var coverage: Coverage {
+    var coverage = nonsense.coverage
+    coverage += reached
+    return coverage
+  }
+
+  /// A dictionary's own order differs from one process to the next.
+  private var sortedPeers: [(key: Int32, value: Peer)] { peers.sorted { $0.key < $1.key } }
+
   func beHonest() {
     guard !isHonest else { return }
     isHonest = true
@@ -78,7 +93,7 @@ private final class NonsenseLoop {
 
   func turn() {
     var entries = listeners.map { pollfd(fd: $0.descriptor, events: Int16(POLLIN), revents: 0) }
-    for (descriptor, peer) in peers {
+    for (descriptor, peer) in sortedPeers {
       let wants = output(of: peer).isEmpty ? POLLIN : POLLIN | POLLOUT
       entries.append(pollfd(fd: descriptor, events: Int16(wants), revents: 0))
     }
@@ -111,6 +126,7 @@ private final class NonsenseLoop {
     case .sentinel(let sentinel):
       sentinel.inbox += bytes
       sentinel.run(&said, isHonest: isHonest)
+      if !bytes.isEmpty { reached.count("sentinel asked") }
       isOver = sentinel.isGone
     }
     write(descriptor, peer)
@@ -138,9 +154,10 @@ private final class NonsenseLoop {
   /// Events come by themselves.
   private func announce() {
     guard !isHonest, said.random.chance(30) else { return }
-    for (descriptor, peer) in peers {
+    for (descriptor, peer) in sortedPeers {
       guard case .sentinel(let sentinel) = peer, sentinel.isSubscribed else { continue }
       sentinel.announce(&said)
+      reached.count("sentinel event")
       write(descriptor, peer)
     }
   }

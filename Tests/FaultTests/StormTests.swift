@@ -3,6 +3,7 @@ import ProxyTestKit
 import RESP
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 @Suite("A storm of failovers", .faultTest)

@@ -3,6 +3,8 @@ import Failover
 import Proxy
 import ProxyTestKit
 import RESP
+import TestSupport
+import Sessions
 import Testing
 
 /// Clients that send anything, alone and many at once, to a shard in front of an honest master.
@@ -17,15 +19,19 @@ final class ClientFuzz {
   private var clientCount = 0
   private var generation: UInt64 = 0
   private var problems: [String] = []
+  /// What the clients that have left had reached.
+  private var departed = Coverage()
   private let hasFailovers: Bool
+  private let hasTypicalTraffic: Bool
 
   /// - Parameter isCompared: It is run again, and must say the same.
   init(seed: UInt64, isCompared: Bool = false) {
     random = SimulationRandom(state: seed)
+    hasTypicalTraffic = TypicalTraffic.isUsed(seed: seed)
     hasFailovers = random.chance(50)
     var variation = SimulationRandom(state: random.next())
     host = FuzzHost(&random) { $0.vary(&variation) }
-    if isCompared { host.rig.makeDeterministic(seed: seed) }
+    if isCompared { host.rig.transcript = [] }
     current = FakeMaster(port: 7000, runID: "run-0", store: store)
     for _ in 0..<random.pick([1, 4, 12]) { arrive() }
     serve()
@@ -34,8 +40,11 @@ final class ClientFuzz {
   func run(steps: Int) -> FuzzOutcome {
     for _ in 0..<steps where problems.isEmpty && host.problems.isEmpty { step() }
     conclude()
+    var coverage = host.coverage
+    coverage += departed
+    for client in clients { coverage += client.coverage }
     return FuzzOutcome(
-      events: host.events, problems: problems + clients.flatMap(\.problems) + host.problems)
+      coverage: coverage, problems: problems + clients.flatMap(\.problems) + host.problems)
   }
 
   var transcript: [String] { host.rig.transcript ?? [] }
@@ -49,10 +58,7 @@ final class ClientFuzz {
     case ..<65: withConnection { $1.run(limit: random.number(1...10)) }
     case ..<85:
       let limit = random.chance(60) ? Int.max : random.number(1...60)
-      withConnection { id, connection in
-        host.events += 1
-        host.rig.deliver(id, connection, limit: limit)
-      }
+      withConnection { host.rig.deliver($0, $1, limit: limit) }
     case ..<91: host.tick(Int64(random.number(1...60)))
     case ..<92: host.tick(random.pick([500, 2000, 20_000]))
     case ..<94: leave()
@@ -71,10 +77,13 @@ final class ClientFuzz {
 
   private func talk() {
     guard let client = clients.randomElement(using: &random) else { return arrive() }
-    client.think(&random)
+    if hasTypicalTraffic, random.chance(80) {
+      client.planTypicalTraffic(&random)
+    } else {
+      client.think(&random)
+    }
     let bytes = client.sent(&random)
     guard !bytes.isEmpty else { return }
-    host.events += 1
     host.rig.push(client.connection, bytes)
   }
 
@@ -94,9 +103,9 @@ final class ClientFuzz {
   private func leave() {
     guard !clients.isEmpty else { return }
     let client = clients.remove(at: random.number(0...clients.count - 1))
-    host.events += 1
     host.rig.leave(client.connection)
     problems += client.problems
+    departed += client.coverage
   }
 
   private func toggleWritable() {
@@ -196,30 +205,41 @@ final class ClientFuzz {
 
 @Suite struct ClientFuzzTests {
   @Test func nothingThatAClientSendsEndsTheDaemon() async {
-    await FuzzRun.run(
-      .client,
-      known: [
-        176_732_764_499_357, 66_304_597_610_947, 26_183_727_183_983, 26_183_727_184_230,
+    let regressions: [UInt64] = [
+      176_732_764_499_357,  // Reads before a waiting write were retried without a pause.
+      // These three failed in hour-long runs.
+      66_304_597_610_947, 26_183_727_183_983, 26_183_727_184_230,
+    ]
+    let required =
+      [
+        "reply delivered", "push delivered", "reply order checked", "protocol error",
+        "command forwarded", "command answered locally", "command refused", "command retried",
+        "UNCERTAIN", "NOMASTER", "OVERLOADED", "failover followed", "console command",
+        "lock script answered", "driver lock taken", "EXEC completed",
       ]
-    ) { seed in
-      ClientFuzz(seed: seed).run(steps: 600)
-    }
+      + ["CREATE", "GET", "SET", "DESTROY", "LOCK", "UNLOCK", "LOGOUTALL"].map {
+        "SESSION.\($0) completed"
+      }
+    await FuzzRun(
+      target: .client, rounds: 24, regressions: regressions, required: required,
+      rare: SessionCommand.all.map { "\($0.name) completed" }
+    ).run { ClientFuzz(seed: $0).run(steps: 600) }
   }
 
   /// The same events give the same bytes, or a seed that failed would not fail again.
   @Test func aSeedSaysTheSameTwice() async {
-    for seed in 1...40 as ClosedRange<UInt64> {
+    for seed in TestRun.seeds(1...40) {
       await Task.yield()
       let runs = (0..<2).map { _ in
         let fuzz = ClientFuzz(seed: seed, isCompared: true)
         _ = fuzz.run(steps: 300)
         return fuzz.transcript
       }
-      #expect(!runs[0].isEmpty)
+      #expect(!runs[0].isEmpty, "HOLDFAST_SEED=\(seed)")
       let difference = zip(runs[0], runs[1]).first { $0 != $1 }
       let first = difference.map { "\($0.0.prefix(300)) and \($0.1.prefix(300))" } ?? ""
       #expect(
-        runs[0].count == runs[1].count && difference == nil, "seed \(seed) says \(first)")
+        runs[0].count == runs[1].count && difference == nil, "HOLDFAST_SEED=\(seed) says \(first)")
     }
   }
 }

@@ -2,6 +2,7 @@
 import Proxy
 import ProxyTestKit
 import RESP
+import TestSupport
 
 /// An app that sends whatever comes to its mind, and counts what it is answered.
 final class FuzzClient {
@@ -18,6 +19,7 @@ final class FuzzClient {
   let kind: Kind
   let connection: FakeClient
   private(set) var problems: [String] = []
+  private(set) var coverage = Coverage()
   /// Nothing more comes from it.
   private(set) var hasEnded = false
   private var unsent: [UInt8] = []
@@ -75,6 +77,16 @@ final class FuzzClient {
         unsent += encoded(request, &random)
         awaited.append((nil, request))
       }
+    }
+  }
+
+  /// Queues a valid sequence of requests.
+  func planTypicalTraffic(_ random: inout SimulationRandom) {
+    guard unsent.count < 1 << 20, !hasEnded else { return }
+    for request in TypicalTraffic.requests(&random)
+    where kind != .plain || Self.hasOneAnswer(request) {
+      unsent += encoded(request, &random)
+      awaited.append((nil, request))
     }
   }
 
@@ -138,7 +150,11 @@ final class FuzzClient {
   }
 
   private func take(_ reply: RESPValue) {
-    if case .push = reply { return }
+    if case .push = reply { return coverage.count("push delivered") }
+    coverage.count("reply delivered")
+    if case .error(let text) = reply, text.hasPrefix("ERR Protocol error") {
+      coverage.count("protocol error")
+    }
     checkOrder(of: reply)
     guard kind == .plain else {
       awaited = []
@@ -148,6 +164,7 @@ final class FuzzClient {
     let due = awaited.removeFirst()
     answered = answered.suffix(2) + [due.request]
     guard let wanted = due.answer else {
+      countCompletion(of: due.request, reply)
       if case .bulk(let bytes) = reply, isMarker(bytes) != nil { complain("a marker too early") }
       return
     }
@@ -157,10 +174,18 @@ final class FuzzClient {
     }
   }
 
+  private func countCompletion(of request: [[UInt8]], _ reply: RESPValue) {
+    if case .error = reply { return }
+    guard reply != .simple("QUEUED"), let word = request.first else { return }
+    let name = String(decoding: word.prefix(32), as: UTF8.self).uppercased()
+    if name.hasPrefix("SESSION.") || name == "EXEC" { coverage.count("\(name) completed") }
+  }
+
   private func checkOrder(of reply: RESPValue) {
     guard case .bulk(let bytes) = reply, let number = isMarker(bytes) else { return }
     if number <= lastMarker { complain("marker \(number) behind \(lastMarker)") }
     lastMarker = number
+    coverage.count("reply order checked")
   }
 
   private func isMarker(_ bytes: [UInt8]) -> Int? {

@@ -4,6 +4,7 @@ import Proxy
 import ProxyTestKit
 import RESP
 import Sessions
+import TestSupport
 
 /// A shard with the host's queue of locks and a console beside it, wired as the daemon wires them.
 final class FuzzHost {
@@ -12,19 +13,20 @@ final class FuzzHost {
   private var random: SimulationRandom
   private var due: [Action] = []
   private(set) var problems: [String] = []
-  /// Things that happened.
-  var events = 0
+  private var reached = Coverage()
   /// Processes that are gone, and of which something may be under way.
   private var settling: Set<UInt64> = []
   private var processCount: UInt64 = 0
 
   init(_ random: inout SimulationRandom, _ change: (inout ProxyConfiguration) -> Void) {
-    self.random = SimulationRandom(state: random.next())
+    let seed = random.next()
+    self.random = SimulationRandom(state: seed)
     var sessions = SessionConfiguration()
     rig = Rig {
       change(&$0)
       sessions = $0.sessions
     }
+    rig.makeDeterministic(seed: ~seed)
     var configuration = LockConfiguration()
     configuration.waitersPerLockMax = random.pick([2, 5, 1000])
     configuration.waitersMax = random.pick([4, 10_000])
@@ -35,10 +37,15 @@ final class FuzzHost {
 
   var shard: Shard { rig.shard }
 
+  var coverage: Coverage {
+    var coverage = rig.coverage
+    coverage += reached
+    return coverage
+  }
+
   // MARK: The control plane
 
   func masterChanged(_ view: MasterView) {
-    events += 1
     rig.shard.masterChanged(view, nowMilliseconds: rig.now)
     let isVerified = view.allowsLocks
     locks.masterVerified(isVerified, nowMilliseconds: rig.now, random: &random)
@@ -49,7 +56,6 @@ final class FuzzHost {
 
   /// Some in a process with others, some in one of their own, some in none that is known.
   func connect() -> FakeClient {
-    events += 1
     processCount += random.chance(60) ? 1 : 0
     let peer = Peer(
       pid: Int32(random.number(0...3)), uid: UInt32(random.pick([0, 33, 1000])), gid: 33,
@@ -61,7 +67,6 @@ final class FuzzHost {
   func processGone() {
     guard processCount > 0 else { return }
     let key = UInt64.random(in: 1...processCount, using: &random)
-    events += 1
     locks.ownerGone(.process(key), nowMilliseconds: rig.now, random: &random)
     settling.insert(key)
     rig.shard.processGone(key, nowMilliseconds: rig.now)
@@ -86,7 +91,6 @@ final class FuzzHost {
   }
 
   func tick(_ milliseconds: Int64) {
-    events += 1
     rig.now += milliseconds
     rig.shard.nowMicroseconds = rig.now &* 1000
     rig.shard.tick(nowMilliseconds: rig.now)
@@ -121,10 +125,14 @@ final class FuzzHost {
     switch action {
     case .lock(let ask):
       locks.execute(ask.arguments, of: lockClient(ask), nowMilliseconds: now, random: &random)
-    case .console(let ask): answerConsole(ask)
+    case .console(let ask):
+      reached.count("console command")
+      answerConsole(ask)
     case .callAnswered(let ticket, let reply):
+      reached.count("lock script answered")
       locks.answered(ticket, reply, nowMilliseconds: now, random: &random)
     case .driverLock(let id, let peer, var lock), .handedOverLock(let id, let peer, var lock):
+      reached.count("driver lock taken")
       lock.isConnectionScope = random.chance(50)
       locks.driverTook(
         lock, LockClient(connection: key(id), position: 0, process: peer?.processKey))

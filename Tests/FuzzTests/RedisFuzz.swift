@@ -4,6 +4,7 @@ import Proxy
 import ProxyTestKit
 import RESP
 import Sessions
+import TestSupport
 import Testing
 
 /// A Redis that answers nonsense, to the daemon's own commands as to those of clients, while
@@ -18,9 +19,12 @@ final class RedisFuzz {
   private var failoverNumber: UInt64 = 0
   private let nonsense: RedisNonsense
   private var problems: [String] = []
+  private var coverage = Coverage()
+  private let hasTypicalTraffic: Bool
 
   init(seed: UInt64) {
     random = SimulationRandom(state: seed)
+    hasTypicalTraffic = TypicalTraffic.isUsed(seed: seed)
     nonsense = RedisNonsense(&random)
     var variation = SimulationRandom(state: random.next())
     host = FuzzHost(&random) { $0.vary(&variation) }
@@ -32,7 +36,9 @@ final class RedisFuzz {
   func run(steps: Int) -> FuzzOutcome {
     for _ in 0..<steps where problems.isEmpty && host.problems.isEmpty { step() }
     heal()
-    return FuzzOutcome(events: host.events, problems: problems + host.problems)
+    coverage += host.coverage
+    coverage += nonsense.coverage
+    return FuzzOutcome(coverage: coverage, problems: problems + host.problems)
   }
 
   // MARK: Steps
@@ -44,10 +50,7 @@ final class RedisFuzz {
     case ..<62: withConnection { $1.run(limit: random.number(1...6)) }
     case ..<84:
       let limit = random.chance(50) ? Int.max : random.number(1...40)
-      withConnection { id, connection in
-        host.events += 1
-        host.rig.deliver(id, connection, limit: limit)
-      }
+      withConnection { host.rig.deliver($0, $1, limit: limit) }
     case ..<90: host.tick(Int64(random.number(1...60)))
     case ..<91: host.tick(random.pick([1000, 60_000, 86_400_000, 100 * 365 * 86_400_000]))
     case ..<93: interject()
@@ -67,9 +70,13 @@ final class RedisFuzz {
     guard let client = clients.randomElement(using: &random) else { return arrive() }
     if client.isClosed { return replaceClient() }
     var bytes: [UInt8] = []
-    for _ in 0..<random.number(1...4) { bytes.writeCommand(random.request()) }
-    host.events += 1
+    if hasTypicalTraffic, random.chance(80) {
+      for request in TypicalTraffic.requests(&random) { bytes.writeCommand(request) }
+    } else {
+      for _ in 0..<random.number(1...4) { bytes.writeCommand(random.request()) }
+    }
     host.rig.push(client, bytes)
+    if !client.received.isEmpty { coverage.count("reply delivered") }
     client.received = []
   }
 
@@ -102,7 +109,6 @@ final class RedisFuzz {
   private func replaceClient() {
     if !clients.isEmpty {
       host.rig.leave(clients.remove(at: random.number(0...clients.count - 1)))
-      host.events += 1
     }
     arrive()
   }
@@ -122,8 +128,7 @@ final class RedisFuzz {
       }
     }
     current.fault = { [unowned self] _, connection in
-      host.events += 1
-      return nonsense.fault(for: connection) { command, random in
+      nonsense.fault(for: connection) { command, random in
         ScriptReplies.reply(to: command, odd: random.pick([5, 30]), &random)
       }
     }
@@ -181,8 +186,18 @@ final class RedisFuzz {
 
 @Suite struct RedisFuzzTests {
   @Test func nothingThatRedisSaysEndsTheDaemon() async {
-    await FuzzRun.run(.redis, known: [226_248_278_270_247]) { seed in
-      RedisFuzz(seed: seed).run(steps: 600)
-    }
+    let regressions: [UInt64] = [
+      226_248_278_270_247  // A command counter fell below zero, and the next command trapped.
+    ]
+    let required = [
+      "reply delivered", "command retried", "UNCERTAIN", "NOMASTER", "failover followed",
+      "lock script answered", "link closed", "link unreachable", "link silent", "link demoted",
+      "link restarted", "link credentials", "nonsense reply to HELLO", "nonsense reply to INFO",
+      "nonsense reply to EVALSHA",
+    ]
+    await FuzzRun(
+      target: .redis, rounds: 32, regressions: regressions, required: required,
+      rare: ["link busy", "nonsense reply to SCAN", "nonsense reply to EXEC"]
+    ).run { RedisFuzz(seed: $0).run(steps: 600) }
   }
 }

@@ -4,6 +4,7 @@ import Failover
 import Proxy
 import ProxyTestKit
 import RESP
+import TestSupport
 import Testing
 
 @testable import SentinelMonitor
@@ -15,7 +16,7 @@ final class SentinelFuzz {
   private var tracker: any Tracker
   private let rig: Rig
   private var now: Int64
-  private var events = 0
+  private var coverage = Coverage()
   private var problems: [String] = []
   private var reports = FailoverReports()
   private var probes: [NodeAddress] = []
@@ -35,6 +36,7 @@ final class SentinelFuzz {
       random.chance(5)
       ? FixedTracker(address: Self.nodes[0]) : MasterTracker(configuration: configuration)
     rig = Rig()
+    rig.makeDeterministic(seed: seed)
     rig.isRefusing = true
     rig.now = now
     let odd = random.pick([1.0, 5, 20, 60])
@@ -55,7 +57,7 @@ final class SentinelFuzz {
       if !probes.isEmpty, random.chance(70) { feed(answer(probes.removeFirst())) }
       if random.chance(5) { lookAtAll() }
     }
-    return FuzzOutcome(events: events, problems: problems)
+    return FuzzOutcome(coverage: coverage, problems: problems)
   }
 
   /// A clock that stands, goes, jumps, or goes back a little.
@@ -70,7 +72,7 @@ final class SentinelFuzz {
   }
 
   private func feed(_ event: TrackerEvent) {
-    events += 1
+    coverage.count(caseOf: event)
     for action in tracker.handle(event, nowMilliseconds: now) {
       switch action {
       case .probe(let address):
@@ -80,8 +82,12 @@ final class SentinelFuzz {
         rig.now = max(rig.now, now)
         rig.shard.masterChanged(view, nowMilliseconds: rig.now)
         rig.pump()
-      case .timeline(let timeline): reports.record(timeline)
-      case .note(let note): if "\(note)".isEmpty { problems.append("a note without words") }
+      case .timeline(let timeline):
+        coverage.count("failover report")
+        reports.record(timeline)
+      case .note(let note):
+        coverage.count(caseOf: note)
+        if "\(note)".isEmpty { problems.append("a note without words") }
       case .watchSentinels(let addresses):
         if addresses.isEmpty || addresses.count > 36 {
           problems.append("\(addresses.count) sentinels are to be watched")
@@ -131,6 +137,7 @@ final class SentinelFuzz {
     do throws(ConnectionError) {
       return .sentinelPolled(try SentinelPoll(address: sentinel, replies: said.pollReplies()))
     } catch {
+      coverage.count("malformed poll reply")
       return .sentinelFailed(sentinel, error.failure)
     }
   }
@@ -140,6 +147,7 @@ final class SentinelFuzz {
     do throws(ConnectionError) {
       return .nodeProbed(address, try NodeIdentity(replies: said.probeReplies(of: address)))
     } catch {
+      coverage.count("malformed probe reply")
       return .nodeFailed(address, error.failure)
     }
   }
@@ -168,7 +176,7 @@ final class SentinelFuzz {
     if replies.count != 3 { problems.append("\(replies.count) answers of 3") }
     for report in reports.all where report.summary.isEmpty { problems.append("no summary") }
     let findings = Doctor.examine(facts())
-    events += findings.count
+    coverage.count("doctor finding", times: findings.count)
   }
 
   private static let figures = [
@@ -221,8 +229,13 @@ final class SentinelFuzz {
 
 @Suite struct SentinelFuzzTests {
   @Test func nothingThatASentinelSaysEndsTheDaemon() async {
-    await FuzzRun.run(.sentinel) { seed in
-      SentinelFuzz(seed: seed).run(steps: 400)
+    let required = [
+      "sentinelPolled", "nodeProbed", "announced", "malformed poll reply", "malformed probe reply",
+      "masterSwitched", "fenceRaised", "fenceLifted", "failoverStarted", "staleMasterRefused",
+      "sentinelsDisagree", "sentinelSetChanged", "quorumLost", "failover report", "doctor finding",
+    ]
+    await FuzzRun(target: .sentinel, rounds: 8, required: required).run {
+      SentinelFuzz(seed: $0).run(steps: 400)
     }
   }
 }

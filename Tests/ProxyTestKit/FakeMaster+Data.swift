@@ -28,6 +28,7 @@ extension FakeConnection {
       for name in command.dropFirst() { write(name == "sessions:layout" ? "braces" : self[name]) }
     // There are no sorted sets here.
     case "ZREM", "UNLINK": outbox.writeInteger(0)
+    case "ZRANGE": outbox.writeArrayHeader(0)
     case "TIME": outbox.write(.array([.text("1800000000"), .text("0")]), version)
     case "PING": outbox.writeSimple("PONG")
     case "ECHO": outbox.writeBulk(command[1])

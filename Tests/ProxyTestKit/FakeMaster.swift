@@ -62,7 +62,8 @@ package final class FakeMaster {
   /// It executes but its replies stay on the way.
   package var isHoldingReplies = false
   package var fault: ((_ command: String, _ connection: FakeConnection) -> Fault?)?
-  package var connections: [Int64: FakeConnection] = [:]
+  package var connections: [Int64: FakeConnection] = [:] { didSet { sortedCache = nil } }
+  private var sortedCache: [FakeConnection]?
   /// Every command that arrived, the daemon's own too.
   package var log: [String] = []
   package var databasesMax = 16
@@ -85,7 +86,9 @@ package final class FakeMaster {
   }
 
   package var readyConnections: [FakeConnection] {
-    connections.values.filter { !$0.isGone }.sorted { $0.id < $1.id }
+    let sorted = sortedCache ?? connections.values.sorted { $0.id < $1.id }
+    sortedCache = sorted
+    return sorted.filter { !$0.isGone }
   }
 
   package func publish(_ channel: String, _ text: String) {
@@ -134,6 +137,7 @@ package final class FakeConnection {
   }
 
   private func takeCommand() -> [String]? {
+    guard !inbox.isEmpty else { return nil }
     let found: ([String], Int)? = inbox.withUnsafeBytes { bytes in
       guard let request = try? scanner.next(in: bytes, from: 0) else { return nil }
       let words = scanner.arguments.map {

@@ -62,7 +62,9 @@ package final class Rig {
   package let shard: Shard
   package var now: Int64 = 10_000 { didSet { shard.nowMicroseconds = now * 1000 } }
   package var masters: [Int: FakeMaster] = [:]
-  package var connections: [LinkID: FakeConnection] = [:]
+  package var connections: [LinkID: FakeConnection] = [:] { didSet { sortedCache = nil } }
+  /// Every turn walks the connections, and sorting them is slow in a debug build.
+  private var sortedCache: [(LinkID, FakeConnection)]?
   package var clients: [ClientID: FakeClient] = [:]
   package var reports: [LinkEvent] = []
   /// What other shards would be told to deny.
@@ -105,13 +107,14 @@ package final class Rig {
   /// Every id that was ever given to a connection.
   package var usedLinkIDs: Set<LinkID> = []
   private var generation: UInt64 = 0
+  /// The generations to which a connection was ready.
+  private(set) var readyGenerations: Set<UInt64> = []
   /// All that the shard has said and asked for, in order, for tests that compare two runs; nil: not
   /// kept.
   package var transcript: [String]?
 
   /// Nothing but the events decides what such a shard does.
   package func makeDeterministic(seed: UInt64) {
-    transcript = []
     shard.host.random = RandomSource(SimulationRandom(state: seed))
     shard.host.wallClockMicroseconds = { [unowned self] in now * 1000 }
   }
@@ -122,6 +125,7 @@ package final class Rig {
     configuration.sparesMax = 1
     change(&configuration)
     shard = Shard(configuration: configuration)
+    shard.host.random = RandomSource(SimulationRandom(state: 1))
     shard.nowMicroseconds = now * 1000
   }
 
@@ -229,7 +233,7 @@ package final class Rig {
 
   package func open(_ id: LinkID, _ address: NodeAddress) {
     connectCount += 1
-    #expect(usedLinkIDs.insert(id).inserted, "a link id is used for one connection only")
+    if !usedLinkIDs.insert(id).inserted { complain("a link id is used for two connections") }
     guard !isRefusing, isReachable(address.port), let master = masters[address.port] else {
       return shard.linkClosed(id, event: .connectFailed, nowMilliseconds: now)
     }
@@ -303,6 +307,7 @@ package final class Rig {
       notesLeftOut += leftOut
     case .report(let report):
       reports.append(report.event)
+      if case .ready = report.event { readyGenerations.insert(report.generation) }
       onReport?(report)
     case .figures(let number, let figures):
       _ = failovers.record(figures, shard: 0, failover: number, nowMilliseconds: now)
@@ -326,8 +331,12 @@ package final class Rig {
   }
 
   package var sortedConnections: [(LinkID, FakeConnection)] {
-    connections.sorted { ($0.key.slot, $0.key.connection) < ($1.key.slot, $1.key.connection) }
-      .map { ($0.key, $0.value) }
+    if let sortedCache { return sortedCache }
+    let sorted = connections.keys
+      .sorted { $0.slot == $1.slot ? $0.connection < $1.connection : $0.slot < $1.slot }
+      .compactMap { id in connections[id].map { (id, $0) } }
+    sortedCache = sorted
+    return sorted
   }
 
   /// Lets everything happen that needs no time.
@@ -354,7 +363,10 @@ package final class Rig {
       if !hasMoved && !shard.hasWork && !shard.hasNextTurn { return }
     }
     let last = masters.values.flatMap { $0.log.suffix(12) }.map { $0.prefix(80) }
-    let text = "the shard never comes to rest: \(last.joined(separator: "; "))"
+    complain("the shard never comes to rest: \(last.joined(separator: "; "))")
+  }
+
+  private func complain(_ text: String) {
     complaints.append(text)
     Issue.record("\(text)")
   }

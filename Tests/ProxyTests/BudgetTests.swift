@@ -2,6 +2,7 @@
 import Glibc
 import ProxyTestKit
 import RESP
+import TestSupport
 import Testing
 
 @testable import Proxy
@@ -196,9 +197,7 @@ import Testing
     }
     rig.pump()
     #expect(rig.shard.budget.commands == 10_000)
-    let began = ContinuousClock.now
-    rig.cut(master)
-    let took = began.duration(to: .now)
+    let took = threadCPUTime { rig.cut(master) }
     master.isHoldingReplies = false
     rig.advance(500)
     #expect(clients.allSatisfy { $0.replies().count == 100 })

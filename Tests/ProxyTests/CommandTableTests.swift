@@ -273,8 +273,8 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
   }
 
   /// Random bytes are compared with a plain search by string.
-  @Test func randomNames() {
-    var random = SeededGenerator(seed: 7)
+  @Test(arguments: TestRun.seeds([7], exploring: 5)) func randomNames(seed: UInt64) {
+    var random = SeededGenerator(seed: seed)
     let names = Set(table.specs.map(\.name).filter { !$0.contains("|") })
     let alphabet = Array("acegstxzACEGSTXZ_-\0\u{7F}@[`{".utf8) + [0x80, 0xE1, 0xFF]
     for _ in 0..<100_000 {
@@ -307,8 +307,9 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
   }
 
   /// Arguments that make no sense must not trap, whatever the rule.
-  @Test func randomArgumentsAreHarmless() throws {
-    var random = SeededGenerator(seed: 11)
+  @Test(arguments: TestRun.seeds([11], exploring: 20))
+  func randomArgumentsAreHarmless(seed: UInt64) throws {
+    var random = SeededGenerator(seed: seed)
     let words = [
       "STORE", "NX", "GET", "BLOCK", "STREAMS", "COUNT", "KEYS", "REPLACE", "9223372036854775807",
       "-9223372036854775808", "-1", "0", "3", "", "a", "b", "ON", "OFF", "FIELDS", "BY", "LIMIT",

@@ -108,7 +108,7 @@ extension InFlightQueue {
     #expect(queue.replyCount == 1)
   }
 
-  @Test(arguments: 0..<20 as Range<UInt64>)
+  @Test(arguments: TestRun.seeds(0..<20, exploring: 200))
   func largeCommandsKeepTheirPlace(seed: UInt64) {
     var random = SeededGenerator(seed: seed)
     var queue = InFlightQueue()

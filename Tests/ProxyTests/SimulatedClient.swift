@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ProxyTestKit
 import RESP
+import TestSupport
 import Testing
 
 @testable import Proxy
@@ -27,6 +28,7 @@ final class SimulatedClient {
   var unsent: [UInt8] = []
   private(set) var awaited: [Command] = []
   private(set) var problems: [String] = []
+  private(set) var coverage = Coverage()
   private var sequence = 0
   private var isInTransaction = false
   /// What `EXEC` decides about.
@@ -135,12 +137,15 @@ final class SimulatedClient {
   private func conclude(_ outcome: Outcome, _ reply: String) {
     let outcome = reply == "nil" ? .notExecuted : outcome
     if outcome == .done, !reply.hasPrefix("[") { problems.append("EXEC: \(reply)") }
+    if outcome == .done { coverage.count("transaction committed") }
     for command in queued { settle(command, outcome, nil) }
     queued = []
   }
 
   /// `reply`: nil where it says nothing, or is part of another.
   private func settle(_ command: Command, _ outcome: Outcome, _ reply: String?) {
+    if outcome == .done, case .increment = command { coverage.count("INCR acknowledged") }
+    if outcome == .done, case .pop = command { coverage.count("BLPOP answered") }
     if outcome != .notExecuted { written.append((command, outcome == .done, clock())) }
     switch (command, outcome) {
     case (.echo(let text), _): if reply != text { problems.append("\(reply ?? "") for \(text)") }

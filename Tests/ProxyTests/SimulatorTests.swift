@@ -2,6 +2,7 @@
 import Failover
 import ProxyTestKit
 import RESP
+import TestSupport
 import Testing
 
 @testable import Proxy
@@ -40,6 +41,7 @@ final class Simulation {
       // Every command is to have its one reply.
       $0.areLostPopsClosed = false
     }
+    rig.makeDeterministic(seed: seed)
     current = FakeMaster(port: 7_000, runID: "run-0", store: store)
     for _ in 0..<6 { arrive() }
     rig.serve(current, isPumping: random.chance(50))
@@ -52,6 +54,10 @@ final class Simulation {
     }
     heal()
     check()
+  }
+
+  var coverage: Coverage {
+    (clients + departed).reduce(into: rig.coverage) { $0 += $1.coverage }
   }
 
   // MARK: Steps
@@ -214,6 +220,7 @@ final class Simulation {
     for client in clients + departed {
       problems += client.problems.map { "client \(client.number): \($0)" }
     }
+    problems += rig.complaints
     let shard = rig.shard
     let held = (shard.budget.commands, shard.budget.commandBytes, shard.budget.inputBytes)
     if held != (0, 0, 0) { problems.append("held at the end: \(held)") }
@@ -229,8 +236,8 @@ final class Simulation {
 
 @Suite struct Simulator {
   @Test func everyCommandHasItsOneTrueReply() async {
-    let seedCount: UInt64 = TestRun.isLong ? 20_000 : 200
-    for seed in TestRun.seed.map({ $0...$0 }) ?? 1...seedCount {
+    var coverage = Coverage()
+    for seed in TestRun.seeds(1...200, exploring: 19_800) {
       // Others have deadlines.
       await Task.yield()
       let simulation = Simulation(seed: seed)
@@ -238,6 +245,13 @@ final class Simulation {
       #expect(
         simulation.problems.isEmpty,
         "HOLDFAST_SEED=\(seed): \(simulation.problems.prefix(5).joined(separator: "; "))")
+      coverage += simulation.coverage
     }
+    coverage.expectReached(
+      [
+        "INCR acknowledged", "BLPOP answered", "transaction committed", "command retried",
+        "UNCERTAIN", "NOMASTER", "OVERLOADED", "failover followed", "link closed",
+        "link unreachable", "link silent", "link demoted",
+      ], by: "the data path simulator")
   }
 }

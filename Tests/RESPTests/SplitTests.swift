@@ -74,7 +74,7 @@ import Testing
       stream, cuts: allCuts(stream.count), bufferings: [.grow, .compact], scanner: replyScanner)
   }
 
-  @Test(arguments: 0..<200 as Range<UInt64>)
+  @Test(arguments: TestRun.seeds(0..<200, exploring: 2000))
   func randomStreams(seed: UInt64) {
     var generator = SeededGenerator(seed: seed)
     var requests: [UInt8] = []
@@ -93,11 +93,11 @@ import Testing
     let styles: [Buffering] = [.grow, .compact]
     expectSame(
       requests, cuts: randomCuts(requests.count, using: &generator), bufferings: styles,
-      scanner: requestScanner, "seed \(seed), requests:")
+      scanner: requestScanner, "HOLDFAST_SEED=\(seed), requests:")
     expectSame(
       replies, cuts: randomCuts(replies.count, using: &generator), bufferings: styles,
-      scanner: replyScanner, "seed \(seed), replies:")
-    expectParserAgrees(replies, "seed \(seed)")
+      scanner: replyScanner, "HOLDFAST_SEED=\(seed), replies:")
+    expectParserAgrees(replies, "HOLDFAST_SEED=\(seed)")
   }
 
   private func randomCuts(_ count: Int, using generator: inout SeededGenerator) -> [[Int]] {

@@ -1,36 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
-import ProxyTestKit
 import RedisLab
+import TestSupport
 import Testing
 
 /// Random commands, sent to a plain Redis and through the daemon to another one: the replies are
 /// the same bytes, but for what ``Differences`` lists.
-@Suite("The same replies as from Redis itself", .faultTest(.cpuBound))
+@Suite(
+  "The same replies as from Redis itself", .faultTest(.cpuBound),
+  .enabled(if: TestRun.runsRandomFaults))
 struct DifferentialTests {
   @Test("Data of all types, scripts, mistakes")
-  func data() async throws { try await Self.check(.data, count: 500) }
+  func data() async throws { try await Self.check(.data, count: 525) }
 
   @Test("MULTI, EXEC, WATCH")
-  func transactions() async throws { try await Self.check(.transactions, count: 200) }
+  func transactions() async throws { try await Self.check(.transactions, count: 210) }
 
   @Test("HELLO, AUTH, CLIENT, COMMAND, CONFIG")
-  func connection() async throws { try await Self.check(.connection, count: 200) }
+  func connection() async throws { try await Self.check(.connection, count: 210) }
 
   @Test("Subscriptions, with messages of another client")
-  func subscribers() async throws { try await Self.check(.subscribers, count: 100) }
+  func subscribers() async throws { try await Self.check(.subscribers, count: 105) }
 
   @Test("With profile permissive: CONFIG, DEBUG, ACL, FLUSHALL and their kin")
-  func administration() async throws { try await Self.check(.administration, count: 60) }
+  func administration() async throws { try await Self.check(.administration, count: 63) }
 
-  /// `HOLDFAST_SEED` runs one sequence alone; else always the same ones, and a few new ones.
-  private static func seeds(_ count: Int) -> [UInt64] {
-    if let seed = TestRun.seed { return [seed] }
-    let fixed = (1...UInt64(TestRun.isLong ? 14 * count : count)).map { $0 }
-    return fixed + (0..<count / 20).map { _ in UInt64.random(in: 1_000_000..<1_000_000_000) }
+  private static let regressions: [UInt64] = [
+    36_257_035,  // HELLO's error for a huge option is shorter than that of Redis.
+    77_163_037,  // Redis also invalidates keys that were read before a RESET.
+  ]
+
+  private static func seeds(_ count: UInt64) -> [UInt64] {
+    TestRun.seeds(1...count, regressions: regressions, exploring: 13 * count)
   }
 
-  private static func check(_ kind: SequenceKind, count: Int) async throws {
+  private static func check(_ kind: SequenceKind, count: UInt64) async throws {
     let arguments = kind == .administration ? setting("commands.profile=permissive") : []
     try await withFixed({ $0.extraRedis = ServerPair.configuration }, arguments: arguments) {
       lab, daemon in
@@ -54,7 +58,9 @@ struct DifferentialTests {
         let pair = try ServerPair(plain: plain, behind: behind, daemon: daemon.endpoint)
         var found: [String] = []
         for seed in seeds where found.count < 5 {
-          let difference = try pair.firstDifference(of: kind, seed: seed)
+          let difference = try TestRun.namingErrors(seed) {
+            try pair.firstDifference(of: kind, seed: seed)
+          }
           if let difference { found.append("HOLDFAST_SEED=\(seed): \(difference)") }
         }
         return found

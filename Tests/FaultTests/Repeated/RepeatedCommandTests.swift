@@ -5,20 +5,25 @@ import ProxyTestKit
 import RESP
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 /// A reply is lost, another client writes, and the command runs again: what comes of it must be
 /// what comes of running it once, before the other's write or after it.
-@Suite("Commands that are sent again", .faultTest(.cpuBound))
+@Suite(
+  "Commands that are sent again", .faultTest(.cpuBound), .enabled(if: TestRun.runsRandomFaults))
 struct RepeatedCommandTests {
   /// They leave no data; BITFIELD is sent again where it only reads.
   private static let notTried: Set<String> = ["SCRIPT|LOAD", "FUNCTION|LOAD", "BITFIELD"]
 
-  /// `HOLDFAST_SEED` runs one case alone; else always the same ones, and a few new ones.
-  private static func seeds(_ count: Int) -> [UInt64] {
-    if let seed = TestRun.seed { return [seed] }
-    let fixed = (1...UInt64(TestRun.isLong ? 20 * count : count)).map { $0 }
-    return fixed + (0..<count / 10).map { _ in UInt64.random(in: 1_000_000..<1_000_000_000) }
+  private static let regressions: [UInt64] = [
+    41_388,  // The example of a replay in Tests/README.md.
+    284_806_465,  // EXPIRE and SADD, both retried, gave a new key an expiry.
+    932_981_692,  // PFCOUNT between two runs of PFMERGE changed the cached count.
+  ]
+
+  private static func seeds(_ count: UInt64) -> [UInt64] {
+    TestRun.seeds(1...count, regressions: regressions, exploring: 19 * count)
   }
 
   @Test("Each repeatable row of the table, on a Redis: twice is once")
@@ -30,15 +35,16 @@ struct RepeatedCommandTests {
         // One of each row is enough to see what is wrong with it.
         var failures: [String: String] = [:]
         var met: Set<String> = []
-        for example in RepeatedCase.known + Self.seeds(4000).map({ RepeatedCase(seed: $0) }) {
+        for example in RepeatedCase.known + Self.seeds(4400).map({ RepeatedCase(seed: $0) }) {
           guard let (name, replay) = example.classified, failures[name] == nil else { continue }
           switch replay {
           case .absolute, .settling: met.insert(name)
           case .read, .guarded, .once: continue
           }
-          if let failure = try Self.failure(of: example, isAbsolute: replay == .absolute, server) {
-            failures[name] = "\(name): \(failure)\n  \(example)"
+          let failure = try TestRun.namingErrors(example.seed) {
+            try Self.failure(of: example, isAbsolute: replay == .absolute, server)
           }
+          if let failure { failures[name] = "\(name): \(failure)\n  \(example)" }
         }
         let known = try server.commandNames()
         return (failures, CommandRows.repeatable.intersection(known).subtracting(met))
@@ -73,13 +79,17 @@ struct RepeatedCommandTests {
       let (failures, count) = try await LabThread.run {
         let server = try RepeatedServer(node)
         var (failures, count) = ([String](), 0)
-        let examples = Self.seeds(4000).map { RepeatedCase(seed: $0, isPipeline: true) }
+        let examples = Self.seeds(4400).map { RepeatedCase(seed: $0, isPipeline: true) }
         for example in RepeatedCase.knownPipelines + examples
         where failures.count < 20 && example.isSentAgainAsPipeline {
           count += 1
           let both = [example.command, example.other]
-          let once = try server.outcome(of: both, after: example.before)
-          let twice = try server.outcome(of: both + both, after: example.before)
+          let (once, twice) = try TestRun.namingErrors(example.seed) {
+            (
+              try server.outcome(of: both, after: example.before),
+              try server.outcome(of: both + both, after: example.before)
+            )
+          }
           if twice.state != once.state { failures.append("\(twice), not \(once)\n  \(example)") }
         }
         return (failures, count)
@@ -124,8 +134,9 @@ struct RepeatedCommandTests {
         let (failures, answers) = try await LabThread.run {
           let rig = try CutRig(node, relay, daemon)
           var failures: [String] = []
-          for seed in Self.seeds(400) where failures.count < 5 {
-            if let failure = try failure(rig, seed) { failures.append(failure) }
+          for seed in Self.seeds(440) where failures.count < 5 {
+            let found = try TestRun.namingErrors(seed) { try failure(rig, seed) }
+            if let found { failures.append(found) }
           }
           return (failures, (rig.uncertain, rig.repeated))
         }

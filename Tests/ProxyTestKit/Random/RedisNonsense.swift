@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import TestSupport
 
 /// What a Redis says that is none: nearly right answers, wrong ones, broken ones, none.
 package final class RedisNonsense {
@@ -9,6 +10,8 @@ package final class RedisNonsense {
   private let harmPercent: Double
   private var random: SimulationRandom
   private var scanSteps = 0
+  /// The kinds of nonsense so far.
+  package private(set) var coverage = Coverage()
 
   package init(_ random: inout SimulationRandom) {
     percent = random.pick([1, 5, 20, 50, 90])
@@ -25,6 +28,10 @@ package final class RedisNonsense {
     let command = (connection.master.log.last ?? "").split(separator: " ").map(String.init)
     if connection.master.log.count > 1000 { connection.master.log.removeAll() }
     guard random.chance(percent) else { return nil }
+    coverage.count("nonsense reply")
+    if let name = command.first, ["HELLO", "INFO", "EVALSHA", "SCAN", "EXEC"].contains(name) {
+      coverage.count("nonsense reply to \(name)")
+    }
     if command.first == "SCAN" { return .bytes(scan(connection), isLast: false) }
     switch random.number(0...19) {
     case 0: return .dropBefore

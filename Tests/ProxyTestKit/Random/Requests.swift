@@ -106,10 +106,12 @@ extension SimulationRandom {
 
   // MARK: The daemon's own
 
+  private static let holdfastNames = CommandTable.standard.specs.map(\.name)
+    .filter { $0.hasPrefix("HOLDFAST.") }
+
   private mutating func holdfastRequest() -> [[UInt8]] {
-    let names = CommandTable.standard.specs.map(\.name).filter { $0.hasPrefix("HOLDFAST.") }
     // One in three asks for what is in flight.
-    let name = chance(33) ? "HOLDFAST.LOCKS" : pick(names)
+    let name = chance(33) ? "HOLDFAST.LOCKS" : pick(Self.holdfastNames)
     return [anyCase(Array(name.utf8))] + (0..<pick([0, 0, 0, 1, 2, 2, 4])).map { _ in argument() }
   }
 

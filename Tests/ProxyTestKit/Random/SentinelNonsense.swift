@@ -34,7 +34,11 @@ package struct SentinelNonsense {
       RESPValue.text("id-\(random.number(1...4))"), masterRecord(random.integer(odd: odd)),
       addressReply(master),
     ]
-    if random.chance(60) { replies += [list { $0.peer() }, list { $0.replica() }] }
+    if random.chance(60) {
+      // The lists are read only together with the reply to `INFO`.
+      let info = RESPValue.text("sentinel_tilt:\(random.chance(10) ? 1 : 0)\r\n")
+      replies += [list { $0.peer() }, list { $0.replica() }, info]
+    }
     if random.chance(odd / 2) { replies[random.number(0...replies.count - 1)] = random.oddValue() }
     if random.chance(odd / 4) { replies.removeLast(random.number(0...replies.count)) }
     return replies.compactMap { random.travelled($0) }

@@ -2,6 +2,7 @@
 import Failover
 import ProxyTestKit
 import RESP
+import TestSupport
 
 @testable import Proxy
 
@@ -13,7 +14,9 @@ final class Cluster {
   let nodes: [ClusterNode]
   private(set) var sentinels: [ClusterSentinel] = []
   let rig: Rig
-  var tracker: MasterTracker
+  private(set) var tracker: MasterTracker
+  /// How many events the tracker has handled. Nothing else changes it.
+  private(set) var eventCount = 0
   let lagMilliseconds: Int64
   let downAfterMilliseconds: Int64
   /// Ports that the host cannot reach.
@@ -23,6 +26,8 @@ final class Cluster {
   /// Connections on which nothing arrives until then.
   var clogged: [LinkID: Int64] = [:]
   private(set) var problems: [String] = []
+  /// The tracker's log events so far.
+  private(set) var coverage = Coverage()
   /// Told of each generation that was followed early and given up, with when it was adopted.
   var onAbandoned: ((_ adoptedAt: Int64) -> Void)?
   private var adoptedAt: Int64 = 0
@@ -51,6 +56,7 @@ final class Cluster {
     downAfterMilliseconds = haste == .never ? 1000 : 5000
     nodes = [7001, 7002, 7003].map { ClusterNode(port: $0, master: $0 == 7001 ? nil : 7001) }
     rig = Rig(change)
+    rig.makeDeterministic(seed: seed)
     var configuration = TrackerConfiguration(
       masterName: "sessions",
       seeds: (1...3).map { NodeAddress(host: "sentinel-\($0)", port: 26_379) })
@@ -112,6 +118,7 @@ final class Cluster {
   // MARK: The control plane
 
   func feed(_ event: TrackerEvent) {
+    eventCount += 1
     for action in tracker.handle(event, nowMilliseconds: now) {
       switch action {
       case .probe(let address): probe(address)
@@ -128,6 +135,8 @@ final class Cluster {
       case .publish(let view): publish(view)
       case .note(let text):
         note("\(text)")
+        coverage.count(caseOf: text)
+        if case .masterSwitched(_, _, _, true, _, _) = text { coverage.count("early cut-over") }
         if case .generationAbandoned = text { onAbandoned?(adoptedAt) }
         if case .masterSwitched = text { adoptedAt = now }
       case .watchSentinels(let addresses): watch(addresses)

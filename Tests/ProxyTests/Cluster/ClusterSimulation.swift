@@ -2,6 +2,7 @@
 import Failover
 import ProxyTestKit
 import RESP
+import TestSupport
 import Testing
 
 @testable import Proxy
@@ -21,8 +22,10 @@ final class ClusterSimulation {
   private let isCrashing: Bool
   private let earlyCutOver: EarlyCutOver
   private var lastEpoch: UInt64 = 0
+  private var checkedEventCount = 0
   private var hasAbandoned = false
   private var hasForgotten = false
+  private var faults = Coverage()
 
   /// For so long a promoted replica may take writes that are lost if it is given up: until the
   /// leader knows of the promotion, the others of the leader's word, or its silence is seen.
@@ -50,8 +53,12 @@ final class ClusterSimulation {
   }
 
   var problems: [String] {
-    cluster.problems
+    cluster.problems + cluster.rig.complaints
       + clients.flatMap { client in client.problems.map { "client \(client.number): \($0)" } }
+  }
+
+  var coverage: Coverage {
+    ([cluster.coverage, cluster.rig.coverage] + clients.map(\.coverage)).reduce(into: faults, +=)
   }
 
   /// What a promoted replica has acknowledged before it was given up is lost; nothing else is.
@@ -134,6 +141,7 @@ final class ClusterSimulation {
       return cluster.after(50...300) { self.cause(fault) }
     }
     cluster.note("fault: \(fault)")
+    faults.count("fault \(fault)")
     let sentinel = cluster.sentinels[Int.random(in: 0..<3, using: &cluster.random)]
     switch fault {
     case .planned: sentinel.commandFailover()
@@ -218,6 +226,9 @@ final class ClusterSimulation {
       cluster.complain("\(client.order.outstanding) in flight for one client")
     }
     if cluster.rig.staleSends > 0 { cluster.complain("sent to a link of an older generation") }
+    // The status is expensive, and most steps leave the tracker unchanged.
+    guard checkedEventCount != cluster.eventCount else { return }
+    checkedEventCount = cluster.eventCount
     let epoch = cluster.tracker.status.configEpoch
     if epoch < lastEpoch, !hasAbandoned {
       cluster.complain("epoch \(epoch) after \(lastEpoch)")
@@ -266,16 +277,19 @@ final class ClusterSimulation {
 }
 
 @Suite struct ClusterSimulator {
-  /// Those that found a fault once.
-  private static let telling: [UInt64] = [
-    13_874_200_311_418_207_633, 5_676_415_340_186_465_525, 10_475_802_822_224,
+  private static let regressions: [UInt64] = [
+    // Up to 3 s of writes were lost with a promotion whose leader had died or stalled.
+    7, 14, 29, 31, 53, 58, 97, 113, 115, 139, 154, 161, 181, 185,
+    200,  // The epoch fell.
+    10_475_802_822_224,  // With two leaders, replies were released for the replica that lost.
+    5_676_415_340_186_465_525,  // Two promotions in one epoch: the daemon waited at the loser.
+    8_666_162_069_345_429_924,  // The leader died after +switch-master, before the others heard.
+    13_874_200_311_418_207_633,  // An announced promotion was given up, and its leader came back.
   ]
 
-  /// Fixed seeds, and fresh ones on each run.
   @Test func acknowledgedWritesSurviveWhateverHappens() async {
-    let fixed = Self.telling + Array(1...UInt64(TestRun.isLong ? 2_000 : 15))
-    let fresh = (0..<(TestRun.isLong ? 500 : 5)).map { _ in UInt64.random(in: 10_000 ... .max) }
-    for seed in TestRun.seed.map({ [$0] }) ?? fixed + fresh {
+    var coverage = Coverage()
+    for seed in TestRun.seeds(1...15, regressions: Self.regressions, exploring: 2_500) {
       // Others have deadlines.
       await Task.yield()
       let simulation = ClusterSimulation(seed: seed)
@@ -286,11 +300,19 @@ final class ClusterSimulation {
         HOLDFAST_SEED=\(seed): \(simulation.problems.prefix(5).joined(separator: "; "))
         \(simulation.cluster.trace.suffix(40).joined(separator: "\n"))
         """)
+      coverage += simulation.coverage
     }
+    coverage.expectReached(
+      ClusterSimulation.Fault.allCases.map { "fault \($0)" } + [
+        "INCR acknowledged", "command retried", "UNCERTAIN", "failover followed", "fenceRaised",
+        "fenceLifted", "early cut-over", "generationConfirmed", "generationAbandoned",
+        "failoverHastened", "tilt",
+      ], by: "the cluster simulator")
   }
 
   /// Seed 2 follows promotions early, seed 4 never does.
-  @Test(arguments: [UInt64(2), 4], [(false, false), (false, true), (true, false), (true, true)])
+  @Test(
+    arguments: TestRun.seeds([2, 4]), [(false, false), (false, true), (true, false), (true, true)])
   func aLeaderThatStallsCostsNoLaterWrite(seed: UInt64, moment: (isCrash: Bool, isAnnounced: Bool))
   {
     let simulation = ClusterSimulation(seed: seed)
@@ -300,7 +322,7 @@ final class ClusterSimulation {
   }
 
   /// Sentinel waits for 5 s, the requests for half of one.
-  @Test(arguments: UInt64(1)...6) func aDeadMasterIsReplacedAtOnce(seed: UInt64) {
+  @Test(arguments: TestRun.seeds(1...6)) func aDeadMasterIsReplacedAtOnce(seed: UInt64) {
     let cluster = Cluster(seed: seed, lagMilliseconds: 0, haste: .refused) { _ in }
     while cluster.now < 13_000 { cluster.step() }
     cluster.master?.kill()

@@ -9,10 +9,27 @@ import Testing
 /// Hosts contend for a few locks over calls that are late, lost and repeated, while processes die
 /// and the master comes and goes. A failing seed is printed.
 @Suite struct LockSimulationTests {
-  @Test(arguments: 1...60) func fixedSeeds(_ seed: UInt64) { Simulation(seed).run() }
+  @Test func fixedSeeds() async {
+    await Self.simulate(TestRun.seeds(1...60))
+  }
 
-  @Test func freshSeeds() {
-    for _ in 0..<40 { Simulation(UInt64.random(in: 1000 ... .max)).run() }
+  @Test(.enabled(if: TestRun.isLong && TestRun.seed == nil)) func freshSeeds() async {
+    await Self.simulate(TestRun.seeds([], exploring: 2000))
+  }
+
+  private static func simulate(_ seeds: [UInt64]) async {
+    var coverage = Coverage()
+    for seed in seeds {
+      await Task.yield()
+      let simulation = Simulation(seed)
+      simulation.run()
+      coverage += simulation.coverage
+    }
+    coverage.expectReached(
+      [
+        "lock granted", "lock granted after another host", "lock not granted", "unlock answered",
+        "holder killed", "call repeated", "call lost",
+      ], by: "the lock simulator")
   }
 
   /// The checks see what they are there for.
@@ -53,6 +70,8 @@ private final class Simulation {
   var held: [[UInt8]: (token: [UInt8], until: Int64, host: Int)] = [:]
   var lastNumber: [[UInt8]: Int64] = [:]
   var problems: [String] = []
+  var coverage = Coverage()
+  var lastHost: [[UInt8]: Int] = [:]
   static let locks = [UInt8(0), 1, 2].map { String(repeating: "a\($0)", count: 32) }
 
   init(_ seed: UInt64) {
@@ -69,7 +88,7 @@ private final class Simulation {
       guard problems.isEmpty else { break }
     }
     heal()
-    #expect(problems == [], "seed \(seed)")
+    #expect(problems == [], "HOLDFAST_SEED=\(seed)")
   }
 
   private func step() {
@@ -101,10 +120,12 @@ private final class Simulation {
   }
 
   private func unlock(_ host: Int) {
-    guard
-      var client = clients[host].values.filter({ $0.token != nil }).randomElement(using: &random),
-      let token = client.token
-    else { return }
+    // Sorted: a dictionary's own order differs from one process to the next.
+    let holders = clients[host].values.filter { $0.token != nil }
+      .sorted { $0.connection < $1.connection }
+    guard var client = holders.randomElement(using: &random), let token = client.token else {
+      return
+    }
     client.token = nil
     client.deadline = .max
     clients[host][client.connection] = client
@@ -132,6 +153,7 @@ private final class Simulation {
       clients[host][client.connection] = nil
       if let token = client.token, held[name(client.lock)]?.token == token {
         held[name(client.lock)] = nil
+        coverage.count("holder killed")
       }
     }
     tables[host].ownerGone(.process(process), nowMilliseconds: now, random: &random)
@@ -145,7 +167,10 @@ private final class Simulation {
     guard !calls.isEmpty else { return }
     let call = calls.remove(at: Int.random(in: 0..<calls.count, using: &random))
     var reply = model.run(call.call, at: now)
-    if Int.random(in: 0..<5, using: &random) == 0 { reply = model.run(call.call, at: now) }
+    if Int.random(in: 0..<5, using: &random) == 0 {
+      reply = model.run(call.call, at: now)
+      coverage.count("call repeated")
+    }
     now += Int64.random(in: 0...5, using: &random)
     answer(call, reply)
   }
@@ -154,6 +179,7 @@ private final class Simulation {
   private func lose() {
     guard !calls.isEmpty else { return }
     let call = calls.remove(at: Int.random(in: 0..<calls.count, using: &random))
+    coverage.count("call lost")
     let isRun = Bool.random(using: &random)
     if isRun { _ = model.run(call.call, at: now) }
     answer(call, .error(isRun ? "UNCERTAIN no answer" : "NOMASTER no answer"))
@@ -192,11 +218,15 @@ private final class Simulation {
     }
     guard case .fields(let fields) = reply, case .bulk(let token)? = fields.first?.value,
       let number = fields.last?.value.integerValue
-    else { return }
+    else { return coverage.count(client.deadline == .max ? "unlock answered" : "lock not granted") }
     if !tables[host].isVerified { problems.append("given while the master is not verified") }
     let name = name(client.lock)
     if let problem = problem(granting: name, token: token, number: number, at: now) {
       problems.append(problem)
+    }
+    coverage.count("lock granted")
+    if lastHost.updateValue(host, forKey: name) == 1 - host {
+      coverage.count("lock granted after another host")
     }
     // As long as Redis itself holds it for that one.
     let until = model.values[name].map { $0.token == token ? $0.expiryMilliseconds : now } ?? now
