@@ -58,6 +58,8 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
   /// nothing else in Redis does.
   static let mark: [UInt8] = [0x00, 0x68, 0x66, 0x65]
   private static let headBytes = 8
+  /// The header, the AES-GCM nonce and the tag.
+  private static let sealedBytesMin = headBytes + 12 + 16
 
   /// Encrypted by the first key. The same data of the same session give the same bytes, as a write
   /// that changes nothing makes no new version.
@@ -80,6 +82,14 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
   func isCurrent(_ stored: StoredData) -> Bool {
     guard let writer else { return !stored.bytes.starts(with: Self.mark) }
     return stored.bytes.starts(with: Self.mark + writer.name)
+  }
+
+  /// Whether data that ``open(_:)`` refused is application data that happens to begin with
+  /// ``mark``, which key format 1 stores unescaped. That is certain only if the data is too short
+  /// to be encrypted. Longer data may need a key that this host lacks, and must not be returned.
+  func isUnescaped(_ stored: StoredData) -> Bool {
+    stored.expandedBytes == nil && stored.bytes.count < Self.sealedBytesMin
+      && !all.contains { stored.bytes.starts(with: Self.mark + $0.name) }
   }
 
   /// As it was before ``seal(_:of:)``; what was written without a key stays as it is.

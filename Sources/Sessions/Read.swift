@@ -347,6 +347,9 @@ struct SessionRead: Procedure {
         "\(ErrorWord.tooBig) the session's data are larger than the \(context.configuration.dataBytesMax) bytes "
           + "that are allowed")
     } catch .keyMissing {
+      if context.configuration.encryptionKeys.isUnescaped(stored) {
+        return reply(.bulk(stored.bytes))
+      }
       return .error(
         "ERR the session's data are encrypted by a key that sessions.encryptionKeyFiles does not name"
       )

@@ -42,11 +42,13 @@ struct SessionRekey: ScanningProcedure {
     let stored = StoredData(bytes: data, expandedBytes: fields[1].text.flatMap { Int($0) })
     let encryption = context.configuration.encryptionKeys
     guard !encryption.isCurrent(stored) else { return nil }
-    guard let plain = try? encryption.open(stored), let session = keys.stored(ofSession: key) else {
+    let opened = (try? encryption.open(stored)) ?? (encryption.isUnescaped(stored) ? stored : nil)
+    guard let plain = opened, let session = keys.stored(ofSession: key) else {
       unreadable += 1
       return nil
     }
-    return RedisCall(SessionScript.rekey, [key], [data, encryption.seal(plain, of: session).bytes])
+    let sealed = encryption.seal(plain, of: session).bytes
+    return sealed == data ? nil : RedisCall(SessionScript.rekey, [key], [data, sealed])
   }
 
   mutating func finish() -> SessionStep {
