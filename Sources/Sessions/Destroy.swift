@@ -134,13 +134,41 @@ struct DenialRetry: Procedure {
   /// A logout may have ended very many keys: a page at a time.
   private mutating func tell(from place: Int) -> SessionStep {
     let page = denial.members.dropFirst(place).prefix(Fragment.pageEntries)
-    guard !page.isEmpty else {
-      let count = Int64(denial.members.count)
-      return confirm { .reply(Confirmation.reply(count: count, isConfirmed: $1)) }
-    }
+    guard !page.isEmpty else { return revokeByHandle() }
     let ending = Ending(user: [], index: nil, why: .denied, nonce: bytes(0))
     return end(page.map { IndexEntry(member: $0) }, ending) { work, _ in
       work.tell(from: place + page.count)
     }
+  }
+
+  /// The state file has only handles for entries that contain a session id, so after a restart the
+  /// entries are looked up in the user's indexes.
+  private mutating func revokeByHandle() -> SessionStep {
+    let user = denial.epoch?.user ?? denial.user
+    guard !user.isEmpty, !denial.handlesAlone.isEmpty else { return finish() }
+    let indexes = [
+      keys.attached(toUser: user), keys.index(ofUser: user), keys.formerIndex(ofUser: user),
+    ]
+    // A new epoch has already revoked the native sessions.
+    let scans = indexes.compactMap { $0 }.map {
+      IndexScan($0, includesSessions: denial.epoch == nil)
+    }
+    return revoke(Set(denial.handlesAlone), of: user, in: scans[...])
+  }
+
+  private mutating func revoke(
+    _ handles: Set<String>, of user: [UInt8], in scans: ArraySlice<IndexScan>
+  ) -> SessionStep {
+    guard let scan = scans.first else { return finish() }
+    return revoke(scan, of: user, why: .denied) {
+      handles.contains(IndexMember.handle(of: $0.member))
+    } then: { work, _ in
+      work.revoke(handles, of: user, in: scans.dropFirst())
+    }
+  }
+
+  private mutating func finish() -> SessionStep {
+    let count = Int64(denial.members.count)
+    return confirm { .reply(Confirmation.reply(count: count, isConfirmed: $1)) }
   }
 }

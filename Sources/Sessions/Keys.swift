@@ -103,8 +103,11 @@ public struct SessionKeys: Sendable, Equatable {
   /// The stored id in a lock's key.
   func stored(ofLock key: [UInt8]) -> [UInt8]? { name(in: key, "lock:session:{", "}") }
 
-  /// A pattern of ``attached(toUser:)`` for all users.
-  var attachedPattern: [UInt8] { Self.literal(prefix) + Array("user:*:keys".utf8) }
+  /// A pattern that matches every user's attached-key index and session index, in either format.
+  var indexPattern: [UInt8] { Self.literal(prefix) + Array("user:*s".utf8) }
+
+  /// Whether the key is named like a session index, in either format.
+  func isSessionIndex(_ key: [UInt8]) -> Bool { name(in: key, "user:", ":sessions") != nil }
 
   /// The user whose key ``attached(toUser:)`` is; nil for another key.
   func user(ofAttached key: [UInt8]) -> [UInt8]? { name(in: key, "user:", ":keys") }
@@ -128,6 +131,13 @@ public struct SessionKeys: Sendable, Equatable {
 
   /// The stored id in such a name.
   func stored(ofFormerLock key: [UInt8]) -> [UInt8]? { name(in: key, "lock:session:") }
+
+  /// A user's session index in key format 1. Returns nil for a name in braces, because that key
+  /// is another user's index in key format 2.
+  func formerIndex(ofUser user: [UInt8]) -> [UInt8]? {
+    let index = key("user:", user, ":sessions")
+    return braced(index) == nil ? nil : index
+  }
 
   /// How a key of the former spelling is spelt now; nil for any other key.
   func braced(_ former: [UInt8]) -> [UInt8]? {

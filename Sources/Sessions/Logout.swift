@@ -87,9 +87,34 @@ struct UserLogout: Procedure {
       // Those count that lived by the former epoch.
       work.flow.epochs.ofUser = former
       return work.end(page.filter { $0.member != work.spared }, ending) { work, _ in
-        work.detach(work.user, sparing: work.spared) { $0.finish() }
+        work.detach(work.user, sparing: work.spared) { $0.detachFromIndex(after: page) }
       }
     }
+  }
+
+  /// Deletes the attached keys that key format 1 put in the session index beyond its first page.
+  private mutating func detachFromIndex(after page: [IndexEntry]) -> SessionStep {
+    guard left > 0 else { return detachStranded() }
+    let alreadyCounted = Int64(page.count { $0.member == spared })
+    return detach(from: keys.index(ofUser: user)) { work, count in
+      // `left` took these entries for sessions; the deleted ones are now in `flow.ended`.
+      work.left = max(0, work.left - count + alreadyCounted)
+      return work.detachStranded()
+    }
+  }
+
+  private mutating func detachStranded() -> SessionStep {
+    findStrandedIndex(of: user) { work, index in
+      guard let index else { return work.finish() }
+      return work.detach(from: index) { work, _ in work.finish() }
+    }
+  }
+
+  private mutating func detach(from index: [UInt8], then next: @escaping Then<Int64>) -> SessionStep
+  {
+    let spared = spared
+    return revoke(
+      IndexScan(index), of: user, why: .logout, where: { $0.member != spared }, then: next)
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
@@ -108,6 +133,7 @@ struct UserLogout: Procedure {
 
   private mutating func deny() {
     denial?.members = flow.ended.all
+    if denial?.epoch == nil { denial?.user = user }
     if let denial, denial.isRetryable { pendingDenials = [denial] }
   }
 }

@@ -31,7 +31,7 @@ struct EverybodyLogout: ScanningProcedure {
   }
 
   private static func scan(_ context: SessionContext) -> Scan {
-    Scan(pattern: context.keys.attachedPattern, keysPerSecond: keysPerSecond)
+    Scan(pattern: context.keys.indexPattern, keysPerSecond: keysPerSecond)
   }
 
   var name: String { "SESSION.LOGOUTALL" }
@@ -61,8 +61,26 @@ struct EverybodyLogout: ScanningProcedure {
     }
   }
 
+  /// Key format 1 keeps attached keys in session indexes. Few indexes have any, so a whole batch is
+  /// probed in one round trip.
   mutating func visit(_ found: [[UInt8]]) -> SessionStep {
-    detach(found.compactMap { keys.user(ofAttached: $0) }[...])
+    let users = found.compactMap { keys.user(ofAttached: $0) }
+    let scans = found.filter(keys.isSessionIndex).map {
+      IndexScan($0, script: LegacyScript.scanExactKey)
+    }
+    return send(scans.map(\.call)) { work, replies in
+      let needed = zip(scans, replies).filter { IndexScan.mayHaveEntries($1) }.map(\.0)
+      return work.detach(from: needed[...], thenFrom: users)
+    }
+  }
+
+  private mutating func detach(
+    from scans: ArraySlice<IndexScan>, thenFrom users: [[UInt8]]
+  ) -> SessionStep {
+    guard let scan = scans.first else { return detach(users[...]) }
+    return revoke(scan, of: [], why: .logout, where: { _ in true }) { work, _ in
+      work.detach(from: scans.dropFirst(), thenFrom: users)
+    }
   }
 
   private mutating func detach(_ users: ArraySlice<[UInt8]>) -> SessionStep {

@@ -109,21 +109,26 @@ struct SessionRegenerate: Procedure {
     if isFollowing { return askForSuccessor() }
     // Another master may have the end of the old id, and not the copy.
     if isCommitting, let copy { return prepare(copy) }
+    return readSession(heldUntil: nil)
+  }
+
+  private mutating func readSession(heldUntil: [UInt8]?) -> SessionStep {
     guard tries < Self.triesMax else { return giveUp(.contended) }
     let names = [keys.session(followed.stored), keys.lock(followed.stored)]
     let (condition, freezes) = (request.condition, tries > 0)
-    let arguments = [
-      request.options.address?.hexadecimal ?? [], condition.version.map { bytes($0) } ?? [],
-      condition.token, flag(freezes),
-    ]
+    let arguments: [[UInt8]] =
+      [
+        request.options.address?.hexadecimal ?? [], condition.version.map { bytes($0) } ?? [],
+        condition.token, flag(freezes),
+      ] + (heldUntil.map { [$0] } ?? [])
     return ask {
       RedisCall(RegenerationScript.read, names, $0.arguments + arguments, freezes ? .aside : .read)
     } then: {
-      $0.read($1)
+      $0.read($1, hasCheckedFormerLock: heldUntil != nil)
     }
   }
 
-  private mutating func read(_ answer: ScriptAnswer) -> SessionStep {
+  private mutating func read(_ answer: ScriptAnswer, hasCheckedFormerLock: Bool) -> SessionStep {
     switch answer.word {
     case .ok: return SessionCopy(answer, request).map { prepare($0) } ?? .unexpected
     case .none: return giveUp(.reply(.noSession))
@@ -138,7 +143,11 @@ struct SessionRegenerate: Procedure {
       return discardCopy { $0.askForSuccessor() }
     case .mismatch: return giveUp(.reply(.bindingMismatch(hasAddress: true)))
     case .conflict: return giveUp(.reply(.conflict(answer.integer(0) ?? 0)))
-    case .lockLost: return giveUp(.reply(.lockLost))
+    case .lockLost where hasCheckedFormerLock: return giveUp(.reply(.lockLost))
+    case .lockLost:
+      return checkFormerLock(answer, token: request.condition.token) { work, expiry in
+        expiry == nil ? work.giveUp(.reply(.lockLost)) : work.readSession(heldUntil: expiry)
+      }
     case .limit, .taken, .more, .epoch, .wait: return .unexpected
     }
   }

@@ -245,9 +245,11 @@ public struct PendingDenial: Sendable, Hashable {
   /// What ended: entries of users' indexes (see ``IndexMember``). Some hold credentials, and must
   /// stay in memory: see ``withoutIDs``.
   public var members: [[UInt8]]
-  /// Handles of what ended besides, and is not known by more than that: denied on this host alone,
-  /// since nothing can be asked of Redis about it.
+  /// Revoked entries that are known only by their handles. A retry looks them up in the user's
+  /// indexes; if the user is unknown, they can only be refused on this host.
   public var handlesAlone: [String] = []
+  /// The user whose entries were revoked, if ``epoch`` is nil. Empty if unknown.
+  public var user: [UInt8] = []
   /// Whether ids are stored as cookies carry them.
   public var hasPlainIDs = false
   /// The user whose epoch was replaced, for a logout everywhere.
@@ -270,7 +272,9 @@ public struct PendingDenial: Sendable, Hashable {
   public var handles: [String] { members.map { IndexMember.handle(of: $0) } + handlesAlone }
 
   /// Whether Redis can be told of it again.
-  public var isRetryable: Bool { !members.isEmpty || epoch != nil }
+  public var isRetryable: Bool {
+    !members.isEmpty || epoch != nil || !user.isEmpty && !handlesAlone.isEmpty
+  }
 
   /// The same as it may be written to a file: what opens a session is named by its handle. A hash
   /// opens none; a framework's own key ends in the id of its cookie.

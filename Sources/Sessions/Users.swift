@@ -2,38 +2,6 @@
 import RESP
 
 extension SessionContext {
-  func list(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
-    let user = try reader.user(configuration)
-    var from: [UInt8] = Array("-inf".utf8)
-    var skip: [UInt8] = bytes(0)
-    var isAttached = false
-    var count: Int64 = 100
-    while let option = try reader.option() {
-      switch option {
-      case "CURSOR":
-        let cursor = try reader.value(of: option)
-        if cursor == bytes(0) { continue }
-        var parts = cursor.split(separator: UInt8(ascii: "-"), omittingEmptySubsequences: false)
-        if parts.count == 3, parts[2].elementsEqual("k".utf8) {
-          isAttached = true
-          parts.removeLast()
-        }
-        guard parts.count == 2,
-          parts.allSatisfy({
-            (1...16).contains($0.count) && $0.allSatisfy { (0x30...0x39).contains($0) }
-          })
-        else { throw reader.failure("CURSOR takes 0 or what the last SESSION.LIST answered") }
-        from = Array(parts[0])
-        skip = Array(parts[1])
-      case "COUNT": count = try reader.number(of: option, in: 1...1000, unit: "sessions")
-      default: throw reader.unknown("CURSOR, COUNT")
-      }
-    }
-    return SessionList(
-      self, user: user, from: SessionList.Place(isAttached: isAttached, score: from, skip: skip),
-      count: Int(min(count, Int64(Fragment.pageEntries))))
-  }
-
   func kill(
     _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
   ) throws(Refusal) -> any SessionWork {
@@ -99,74 +67,6 @@ extension SessionContext {
   }
 }
 
-/// `SESSION.LIST`: a page of the user's sessions. Behind them come the frameworks' keys.
-struct SessionList: Procedure {
-  /// Where a page begins: at a score, of whose entries some were seen.
-  struct Place {
-    var isAttached: Bool
-    var score = bytes("-inf")
-    var skip = bytes(0)
-  }
-
-  private typealias Row = [SessionReply.Field]
-
-  var flow: Flow<Self>
-  private let user: [UInt8]
-  private let first: Place
-  private let count: Int
-
-  init(_ context: SessionContext, user: [UInt8], from first: Place, count: Int) {
-    flow = Flow(context)
-    self.user = user
-    self.first = first
-    self.count = count
-  }
-
-  mutating func begin() -> SessionStep { list(count, from: first, behind: []) }
-
-  private mutating func list(_ count: Int, from place: Place, behind rows: [Row]) -> SessionStep {
-    let index = place.isAttached ? keys.attached(toUser: user) : keys.index(ofUser: user)
-    let call = RedisCall(UserScript.page, [index], [place.score, place.skip, bytes(count)], .read)
-    return run(call) { work, answer in
-      let (entries, rest) = (IndexEntry.all(in: answer[0]).prefix(count), answer[1].text)
-      return work.describe(Array(entries)) { work, found in
-        if let rest {
-          return .reply(.rows(cursor: rest + (place.isAttached ? "-k" : ""), rows + found))
-        }
-        guard !place.isAttached else { return .reply(.rows(cursor: "0", rows + found)) }
-        return work.list(count - entries.count, from: Place(isAttached: true), behind: found)
-      }
-    }
-  }
-
-  private mutating func describe(_ entries: [IndexEntry], then next: @escaping Then<[Row]>)
-    -> SessionStep
-  {
-    examine(entries, of: user, withDetails: true) { work, sightings in
-      let living = sightings.filter(\.isLiving)
-      let attached = living.filter { $0.entry.stored == nil }.map(\.entry.member)
-      let about = [work.keys.aboutAttached(toUser: work.user)] + attached
-      return work.send(attached.isEmpty ? [] : [.command("HMGET", about)]) { work, replies in
-        var notes = (replies.first?.elements ?? [])[...]
-        let rows = living.map {
-          Self.row($0, $0.entry.stored == nil ? notes.popFirst()?.bulk : nil)
-        }
-        return next(&work, rows)
-      }
-    }
-  }
-
-  /// - Parameter about: An attached key's address, a line feed, and its `META`.
-  private static func row(_ sighting: Sighting, _ about: [UInt8]?) -> Row {
-    let notes = (about ?? [])
-      .split(separator: UInt8(ascii: "\n"), maxSplits: 1, omittingEmptySubsequences: false)
-      .map { $0.isEmpty ? RESPValue.null : .bulk(Array($0)) }
-    let handle = RESPValue.text(IndexMember.handle(of: sighting.entry.member))
-    let values = [handle] + sighting.details + notes + [.null]
-    return zip(["handle", "created", "seen", "ttl", "ip", "meta"], values).map { .init($0, $1) }
-  }
-}
-
 /// `SESSION.ATTACH`.
 struct SessionAttach: Procedure {
   var flow: Flow<Self>
@@ -185,17 +85,23 @@ struct SessionAttach: Procedure {
   mutating func begin() -> SessionStep {
     knowLayout { work in
       work.examine([work.entry], of: work.user) {
-        $1.allSatisfy(\.isLiving) ? $0.attach() : .reply(.noKey)
+        guard let key = $1.first, key.isLiving else { return .reply(.noKey) }
+        return $0.attach(ttlMilliseconds: key.details.last?.clampedInteger ?? 0)
       }
     }
   }
 
-  private mutating func attach() -> SessionStep {
+  private mutating func attach(ttlMilliseconds: Int64) -> SessionStep {
     let describing = about.map {
       RedisCall(UserScript.describe, [keys.aboutAttached(toUser: user)], [entry.member, $0])
     }
-    // Earlier versions kept it in the index of sessions.
-    let others = context.dropping(entry.member, of: user) + (describing.map { [$0] } ?? [])
+    let index = keys.index(ofUser: user)
+    let life = min(
+      max(ttlMilliseconds, context.configuration.absoluteSeconds * 1000),
+      SessionKeys.lastingMilliseconds)
+    let mirroring = RedisCall(
+      LegacyScript.mirror, [index], [entry.member, bytes(life), index], .aside)
+    let others = [mirroring.optional] + (describing.map { [$0] } ?? [])
     let call = RedisCall(
       UserScript.attach, [keys.attached(toUser: user)], [entry.member, context.perUserMax])
     return run(call, behind: others) { work, answer in
@@ -226,6 +132,7 @@ struct SessionKill: Procedure {
   private var pages = 0
   /// It was found alive: at another master ``Flow/recall`` ends it.
   private var isFound = false
+  private var hasTriedStrandedIndex = false
   private(set) var pendingDenials: [PendingDenial] = []
 
   init(_ context: SessionContext, user: [UInt8], nonce: [UInt8], handle: [UInt8]) {
@@ -236,12 +143,20 @@ struct SessionKill: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    isFound ? finish() : find(in: [keys.index(ofUser: user), keys.attached(toUser: user)])
+    hasTriedStrandedIndex = false
+    return isFound ? finish() : find(in: [keys.index(ofUser: user), keys.attached(toUser: user)])
+  }
+
+  private mutating func findInStrandedIndex() -> SessionStep {
+    guard !hasTriedStrandedIndex else { return finish() }
+    hasTriedStrandedIndex = true
+    return findStrandedIndex(of: user) { work, index in work.find(in: index.map { [$0] } ?? []) }
   }
 
   private mutating func find(in indexes: [[UInt8]], from cursor: [UInt8] = bytes(0)) -> SessionStep
   {
-    guard let index = indexes.first, pages < Self.pagesMax else { return finish() }
+    guard pages < Self.pagesMax else { return finish() }
+    guard let index = indexes.first else { return findInStrandedIndex() }
     pages += 1
     return run(RedisCall(UserScript.find, [index], [handle, cursor], .read)) { work, answer in
       let found = IndexEntry.all(in: answer[0])
@@ -269,7 +184,9 @@ struct SessionKill: Procedure {
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
     let ended = flow.ended.all
     if !isConfirmed, !ended.isEmpty {
-      pendingDenials = [PendingDenial(members: ended, hasPlainIDs: context.storesPlainIDs)]
+      var denial = PendingDenial(members: ended, hasPlainIDs: context.storesPlainIDs)
+      denial.user = user
+      pendingDenials = [denial]
     }
     return .reply(Confirmation.reply(count: Int64(ended.count), isConfirmed: isConfirmed))
   }

@@ -232,20 +232,25 @@ struct SessionSet: Procedure {
     return begin(nowMilliseconds: now)
   }
 
-  mutating func begin() -> SessionStep {
+  mutating func begin() -> SessionStep { write(heldUntil: nil) }
+
+  private mutating func write(heldUntil: [UInt8]?) -> SessionStep {
     let names = [keys.session(followed.stored), keys.lock(followed.stored)]
-    let arguments = [
+    var arguments = [
       nonce, data.bytes, data.expandedBytes.map { bytes($0) } ?? [],
       version.map { bytes($0) } ?? [], token, flag(!slides), context.slidingPercent,
     ]
-    return ask {
+    if let heldUntil { arguments.append(heldUntil) }
+    return ask { [arguments] in
       RedisCall(SessionScript.set, names, $0.arguments + arguments)
     } then: {
-      $0.scriptAnswered($1)
+      $0.scriptAnswered($1, hasCheckedFormerLock: heldUntil != nil)
     }
   }
 
-  private mutating func scriptAnswered(_ answer: ScriptAnswer) -> SessionStep {
+  private mutating func scriptAnswered(_ answer: ScriptAnswer, hasCheckedFormerLock: Bool)
+    -> SessionStep
+  {
     switch answer.word {
     case .ok:
       learn(answer)
@@ -253,7 +258,11 @@ struct SessionSet: Procedure {
     case .none: return .reply(.noSession)
     case .moved: return followed.follow(answer) ? begin() : .reply(.noSession)
     case .conflict: return .reply(.conflict(answer.integer(0) ?? 0))
-    case .lockLost: return .reply(.lockLost)
+    case .lockLost where hasCheckedFormerLock: return .reply(.lockLost)
+    case .lockLost:
+      return checkFormerLock(answer, token: token) { work, expiry in
+        expiry == nil ? .reply(.lockLost) : work.write(heldUntil: expiry)
+      }
     case .mismatch, .limit, .taken, .more, .epoch, .wait: return .unexpected
     }
   }

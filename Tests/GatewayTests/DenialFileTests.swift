@@ -50,6 +50,17 @@ import Testing
     #expect(left.first?.epoch == Self.epoch, "which ends them for all hosts")
   }
 
+  /// Without the user, a restarted daemon could not look up the handle.
+  @Test func theUserOfAnAttachedKeyIsKept() {
+    defer { unlink(path) }
+    var denial = PendingDenial(members: [Array("k1:PHPREDIS_SESSION:cookie".utf8)])
+    denial.user = Array("a b".utf8)
+    let file = DenialFile(path: path)
+    #expect(file.save([denial]) == .saved)
+    #expect(file.load() == [denial.withoutIDs])
+    #expect(file.load().first?.isRetryable == true)
+  }
+
   @Test func theFileHasABoundAndTheNewestStay() {
     defer { unlink(path) }
     let denials = (0..<20).map { PendingDenial(members: [Self.hash + [UInt8($0)]]) }

@@ -52,7 +52,8 @@ import Testing
           case .rows(let next, let rows) = try runner.run(
             "LIST", "u", "COUNT", "1000", "CURSOR", cursor)
         else { throw LabError.failed("no rows") }
-        #expect(rows.count <= Fragment.pageEntries)
+        #expect(rows.count == min(1000, Self.count - handles.count))
+        #expect(runner.calls.allSatisfy { $0.leadCount < Fragment.pageEntries })
         for row in rows { handles.insert(row[0].value.text ?? "") }
         cursor = next
       } while cursor != "0"
@@ -62,6 +63,16 @@ import Testing
       #expect(try runner.run("KILL", "u", handle)["count"] == .integer(1))
       #expect(try runner.run([bytes("GET"), ids[7]]).word == "nil")
       #expect(try runner.run("KILL", "u", handle)["count"] == .integer(0))
+    }
+  }
+
+  @Test(arguments: [1, 100, 101, 150]) func aListHasAsManyRowsAsCountAsks(count: Int) async throws {
+    try await withMany { runner, _ in
+      let first = try runner.run("LIST", "u", "COUNT", "\(count)")
+      guard case .rows(let cursor, _) = first else { throw LabError.failed("no rows") }
+      let rest = try runner.run("LIST", "u", "COUNT", "1000", "CURSOR", cursor)
+      #expect(first.rows.count == count)
+      #expect(Set((first.rows + rest.rows).map { $0["handle"]?.text }).count == Self.count)
     }
   }
 

@@ -5,7 +5,8 @@ import Sessions
 /// the daemon's user can read it.
 ///
 /// A line is the epoch of a user (three or four parts of hex, or `-`), then what has ended: entries
-/// in hex, or `h` and a handle.
+/// in hex, or `h` and a handle. A line with handles and no epoch may name their user as `h`, 24
+/// zeros and the name in hex. Releases that do not know this word keep it as an unused handle.
 struct DenialFile: Sendable {
   /// The result of writing a list.
   enum Outcome: Sendable, Equatable {
@@ -73,6 +74,7 @@ struct DenialFile: Sendable {
   private static let space = UInt8(ascii: " ")
   private static let colon = UInt8(ascii: ":")
   private static let handleMark = UInt8(ascii: "h")
+  private static let userMark = [handleMark] + repeatElement(UInt8(ascii: "0"), count: 24)
   private static let nothing = UInt8(ascii: "-")
 
   /// A line with as many entries as there is room for, and how many are missing. The line is empty
@@ -90,6 +92,9 @@ struct DenialFile: Sendable {
       line.removeLast()
     } else {
       line.append(nothing)
+      if !denial.user.isEmpty, !denial.handlesAlone.isEmpty {
+        line += [space] + userMark + hex(denial.user)
+      }
     }
     let words =
       denial.handlesAlone.map { [handleMark] + Array($0.utf8) } + denial.members.map(hex)
@@ -120,7 +125,10 @@ struct DenialFile: Sendable {
         user: user, former: former, current: current, spared: spared)
     }
     for word in words.dropFirst() {
-      if word.first == handleMark {
+      if word.count > userMark.count, word.starts(with: userMark) {
+        guard let user = bytes(word.dropFirst(userMark.count)) else { return nil }
+        denial.user = user
+      } else if word.first == handleMark {
         guard bytes(word.dropFirst()) != nil else { return nil }
         denial.handlesAlone.append(String(decoding: word.dropFirst(), as: UTF8.self))
       } else if let member = bytes(word) {

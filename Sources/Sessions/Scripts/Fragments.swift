@@ -91,6 +91,13 @@ enum Fragment {
   /// Ends a script that would change a frozen session.
   static let thawed = "if \(isFrozen) then return {'WAIT'} end\n"
 
+  /// Ends a script whose `token` no longer holds the lock. The first refusal names the session's
+  /// previous id, and `heldUntil` is the result of ``Procedure/checkFormerLock(_:token:then:)``.
+  static let lockLost = """
+    if not heldUntil then return {'LOCKLOST', call('HGET', key, 'former')} end
+    if now >= tonumber(heldUntil) then return {'LOCKLOST'} end
+    """
+
   /// Makes the epoch that a spared session lives by its own, so that it is read without a script
   /// again. It keeps the other one: a failover may bring that back.
   static let settle =

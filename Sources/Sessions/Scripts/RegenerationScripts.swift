@@ -20,12 +20,12 @@ enum RegenerationScript {
   static let read = Script(
     movable: "read",
     Fragment.load + Fragment.bound + stamp + Fragment.living + """
-      local address, expected, token, freezes = unpack(ARGV, 3)
+      local address, expected, token, freezes, heldUntil = unpack(ARGV, 3)
       if address ~= '' and s.mode == 'ENFORCE' and not bound(s, address) then
         return {'MISMATCH'}
       end
       local lock, version = call('GET', KEYS[2]), tonumber(s.version)
-      if token ~= '' and lock ~= token then return {'LOCKLOST'} end
+      if token ~= '' and lock ~= token then \(Fragment.lockLost) end
       if expected ~= '' and tonumber(expected) ~= version then return {'CONFLICT', version} end
       if freezes == '1' then
         call('HDEL', key, '')

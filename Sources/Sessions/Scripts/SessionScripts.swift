@@ -121,7 +121,7 @@ enum SessionScript {
   static let set = Script(
     movable: "set",
     Fragment.load + Fragment.touch + Fragment.written + """
-      local nonce, data, size, expected, token, keep, percent = unpack(ARGV, 3)
+      local nonce, data, size, expected, token, keep, percent, heldUntil = unpack(ARGV, 3)
       local s, refusal = load(call)
       -- The script `write` also writes to a session that an epoch has ended: that counts for
       -- nothing.
@@ -131,7 +131,7 @@ enum SessionScript {
       if refusal then return refusal end
 
       """ + Fragment.thawed + """
-        if token ~= '' and call('GET', KEYS[2]) ~= token then return {'LOCKLOST'} end
+        if token ~= '' and call('GET', KEYS[2]) ~= token then \(Fragment.lockLost) end
         local version = tonumber(s.version)
         if expected ~= '' and tonumber(expected) ~= version then return {'CONFLICT', version} end
         local was = call('HMGET', key, 'data', 'size', 'writes')

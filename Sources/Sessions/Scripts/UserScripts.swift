@@ -17,17 +17,26 @@ enum UserScript {
   /// Puts a session into the index `KEYS[1]`; `KEYS[2]` is the epoch. `ARGV`: the entry, its
   /// deadline, an entry that does not count, an entry that goes, how many the user may have,
   /// and `refuse` where more are refused, or `look` where it was added before. Answers how many
-  /// others there are, and of too many the first ones.
+  /// others there are, and of too many the first ones. With a seventh argument, attached keys (key
+  /// format 1) among the first ``legacyEntriesMax`` entries are neither counted nor returned.
   static let enrol = Script(
     movable: "enrol",
     Fragment.clock + """
-      local member, absolute, former, dropped, room, mode = unpack(ARGV)
+      local member, absolute, former, dropped, room, mode, skips = unpack(ARGV)
       -- First what a Redis allows whose memory is full: the session is there already.
       call('ZREM', key, dropped)
 
       """ + Fragment.clear(atMost: Fragment.pageEntries) + """
         local function has(other) return call('ZSCORE', key, other) and 1 or 0 end
         local count, page = call('ZCARD', key) - has(member) - has(former), \(Fragment.pageEntries)
+        local function sessions()
+          local all, found = call('ZRANGE', key, 0, \(legacyEntriesMax - 1), 'WITHSCORES'), {}
+          for i = 1, #all, 2 do
+            if all[i]:sub(1, 1) ~= 'k' then found[#found + 1], found[#found + 2] = all[i], all[i + 1] end
+          end
+          return found, (#all - #found) / 2
+        end
+        if skips and count >= tonumber(room) then count = count - select(2, sessions()) end
         if mode == 'look' and has(member) == 0 then return {'OK', count} end
         local isFull = count >= tonumber(room) and not (mode == 'refuse' and has(member) == 1)
         local isRefused = isFull and mode == 'refuse'
@@ -38,9 +47,13 @@ enum UserScript {
         """ + Fragment.lengthen("key", to: "left") + Fragment.lengthen("KEYS[2]", to: "left") + """
         end
         local last = count <= page and -1 or math.min(count - room + 21, page) - 1
-        return {isRefused and 'LIMIT' or 'OK', count,
-          isFull and call('ZRANGE', key, 0, last, 'WITHSCORES') or {}}
+        local first = isFull and (skips and sessions() or call('ZRANGE', key, 0, last, 'WITHSCORES'))
+        if first and skips and last >= 0 then first = {unpack(first, 1, 2 * last + 2)} end
+        return {isRefused and 'LIMIT' or 'OK', count, first or {}}
         """)
+
+  /// Bounds the one step that reads more than a page, for an index that contains attached keys.
+  private static let legacyEntriesMax = 2000
 
   /// Takes entries out that are to end for the entry `ARGV[1]`, unless that one was taken out
   /// itself: two logins never end each other.

@@ -27,6 +27,8 @@ struct Enrolment: Sendable {
   /// The dead among very many entries were dropped.
   fileprivate var isTidy = false
   fileprivate var isAdded = false
+  /// The index contains attached keys (key format 1), which do not count toward a limit.
+  fileprivate var skipsAttached = false
   fileprivate var waits = 0
   fileprivate var rounds = 0
 
@@ -69,7 +71,7 @@ extension Procedure {
         enrolment.member, bytes(enrolment.absoluteMilliseconds), enrolment.former,
         enrolment.isReplacing ? enrolment.former : [], bytes(room),
         bytes(enrolment.mode(context.configuration)),
-      ])
+      ] + (enrolment.skipsAttached ? [flag(true)] : []))
     return run(call, behind: others) { work, answer in
       guard answer.word == .ok || answer.word == .limit, let count = answer.integer(0) else {
         return .unexpected
@@ -100,9 +102,15 @@ extension Procedure {
     let isLimited = enrolment.limit > 0 && page.count >= enrolment.limit
     if isLimited, page.count > Fragment.pageEntries, !enrolment.isTidy {
       again.isTidy = true
-      return walkSessions(of: enrolment.user, tidies: true) { [again] work, _ in
-        work.enrol(again, then: next)
+      return walkSessions(of: enrolment.user, tidies: true) { [again] work, tally in
+        var again = again
+        again.skipsAttached = tally.hasAttached
+        return work.enrol(again, then: next)
       }
+    }
+    if !enrolment.skipsAttached, page.entries.contains(where: { $0.attached != nil }) {
+      again.skipsAttached = true
+      return enrol(again, then: next)
     }
     let entries = page.entries.filter { $0.stored != nil && $0.member != enrolment.former }
     return examine(entries, of: enrolment.user) { [again] work, sightings in
@@ -114,7 +122,7 @@ extension Procedure {
       if others.contains(where: { $0.state == .regenerated }), again.waits < Enrolment.waitsMax {
         return work.enrolOnceMore(again, then: next)
       }
-      // Earlier versions kept frameworks' keys in the same index: no session ends for them.
+      // No session is evicted for a damaged entry.
       let foreign = page.isAdmitted ? page.entries.count { $0.stored == nil } : 0
       let count = page.count - Int64(foreign + others.count { !$0.isLiving })
       let excess = count + 1 - enrolment.room(work.context.configuration)

@@ -82,6 +82,8 @@ struct IndexTally: Sendable {
   var count: Int64 = 0
   /// The latest use of any.
   var seenMilliseconds: Int64 = 0
+  /// Whether the index contains attached keys, as in key format 1.
+  var hasAttached = false
   fileprivate var pages = 0
 }
 
@@ -201,13 +203,14 @@ extension Procedure {
       guard let parts = replies[0].elements, parts.count == 2, let cursor = parts[0].bulk else {
         return .unexpected
       }
-      let entries = IndexEntry.all(in: parts[1]).filter { $0.stored != nil }
-      return work.examine(entries, of: user) { work, sightings in
+      let entries = IndexEntry.all(in: parts[1])
+      let hasAttached = tally.hasAttached || entries.contains { $0.attached != nil }
+      return work.examine(entries.filter { $0.stored != nil }, of: user) { work, sightings in
         let living = sightings.filter(\.isLiving)
         let tally = IndexTally(
           count: tally.count + Int64(living.count),
           seenMilliseconds: living.map(\.seenMilliseconds).reduce(tally.seenMilliseconds, max),
-          pages: tally.pages + 1)
+          hasAttached: hasAttached, pages: tally.pages + 1)
         let nextPage: Next = { work in
           work.walkSessions(
             of: user, tidies: tidies, pauseMilliseconds: pauseMilliseconds, from: cursor, tally,

@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import Testing
+
+@testable import Sessions
+
+/// Data in key format 1: attached keys in the session index, locks under a session's previous id,
+/// and data that looks encrypted. `Tests/Compatibility/stored` loads recorded data of each release.
+@Suite struct LegacyDataTests {
+  /// How a Redis with data in key format 1 can look to this daemon.
+  enum Situation: CaseIterable {
+    /// Redis has native sessions, so keys keep their format.
+    case former
+    /// `SESSION.SWEEP UPGRADE` has renamed the indexes.
+    case upgraded
+    /// Redis had no native session, so the daemon chose hash tags and renamed nothing.
+    case stranded
+  }
+
+  private static func legacyIndex(_ runner: Runner, user: String = "u") -> [UInt8] {
+    runner.keys.prefix + bytes("user:\(user):sessions")
+  }
+
+  private static func frameworkKey(_ runner: Runner, _ name: String) throws -> [UInt8] {
+    let key = runner.keys.prefix + bytes("fw:\(name)")
+    _ = try runner.redis(bytes("SETEX"), key, bytes(1000), bytes("x"))
+    return key
+  }
+
+  private static func existing(_ keys: [[UInt8]], _ runner: Runner) throws -> Int64? {
+    try runner.client.command([bytes("EXISTS")] + keys).integerValue
+  }
+
+  private static func setFormer(_ runner: Runner) throws {
+    _ = try runner.redis(bytes("SETEX"), runner.keys.layout, bytes(600), bytes("former"))
+  }
+
+  /// Gives user `u` native sessions (unless stranded) and attached keys that sort after them.
+  private func withAttached(
+    _ situation: Situation, keys count: Int = 1, sessions: Int = 1,
+    _ body: @Sendable (Runner, _ keys: [[UInt8]], _ sessions: Int) throws -> Void
+  ) async throws {
+    try await withSessions { rig, runner in
+      try Self.setFormer(runner)
+      let (old, sessions) = (try rig.connect(), situation == .stranded ? 0 : sessions)
+      for _ in 0..<sessions { _ = try old.create("d", "USER", "u") }
+      let keys = try (0..<count).map { try Self.frameworkKey(runner, "\($0)") }
+      let entries = keys.flatMap { [bytes(1 << 45), bytes("k1:") + $0] }
+      _ = try runner.client.command([bytes("ZADD"), Self.legacyIndex(runner)] + entries)
+      _ = try runner.redis(bytes("EXPIRE"), Self.legacyIndex(runner), bytes(1000))
+      _ = try runner.redis(bytes("DEL"), runner.keys.layout)
+      if situation == .upgraded { try rig.connect().run("SWEEP", "UPGRADE", "RATE", "1000000") }
+      try body(try rig.connect(), keys, sessions)
+    }
+  }
+
+  @Test(arguments: Situation.allCases)
+  func anAttachedKeyIsListedOnceAndCanBeKilled(situation: Situation) async throws {
+    try await withAttached(situation, keys: 2) { host, keys, sessions in
+      try host.run([bytes("ATTACH"), bytes("u"), keys[1]])
+      let rows = try host.run("LIST", "u").rows
+      #expect(rows.count == sessions + 2)
+      let handle = IndexMember.handle(of: bytes("k1:") + keys[0])
+      #expect(rows.first { $0["handle"] == .text(handle) }?["created"] == .null)
+      #expect(try host.run("KILL", "u", handle)["count"] == .integer(1))
+      #expect(try keys.map { try Self.existing([$0], host) } == [0, 1])
+    }
+  }
+
+  @Test(arguments: Situation.allCases)
+  func cursorsReachEveryAttachedKey(situation: Situation) async throws {
+    try await withAttached(situation, keys: 7) { host, _, sessions in
+      var (cursor, handles) = ("0", [String?]())
+      for _ in 0..<10 {
+        let page = try host.run("LIST", "u", "COUNT", "3", "CURSOR", cursor)
+        guard case .rows(let next, let rows) = page else { throw LabError.failed(page.word) }
+        #expect(rows.count <= 3)
+        handles += rows.map { $0[0].value.text }
+        cursor = next
+        if cursor == "0" { break }
+      }
+      #expect(handles.count == sessions + 7 && Set(handles).count == handles.count)
+    }
+  }
+
+  @Test(arguments: Situation.allCases, [1, 150])
+  func aLogoutDeletesAllButTheSparedKey(situation: Situation, count: Int) async throws {
+    try await withAttached(situation, keys: count + 1, sessions: count) { host, keys, sessions in
+      let reply = try host.run(["LOGOUTALL", "u", "EXCEPT", "KEY"].map { bytes($0) } + [keys[0]])
+      #expect(reply["count"] == .integer(Int64(sessions + count)))
+      #expect(try Self.existing(keys, host) == 1 && Self.existing([keys[0]], host) == 1)
+    }
+  }
+
+  @Test(arguments: Situation.allCases)
+  func aLogoutOfEverybodyDeletesAttachedKeys(situation: Situation) async throws {
+    try await withAttached(situation, keys: 300) { host, keys, sessions in
+      let reply = try host.run("LOGOUTALL", "*")
+      #expect(reply["count"] == .integer(Int64(sessions + 300)))
+      #expect(try Self.existing(keys, host) == 0)
+    }
+  }
+
+  @Test(arguments: [Situation.former, .upgraded], [1, 150])
+  func attachedKeysDoNotCountTowardALimit(situation: Situation, count: Int) async throws {
+    try await withAttached(situation, keys: count) { host, keys, _ in
+      let login = ["CREATE", "d", "USER", "u", "LIMIT", "2"].map { bytes($0) }
+      let second = try host.run(login + [bytes("REJECT")])
+      #expect(second.word == "answer")
+      #expect(try host.run(login + [bytes("REJECT")]).word == "SESSIONLIMIT")
+      #expect(try host.run(login + [bytes("EVICT")])["evicted"].elements?.count == 1)
+      #expect(try Self.existing(keys, host) == Int64(count))
+    }
+  }
+
+  /// A daemon that uses key format 1 finds attached keys only in the session index.
+  @Test(arguments: Situation.allCases)
+  func aKeyIsAttachedInBothFormatsUntilTheUpgrade(situation: Situation) async throws {
+    try await withAttached(situation) { host, _, _ in
+      let key = try Self.frameworkKey(host, "new")
+      try host.run([bytes("ATTACH"), bytes("v"), key])
+      let indexes = [Self.legacyIndex(host, user: "v"), host.keys.attached(toUser: bytes("v"))]
+      let found = try indexes.map { try host.redis(bytes("ZSCORE"), $0, bytes("k1:") + key) }
+      #expect(found.map { $0 != .null } == [situation == .former, true])
+    }
+  }
+
+  @Test func otherKeysWithAnIndexNameAreLeftAlone() async throws {
+    try await withAttached(.upgraded) { host, keys, _ in
+      let foreign = Self.legacyIndex(host, user: "app")
+      _ = try host.redis(bytes("SETEX"), foreign, bytes(600), bytes("x"))
+      // Without a hash tag, the index of `{u}` has the name of the present index of `u`.
+      for user in ["app", "{u}"] {
+        #expect(try host.run("LIST", user) == .rows(cursor: "0", []))
+        #expect(try host.run("LOGOUTALL", user)["count"] == .integer(0))
+      }
+      #expect(try Self.existing(keys + [foreign], host) == 2)
+      #expect(try host.run("LOGOUTALL", "*").word == "answer")
+      #expect(try Self.existing([foreign], host) == 1)
+    }
+  }
+
+  /// The state file names an attached key only by its handle, and a failover restored the key.
+  @Test(arguments: Situation.allCases, ["LOGOUTALL", "KILL"])
+  func aPendingRevocationSurvivesARestart(situation: Situation, command: String) async throws {
+    try await withAttached(situation) { host, keys, _ in
+      let key = try Self.frameworkKey(host, "new")
+      try host.run([bytes("ATTACH"), bytes("u"), key])
+      for victim in [keys[0], key] {
+        let backup = try host.allKeys().map { ($0, try host.redis(bytes("DUMP"), $0).bulk ?? []) }
+        let handle = command == "KILL" ? [IndexMember.handle(of: bytes("k1:") + victim)] : []
+        host.isConfirming = false
+        try host.run(([command, "u"] + handle).map { bytes($0) })
+        let saved = try #require(host.last?.pendingDenials.first).withoutIDs
+        for (name, value) in backup {
+          _ = try host.redis(bytes("RESTORE"), name, bytes(600_000), value, bytes("REPLACE"))
+        }
+        let later = try Self.frameworkKey(host, "later")
+        try host.run([bytes("ATTACH"), bytes("u"), later])
+        #expect(saved.isRetryable)
+        try host.run(.retry(saved, SessionContext(host.configuration)))
+        #expect(try [victim, later].map { try Self.existing([$0], host) } == [0, 1])
+        if command == "LOGOUTALL" { return #expect(try Self.existing([key], host) == 0) }
+      }
+    }
+  }
+
+  @Test(arguments: [false, true])
+  func aLockUnderThePreviousIDStillAuthorizesWrites(isUpgraded: Bool) async throws {
+    try await withSessions { rig, runner in
+      try Self.setFormer(runner)
+      let host = try rig.connect()
+      let id = text(try host.create("a"))
+      let session = try host.keys.prefix + bytes("session:") + host.stored(bytes(id))
+      _ = try host.redis(bytes("HSET"), session, bytes("former"), bytes("before"))
+      _ = try host.redis(
+        bytes("SETEX"), host.keys.formerLock(bytes("before")), bytes(600), bytes("ab:1"))
+      if isUpgraded { try host.run("SWEEP", "UPGRADE", "RATE", "1000000") }
+      #expect(try host.run("SET", id, "b", "TOKEN", "ab:2").word == "LOCKLOST")
+      #expect(try host.run("REGENERATE", id, "TOKEN", "ab:2").word == "LOCKLOST")
+      #expect(try host.run("SET", id, "b", "TOKEN", "ab:1") == .value(.integer(2)))
+      #expect(try host.run("REGENERATE", id, "TOKEN", "ab:1")["won"] == .integer(1))
+    }
+  }
+
+  @Test(arguments: [0, 31], [false, true])
+  func shortDataWithTheEncryptionMarkIsReadAsIs(padding: Int, hasKey: Bool) async throws {
+    let key = try #require(EncryptionKeys.Key(hexadecimal: String(repeating: "a", count: 64)))
+    try await withSessions({ $0.encryptionKeys = EncryptionKeys(hasKey ? [key] : []) }) { _, host in
+      let (id, data) = (
+        try host.create("a"), EncryptionKeys.mark + repeatElement(7, count: padding)
+      )
+      _ = try host.redis(bytes("HSET"), host.sessionKey(id), bytes("data"), data)
+      #expect(try host.run([bytes("GET"), id])["data"] == .bulk(data))
+      let rekey = ["SWEEP", "REKEY"] + (hasKey ? [] : ["PLAIN"]) + ["RATE", "1000000"]
+      #expect(try host.run(rekey.map { bytes($0) })["unreadable"] == .integer(0))
+      #expect(try host.run([bytes("GET"), id])["data"] == .bulk(data))
+    }
+  }
+}
