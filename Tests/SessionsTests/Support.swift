@@ -190,6 +190,8 @@ final class Runner {
       #expect(first.elements?.prefix(2) == second.elements?.prefix(2))
       return second
     case "set" where !isAlone && isForgotten(first, second): return first
+    // A logout between the two runs voids the write: see ``SessionScript/set``.
+    case "set" where !isAlone && second == .array([.text("NONE"), .text("logout")]): return second
     case "get", "change":
       // Its times pass, and a grace may end between the two.
       let lasting = [first, second].map { $0.elements?.dropFirst(2).dropLast() }
