@@ -33,9 +33,9 @@ extension Daemon {
     return elements.reversed().map { FailoverRecord(fields: $0.dictionary ?? [:]) }
   }
 
-  /// The last failover that switched the master; nil: there was none.
-  func lastFailover() async throws -> FailoverRecord? {
-    try await failovers().last { $0.text("kind") != "outage" && $0.text("new") != nil }
+  /// The failovers and restarts that changed the master, the oldest first.
+  func switches() async throws -> [FailoverRecord] {
+    try await failovers().filter { $0.text("kind") != "outage" && $0.text("new") != nil }
   }
 
   /// The first failover, once it is over.

@@ -95,6 +95,7 @@ struct Nemesis: Sendable {
     let companion = random.chance(50) ? random.pick(Companion.allCases) : nil
     let (first, second) = (random.next(), random.next())
     print("nemesis \(seed): \(blow) \(master)\(companion.map { ", \($0)" } ?? "")")
+    let lastReport = try await daemon.switches().last?.number("number") ?? 0
     let begun = ContinuousClock.now
     async let other: Void = Self.strike(companion, lab, master, SimulationRandom(state: second))
     try await Self.strike(blow, lab, master, SimulationRandom(state: first))
@@ -106,11 +107,13 @@ struct Nemesis: Sendable {
     if companion != nil {
       // A replica that had just restarted, with what it had saved, may be the one promoted; or it
       // is killed as the new master. A thawed replica may copy what a killed master had saved, and
-      // be promoted by a second failover. In both cases the report must tell of the loss.
-      let history = try await daemon.lastFailover()?.text("history")
+      // be promoted by a second failover. In both cases a report of this round must mention the
+      // loss. It need not be the last one, because another failover may follow.
+      let histories = try await daemon.switches()
+        .filter { $0.number("number") ?? 0 > lastReport }.map { $0.text("history") }
       let isOld =
-        companion == .replicaKilled && history != "continued"
-        || companion == .replicaFrozen && blow == .killed && history == "broken"
+        companion == .replicaKilled && histories.contains { $0 != "continued" }
+        || companion == .replicaFrozen && blow == .killed && histories.contains("broken")
       return [(isOld ? start : begun - lag)...ContinuousClock.now + lag]
     }
     switch blow {
