@@ -36,7 +36,7 @@ enum ScriptReplies {
       UserScript.describe, KeyScript.lifetime, KeyScript.erase, KeyScript.fetch, KeyScript.mend,
       StatisticsScript.login, StatisticsScript.active, StatisticsScript.activate,
       LayoutScript.command, LayoutScript.move, LockScript.change, LockScript.extend,
-      LockScript.release,
+      LockScript.release, LegacyScript.scan, LegacyScript.mirror, LegacyScript.lockExpiry,
     ].flatMap { [$0, $0.inTransition] }.compactMap { $0 }.map { ($0.digest, $0) })
 
   /// As the scripts are loaded, so they are named.
@@ -52,8 +52,16 @@ enum ScriptReplies {
       "OK i i s i i s I", "OK i i s n i s i i i i s s i", "NONE evicted", "NONE s", "MISMATCH", "M",
       "EPOCH s", "EPOCH n",
     ],
-    "set": ["OK i", "OK i s i i I", "NONE", "M", "CONFLICT i", "LOCKLOST", "WAIT", "EPOCH s"],
-    "read": ["OK i s E i i i i s i", "OK i s E i i i i n i", "NONE", "M", "CONFLICT i", "EPOCH s"],
+    "set": [
+      "OK i", "OK i s i i I", "NONE", "M", "CONFLICT i", "LOCKLOST", "LOCKLOST s", "WAIT",
+      "EPOCH s",
+    ],
+    "read": [
+      "OK i s E i i i i s i", "OK i s E i i i i n i", "NONE", "M", "CONFLICT i", "LOCKLOST s",
+      "EPOCH s",
+    ],
+    "scanindex": ["OK E 0", "OK n 0", "OK E s"],
+    "lockexpiry": ["OK i", "NONE"],
     "commit": ["OK", "OK", "CONFLICT"],
     "destroy": ["OK", "NONE", "M", "EPOCH s"],
     "bind": ["OK", "NONE", "M"],
