@@ -3,6 +3,7 @@ import Glibc
 import RESP
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 @Suite("Hostile and broken clients", .faultTest(.cpuBound))
@@ -122,7 +123,7 @@ struct BadInputTests {
 
   /// Whatever random bytes mean, the daemon survives them and the client gets errors at most.
   private static func checkGarbage(_ daemon: Daemon) async throws {
-    var random = SystemRandomNumberGenerator()
+    var random = SeededGenerator(seed: TestRun.seed ?? 1)
     for round in 0..<50 {
       let client = try await daemon.connect()
       var bytes = (0..<200).map { _ in UInt8.random(in: 0...255, using: &random) }

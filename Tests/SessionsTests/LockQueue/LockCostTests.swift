@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import TestSupport
 import Testing
 
 @testable import Sessions
@@ -17,19 +18,19 @@ struct LockCostTests {
     return rig
   }
 
-  /// How long some cycles of lock and unlock take.
+  /// The CPU time of 50 cycles of lock and unlock.
   private static func cycles(_ rig: inout LockRig) throws -> Duration {
     let id = hexadecimal(1 << 40)
-    let began = ContinuousClock.now
-    for _ in 0..<50 {
-      rig.answers[1] = nil
-      rig.send(1, "SESSION.LOCK \(id)")
-      guard case .fields(let fields)? = rig.answers[1]?.last,
-        let token = fields.first?.value.text
-      else { throw Refusal("no lock: \(String(describing: rig.answers[1]))") }
-      rig.send(1, "SESSION.UNLOCK \(id) \(token)")
+    return try threadCPUTime {
+      for _ in 0..<50 {
+        rig.answers[1] = nil
+        rig.send(1, "SESSION.LOCK \(id)")
+        guard case .fields(let fields)? = rig.answers[1]?.last,
+          let token = fields.first?.value.text
+        else { throw Refusal("no lock: \(String(describing: rig.answers[1]))") }
+        rig.send(1, "SESSION.UNLOCK \(id) \(token)")
+      }
     }
-    return began.duration(to: .now)
   }
 
   @Test func manyLocksHeldCostTheOthersNothing() throws {
