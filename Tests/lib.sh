@@ -22,6 +22,7 @@ have() {
       ;;
     pkg-config) command -v pkg-config ;;
     openssl) command -v openssl ;;
+    iproute2) command -v ip ;;
     libsystemd-dev) pkg-config --exists libsystemd || [ -f /usr/include/systemd/sd-daemon.h ] ;;
     libyaml-dev) pkg-config --exists yaml-0.1 || [ -f /usr/include/yaml.h ] ;;
     zlib1g-dev) pkg-config --exists zlib || [ -f /usr/include/zlib.h ] ;;
@@ -88,7 +89,10 @@ release_build=(
 )
 
 # Runs the Swift tests that `swift build --build-tests` has built, with the --filter and --skip options of `swift test`.
-# `swift test` itself locks the build directory, so two of them cannot run at once.
+# `swift test` itself locks the build directory, so two of them cannot run at once. Where permitted, the tests get a
+# network namespace with only a loopback interface, so that no fault test can reach another host.
 swift_tests() {
-  "$project/.build/debug/holdfastPackageTests.xctest" --testing-library swift-testing "$@"
+  local isolated=(unshare -n sh -c 'ip link set lo up && exec "$@"' sh)
+  "${isolated[@]}" true 2>/dev/null || isolated=()
+  "${isolated[@]}" "$project/.build/debug/holdfastPackageTests.xctest" --testing-library swift-testing "$@"
 }

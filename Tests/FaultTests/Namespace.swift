@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Glibc
+import Foundation
 import RedisLab
 import TestSupport
 import Testing
@@ -13,6 +13,18 @@ struct Namespace: Sendable {
     guard let child else { return false }
     while child.exitStatus == nil { usleep(1000) }
     return child.exitStatus == .exited(0)
+  }()
+
+  /// Whether this process has no route to another host. `Tests/run` arranges that if it can.
+  static let hasOnlyLoopback: Bool = {
+    func lines(_ name: String) -> [Substring]? {
+      let data = try? FileHandle(forReadingAtPath: "/proc/self/net/\(name)")?.readToEnd()
+      return data.map { String(decoding: $0, as: UTF8.self).split(separator: "\n") }
+    }
+    // The IPv4 table has a header line, and omits loopback routes.
+    return (lines("route") ?? []).count <= 1
+      && (lines("ipv6_route") ?? []).allSatisfy { $0.hasSuffix(" lo") }
+      && access("/proc/self/net/route", R_OK) == 0
   }()
 
   static let comment: Comment = "needs root and unshare(1), for an /etc/hosts of its own"

@@ -18,7 +18,11 @@ struct NonsenseTests {
   /// How many connections each client makes, one after the other.
   private static let connections = 20
 
-  @Test("A Redis and sentinels that answer nonsense", .serialized, arguments: seeds)
+  /// The daemon dials the addresses that the sentinels name, and a garbled one may be any host.
+  @Test(
+    "A Redis and sentinels that answer nonsense", .serialized,
+    .enabled(if: Namespace.hasOnlyLoopback, "needs a network namespace: run Tests/run as root"),
+    arguments: seeds)
   func servers(seed: UInt64) async throws {
     try await withServers(seed: seed) { servers in
       let arguments = ["--sentinels", servers.sentinelList, "--master", "mymaster"]
