@@ -10,9 +10,12 @@ start_steps() {
   mkdir -p "$step_logs"
 }
 
-# Drops the lines about tests that started, passed or were skipped. The log keeps them.
+# Drops the lines about tests that started, passed or were skipped, and the fuzzers' statistics. The log keeps them.
 condense() {
-  grep --line-buffered -avP '^(TIME |◇ |➜ |↳ (Testing Library|Target Platform)|✔ (?!Test run with))'
+  # The arguments of a test case may span several lines.
+  LC_ALL=C sed -u '/^◇ Test case /{ :more; /started\.$/!{ N; b more }; d }' \
+    | LC_ALL=C grep --line-buffered -avP \
+      '^(TIME |◇ |➜ |↳ (Testing Library|Target Platform)|✔ (?!Test run with)|[\w ()]+ reached: )'
 }
 
 # step NAME COMMAND...: runs the command and records its result. Exit status 77 means that it cannot run here.

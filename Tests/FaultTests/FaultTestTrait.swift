@@ -15,6 +15,7 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
   var workload = Workload.waiting
   var slots = Slots.shared
   var stallCount: @Sendable () -> Int = { Standstill.count }
+  var log: @Sendable (String) -> Void = { FileHandle.standardError.write(Data("\($0)\n".utf8)) }
 
   func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? { testCase == nil ? nil : self }
 
@@ -23,11 +24,11 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
   ) async throws {
     try await slots.run(workload) {
       let start = ContinuousClock.now
-      defer { Self.printDuration(.now - start, of: test) }
+      defer { logDuration(.now - start, of: test) }
       for attempt in 1...Self.attemptsMax {
         let mayRerun = attempt < Self.attemptsMax
         guard try await run(test, testCase, function, mayRerun: mayRerun) else { return }
-        print("Rerunning '\(test.name)': it timed out while the machine was stalled.")
+        log("Rerunning '\(test.name)': it timed out while the machine was stalled.")
       }
     }
   }
@@ -63,10 +64,9 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
   }
 
   /// `Tests/run` reads these lines. Swift Testing's own durations include the wait for a slot.
-  private static func printDuration(_ duration: Duration, of test: Test) {
+  private func logDuration(_ duration: Duration, of test: Test) {
     let name = test.id.nameComponents.joined(separator: "/")
-    let line = "TIME \(String(format: "%.1f", duration.inMilliseconds / 1000)) s \(name)\n"
-    FileHandle.standardError.write(Data(line.utf8))
+    log("TIME \(String(format: "%.1f", duration.inMilliseconds / 1000)) s \(name)")
   }
 }
 

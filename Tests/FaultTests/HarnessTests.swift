@@ -18,7 +18,8 @@ struct HarnessTests {
 
     /// Runs `body` like a fault test, passing it the number of the attempt.
     func run(_ body: @Sendable (Int) async throws -> Void) async throws {
-      let trait = FaultTestTrait(slots: slots) { self.stalls.load(ordering: .relaxed) }
+      let trait = FaultTestTrait(
+        slots: slots, stallCount: { self.stalls.load(ordering: .relaxed) }, log: { _ in })
       try await trait.provideScope(for: #require(Test.current), testCase: .current) {
         try await body(started.add(1, ordering: .relaxed).newValue)
       }
