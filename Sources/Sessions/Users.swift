@@ -160,9 +160,21 @@ struct SessionKill: Procedure {
     pages += 1
     return run(RedisCall(UserScript.find, [index], [handle, cursor], .read)) { work, answer in
       let found = IndexEntry.all(in: answer[0])
-      guard found.isEmpty else { return work.examine(found, of: work.user) { $0.kill($1, index) } }
+      if let entry = found.first { return work.revoke(entry, foundIn: index) }
       guard let next = answer.bytes(1) else { return .unexpected }
       return work.find(in: next == bytes(0) ? Array(indexes.dropFirst()) : indexes, from: next)
+    }
+  }
+
+  /// An attached key may be in both indexes. Dropping it from the attached-key index drops both.
+  private mutating func revoke(_ entry: IndexEntry, foundIn index: [UInt8]) -> SessionStep {
+    let attached = keys.attached(toUser: user)
+    let isCopy = entry.attached != nil && index != attached
+    return send(isCopy ? [.command("ZSCORE", [attached, entry.member])] : []) { work, scores in
+      let original = scores.first?.bulk.map { IndexEntry(member: entry.member, score: $0) }
+      return work.examine([original ?? entry], of: work.user) {
+        $0.kill($1, original == nil ? index : attached)
+      }
     }
   }
 

@@ -126,6 +126,43 @@ import Testing
     }
   }
 
+  /// A framework may reuse a key for another user's session.
+  @Test(arguments: Situation.allCases, [false, true])
+  func aKilledKeyLeavesEveryIndex(situation: Situation, isLegacy: Bool) async throws {
+    try await withAttached(situation) { host, keys, _ in
+      let name = isLegacy ? "0" : "new"
+      let key = try Self.frameworkKey(host, name)
+      try host.run([bytes("ATTACH"), bytes("u"), key])
+      let handle = IndexMember.handle(of: bytes("k1:") + key)
+      #expect(try host.run("KILL", "u", handle)["count"] == .integer(1))
+      try host.run([bytes("ATTACH"), bytes("v"), Self.frameworkKey(host, name)])
+      try host.run("LOGOUTALL", "u")
+      #expect(try Self.existing([key], host) == 1)
+    }
+  }
+
+  @Test func deletedKeysDoNotPileUpInTheSessionIndex() async throws {
+    try await withAttached(.former) { host, _, _ in
+      for number in 0..<50 {
+        let key = try Self.frameworkKey(host, "login\(number)")
+        try host.run([bytes("ATTACH"), bytes("v"), key])
+        _ = try host.redis(bytes("DEL"), key)
+      }
+      #expect(try host.redis(bytes("ZCARD"), Self.legacyIndex(host, user: "v")) == .integer(1))
+    }
+  }
+
+  /// More attached keys than one script may read.
+  @Test func noSessionIsEvictedForAttachedKeys() async throws {
+    try await withAttached(.former, keys: 2010) { host, _, _ in
+      let login = ["CREATE", "d", "USER", "u", "LIMIT", "5"].map { bytes($0) }
+      let rejecting = try host.run(login + [bytes("REJECT")])
+      let evicting = try host.run(login + [bytes("EVICT")])
+      #expect(rejecting.word == "answer")
+      #expect(evicting["evicted"].elements?.count == 0)
+    }
+  }
+
   @Test func otherKeysWithAnIndexNameAreLeftAlone() async throws {
     try await withAttached(.upgraded) { host, keys, _ in
       let foreign = Self.legacyIndex(host, user: "app")
@@ -179,6 +216,13 @@ import Testing
       if isUpgraded { try host.run("SWEEP", "UPGRADE", "RATE", "1000000") }
       #expect(try host.run("SET", id, "b", "TOKEN", "ab:2").word == "LOCKLOST")
       #expect(try host.run("REGENERATE", id, "TOKEN", "ab:2").word == "LOCKLOST")
+      // A holder of the new id's lock takes precedence.
+      let lock =
+        try isUpgraded
+        ? host.keys.lock(host.stored(bytes(id))) : host.keys.formerLock(host.stored(bytes(id)))
+      _ = try host.redis(bytes("SETEX"), lock, bytes(600), bytes("cd:3"))
+      #expect(try host.run("SET", id, "c", "TOKEN", "ab:1").word == "LOCKLOST")
+      _ = try host.redis(bytes("DEL"), lock)
       #expect(try host.run("SET", id, "b", "TOKEN", "ab:1") == .value(.integer(2)))
       #expect(try host.run("REGENERATE", id, "TOKEN", "ab:1")["won"] == .integer(1))
     }

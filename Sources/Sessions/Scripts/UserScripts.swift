@@ -17,8 +17,9 @@ enum UserScript {
   /// Puts a session into the index `KEYS[1]`; `KEYS[2]` is the epoch. `ARGV`: the entry, its
   /// deadline, an entry that does not count, an entry that goes, how many the user may have,
   /// and `refuse` where more are refused, or `look` where it was added before. Answers how many
-  /// others there are, and of too many the first ones. With a seventh argument, attached keys (key
-  /// format 1) among the first ``legacyEntriesMax`` entries are neither counted nor returned.
+  /// others there are, and of too many the first ones. With a seventh argument, the index contains
+  /// attached keys (key format 1), and only the sessions among its first ``legacyEntriesMax``
+  /// entries are counted and returned. An unread entry must never cause an eviction.
   static let enrol = Script(
     movable: "enrol",
     Fragment.clock + """
@@ -30,13 +31,17 @@ enum UserScript {
         local function has(other) return call('ZSCORE', key, other) and 1 or 0 end
         local count, page = call('ZCARD', key) - has(member) - has(former), \(Fragment.pageEntries)
         local function sessions()
-          local all, found = call('ZRANGE', key, 0, \(legacyEntriesMax - 1), 'WITHSCORES'), {}
+          local all = call('ZRANGE', key, 0, \(legacyEntriesMax - 1), 'WITHSCORES')
+          local found, others = {}, 0
           for i = 1, #all, 2 do
-            if all[i]:sub(1, 1) ~= 'k' then found[#found + 1], found[#found + 2] = all[i], all[i + 1] end
+            if all[i]:sub(1, 1) ~= 'k' then
+              found[#found + 1], found[#found + 2] = all[i], all[i + 1]
+              if all[i] ~= member and all[i] ~= former then others = others + 1 end
+            end
           end
-          return found, (#all - #found) / 2
+          return found, others
         end
-        if skips and count >= tonumber(room) then count = count - select(2, sessions()) end
+        if skips and count >= tonumber(room) then count = select(2, sessions()) end
         if mode == 'look' and has(member) == 0 then return {'OK', count} end
         local isFull = count >= tonumber(room) and not (mode == 'refuse' and has(member) == 1)
         local isRefused = isFull and mode == 'refuse'

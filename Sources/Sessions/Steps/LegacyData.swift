@@ -47,6 +47,14 @@ extension Procedure {
     }
   }
 
+  /// Removes attached keys from the user's session index, under both of its names. A copy left
+  /// there would let this user's logout delete the key after it was reused for someone else.
+  func droppingCopies(_ members: [[UInt8]], of user: [UInt8]) -> [RedisCall] {
+    [keys.formerIndex(ofUser: user), keys.index(ofUser: user)].compactMap { $0 }.map {
+      RedisCall.command("ZREM", [$0] + members, .aside).optional
+    }
+  }
+
   /// Scans an index, and revokes and removes the entries that `isRevoked` selects. Passes the
   /// number of entries scanned, selected or not.
   mutating func revoke(

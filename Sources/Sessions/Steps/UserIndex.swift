@@ -189,7 +189,9 @@ extension Procedure {
     let attached = entries.filter { $0.stored == nil }.map(\.member)
     guard !attached.isEmpty else { return [drop] }
     let about = keys.aboutAttached(toUser: ending.user)
-    return [.command("HDEL", [about] + attached, .aside).optional, drop]
+    let copies =
+      index == keys.attached(toUser: ending.user) ? droppingCopies(attached, of: ending.user) : []
+    return [.command("HDEL", [about] + attached, .aside).optional] + copies + [drop]
   }
 
   /// Goes through all sessions of a user. `tidies`: the dead go, with so long a pause behind each
