@@ -8,7 +8,8 @@ import Testing
 /// failure.
 ///
 /// A test case is rerun only if the machine stalled while it was running (``Standstill``) and all
-/// its failures are timeouts. Every other failure is always recorded.
+/// its failures come from ``expectInTime(_:_:sourceLocation:)``. A thrown error is never excused,
+/// not even a timeout: it ends the test before the data has been checked.
 struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
   private static let attemptsMax = 3
   let isRecursive = true
@@ -28,7 +29,7 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
       for attempt in 1...Self.attemptsMax {
         let mayRerun = attempt < Self.attemptsMax
         guard try await run(test, testCase, function, mayRerun: mayRerun) else { return }
-        log("Rerunning '\(test.name)': it timed out while the machine was stalled.")
+        log("Rerunning '\(test.name)': it missed a deadline while the machine was stalled.")
       }
     }
   }
@@ -41,26 +42,22 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
     let logs = LabLogs()
     let stallsBefore = stallCount()
     let failures = Mutex((excused: 0, recorded: 0))
-    @Sendable func isExcused(_ error: (any Error)?) -> Bool {
-      let isExcused = mayRerun && Self.isTimeout(error) && stallCount() != stallsBefore
+    let filter = IssueHandlingTrait.filterIssues { issue in
+      let isExcused = mayRerun && issue.error is MissedDeadline && stallCount() != stallsBefore
       failures.withLock { if isExcused { $0.excused += 1 } else { $0.recorded += 1 } }
-      return isExcused
+      return !isExcused
     }
-    defer { if failures.withLock({ $0 != (0, 0) }) { logs.report(testName: test.name) } }
-
-    let filter = IssueHandlingTrait.filterIssues { !isExcused($0.error) }
     do {
       try await filter.provideScope(for: test, testCase: testCase) {
         try await LabLogs.$current.withValue(logs, operation: function)
       }
     } catch {
-      guard isExcused(error) else { throw error }
+      logs.report(testName: test.name)
+      throw error
     }
-    return failures.withLock { $0.excused > 0 && $0.recorded == 0 }
-  }
-
-  private static func isTimeout(_ error: (any Error)?) -> Bool {
-    if case .timeout = error as? LabError { true } else { false }
+    let (excused, recorded) = failures.withLock { $0 }
+    if excused + recorded > 0 { logs.report(testName: test.name) }
+    return excused > 0 && recorded == 0
   }
 
   /// `Tests/run` reads these lines. Swift Testing's own durations include the wait for a slot.
@@ -77,11 +74,17 @@ extension Trait where Self == FaultTestTrait {
   static func faultTest(_ workload: Workload) -> Self { FaultTestTrait(workload: workload) }
 }
 
+private struct MissedDeadline: Error, CustomStringConvertible {
+  let description: String
+}
+
 /// Like `#expect`, for a condition that a stall of the whole machine can break, such as a deadline.
 /// Never use it to check data.
 func expectInTime(
   _ condition: Bool, _ message: @autoclosure () -> String,
   sourceLocation: SourceLocation = #_sourceLocation
 ) {
-  if !condition { Issue.record(LabError.timeout(message()), sourceLocation: sourceLocation) }
+  if !condition {
+    Issue.record(MissedDeadline(description: message()), sourceLocation: sourceLocation)
+  }
 }

@@ -37,41 +37,43 @@ struct HarnessTests {
     func removeOne() { workloads.removeLast() }
   }
 
-  @Test("A timeout during a stall causes a rerun", arguments: [false, true])
-  func timeoutDuringStall(isThrown: Bool) async throws {
+  @Test("A deadline missed during a stall causes a rerun")
+  func deadlineDuringStall() async throws {
     let machine = Machine()
     try await machine.run { attempt in
       guard attempt == 1 else { return }
       machine.stall()
-      if isThrown { throw LabError.timeout("promotion") }
       expectInTime(false, "deadline")
     }
     #expect(machine.attempts == 2)
   }
 
-  @Test("A wrong reply during a stall fails the test, even together with a timeout")
-  func wrongReplyDuringStall() async throws {
+  @Test("A duplicate during a stall fails the test, even together with a missed deadline")
+  func duplicateDuringStall() async throws {
     let machine = Machine()
-    let recorded = try await Self.issues {
-      try await machine.run { _ in
-        machine.stall()
-        var history = History()
-        history.counters["n"] = History.Counter(wrongReplies: [2])
-        history.verifyNoWrongValues()
-        expectInTime(false, "deadline")
+    let recorded = try await Topology.withSingle { lab in
+      try await lab.initialMaster.query(["SET", "n", "2"])
+      return try await Self.issues {
+        try await machine.run { _ in
+          machine.stall()
+          var history = History()
+          history.counters["n"] = History.Counter(acknowledged: [.now])
+          history.longestWait = .seconds(40)
+          try await history.verify(at: lab.initialMaster)
+        }
       }
     }
     #expect(recorded.count == 1 && recorded.first?.error == nil)
     #expect(machine.attempts == 1)
   }
 
-  @Test("An error other than a timeout is thrown, even during a stall")
+  @Test("A thrown timeout fails the test, even during a stall")
   func errorDuringStall() async throws {
     let machine = Machine()
-    await #expect(throws: LabError.failed("lost write")) {
+    await #expect(throws: LabError.timeout("a value")) {
       try await machine.run { _ in
         machine.stall()
-        throw LabError.failed("lost write")
+        throw LabError.timeout("a value")
       }
     }
     #expect(machine.attempts == 1)
@@ -87,24 +89,24 @@ struct HarnessTests {
       machine.stall()
     }
     try await eventually("an occupied slot") { isOccupied.isSet }
-    await #expect(throws: LabError.timeout("promotion")) {
+    let recorded = try await Self.issues {
       isQueued.set()
-      try await machine.run { _ in throw LabError.timeout("promotion") }
+      try await machine.run { _ in expectInTime(false, "deadline") }
     }
     try await occupant
-    #expect(machine.attempts == 1)
+    #expect(recorded.count == 1 && machine.attempts == 1)
   }
 
-  @Test("The third timeout fails the test")
+  @Test("The third missed deadline fails the test")
   func repeatedStalls() async throws {
     let machine = Machine()
-    await #expect(throws: LabError.timeout("promotion")) {
+    let recorded = try await Self.issues {
       try await machine.run { _ in
         machine.stall()
-        throw LabError.timeout("promotion")
+        expectInTime(false, "deadline")
       }
     }
-    #expect(machine.attempts == 3)
+    #expect(recorded.count == 1 && machine.attempts == 3)
   }
 
   @Test("Workloads never overlap or exceed their limits, and nested calls do not deadlock")

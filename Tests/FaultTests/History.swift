@@ -117,17 +117,11 @@ extension History {
       + lists.values.reduce(0) { $0 + $1.uncertain.count }
   }
 
-  /// Checks for replies that no fault can explain: another request's value, or a counter that has
-  /// grown by more than its client added.
-  func verifyNoWrongValues() {
-    #expect(wrongReads.filter { $0.reply != .null }.map { "\($0.write.key): \($0.reply)" } == [])
-    #expect(counters.values.flatMap(\.wrongReplies) == [])
-  }
-
   private func verifyReplies(_ excused: [TimeSpan]) {
-    verifyNoWrongValues()
-    let lost = wrongReads.filter { $0.reply == .null && !excused.cover($0.write.acknowledged) }
-    #expect(lost.map(\.write.key) == [], "acknowledged, then read as missing")
+    // What was lost reads as nothing; another's value is never excused.
+    let wrong = wrongReads.filter { !excused.cover($0.write.acknowledged) || $0.reply != .null }
+    #expect(wrong.map { "\($0.write.key): \($0.reply)" } == [])
+    #expect(counters.values.flatMap(\.wrongReplies) == [])
   }
 
   /// The acknowledged writes that a node does not hold, with what it says instead.

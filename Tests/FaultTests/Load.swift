@@ -46,9 +46,7 @@ final class Load: Sendable {
       try await body(load)
       try await load.waitForProgress()
     } catch {
-      // The test may be rerun after a timeout, so this attempt's replies are checked now.
-      let history = (try? await load.stop()) ?? load.history.withLock { $0 }
-      history.verifyNoWrongValues()
+      _ = try? await load.stop()
       throw error
     }
     return try await load.stop()

@@ -10,7 +10,14 @@ import Testing
 struct ResumeOrderTests {
   enum Fault: CaseIterable { case planned, kill, freeze }
 
-  @Test(arguments: Fault.allCases)
+  private static func hasSentinelDebug() async throws -> Bool {
+    let options = TopologyOptions { ($0.replicas, $0.sentinels, $0.quorum) = (0, 1, 1) }
+    return try await Topology.with(options) { try await $0.sentinels[0].timers() != nil }
+  }
+
+  @Test(
+    .enabled("needs SENTINEL DEBUG, which Redis 6.2 lacks") { try await hasSentinelDebug() },
+    arguments: Fault.allCases)
   func writesResumeFirst(after fault: Fault) async throws {
     // No sentinel starts or aborts a failover on its own.
     let options = TopologyOptions {
