@@ -52,7 +52,7 @@ test_times() {
   if grep -aq '^TIME ' "$1"; then
     sed -n 's/^TIME \([0-9.]*\) s /\1 /p' "$1"
   else
-    sed -nE '/^. Test run /d; s/^(✔|✘) Test (.*) (passed|failed) after ([0-9.]+) seconds.*/\4 \2/p' "$1"
+    sed -nE '/^(✔|✘) Test run /d; s/^(✔|✘) Test (.*) (passed|failed) after ([0-9.]+) seconds.*/\4 \2/p' "$1"
   fi
 }
 
