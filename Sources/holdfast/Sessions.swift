@@ -39,16 +39,16 @@ struct Sessions: Command {
         cursor = page.text("cursor")
       } while cursor != "0" && rows.count < 100_000
       if format.json { return put(RESPValue.array(rows).json() + "\n") }
-      let table = rows.map { Fields($0) }.map { row in
-        [
-          row.text("handle"), EventLine.time(row.number("created")),
-          EventLine.time(row.number("seen")), row.duration("ttl"),
-          row.text("ip"), row.text("meta"),
-        ]
-      }
+      let table = rows.map { Self.cells(Fields($0)) }
       show(
         Drawing.forOutput.table(
           [["handle", "created", "seen", "ends in", "ip", "meta"]] + table, indent: ""))
+    }
+
+    /// An attached key has no `seen` time, and may have no `created` time.
+    static func cells(_ row: Fields) -> [String] {
+      let times = ["created", "seen"].map { row.isNull($0) ? "-" : EventLine.time(row.number($0)) }
+      return [row.text("handle")] + times + [row.duration("ttl"), row.text("ip"), row.text("meta")]
     }
   }
 
