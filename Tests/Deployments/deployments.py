@@ -40,11 +40,11 @@ def main(arguments):
     cases = [case for case in (QUICK if "--quick" in arguments else CASES)
              if not names or any(name in case for name in names)]
     if not cases:
-        sys.exit(f"no deployment has one of these in its name: {' '.join(names)}")
+        sys.exit("\n  ".join([f"no deployment matches {' '.join(names)}; the names are:", *CASES]))
     began = time.monotonic()
     failed = run_all(cases)
     print(f"FAILED: {len(failed)} of {len(cases)} deployments: {', '.join(failed)}" if failed
-          else f"{len(cases)} deployments were judged as they are ({time.monotonic() - began:.1f} s)")
+          else f"{len(cases)} deployment(s) diagnosed correctly ({time.monotonic() - began:.1f} s)")
     return 1 if failed else 0
 
 
