@@ -92,8 +92,8 @@ sentinel:
 
 # Redis itself.
 redis:
-  # [host:port or [v6]:port; no default] One fixed Redis without Sentinel, for development and small sites. There is
-  # no failover then. Excludes sentinel.addresses.
+  # [host:port or [v6]:port; no default] One Redis without Sentinel: a single server, a managed service or a Kubernetes
+  # service. Holdfast follows the address when it moves (guide/managed.md). Excludes sentinel.addresses.
   #address: 127.0.0.1:6379
 
   # [number; default 0] The database of connections that send no SELECT. Redis must have it (databases in redis.conf),

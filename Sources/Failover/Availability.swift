@@ -39,6 +39,11 @@ public struct Availability: Sendable, Equatable {
     fenced.update(view.isServing && view.isFenced, now)
   }
 
+  /// Dates an outage that only the data connections see. The totals do not include it.
+  package mutating func markUnusable(since milliseconds: Int64?) {
+    sinceMilliseconds = milliseconds ?? sinceMilliseconds
+  }
+
   /// Milliseconds without a usable master, an outage that goes on included.
   public func withoutMaster(at nowMilliseconds: Int64) -> Int64 {
     withoutMaster.milliseconds(at: nowMilliseconds)

@@ -57,6 +57,10 @@ public struct FailoverTimeline: Sendable, Equatable {
   public var number: UInt64
   /// What made the master change.
   public var kind: Kind
+  /// Whether `redis.address` has come to lead to another node. ``kind`` is `unknown` then.
+  package var isMove = false
+  /// The kind as reports show it.
+  package var kindName: String { isMove ? "move" : kind.rawValue }
   /// The master before; nil: the daemon started in the outage, and knew of none.
   public var oldAddress: NodeAddress?
   /// The master after; nil until the switch.

@@ -27,6 +27,8 @@ public struct FixedTracker: Tracker {
   private var isAnswerOld = false
   /// The record of the outage that goes on.
   private var timeline: FailoverTimeline?
+  /// The last answer of the node in use while it was master.
+  private var lastMaster: NodeIdentity?
   /// The time of the first event; nil: there was none yet.
   private var startedAt: Int64?
 
@@ -102,24 +104,29 @@ public struct FixedTracker: Tracker {
         actions.append(.note(.staleMasterRefused(address, reason: "it is a \(identity.role)")))
       }
     } else if identity.runID != view.runID {
-      if view.generation > 0 { beginOutage("it was restarted", &next, now, into: &actions) }
+      let move = view.generation > 0 ? identity.move : nil
+      if view.generation > 0 {
+        beginOutage(move?.evidence ?? "it was restarted", &next, now, into: &actions)
+      }
       next.generation += 1
       next.address = address
       next.runID = identity.runID
       next.state = .serving(isProvisional: false)
-      endOutage(restartedAs: next.generation, now, into: &actions)
+      endOutage(restartedAs: next.generation, identity, now, into: &actions)
       actions.append(
         .note(
           .masterSwitched(
             old: view.address, new: address, epoch: 0, isEarly: false, generation: next.generation,
-            evidence: view.runID == nil ? "the only node, ROLE master" : "restarted (new run_id)")))
+            evidence: view.runID == nil
+              ? "the only node, ROLE master" : move?.evidence ?? "restarted (new run_id)")))
     } else {
       next.state = .serving(isProvisional: false)
       if !view.isServing {
-        endOutage(restartedAs: nil, now, into: &actions)
+        endOutage(restartedAs: nil, identity, now, into: &actions)
         actions.append(.note(.masterReachable(address, generation: next.generation)))
       }
     }
+    if identity.isMaster { lastMaster = identity }
     publish(next, into: &actions)
   }
 
@@ -171,7 +178,8 @@ public struct FixedTracker: Tracker {
 
   /// - Parameter generation: The new generation, where another process answers now.
   private mutating func endOutage(
-    restartedAs generation: UInt64?, _ now: Int64, into actions: inout [TrackerAction]
+    restartedAs generation: UInt64?, _ identity: NodeIdentity, _ now: Int64,
+    into actions: inout [TrackerAction]
   ) {
     guard var timeline else { return }
     self.timeline = nil
@@ -181,6 +189,7 @@ public struct FixedTracker: Tracker {
       (timeline.kind, timeline.history, timeline.outcome) = (.restart, .restarted, .switched)
       (timeline.newAddress, timeline.newGeneration) = (address, generation)
       timeline.cutOverMilliseconds = now
+      identity.move?.record(in: &timeline, old: lastMaster, new: identity)
     }
     actions.append(.timeline(timeline))
   }

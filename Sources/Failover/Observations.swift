@@ -259,6 +259,8 @@ public struct NodeIdentity: Hashable, Sendable {
   public var replicaCount: Int
   /// What it says of ``MasterTracker/maintenanceKey``.
   public var maintenance: Maintenance
+  /// Set if this node has replaced another one behind `redis.address`.
+  package var move: AddressMove?
 
   /// Makes an identity.
   public init(

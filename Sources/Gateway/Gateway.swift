@@ -175,6 +175,14 @@ public final class Gateway: Sendable {
     shared.locks.reconfigure(configuration.locks, sessions: configuration.proxy.sessions)
   }
 
+  /// Authenticates open connections to Redis with the password that is configured now.
+  public func credentialsChanged() {
+    for shard in shards { shard.eventLoop.execute { shard.value.credentialsChanged() } }
+  }
+
+  /// Whether data connections have been failing for a while. Does not wake the shards.
+  public var areLinksFailing: Bool { shared.linkFailures.isActive }
+
   /// Databases that the settings name and Redis does not let us select, with Redis' reason.
   public var refusedDatabases: [(number: Int, reason: String)] { shared.databases.refused }
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Glibc
 import NIOSSL
 import Proxy
@@ -100,6 +101,8 @@ public enum GatewayNote: Sendable, Equatable {
   case session(SessionNote, leftOut: Int)
   /// Something about clients.
   case shard(ShardNote)
+  /// What the data connections observe of the master.
+  case links(TrackerNote)
   /// Redis refuses a database that the settings name, for this reason.
   case databaseRefused(Int, reason: String)
   /// Redis lets this database be selected again.

@@ -16,6 +16,10 @@ extension ShardLoop {
     shard.run(call, ticket: ticket, nowMilliseconds: nowMilliseconds)
   }
 
+  func credentialsChanged() {
+    shard.credentialsChanged(configuration.credentials(), nowMilliseconds: nowMilliseconds)
+  }
+
   func driverFreed(_ name: LockName) {
     shard.driverFreed(name, nowMilliseconds: nowMilliseconds)
   }

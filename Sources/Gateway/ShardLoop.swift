@@ -37,6 +37,7 @@ final class ShardLoop: ReactorWork {
   /// Compresses sessions' large data, one after another.
   let packing = DispatchQueue(label: "packing")
   private var ticks = TickPace()
+  private var health = LinkHealth()
   /// When this thread meant to take its next turn, at the latest.
   private var dueMilliseconds = Int64.max
   private var pace = RequestPace()
@@ -115,6 +116,8 @@ final class ShardLoop: ReactorWork {
 
   private func tick() {
     shard.tick(nowMilliseconds: nowMilliseconds)
+    health.check(
+      shard, index: index, shared, nowMilliseconds: nowMilliseconds, note: configuration.note)
     if configuration.shards > 1 { shared.figures.publish(shard.statistics, of: index) }
     for link in Array(links.values) { link.expire(nowMilliseconds: nowMilliseconds) }
     closing.removeAll { $0.closeAfterWriting(nowMilliseconds: nowMilliseconds) }

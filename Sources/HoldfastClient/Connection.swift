@@ -31,7 +31,7 @@ struct Connection: Sendable {
     }
     if case .error(let text) = reply {
       connection.close()
-      throw HoldfastError(reply: text)
+      throw HoldfastError(reply: credentials.isEmpty ? text : Redaction.daemonLoginError(text))
     }
     return connection
   }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Gateway
+import Proxy
 import SentinelMonitor
 import Settings
 import Systemd
@@ -41,8 +43,8 @@ package struct RunningDaemon: Sendable {
     snapshot.uptimeSeconds = started.duration(to: .now).components.seconds
     snapshot.nowMilliseconds = SentinelMonitor.nowMilliseconds
     snapshot.settings = live.current
-    snapshot.monitor = monitor.status
     snapshot.counts = try await gateway.statistics()
+    snapshot.monitor = monitor.status.including(snapshot.counts.connectionProblem)
     snapshot.traffic = try await gateway.traffic()
     snapshot.links = try await gateway.upstreams()
     snapshot.failovers = gateway.refreshReports()

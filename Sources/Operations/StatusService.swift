@@ -68,13 +68,17 @@ package struct StatusService: Service {
   }
 
   private func statusLine(_ waiting: inout Int, _ rounds: inout Int) async -> String {
-    let status = daemon.monitor.status
+    var status = daemon.monitor.status
     // Many clients wait only while there is no master. The few that wait for a connection are
     // counted less often, so that idle shards are not woken each time.
-    let isLikely = !status.view.isServing || status.view.fence != nil || waiting > 0
+    let isLikely =
+      !status.view.isServing || status.view.fence != nil || waiting > 0
+      || daemon.gateway.areLinksFailing || !daemon.refusedDatabases.isEmpty
     rounds += 1
     if isLikely || rounds % 8 == 0 {
-      waiting = (try? await daemon.gateway.statistics().waiting) ?? 0
+      let counts = try? await daemon.gateway.statistics()
+      waiting = counts?.waiting ?? 0
+      status = status.including(counts?.connectionProblem)
     }
     return Self.line(
       status, waiting: waiting, refusedDatabases: daemon.refusedDatabases.map(\.number),

@@ -16,6 +16,7 @@ public final class NameResolver: Sendable {
     var table: NameTable
     var promises: [NameTable.Asker: EventLoopPromise<[SocketAddress]>] = [:]
     var lastAsker: NameTable.Asker = 0
+    var pinned: [String: SocketAddress] = [:]
   }
 
   private static let threadCount = 8
@@ -43,9 +44,25 @@ public final class NameResolver: Sendable {
 
   deinit { pool.shutdownGracefully { _ in } }
 
-  /// The name's addresses, in the system's order: at least one. Fails with a ``ResolveError`` after
-  /// `limitMilliseconds` where nothing is known of it.
+  /// Directs all connections to a name to one verified address, or to all of them again if nil.
+  package func pin(_ name: String, to address: SocketAddress?) {
+    state.withLock { $0.pinned[name] = address }
+  }
+
+  /// The address that the name is pinned to, or else all of its addresses in the system's order.
+  /// Fails with a ``ResolveError`` after `limitMilliseconds` if none is known.
   public func addresses(
+    of name: String, port: Int, on loop: any EventLoop, limitMilliseconds: Int64
+  ) -> EventLoopFuture<[SocketAddress]> {
+    guard var address = state.withLock({ $0.pinned[name] }) else {
+      return allAddresses(of: name, port: port, on: loop, limitMilliseconds: limitMilliseconds)
+    }
+    address.port = port
+    return loop.makeSucceededFuture([address])
+  }
+
+  /// Looks the name up even if it is pinned.
+  package func allAddresses(
     of name: String, port: Int, on loop: any EventLoop, limitMilliseconds: Int64
   ) -> EventLoopFuture<[SocketAddress]> {
     let promise = loop.makePromise(of: [SocketAddress].self)

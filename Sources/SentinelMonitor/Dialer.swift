@@ -19,6 +19,8 @@ struct Dialer {
   }
 
   let address: NodeAddress
+  /// The IP address to connect to; nil for any that the host name has.
+  var endpoint: SocketAddress?
   private let tls: TLS?
   private let names: NameResolver
   private let credentials: @Sendable () -> Credentials?
@@ -28,6 +30,8 @@ struct Dialer {
 
   /// What the last connection was opened with.
   private var used: Credentials?
+  /// When ``reauthenticate(_:)`` next looks at the password file.
+  private var nextCheck = ContinuousClock.now + .seconds(1)
   private var refusal:
     (credentials: Credentials?, error: ConnectionError, until: ContinuousClock.Instant)?
 
@@ -78,8 +82,8 @@ struct Dialer {
     }
     let connection = try await RESPConnection.connect(
       to: address, tls: tls, names: names,
-      timeoutMilliseconds: timings.connectTimeoutMilliseconds, group: group, onPush: onPush,
-      onClose: onClose)
+      timeoutMilliseconds: timings.connectTimeoutMilliseconds, group: group, endpoint: endpoint,
+      onPush: onPush, onClose: onClose)
     used = await currentCredentials()
     do {
       try await introduce(to: connection, used)
@@ -89,6 +93,23 @@ struct Dialer {
       remember(error)
       throw error
     }
+  }
+
+  /// Authenticates an open connection again if the password has changed, and returns whether the
+  /// server accepted a new one. After a rejection the connection keeps its earlier login.
+  mutating func reauthenticate(_ connection: RESPConnection) async throws(ConnectionError) -> Bool {
+    guard used != nil, nextCheck <= .now else { return false }
+    nextCheck = .now + .seconds(1)
+    guard let latest = await currentCredentials(), latest != used else { return false }
+    let replies = try await connection.ask(
+      [["AUTH", latest.username ?? "default", latest.password]],
+      timeoutMilliseconds: timings.queryTimeoutMilliseconds)
+    if case .error? = replies.first {
+      nextCheck = .now + .milliseconds(timings.refusedBackoffMilliseconds)
+      return false
+    }
+    used = latest
+    return true
   }
 
   /// A password's file is looked at, and a slow disk must not hold up the connections' thread.

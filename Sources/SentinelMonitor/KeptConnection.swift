@@ -11,6 +11,8 @@ struct KeptConnection {
   private let introduction: [[String]]
   /// Called when the other end closes the connection while no question is under way.
   private let onLost: @Sendable () -> Void
+  /// Called when the server has accepted a changed password on the open connection.
+  var onNewPassword: @Sendable () -> Void = {}
   private var current: (connection: RESPConnection, said: [RESPValue], use: Use)?
 
   /// Whether a closed connection is news.
@@ -51,6 +53,7 @@ struct KeptConnection {
   ) async throws(ConnectionError) -> [RESPValue] {
     if let current {
       current.use.isIdle.store(false, ordering: .relaxed)
+      if try await dialer.reauthenticate(current.connection) { onNewPassword() }
       let replies = try await current.connection.ask(
         commands, timeoutMilliseconds: timeoutMilliseconds)
       current.use.isIdle.store(true, ordering: .relaxed)

@@ -124,13 +124,6 @@ struct MonitorLoop {
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)
       }
-      if case .linkReported(let report) = event, case .runIDChanged = report.event,
-        case .fixed = configuration.mode
-      {
-        // The name leads to another process now, and the one before may still answer on the
-        // connections that it is asked by.
-        endNodes()
-      }
       for action in tracker.handle(event, nowMilliseconds: now) { carryOut(action, now, &tasks) }
       if event == .tick { onTick(now) }
     }

@@ -14,6 +14,7 @@ struct NodeWorker: Sendable {
   let requests: AsyncStream<Void>
 
   func run() async {
+    if case .fixed = configuration.mode { return await followAddress() }
     var connection = KeptConnection(
       dialer: Dialer(node: address, .monitor, configuration, group),
       introduction: NodeIdentity.introduction,
@@ -25,13 +26,23 @@ struct NodeWorker: Sendable {
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
         let identity = try NodeIdentity(replies: replies)
         inbox.post(.nodeProbed(address, identity))
-        // The name of the only Redis may lead to another node by now.
-        if case .fixed = configuration.mode, !identity.isMaster { connection.close() }
       } catch {
         connection.failed(error)
         inbox.post(.nodeFailed(address, error.failure))
       }
     }
     connection.close()
+  }
+
+  private func followAddress() async {
+    var follower = AddressFollower(address: address, configuration: configuration, group: group)
+    for await _ in requests {
+      do throws(ConnectionError) {
+        inbox.post(.nodeProbed(address, try await follower.probe()))
+      } catch {
+        inbox.post(.nodeFailed(address, error.failure))
+      }
+    }
+    follower.close()
   }
 }

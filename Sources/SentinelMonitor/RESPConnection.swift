@@ -43,9 +43,10 @@ struct RESPConnection: Sendable {
   /// Connects, and tries every address that the name has now, or had last. `onPush` gets what
   /// answers no command, and says whether there was room for it; `onClose` is called after the last
   /// push. `verify` judges the peer's certificates in the place of the TLS library.
+  /// `endpoint`, if given, is the only address tried.
   static func connect(
     to address: NodeAddress, tls: TLS?, names: NameResolver, timeoutMilliseconds: Int64,
-    group: any EventLoopGroup,
+    group: any EventLoopGroup, endpoint: SocketAddress? = nil,
     onPush: (@Sendable (RESPValue) -> Bool)? = nil,
     onClose: @escaping @Sendable () -> Void = {},
     verify: (
@@ -75,8 +76,8 @@ struct RESPConnection: Sendable {
       }
     do {
       let future =
-        if let literal {
-          bootstrap.connect(to: literal)
+        if let target = endpoint ?? literal {
+          bootstrap.connect(to: target)
         } else {
           bootstrap.resolver(
             BootstrapResolver(
@@ -102,17 +103,26 @@ struct RESPConnection: Sendable {
     return .unreachable("\(reason) at its last known address; \(trouble)")
   }
 
-  /// Sends all commands at once and waits for as many replies. Error replies are values.
+  /// Sends all commands at once and waits for as many replies. Error replies are values. If one of
+  /// the commands is `AUTH`, all errors are redacted.
   func ask(
     _ commands: [[String]], timeoutMilliseconds: Int64
   ) async throws(ConnectionError) -> [RESPValue] {
+    let hasPassword = commands.contains { $0.first == "AUTH" }
+    func redacted(_ reply: RESPValue) -> RESPValue {
+      hasPassword ? Redaction.loginReply(reply, command: "AUTH") : reply
+    }
     do {
-      return try await withTaskCancellationHandler {
+      let replies = try await withTaskCancellationHandler {
         try await client.ask(
           Self.request(commands), replies: commands.count, timeoutMilliseconds: timeoutMilliseconds)
       } onCancel: {
         client.close()
       }
+      return replies.map(redacted)
+    } catch RequestFailure.closed(let cause, let last?, let wasSent) {
+      throw Self.classify(
+        RequestFailure.closed(cause: cause, last: redacted(last), wasSent: wasSent))
     } catch {
       throw Self.classify(error)
     }

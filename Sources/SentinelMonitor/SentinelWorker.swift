@@ -36,6 +36,8 @@ struct SentinelWorker: Sendable {
     var connection = KeptConnection(
       dialer: Dialer(sentinel: address, .monitor, configuration, group),
       introduction: SentinelPoll.introduction)
+    // A subscribed connection cannot send AUTH. Polls cover the moment in which it is replaced.
+    connection.onNewPassword = { [subscription] in subscription.close() }
     for await request in requests {
       do throws(ConnectionError) {
         let replies = try await connection.ask(

@@ -15,6 +15,7 @@ final class SubscriptionCheck: Sendable {
 
   func begin(_ connection: RESPConnection) { state.withLock { $0 = Open(connection: connection) } }
   func heard() { state.withLock { $0?.unansweredSince = nil } }
+  func close() { state.withLock { $0?.connection }?.close() }
   func end() { state.withLock { $0 = nil } }
 
   /// Sends a ping where the last one was long ago. Closes the connection where a ping was not

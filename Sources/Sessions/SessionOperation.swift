@@ -203,6 +203,8 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
 
   /// Redis' own words without the place in the script, which says nothing to a client.
   static func withoutScript(_ text: String) -> String {
+    // The arguments of a disabled command may include session ids.
+    let text = Redaction.withoutArguments(text)
     for mark in [" script: ", ", on @user_script"] {
       if let end = text.firstRange(of: mark) { return String(text[..<end.lowerBound]) }
     }

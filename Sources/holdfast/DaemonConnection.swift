@@ -46,7 +46,7 @@ final class DaemonConnection {
     let hello = try command(["HELLO", "3"] + credentials + ["SETNAME", "holdfast-cli"])
     // Operators are answered without the password too.
     if case .error(let text) = hello, password != nil || !text.hasPrefix("NOAUTH") {
-      throw Failure(description: text)
+      throw Failure(description: password == nil ? text : Redaction.daemonLoginError(text))
     }
   }
 

@@ -18,7 +18,25 @@ struct Ping: Command {
 
   func run() throws {
     let answer = try common.ask(["HOLDFAST.PING"], timeoutSeconds: 5).text ?? ""
-    put(format.json ? RESPValue.fields([("state", .text(answer))]).json() + "\n" : "\(answer)\n")
+    let reason = answer == "READY" || live ? nil : askReason()
+    if format.json {
+      let extra = reason.map { [("reason", RESPValue.text($0))] } ?? []
+      put(RESPValue.fields([("state", .text(answer))] + extra).json() + "\n")
+    } else {
+      put("\(answer)\n")
+      if let reason { warn(clean(reason)) }
+    }
     if answer != "READY", !live { throw ExitCode(1) }
+  }
+
+  /// Why the daemon is not ready; nil if this user may not read its status.
+  private func askReason() -> String? {
+    guard
+      let connection = try? DaemonConnection(
+        path: common.path, password: try common.password(), timeoutSeconds: 1),
+      let status = try? connection.command(["HOLDFAST.STATUS"]),
+      let reason = status.dictionary?["reason"]?.text, !reason.isEmpty
+    else { return nil }
+    return reason
   }
 }

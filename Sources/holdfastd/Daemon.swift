@@ -50,6 +50,7 @@ struct Daemon {
       reports.continuation.yield($0)
     }
     events.pushing { gateway.push($0) }
+    wiring.secrets.redisPassword?.onChange { gateway.credentialsChanged() }
     var watched = wiring.monitor
     watched.names = names
     watched.connectionName = Surroundings.connectionName

@@ -12,6 +12,8 @@ struct SharedParts: Sendable {
   let relay: TLSRelay
   let placement: Placement
   let databases = RefusedDatabases()
+  let linkFailures = HostCondition()
+  let passwordRejections = HostCondition()
   let figures: HostFigures
 
   /// - Parameter group: Event loops that speak TLS.

@@ -22,7 +22,10 @@ extension Console {
       facts.stopMilliseconds = Int64(milliseconds)
       words = words.dropFirst(2)
     }
-    facts.outage = Self.outage(daemon.monitor.status)
+    var problem = try? await daemon.gateway.statistics().connectionProblem
+    // A rejected database has its own finding.
+    if problem?.sinceMilliseconds == nil { problem = nil }
+    facts.outage = Self.outage(daemon.monitor.status.including(problem))
     facts.troubles = daemon.troubles.all.map {
       DeploymentFacts.Trouble(part: $0.part, text: $0.text, advice: $0.advice)
     }
@@ -35,7 +38,7 @@ extension Console {
     facts.refusedDatabases = daemon.refusedDatabases.map {
       .init($0.number, reason: $0.reason)
     }
-    let sessions = await sessionFigures()
+    let sessions = facts.outage == nil ? await sessionFigures() : [:]
     facts.largestUserSessions = sessions["largest_user"]?.integerValue ?? 0
     facts.keyLayout = sessions["layout"]?.text
     let clients = (try? await daemon.gateway.connections()) ?? []

@@ -45,7 +45,7 @@ package struct Console: Sendable {
 
   /// The lines of `HOLDFAST.HELP`, in the form of Redis' `CLIENT HELP`.
   static let help = [
-    "HOLDFAST.PING -- READY, or WAITING and why.",
+    "HOLDFAST.PING -- READY or WAITING; HOLDFAST.STATUS has the reason.",
     "HOLDFAST.STATUS -- the master and how it is known, who waits, sentinels, replicas, links.",
     "HOLDFAST.TOP -- requests by class and command, latencies, processes.",
     "HOLDFAST.FAILOVERS [count] -- the last failovers and outages, the newest first.",

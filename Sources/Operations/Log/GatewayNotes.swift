@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Gateway
 import Proxy
 import Sessions
@@ -19,6 +20,7 @@ extension JournalEvent {
           + (isEnforced ? "refused" : "let through, its binding only reports") + more,
         fields: [("HOLDFAST_SESSION", handle), ("HOLDFAST_ADDRESS", address ?? "")])
     case .shard(let note): self.init(note)
+    case .links(let note): self.init(note)
     case .handshakesUnfinished(let count):
       self.init(
         .clientRefused,

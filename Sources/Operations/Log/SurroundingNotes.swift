@@ -39,7 +39,7 @@ extension EventLog {
       post(
         JournalEvent(
           .secretsRead,
-          "\(key): read again, new connections use what is there now",
+          "\(key): read again, the new contents are in use",
           fields: [("HOLDFAST_KEY", key)]))
     case .refused(let reason):
       let message = "\(key): what was read before stays in use: \(reason)"

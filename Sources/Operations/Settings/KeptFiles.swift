@@ -63,6 +63,17 @@ package final class KeptFiles<Value: Sendable>: WatchedFiles {
     state.withLock { $0.tell = tell }
   }
 
+  /// Also calls `changed` whenever the files have been read again. Call this after `telling`.
+  package func onChange(_ changed: @escaping @Sendable () -> Void) {
+    state.withLock { state in
+      let tell = state.tell
+      state.tell = { news in
+        tell(news)
+        if news == .readAgain { changed() }
+      }
+    }
+  }
+
   /// The value for a new connection.
   package var value: Value {
     look()

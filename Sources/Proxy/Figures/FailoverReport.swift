@@ -64,7 +64,7 @@ public struct FailoverReport: Sendable, Equatable {
     let steps = steps.map { "\($0.name) \($0.milliseconds)" }.joined(separator: ", ")
     let isExplained = timeline.outcome == .aborted && !timeline.evidence.isEmpty
     let reason = isExplained ? " (\(timeline.evidence))" : ""
-    return "failover \(number) (\(timeline.kind.rawValue)) from \(old)\(target): "
+    return "failover \(number) (\(timeline.kindName)) from \(old)\(target): "
       + "\(timeline.outcome.rawValue)\(reason); milliseconds from the first sign: \(steps)"
   }
 
@@ -78,6 +78,8 @@ public struct FailoverReport: Sendable, Equatable {
     case .behind:
       "the new master lacks at least \(timeline.possiblyLostBytes ?? 0) bytes of the old one's "
         + "replication stream: acknowledged writes may be among them"
+    case .unfenced where timeline.isMove:
+      "the old node was still a master: writes acknowledged since the address moved may be lost"
     case .unfenced:
       "this host heard of the failover too late: acknowledged writes of the last second may be lost"
     case .broken:
@@ -92,7 +94,7 @@ public struct FailoverReport: Sendable, Equatable {
     var fields: [(String, RESPValue)] = [
       ("number", .integer(Int64(clamping: number))), ("time-ms", .integer(beganMilliseconds)),
       ("duration-ms", durationMilliseconds.map { .integer($0) } ?? .null),
-      ("kind", .text(timeline.kind.rawValue)),
+      ("kind", .text(timeline.kindName)),
       ("outcome", .text(timeline.outcome.rawValue)),
       ("old", timeline.oldAddress.map { .text("\($0)") } ?? .null),
       ("new", timeline.newAddress.map { .text("\($0)") } ?? .null),
@@ -155,7 +157,7 @@ public struct FailoverReports: Sendable {
 
   /// Begins with the reports of earlier lives, the oldest first.
   public init(earlier: [RESPValue] = []) {
-    self.earlier = earlier.suffix(Self.reportsMax)
+    self.earlier = earlier.suffix(Self.reportsMax).map(Self.redacted)
     lastEarlierNumber =
       earlier.compactMap { report in
         if case .integer(let number)? = report.dictionary?["number"] {
@@ -164,6 +166,15 @@ public struct FailoverReports: Sendable {
           nil
         }
       }.max() ?? 0
+  }
+
+  /// A report saved by an earlier release may contain an error that quotes the password.
+  private static func redacted(_ value: RESPValue) -> RESPValue {
+    switch value {
+    case .map(let pairs): .map(pairs.map { .init(key: $0.key, value: redacted($0.value)) })
+    case .bulk: .text(Redaction.withoutArguments(value.text ?? ""))
+    default: value
+    }
   }
 
   /// The last reports as `HOLDFAST.FAILOVERS` gives them, the newest first.

@@ -55,6 +55,8 @@ public struct ShardStatistics: Sendable, Equatable {
 
   /// What Redis refused last for a reason of its own; nil: nothing yet.
   public var trouble: MasterTrouble?
+  /// Why requests cannot be served although there is a verified master.
+  package var connectionProblem: ConnectionProblem?
   /// When the first of the requests that wait fails, in milliseconds of the monotonic clock; nil:
   /// none waits.
   public var firstDeadlineMilliseconds: Int64?
@@ -94,6 +96,7 @@ public struct ShardStatistics: Sendable, Equatable {
     left.longestWaitMilliseconds = max(left.longestWaitMilliseconds, right.longestWaitMilliseconds)
     left.trouble = [left.trouble, right.trouble].compactMap { $0 }
       .max { $0.lastMilliseconds < $1.lastMilliseconds }
+    left.connectionProblem = left.connectionProblem ?? right.connectionProblem
     left.firstDeadlineMilliseconds = earlier(
       left.firstDeadlineMilliseconds, right.firstDeadlineMilliseconds)
     left.oldestSentMilliseconds = earlier(

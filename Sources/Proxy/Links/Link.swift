@@ -43,6 +43,9 @@ final class Link {
   var prepared = LinkGroupKey(database: 0, version: .two)
   /// What the connection authenticated with: needed again after `RESET`.
   var credentials: Credentials?
+  var reauthentication: Reauthentication?
+  /// When its blocking command may next be interrupted for a changed password.
+  var nextUnblockMilliseconds = Int64.min
   /// Bytes of a handshake, not yet handed over.
   var greeting: [UInt8] = []
 
@@ -106,6 +109,7 @@ final class Link {
     connection &+= 1
     state = .idle
     handshake = nil
+    reauthentication = nil
     greeting = []
     input = []
     discardedBytes = nil

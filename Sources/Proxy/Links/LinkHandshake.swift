@@ -91,6 +91,9 @@ struct LinkHandshake {
     request.writeCommand(command)
   }
 
+  /// Whether the next reply answers `HELLO`, which carries the password.
+  var isHelloReplyDue: Bool { next < steps.count && steps[next] == .hello }
+
   /// Takes the next reply.
   mutating func receive(_ reply: RESPValue) -> Outcome {
     guard next < steps.count else { return .failed(.refused("a reply that nobody asked for")) }

@@ -18,6 +18,11 @@ struct LinkTable {
   var databases = Databases()
   /// Why the last new connection to the master was not ready; nil once one is.
   var refusal: String?
+  /// The last failure to establish a link for the configured databases; nil after a success.
+  var problem: ConnectionProblem?
+  /// Whether such a link has ever been established.
+  var hasConnected = false
+  var rotation = PasswordRotation()
   /// How many links are spare, ready or not, and how many are leased.
   private(set) var spareCount = 0
   private(set) var leasedCount = 0

@@ -86,6 +86,17 @@ struct Subscriptions {
     byteCount -= name.count
   }
 
+  /// The commands that end all subscriptions.
+  var unsubscribeCommands: [UInt8] {
+    var bytes: [UInt8] = []
+    for (command, names) in [
+      ("UNSUBSCRIBE", channels), ("PUNSUBSCRIBE", patterns), ("SUNSUBSCRIBE", shardChannels),
+    ] where !names.isEmpty {
+      bytes.writeCommand([command])
+    }
+    return bytes
+  }
+
   /// The commands that make all subscriptions again.
   var commands: [UInt8] {
     var bytes: [UInt8] = []

@@ -163,6 +163,7 @@ extension Shard {
     guard let link = links[id], link.state == .connecting else { return }
     now = nowMilliseconds
     link.credentials = credentials
+    links.rotation.update(credentials)
     greet(link, credentials: credentials, isReset: false)
   }
 

@@ -5,7 +5,10 @@ import RESP
 // A new connection is verified, and then the clients that waited for it go on.
 extension Shard {
   func shakeHands(_ link: Link, _ reply: UnsafeRawBufferPointer) {
-    let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    var value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    if link.credentials != nil, link.handshake?.isHelloReplyDue == true {
+      value = value.map { Redaction.loginReply($0, command: "HELLO") }
+    }
     guard let value, let outcome = link.handshake?.receive(value) else {
       return closeLink(link, event: .closed)
     }
@@ -27,6 +30,9 @@ extension Shard {
     link.handshake = nil
     link.state = .ready
     links.refusal = nil
+    links.rotation.recordSuccess(link.credentials)
+    if link.credentials != links.rotation.latest { links.rotation.isPending = true }
+    if isRequired(link) { (links.problem, links.hasConnected) = (nil, true) }
     report(link, .ready)
     if !facts.isPredecessorVoid { giveUpUnknown(link) }
     link.predecessors.removeAll()

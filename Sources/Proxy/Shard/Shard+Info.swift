@@ -126,7 +126,7 @@ extension Shard {
     let process = currentProcess
     return [
       ("holdfast_version", configuration.version),
-      ("holdfast_state", view.isServing ? "serving" : "waiting"),
+      ("holdfast_state", isUsable(figures) ? "serving" : "waiting"),
       ("holdfast_generation", view.generation),
       ("holdfast_master", view.address.map { "\($0)" } ?? ""),
       ("holdfast_clients", figures.clients), ("holdfast_commands", figures.commands),

@@ -40,6 +40,8 @@ extension Shard {
     guard links.spares.count < configuration.sparesMax || waiting.count(.lease) > 0 else {
       return closeLink(link, event: nil)
     }
+    // The password that this connection began with may have expired during the lease.
+    link.credentials = links.rotation.accepted ?? link.credentials
     greet(link, credentials: link.credentials, isReset: true)
   }
 
@@ -174,7 +176,7 @@ extension Shard {
     if client.block == .moving { waiting.end(client) }
   }
 
-  private func pushGap(_ client: Client) {
+  func pushGap(_ client: Client) {
     var message: [UInt8] = []
     message.writePushHeader(3, client.version)
     message.writeBulk("message")

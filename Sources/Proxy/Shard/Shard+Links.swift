@@ -92,6 +92,28 @@ extension Shard {
       min(1, configuration.sparesMax))
   }
 
+  /// Whether the link serves a configured database, so that the daemon is not ready without it.
+  func isRequired(_ link: Link) -> Bool {
+    link.purpose == .shared(home) || link.purpose == .shared(nativeGroup)
+  }
+
+  /// Records that a connection ended before its handshake was complete.
+  func noteFailedAttempt(_ link: Link, _ event: LinkEvent) {
+    guard isRequired(link) else { return }
+    let since = links.problem?.sinceMilliseconds ?? now
+    links.problem = ConnectionProblem(event, sinceMilliseconds: since)
+  }
+
+  /// Why this shard cannot serve requests although there is a verified master.
+  package var connectionProblem: ConnectionProblem? {
+    guard view.isServing else { return nil }
+    if let error = links.databases.refusal(of: home) {
+      return ConnectionProblem(database: home.database, error: error)
+    }
+    guard let problem = links.problem else { return nil }
+    return links.all.contains { isRequired($0) && !$0.isReady } ? problem : nil
+  }
+
   func report(_ link: Link, _ event: LinkEvent) {
     outbox.append(.report(LinkReport(generation: link.generation, event: event)))
   }

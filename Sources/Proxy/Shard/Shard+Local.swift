@@ -49,7 +49,9 @@ extension Shard {
     case .holdfastDurability: takeDurability(client, arguments)
     case .holdfastFailovers:
       if mayAdminister(client, arguments) { describeFailovers(client, arguments) }
-    case .holdfastPing: reply(client) { $0.writeSimple(self.isUsable ? "READY" : "WAITING") }
+    case .holdfastPing:
+      let state = isUsable(hostFigures) ? "READY" : "WAITING"
+      reply(client) { $0.writeSimple(state) }
     case .command, .commandCount, .commandInfo, .commandList:
       describeCommands(client, command, arguments)
     case .clientID: reply(client) { $0.writeInteger(client.number) }
@@ -140,9 +142,6 @@ extension Shard {
       reply(client) { $0.writeError("ERR syntax error") }
     }
   }
-
-  /// Whether there is a master, and Redis allows the configured database.
-  private var isUsable: Bool { view.isServing && links.databases.refusal(of: home) == nil }
 
   func select(_ client: Client, _ arguments: RequestArguments) -> Taken {
     if let error = selectError(arguments) {

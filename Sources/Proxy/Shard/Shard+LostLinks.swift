@@ -16,6 +16,7 @@ extension Shard {
       meter.lost(event)
     }
     let wasUsed = link.state == .ready
+    if let event, !wasUsed { noteFailedAttempt(link, event) }
     if wasUsed || link.state == .handshake { rememberPredecessor(link) }
     outbox.append(.closeLink(link.id))
     link.disconnect()

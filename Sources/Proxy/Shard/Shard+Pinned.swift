@@ -322,7 +322,9 @@ extension Shard {
     }
     if client.version == .three || route == .local(.quit) || route == .local(.reset) { return nil }
     if index == nil, isOwn { return answerUnknownOwn(client, arguments) }
-    guard !client.pinned.subscriptions.isEmpty, !isOwn else {
+    // A client's password must not reach Redis, which might quote it.
+    let mayHavePassword = route == .local(.auth) || route == .local(.hello) && arguments.count > 2
+    guard !client.pinned.subscriptions.isEmpty, !isOwn, !mayHavePassword else {
       reply(client) { $0.writeError(ErrorReply.subscribed(name)) }
       return .done
     }

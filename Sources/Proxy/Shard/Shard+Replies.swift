@@ -73,14 +73,15 @@ extension Shard {
     }
     guard let kind = link.queue.firstKind else { return closeLink(link, event: .closed) }
     let write = held.isInspecting ? writeOfFirst(link, isError: isRefused) : nil
-    if isRefused, interceptError(link, reply) { return }
+    if isRefused, !isAuthReplyDue(link), interceptError(link, reply) { return }
     if !link.deferred.isEmpty {
       if mustReadAgain(link) { return }
       if !isRefused { endOvertaken(link) }
     }
     var driver: [UInt8]?
     switch kind {
-    case .client, .native, .own, .lead, .kill, .keysScan, .setup, .transactionBegin,
+    case .own: if isAuthReplyDue(link) { receiveAuthReply(link, reply) }
+    case .client, .native, .lead, .kill, .keysScan, .setup, .transactionBegin,
       .transactionEnd, .unwatch, .interrupt, .marker, .move, .unblock, .keyspaceEvents, .question,
       .barrierMark, .barrier:
       break
@@ -190,6 +191,10 @@ extension Shard {
   private func receiveStreamed(
     _ client: Client, _ link: Link, _ frame: Frame, _ reply: UnsafeRawBufferPointer
   ) -> Bool {
+    if link.reauthentication?.isResubscribing == true {
+      receiveResubscribing(client, link, frame, reply, isLast: isMarkerReply(reply))
+      return true
+    }
     let due = link.queue.entries.first?.kind
     let isMarkerDue = due == .marker || due == .move
     if isMarkerDue, isMarkerReply(reply) {

@@ -25,6 +25,7 @@ extension Shard {
     reviewAskers()
     for link in links.all { checkTimeouts(link) }
     makeLinks()
+    reauthenticateLinks()
     moveSubscribers()
     resumeNatives()
     settleExits()

@@ -42,8 +42,14 @@ extension Shard {
   /// Counts of all the host's shards, for `INFO`.
   var hostFigures: ShardStatistics { host.statistics(figures(of: meter.counts)) }
 
+  /// Whether there is a verified master and the data connections of all shards work.
+  func isUsable(_ figures: ShardStatistics) -> Bool {
+    view.isServing && links.hasConnected && figures.connectionProblem == nil
+  }
+
   private func figures(of counters: ShardStatistics) -> ShardStatistics {
     var result = counters
+    result.connectionProblem = connectionProblem
     result.clients = connectedCount
     result.blocked = clients.all.count { $0.pinned.blocking != nil }
     return result

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Proxy
+
+/// Logs lasting problems of one shard's connections to Redis.
+struct LinkHealth {
+  /// Connections also fail in the moment before the control plane notices a dead master.
+  private static let delayMilliseconds: Int64 = 1000
+
+  private var failingSince: Int64?
+
+  mutating func check(
+    _ shard: Shard, index: Int, _ shared: SharedParts, nowMilliseconds now: Int64,
+    note: (GatewayNote) -> Void
+  ) {
+    guard let master = shard.view.address, shard.view.isServing else {
+      failingSince = nil
+      return
+    }
+    if let problem = shard.connectionProblem, problem.sinceMilliseconds != nil {
+      let since = failingSince ?? now
+      failingSince = since
+      if now - since >= Self.delayMilliseconds, shared.linkFailures.begin(problem.reason, in: index)
+      {
+        note(.links(.masterUnreachableFromHere(master, reason: problem.reason)))
+      }
+    } else {
+      failingSince = nil
+      if shared.linkFailures.end(in: index) {
+        note(.links(.masterReachable(master, generation: shard.view.generation)))
+      }
+    }
+    if let error = shard.passwordRejection {
+      guard shared.passwordRejections.begin(error, in: index) else { return }
+      let message = "\(error) Open connections keep using the previous password"
+      note(.links(.authenticationFailed(master, isSentinel: false, message: message)))
+    } else {
+      _ = shared.passwordRejections.end(in: index)
+    }
+  }
+}

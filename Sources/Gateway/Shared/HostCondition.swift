@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+import NIOConcurrencyHelpers
+
+/// A fault that each shard observes separately and that is logged once for the host.
+final class HostCondition: Sendable {
+  private struct State {
+    var shards: Set<Int> = []
+    var logged: Set<String> = []
+  }
+
+  /// Limits the log lines of a fault whose reason keeps changing.
+  private static let reasonsMax = 8
+  private let state = NIOLockedValueBox(State())
+
+  var isActive: Bool { state.withLockedValue { !$0.shards.isEmpty } }
+
+  /// Returns whether the reason is new and should be logged.
+  func begin(_ reason: String, in shard: Int) -> Bool {
+    state.withLockedValue { state in
+      state.shards.insert(shard)
+      return state.logged.count < Self.reasonsMax && state.logged.insert(reason).inserted
+    }
+  }
+
+  /// Returns whether this was the last affected shard.
+  func end(in shard: Int) -> Bool {
+    state.withLockedValue { state in
+      guard state.shards.remove(shard) != nil, state.shards.isEmpty else { return false }
+      state.logged = []
+      return true
+    }
+  }
+}
