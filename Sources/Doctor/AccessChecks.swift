@@ -8,7 +8,7 @@
 extension Doctor {
   static let accessChecks: [Check] = [
     databases, authentication, openNodes, settingsNotAsked, clientsMax, encryption, addressFilter,
-    leastPrivilege, forgery, permissions, commands, permissionsNotAsked,
+    leastPrivilege, forgery, permissions, commands, permissionsNotAsked, commandsNotAsked,
   ]
 
   private static let databases: Check = { facts in
@@ -64,13 +64,31 @@ extension Doctor {
 
   private static let settingsNotAsked: Check = { facts in
     facts.reachableNodes.compactMap { node in
-      guard let refusal = node.settingsRefusal, !node.absentCommands.contains("CONFIG") else {
+      let isDisabled = node.absentCommands.contains("CONFIG")
+      // With sentinels, `failover-command-missing` reports a disabled CONFIG.
+      guard let refusal = node.settingsRefusal, !isDisabled || facts.masterName == nil else {
         return nil
       }
       return Finding(
         .advice, "settings-not-asked", node.address, "CONFIG GET is refused: \(refusal)",
-        "Memory, persistence, backlog and priorities were not checked. Give the daemon's user "
-          + "+config|get, at least while doctor runs.")
+        "\(uncheckedSettings) "
+          + (isDisabled
+            ? "Compare them with redis.conf.example yourself."
+            : "Give the daemon's user +config|get, at least while doctor runs."))
+    }
+  }
+
+  private static let uncheckedSettings =
+    "Snapshots, replication settings, timeouts and size limits were not checked."
+
+  private static let commandsNotAsked: Check = { facts in
+    facts.reachableNodes.compactMap { node in
+      node.commandsNotAsked.map {
+        Finding(
+          .advice, "commands-not-asked", node.address, "its commands could not be listed: \($0)",
+          "Renamed or disabled commands were not checked. Allow ACL DRYRUN or COMMAND INFO for "
+            + "the daemon's user.")
+      }
     }
   }
 
@@ -129,9 +147,10 @@ extension Doctor {
     guard facts.masterName != nil, open(facts) == nil,
       let node = facts.reachableNodes.first(where: { $0.mayPublishAsSentinel == true })
     else { return [] }
+    // If Redis needs no password, apps can publish there without going through the daemon.
     return [
       Finding(
-        .warning, "sentinel-channel-open", node.address,
+        facts.isAuthenticated ? .warning : .advice, "sentinel-channel-open", node.address,
         "the daemon's user may publish on __sentinel__:hello",
         "A script of any app could then name another master to the sentinels, and to every host. "
           + "Where apps are not to be trusted with that, "
@@ -177,7 +196,8 @@ extension Doctor {
             .warning, "failover-command-missing", node.address,
             "it has no \(failover.joined(separator: " and no "))",
             "Sentinels promote nodes with it: unless they know its new name (sentinel rename-command), "
-              + "no failover succeeds. \(remedy)."))
+              + "no failover succeeds. \(remedy)."
+              + (failover.contains("CONFIG") ? " \(uncheckedSettings)" : "")))
       }
       return findings
     }

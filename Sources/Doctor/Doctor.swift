@@ -4,7 +4,8 @@
 public enum Doctor {
   /// All findings, the gravest first.
   public static func examine(_ facts: DeploymentFacts) -> [Finding] {
-    let checks = hostChecks + sentinelChecks + replicationChecks + memoryChecks + accessChecks
+    let checks =
+      hostChecks + sentinelChecks + replicationChecks + memoryChecks + limitChecks + accessChecks
     return together(checks.flatMap { $0(facts) }).enumerated()
       .sorted { left, right in
         left.element.severity == right.element.severity

@@ -36,6 +36,8 @@ public struct DeploymentFacts: Sendable, Equatable {
     public var masterPasswordRefusal: String?
     /// Commands that Holdfast or sentinels need, and that a node does not have.
     public var absentCommands: [String] = []
+    /// Why the node's commands could not be listed; nil if ``absentCommands`` is reliable.
+    public var commandsNotAsked: String?
     /// A sentinel's error to `SENTINEL CKQUORUM`: no failover could be authorized, or it may not be
     /// asked; nil where one could.
     public var quorumRefusal: String?
@@ -54,6 +56,11 @@ public struct DeploymentFacts: Sendable, Equatable {
     public var address: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
     /// The role in its `INFO`: `master`, `slave` or `sentinel`.
     public var role: String { info["role"] ?? "" }
+
+    /// `standalone`, `sentinel` or `cluster`. Valkey has its own name for the field.
+    var mode: String? { info["server_mode"] ?? info["redis_mode"] }
+    /// The server's real version. Valkey reports a constant `redis_version`.
+    var version: String? { info["valkey_version"].map { "Valkey \($0)" } ?? info["redis_version"] }
 
     /// Whether it answers, and refuses the daemon's credentials.
     var refusesCredentials: Bool {
@@ -153,6 +160,10 @@ public struct DeploymentFacts: Sendable, Equatable {
   public var backlogMax: Int?
   /// How many waiting connections the settings ask for.
   public var backlogNeeded = 0
+  /// `limits.requestBytes`; 0 if unknown.
+  public var requestBytesMax = 0
+  /// `limits.outputBytesPerClient`; 0 if unknown.
+  public var replyBytesMax = 0
   /// Connections of processes that the daemon cannot see, such as those in containers.
   public var unseenClients = 0
   /// The sessions of the user who has the most, where they are very many.

@@ -65,6 +65,13 @@ extension Doctor {
   }
 
   private static let backlog: Check = { facts in
+    if facts.backlogMax == nil, facts.backlogNeeded > 0 {
+      return [
+        Finding(
+          .advice, "backlog-not-asked", "this host", "net.core.somaxconn could not be read",
+          "Check that it is at least listen.backlog, which is \(facts.backlogNeeded).")
+      ]
+    }
     guard let limit = facts.backlogMax, limit < facts.backlogNeeded else { return [] }
     return [
       Finding(

@@ -123,9 +123,9 @@ extension Doctor {
 
   private static let versions: Check = { facts in
     let all = (facts.reachableNodes + facts.reachableSentinels)
-      .compactMap { server in server.info["redis_version"].map { (server, $0) } }
+      .compactMap { server in server.version.map { (server, $0) } }
     var findings = all.compactMap { server, version -> Finding? in
-      let parts = version.split(separator: ".").compactMap { Int($0) }
+      let parts = (server.info["redis_version"] ?? "").split(separator: ".").compactMap { Int($0) }
       guard parts.count > 1, (parts[0], parts[1]) < (6, 2) else { return nil }
       return Finding(
         .critical, "version-old", server.address, "version \(version)",
@@ -296,7 +296,7 @@ extension Doctor {
 
   private static let mode: Check = { facts in
     facts.reachableNodes.compactMap { node in
-      guard node.info["redis_mode"] == "cluster" else { return nil }
+      guard node.mode == "cluster" else { return nil }
       return Finding(
         .critical, "cluster-mode", node.address, "it runs in cluster mode",
         "Sentinel does not manage clusters, and this daemon does not follow MOVED. cluster-enabled no."

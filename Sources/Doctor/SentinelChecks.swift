@@ -116,7 +116,7 @@ extension Doctor {
   /// A sentinel that answers with an error does not help either.
   private static let sentinelAnswers: Check = { facts in
     facts.reachableSentinels.compactMap { sentinel in
-      if let mode = sentinel.info["redis_mode"], mode != "sentinel" {
+      if let mode = sentinel.mode, mode != "sentinel" {
         return Finding(
           .critical, "not-a-sentinel", sentinel.address, "that is a Redis, not a Sentinel",
           "Sentinels listen on port 26379 unless told otherwise. Mend sentinel.addresses.")
@@ -146,7 +146,9 @@ extension Doctor {
       )
     }
     let byMaster = Dictionary(grouping: named) { $0.0 }.mapValues { $0.map(\.1).sorted() }
-    guard byMaster.count > 1 else { return [] }
+    // One sentinel may announce a host name and another the IP address of the same process.
+    let runIDs = Set(facts.reachableSentinels.map { $0.settings["runid"] ?? "" })
+    guard byMaster.count > 1, runIDs.count > 1 || runIDs.contains("") else { return [] }
     let text = byMaster.sorted { $0.key < $1.key }
       .map { "\($0.key) by \($0.value.joined(separator: " and "))" }.joined(separator: ", ")
     return [

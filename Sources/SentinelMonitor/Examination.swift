@@ -39,6 +39,8 @@ extension DeploymentFacts.Server {
         }
         absent.append(need.name)
       } else if reply.text != "OK", index < needs.count {
+        // Redis checks the command first, and the user need not have access to the trial's key.
+        if reply.text?.hasSuffix("'\(SentinelMonitor.trialKey)' key") == true { continue }
         missing.append(need.name)
       }
     }
@@ -60,7 +62,8 @@ extension SentinelMonitor {
   private static let parameters = [
     "maxmemory", "maxmemory-policy", "save", "appendonly", "min-replicas-to-write",
     "repl-backlog-size", "replica-priority", "replica-read-only", "timeout",
-    "client-output-buffer-limit", "port", "tls-auth-clients",
+    "client-output-buffer-limit", "port", "tls-auth-clients", "proto-max-bulk-len",
+    "client-query-buffer-limit",
   ]
   private static let askMilliseconds: Int64 = 3000
   private static let subscribingMilliseconds: Int64 = 5000
@@ -68,7 +71,8 @@ extension SentinelMonitor {
   private static let loginsMax = 4
   /// What Holdfast sends for its own ends: if one of them is not allowed, something that is
   /// promised does not work.
-  static let needs: [(name: String, command: [String])] = [
+  static let needs = connectionNeeds + sessionNeeds
+  private static let connectionNeeds: [(name: String, command: [String])] = [
     ("INFO", ["INFO", "server"]), ("PING", ["PING"]), ("ROLE", ["ROLE"]),
     ("SELECT", ["SELECT", "1"]),
     ("CLIENT KILL", ["CLIENT", "KILL", "ID", "1"]), ("CLIENT UNBLOCK", ["CLIENT", "UNBLOCK", "1"]),
@@ -107,21 +111,23 @@ extension SentinelMonitor {
     }
     let sentinels = await inOrder(ownSentinels) { await self.ask(sentinel: $0.address) }
     var facts = DeploymentFacts()
-    facts.nodes = await askedNodes
+    facts.nodes = DeploymentFacts.Server.distinct(await askedNodes.map { ($0.info["run_id"], $0) })
     facts.strangerSentinels = status.sentinels.filter(\.isStranger).map { .init($0.address) }
     // Right after the start subscriptions are still being made.
     let isSettled =
       status.masterSinceMilliseconds.map {
         Self.nowMilliseconds - $0 > Self.subscribingMilliseconds
       } ?? false
+    var counted: [(id: String?, server: DeploymentFacts.Server)] = []
     for (sentinel, var server) in zip(ownSentinels, sentinels) {
       if isSettled { server.isHeard = sentinel.isHeard }
       if sentinel.isForgotten, server.failure != nil {
         facts.forgottenSentinels.append(server)
       } else {
-        facts.sentinels.append(server)
+        counted.append((sentinel.id, server))
       }
     }
+    facts.sentinels = DeploymentFacts.Server.distinct(counted)
     return facts
   }
 
@@ -237,8 +243,14 @@ extension SentinelMonitor {
         for (key, value) in reply.dictionary ?? [:] { report.settings[key] = value.text }
         if case .error(let text) = reply { report.settingsRefusal = text }
       }
+      report.completeSettingsFromInfo()
       report.isOpen = await isOpen(address)
       report.readPermissions(Array(replies.suffix(trials.count)))
+      if report.permissionsNotAsked != nil {
+        let dialer = Dialer(node: address, .operators, configuration, group)
+        let answer = try? await ask(dialer, Self.neededCommands.map { ["COMMAND", "INFO", $0] })
+        report.readCommands(answer?.replies ?? [])
+      }
     } catch {
       report.failure = error.failure.reason
       report.readCertificate(

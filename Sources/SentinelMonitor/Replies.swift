@@ -161,7 +161,7 @@ extension NodeIdentity {
     }
     // A sentinel's `INFO replication` is empty.
     let said = replies[1]
-    let mode = replies[0].infoField("redis_mode")
+    let mode = replies[0].infoField("server_mode") ?? replies[0].infoField("redis_mode")
     guard let role = said.infoField("role") ?? (mode == "sentinel" ? mode : nil) else {
       throw ConnectionError(failure: .malformed("INFO replication without a role"))
     }

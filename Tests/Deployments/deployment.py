@@ -52,6 +52,7 @@ class Server:
                       if line and not line.startswith("#")]
         self.host, self.port = host, port
         self.listens = "port"  # or tls-port
+        self.aliases = []  # other IP addresses that it listens on
         self.process = None
         self.set(*OPERATOR)
 
@@ -91,6 +92,17 @@ class Deployment(topology.Topology):
         for sentinel in self.sentinels:
             sentinel.set("sentinel down-after-milliseconds", f"{NAME} 2900")
 
+    @classmethod
+    def as_in_examples(cls):
+        """With the examples' own timers, and the permission that `holdfast drill` needs."""
+        lab = cls()
+        lab.nodes = [Server("redis.conf.example", host, 6379) for host in HOSTS]
+        lab.sentinels = [Server("sentinel.conf.example", host, 26379) for host in HOSTS]
+        for sentinel in lab.sentinels:
+            sentinel.lines = [f"{line} +sentinel|failover" if line.startswith("user holdfast ") else line
+                              for line in sentinel.lines]
+        return lab
+
     @property
     def master(self):
         return self.nodes[0]
@@ -122,7 +134,9 @@ class Deployment(topology.Topology):
         self.settings.setdefault("sentinel.addresses", ",".join(sentinel.address for sentinel in self.sentinels))
         program = topology.holdfastd_program()
         settings = [word for key, value in self.settings.items() for word in ("--set", f"{key}={value}")]
-        self.run("holdfastd", program, [program, "--listen", self.socket, *settings])
+        # The daemon would reject HOLDFAST_REDIS_SERVER as an unknown setting.
+        environment = {name: value for name, value in os.environ.items() if name != "HOLDFAST_REDIS_SERVER"}
+        self.run("holdfastd", program, [program, "--listen", self.socket, *settings], env=environment)
         topology.wait_until("a socket of holdfastd", lambda: os.path.exists(self.socket))
 
     def _introduce(self, sentinel):
@@ -145,7 +159,7 @@ class Deployment(topology.Topology):
     def _serve_redis(self, server, name, *options):
         os.mkdir(self.folder_of(server))
         server.set("dir", self.folder_of(server))
-        server.set("bind", server.host)
+        server.set("bind", " ".join([server.host, *server.aliases]))
         server.set("port", 0)
         server.set(server.listens, server.port)
         path = self.secret(f"{name}-{server.address}.conf", "\n".join([*server.lines, ""]))

@@ -27,6 +27,8 @@ extension DeploymentFacts {
     descriptorsNeeded = settings.gateway.proxy.clientsMax + Self.otherDescriptors
     memoryBytesMax = HostLimits.memoryBytesMax
     memoryBytesNeeded = settings.memoryBytesNeeded
+    requestBytesMax = settings.gateway.proxy.requestBytesMax
+    replyBytesMax = settings.gateway.proxy.outputBytesPerClientMax
     backlogMax = HostLimits.backlogMax
     backlogNeeded = settings.listen.backlog
     let (redis, sentinel, tcp) = (settings.redis.tls, settings.sentinel.tls, settings.tcp)
