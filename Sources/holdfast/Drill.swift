@@ -36,7 +36,10 @@ struct Drill: Command {
     if !yes { try PlannedFailover.confirm(master) }
     var load = DrillLoad(connection: try common.connect(timeoutSeconds: 60))
     try load.step()
-    let last = try failover.command { try load.step() }
+    let ended = try failover.command { try load.step() }
+    try load.runUntilWritesFlow()
+    // Waits are added to the report when they end, which can be after the failover has.
+    let last = try failover.last(after: Fields(ended).number("number") - 1)
     if format.json {
       put(RESPValue.fields([("requests", load.figures), ("failover", last)]).json() + "\n")
     } else {
@@ -50,6 +53,10 @@ struct Drill: Command {
 /// The load of a drill: one counter, written and read back as fast as the daemon answers.
 struct DrillLoad {
   static let key = "holdfast:drill"
+  /// A write and read that take longer than this have waited.
+  private static let stallMilliseconds: Int64 = 250
+  private static let settleMilliseconds: Int64 = 1_500
+  private static let recoveryMillisecondsMax: Int64 = 20_000
 
   let connection: DaemonConnection
   private var written: Int64 = 0
@@ -85,6 +92,19 @@ struct DrillLoad {
     }
     requests += 2
     longestMilliseconds = max(longestMilliseconds, HostClock.uptimeMilliseconds - start)
+  }
+
+  /// Continues until writes have succeeded for long enough that the daemon has published its
+  /// statistics. With `min-replicas-to-write`, a new master rejects writes until a replica joins.
+  mutating func runUntilWritesFlow() throws {
+    let deadline = HostClock.uptimeMilliseconds + Self.recoveryMillisecondsMax
+    var flowingSince = HostClock.uptimeMilliseconds
+    while HostClock.uptimeMilliseconds < min(deadline, flowingSince + Self.settleMilliseconds) {
+      let (start, errorCount) = (HostClock.uptimeMilliseconds, errors.count)
+      try step()
+      let end = HostClock.uptimeMilliseconds
+      if errors.count > errorCount || end - start > Self.stallMilliseconds { flowingSince = end }
+    }
   }
 
   private func send(_ words: [String]) throws -> RESPValue {

@@ -258,6 +258,9 @@ struct StatusScreen {
     text +=
       "again, \(counters.text("uncertain")) uncertain, \(counters.text("nomaster")) without a "
     text += "master, \(counters.text("overloaded")) overloaded, \(counters.text("denied")) denied, "
+    if counters.number("unreplicated") > 0 {
+      text += "\(counters.text("unreplicated")) unreplicated, "
+    }
     text += "\(counters.counted("refused-clients", "client")) refused by limits; "
     text += "longest wait \(duration(milliseconds: counters.number("longest-wait-ms")))\n"
     text += "Locks:   \(locks.text("granted")) granted (\(locks.text("handed-over")) handed over), "

@@ -8,7 +8,8 @@ struct Top: Command {
     abstract: "Live: requests by class and command, latencies, processes, waits.",
     discussion: """
       Latencies are from when a request is handed on to its reply, Redis included, of the last ten to \
-      twenty seconds, in microseconds. In a terminal it ends with q.
+      twenty seconds, in microseconds. Errors are totals since the daemon started; Holdfast's own, \
+      such as NOMASTER, get a row each. In a terminal it ends with q.
       """)
 
   let common = Common()
@@ -99,9 +100,18 @@ struct TopScreen {
         row.text("p50-us"), row.text("p99-us"), row.text("p99.9-us"), row.text("max-us"),
       ]
     }
-    return drawing.table(
-      [["class", "per second", "errors", "p50 µs", "p99 µs", "p99.9 µs", "max µs"]] + rows,
-      indent: "")
+    let header = ["class", "per second", "errors", "p50 µs", "p99 µs", "p99.9 µs", "max µs"]
+    return drawing.table([header] + rows + ownErrors(now, former, seconds), indent: "")
+  }
+
+  /// One row for each error code that Holdfast has answered itself.
+  private func ownErrors(_ now: Fields, _ former: Fields, _ seconds: Double) -> [[String]] {
+    let (counts, before) = (Fields(now["own-errors"]), Fields(former["own-errors"]))
+    let codes = ["nomaster", "uncertain", "overloaded", "unreplicated", "denied"]
+    return codes.filter { counts.number($0) > 0 }.map { code -> [String] in
+      let rate = Self.rate(counts.number(code) - before.number(code), seconds)
+      return [code.uppercased(), rate, counts.text(code), "-", "-", "-", "-"]
+    }
   }
 
   private func commands(_ now: Fields, _ former: Fields, _ seconds: Double) -> String {

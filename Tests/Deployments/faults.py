@@ -165,7 +165,61 @@ def narrow_user(deployment):
         node.lines = [line.replace(" +client|kill ", " ") for line in node.lines]
 
 
+def on_loopback_without_passwords(deployment):
+    """The example files on one machine, with their users still commented out."""
+    no_passwords(deployment)
+    for number, (node, sentinel) in enumerate(zip(deployment.nodes, deployment.sentinels, strict=True), 1):
+        node.host = sentinel.host = f"127.0.0.{number}"
+
+
+def rename(*commands):
+    def change(deployment):
+        for node in deployment.nodes:
+            node.lines += [f'rename-command {command} ""' for command in commands]
+    return change
+
+
+def eviction_without_config(deployment):
+    rename("CONFIG")(deployment)
+    everywhere(deployment.nodes, "maxmemory-policy", "allkeys-lru")
+
+
+def without_dryrun(deployment):
+    rename("DEL")(deployment)
+    for node in deployment.nodes:
+        node.lines = [line.replace(" +acl|dryrun", "") for line in node.lines]
+
+
+def sentinels_named_twice(deployment):
+    """Each sentinel is listed under a second address too, as behind a headless Kubernetes service."""
+    seeds = []
+    for number, sentinel in enumerate(deployment.sentinels, 1):
+        sentinel.aliases = [f"10.0.1.{number}"]
+        seeds += [sentinel.address, f"{sentinel.aliases[0]}:{sentinel.port}"]
+    deployment.settings["sentinel.addresses"] = ",".join(seeds)
+
+
+def own_errors_in_top(deployment, _doctor):
+    with resp.Connection(deployment.socket, timeout=30) as connection:
+        connection.pipeline([["MONITOR"]] * 3)  # Denied by default.
+        top = connection.call("HOLDFAST.TOP")
+    errors = dict(zip(top[::2], top[1::2], strict=True)).get(b"own-errors", [])
+    denied = dict(zip(errors[::2], errors[1::2], strict=True)).get(b"denied")
+    return "" if denied == 3 else f"top counts {denied} denied commands instead of 3"
+
+
 FAULTS = (
+    Fault("denied commands, which top must count", (), "3 of 3 sentinels", harm=own_errors_in_top),
+    Fault("the examples on loopback, without passwords", (), "3 of 3 sentinels", on_loopback_without_passwords),
+    Fault("sentinels with two addresses each", (), "3 of 3 sentinels", sentinels_named_twice),
+    Fault("PEXPIRE renamed", ("command-missing",), "it has no PEXPIRE", rename("PEXPIRE")),
+    Fault("DEL renamed, and no ACL DRYRUN", ("command-missing",), "it has no DEL", without_dryrun),
+    Fault("eviction, and CONFIG renamed", ("eviction", "failover-command-missing"), "allkeys-lru",
+          eviction_without_config),
+    Fault("a low proto-max-bulk-len", ("request-limit",), "Lower limits.requestBytes",
+          lambda d: everywhere(d.nodes, "proto-max-bulk-len", "1mb")),
+    Fault("a low output limit for normal clients", ("reply-limit",), "normal 0 0 0",
+          lambda d: everywhere(d.nodes, "client-output-buffer-limit normal", "1mb 0 0")),
     Fault("no password, open to the network", ("no-password",), "Set requirepass", no_passwords),
     Fault("no password, and protected mode", ("not-serving", "protected-mode"), "Set a password there", protected),
     Fault("a default user without a password", ("default-user-open",), "ACL SETUSER default off",

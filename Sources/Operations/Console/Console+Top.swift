@@ -19,8 +19,19 @@ extension Console {
         ("clients", .count(counts.clients)),
         ("waiting", .count(counts.waiting)), ("in-flight", .count(counts.inFlight)),
         ("classes", .array(TrafficClass.allCases.map { Self.row($0, traffic) })),
+        ("own-errors", Self.ownErrors(counts)),
         ("commands", Self.commands(traffic)), ("processes", await clients()),
       ])
+  }
+
+  /// Errors that Holdfast answered itself. The classes count only Redis' replies.
+  private static func ownErrors(_ counts: ShardStatistics) -> RESPValue {
+    let errors: [(String, UInt64)] = [
+      ("nomaster", counts.noMaster), ("uncertain", counts.uncertain),
+      ("overloaded", counts.overloaded), ("unreplicated", counts.unreplicated),
+      ("denied", counts.denied + counts.refusedCommands),
+    ]
+    return .fields(errors.map { ($0.0, .integer(Int64(clamping: $0.1))) })
   }
 
   private static func row(_ kind: TrafficClass, _ traffic: Traffic) -> RESPValue {
@@ -39,8 +50,9 @@ extension Console {
   private static func commands(_ traffic: Traffic) -> RESPValue {
     let names = CommandTable.standard.specs.map(\.name) + ["(unknown)"]
     let used = zip(names, traffic.commands).filter { $0.1 > 0 }.sorted { $0.1 > $1.1 }
+    // All of them: a command missing from one answer would get a wrong rate from the next.
     return .array(
-      used.prefix(50).map { name, count in
+      used.map { name, count in
         .fields([
           ("command", .text(String(name.map { $0 == "|" ? " " : $0 }))),
           ("count", .integer(Int64(clamping: count))),

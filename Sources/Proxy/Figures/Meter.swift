@@ -151,8 +151,17 @@ struct Meter {
     counts.waits.add(milliseconds, reason)
     counts.longestWaitMilliseconds = max(counts.longestWaitMilliseconds, milliseconds)
     // The first client of a database waits for its link at any time.
-    if let endedMilliseconds, nowMicroseconds / 1000 - milliseconds > endedMilliseconds { return }
+    guard isPartOfFailover(waitSince: nowMicroseconds / 1000 - milliseconds) else { return }
     failover.addWait(milliseconds)
+  }
+
+  /// A failover also causes the waits of writes that the new master rejects from the start, as it
+  /// does with `NOREPLICAS` until a replica has joined it.
+  private func isPartOfFailover(waitSince start: Int64) -> Bool {
+    guard let endedMilliseconds, start > endedMilliseconds else { return true }
+    guard let trouble = counts.trouble else { return false }
+    return start <= trouble.lastMilliseconds
+      && trouble.sinceMilliseconds - endedMilliseconds <= MasterTrouble.pauseMilliseconds
   }
 
   /// Adds the writes that a given-up generation had acknowledged.
