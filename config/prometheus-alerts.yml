@@ -15,7 +15,10 @@ groups:
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastnomaster"
 
       - alert: HoldfastFailover
-        expr: increase(holdfast_failovers_total[10m]) > 0
+        # The second line covers a failover before the first scrape of a new process.
+        expr: >-
+          increase(holdfast_failovers_total[10m]) > 0
+          or holdfast_failovers_total > 0 and time() - process_start_time_seconds < 600
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the master has changed, or was restarted"
@@ -41,7 +44,10 @@ groups:
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfasthostsdisagree"
 
       - alert: HoldfastFlapping
-        expr: increase(holdfast_failovers_total[15m]) > 2
+        # increase() extrapolates two failovers to more than 2. The second line counts across restarts of the daemon.
+        expr: >-
+          holdfast_failovers_total - min_over_time(holdfast_failovers_total[15m]) > 2
+          or changes(holdfast_failovers_total[15m]) - resets(holdfast_failovers_total[15m]) > 2
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the master changes again and again"
@@ -49,7 +55,10 @@ groups:
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastflapping"
 
       - alert: HoldfastUnavailable
-        expr: increase(holdfast_unavailable_seconds_total[10m]) > 5
+        # increase() is needed only across a restart of the daemon; on a new series it can double the value.
+        expr: >-
+          holdfast_unavailable_seconds_total - min_over_time(holdfast_unavailable_seconds_total[10m]) > 5
+          or increase(holdfast_unavailable_seconds_total[10m]) > 5 and resets(holdfast_unavailable_seconds_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ printf \"%.0f\" $value }} seconds without a master in the last ten minutes"
@@ -93,7 +102,9 @@ groups:
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastrequestswait"
 
       - alert: HoldfastRequestsFail
-        expr: rate(holdfast_nomaster_total[5m]) + rate(holdfast_overloaded_total[5m]) + rate(holdfast_uncertain_total[5m]) > 0
+        expr: >-
+          rate(holdfast_nomaster_total[5m]) + rate(holdfast_overloaded_total[5m]) + rate(holdfast_uncertain_total[5m]) > 0
+          or rate(holdfast_unreplicated_total[5m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: requests end without a sure outcome"
@@ -101,7 +112,11 @@ groups:
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastrequestsfail"
 
       - alert: HoldfastPossiblyLostWrites
-        expr: increase(holdfast_possibly_lost_writes_total[1h]) > 0 or increase(holdfast_failovers_lossy_total[1h]) > 0
+        # The last two lines cover a loss before the first scrape of a new process.
+        expr: >-
+          increase(holdfast_possibly_lost_writes_total[1h]) > 0 or increase(holdfast_failovers_lossy_total[1h]) > 0
+          or (holdfast_possibly_lost_writes_total > 0 or holdfast_failovers_lossy_total > 0)
+          and time() - process_start_time_seconds < 3600
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: acknowledged writes may be lost"
@@ -109,7 +124,8 @@ groups:
           runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastpossiblylostwrites"
 
       - alert: HoldfastRedisRefuses
-        expr: holdfast_master_refuses > 0
+        # With min-replicas-to-write, every new master briefly answers NOREPLICAS, and the gauge stays 1 for a minute.
+        expr: holdfast_master_refuses > 0 unless changes(holdfast_failovers_total[2m]) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
