@@ -1,10 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 # An app with Holdfast beside it. The app finds its Redis at /run/holdfast/holdfast.sock.
 services:
+  # Owns the PID namespace that Holdfast and the app share. All processes in a namespace die with its first one, so
+  # neither of them may own it.
+  pause:
+    image: debian:bookworm-slim
+    command: [sleep, infinity]
+    init: true
+    network_mode: none
+    restart: always
   holdfast:
     build: {context: ../.., dockerfile: systemd/container/Dockerfile}
-    # The app shares this container's processes, so the first of these must collect what the app leaves behind.
-    init: true
+    pid: "service:pause"
+    depends_on: [pause]
     environment:
       HOLDFAST_SENTINEL_ADDRESSES: sentinel-1:26379,sentinel-2:26379,sentinel-3:26379
       HOLDFAST_SENTINEL_MASTER: mymaster
@@ -18,9 +26,11 @@ services:
     image: your-app
     # So that the app may connect, and that the end of one of its processes frees that one's locks.
     group_add: ["2001"]
-    pid: "service:holdfast"
+    pid: "service:pause"
     volumes: ["socket:/run/holdfast"]
-    depends_on: [holdfast]
+    # The image's health check passes once the socket is served.
+    depends_on: {holdfast: {condition: service_healthy}}
+    restart: always
 volumes:
   socket:
   state:
