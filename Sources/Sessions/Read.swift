@@ -345,7 +345,7 @@ struct SessionRead: Procedure {
     } catch .tooBig {
       return .error(
         "\(ErrorWord.tooBig) the session's data are larger than the \(context.configuration.dataBytesMax) bytes "
-          + "that are allowed")
+          + "that are allowed (sessions.dataBytes)")
     } catch .keyMissing {
       if context.configuration.encryptionKeys.isUnescaped(stored) {
         return reply(.bulk(stored.bytes))

@@ -83,7 +83,7 @@ public final class SessionContext: Sendable {
     data.count <= configuration.dataBytesMax
       ? nil
       : Refusal(
-        "\(ErrorWord.tooBig) the data have \(data.count) bytes; at most \(configuration.dataBytesMax) are kept"
+        "\(ErrorWord.tooBig) the data have \(data.count) bytes; at most \(configuration.dataBytesMax) are kept (sessions.dataBytes)"
       )
   }
 

@@ -226,7 +226,8 @@ private func words(_ replies: [String]) -> [String] {
     let client = rig.connect()
     #expect(
       rig.send(client, "SET a 1", "SET b 12345678901") == [
-        "+OK", "-ERR Protocol error: invalid bulk length",
+        "+OK",
+        "-ERR Protocol error: invalid bulk length; the request exceeds limits.requestBytes (10 bytes)",
       ])
     #expect(client.isClosed)
   }

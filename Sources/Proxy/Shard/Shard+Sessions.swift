@@ -59,6 +59,10 @@ extension Shard {
     {
     case .operation(let parsed): operation = parsed
     case .refused(let answer):
+      if case .error(let text) = answer, text.hasPrefix(ErrorWord.tooBig.rawValue) {
+        let limit = "sessions.dataBytes"
+        note(.clientRefused(limit: limit, pid: client.peer?.pid ?? 0), about: limit)
+      }
       let version = client.version
       reply(client) { answer.write(into: &$0, version) }
       return .done

@@ -88,7 +88,12 @@ extension Shard {
         }
         offset += request.byteCount
       } catch {
-        reply(client) { $0.writeError("ERR \(error.message)") }
+        let limit = RequestLimit(
+          error, in: bytes, from: offset, limits: configuration.requestLimits,
+          isUnauthenticated: client.isLocked)
+        if let limit { noteClientRefused(client, limit.name) }
+        let cause = limit.map { "; the request exceeds \($0.name) (\($0.amount))" } ?? ""
+        reply(client) { $0.writeError("ERR \(error.message)\(cause)") }
         finish(client)
         return bytes.count
       }
@@ -338,6 +343,8 @@ extension Shard {
       .max { $0.heldInputBytes < $1.heldInputBytes }
     guard let largest else { return }
     meter.overloaded()
+    let limit = "limits.inFlightBytesTotal"
+    note(.clientRefused(limit: limit, pid: largest.peer?.pid ?? 0), about: limit)
     refuseInput(largest, ErrorReply.unfinishedTooLarge)
   }
 

@@ -31,7 +31,7 @@ enum KeyScript {
       local size = call('STRLEN', key)
       if size > tonumber(ARGV[2]) then
         return redis.error_reply('TOOBIG the key has ' .. size .. ' bytes; at most ' .. ARGV[2]
-          .. ' are kept')
+          .. ' are kept (sessions.dataBytes)')
       end
       local value = call('GET', key)
       return value and {'OK', value, call('PTTL', key)} or {'NONE'}
