@@ -11,8 +11,10 @@
 #   Secrets:             in files of their own, named by passwordFile, or as credentials of the service manager
 #                        (/etc/credstore/redis-password, sentinel-password, tls-ca, tls-cert, tls-key), which are
 #                        used where the key is left out. Never in this file, in a variable or on a command line.
-#   Times:               in the unit that stands in brackets, or with ms, s, min, h or d, as in 15s
+#   Times:               in the unit that stands in brackets, or with ms, s, m, h or d, as in 15s, 1.5s or 1h30m
 #   Sizes:               bytes, or a number with KiB, MiB or GiB
+#   Addresses:           host, host:port or a URL without a password: redis://, rediss://, redis+sentinel://a,b/NAME
+#   Quotes:              needed for an IPv6 address, "[::1]:6379", and for a value that ends with a colon, "shop:"
 
 # The socket that apps connect to.
 listen:
@@ -54,7 +56,7 @@ tcp:
 
 # Redis Sentinel, which names the master.
 sentinel:
-  # [list of host:port or [v6]:port; no default] All sentinels, or at least two: others are discovered, those given
+  # [list of host:port or "[v6]:port"; no default] All sentinels, or at least two: others are discovered, those given
   # here are never forgotten.
   #addresses: [10.0.0.1:26379, 10.0.0.2:26379, 10.0.0.3:26379]
 
@@ -92,7 +94,7 @@ sentinel:
 
 # Redis itself.
 redis:
-  # [host:port or [v6]:port; no default] One Redis without Sentinel: a single server, a managed service or a Kubernetes
+  # [host:port or "[v6]:port"; no default] One Redis without Sentinel: a single server, a managed service or a Kubernetes
   # service. Holdfast follows the address when it moves (guide/managed.md). Excludes sentinel.addresses.
   #address: 127.0.0.1:6379
 

@@ -54,7 +54,7 @@ public struct AccessRule: Sendable, Equatable {
     case "uid": users = values
     case "gid": groups = values
     case "allow":
-      kinds = values.compactMap { AccessPolicy.Kind(rawValue: $0) }
+      kinds = values.compactMap { AccessPolicy.Kind(rawValue: $0.lowercased()) }
       return kinds.count == values.count
     case "commands": commands = values.map { $0.uppercased() }
     case "keys": keys = values

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Wording
 
 extension Reader {
   private static let fileBytesMax = 1 << 20
@@ -6,9 +7,16 @@ extension Reader {
   /// Reads the whole file, even after an error.
   mutating func read(file path: String) {
     do throws(Files.Failure) {
-      let bytes = try Files.read(path, bytesMax: Self.fileBytesMax).bytes
-      guard let text = String(validating: bytes, as: UTF8.self) else {
-        throw Files.Failure("Is not UTF-8")
+      let bytes = FileText.utf8(try Files.read(path, bytesMax: Self.fileBytesMax).bytes)
+      guard !bytes.contains(0), let text = String(validating: bytes, as: UTF8.self) else {
+        let index = FileText.lines(bytes).firstIndex {
+          $0.contains(0) || String(validating: $0, as: UTF8.self) == nil
+        }
+        problems.append(
+          .init(
+            "\(path):\((index ?? 0) + 1): this line is not UTF-8 text (it may be Latin-1 or "
+              + "Windows-1252); save the file as UTF-8"))
+        return
       }
       read(yaml: text, path: path)
     } catch {
@@ -17,12 +25,19 @@ extension Reader {
   }
 
   mutating func read(yaml: String, path: String) {
+    if let entries = Listing.entries(yaml) {
+      for entry in entries where !hasTooManyProblems {
+        apply(entry.value, to: entry.key, from: .file(path: path, line: entry.line))
+      }
+      return
+    }
     do throws(YAMLError) {
       guard let root = try YAMLReader.read(yaml) else { return }
       if case .mapping(let pairs) = root.content {
         walk(pairs, section: "", file: path)
       } else if !root.isNothing {
-        problems.append(.init("\(path):\(root.line): give sections such as `sentinel:`"))
+        let advice = root.text.flatMap(YAMLMistakes.explain) ?? "give sections such as `sentinel:`"
+        problems.append(.init("\(path):\(root.line): \(advice)"))
       }
     } catch {
       problems.append(.init("\(path):\(error.line): not YAML: \(error.problem)"))
@@ -33,7 +48,7 @@ extension Reader {
     _ pairs: [(key: YAMLNode, value: YAMLNode)], section: String, file: String
   ) {
     var lines: [String: Int] = [:]
-    for (name, value) in pairs {
+    for (name, value) in pairs where !hasTooManyProblems {
       let source = Source.file(path: file, line: name.line)
       guard let word = name.text else {
         problems.append(.init("\(source): a key must be a word"))
@@ -56,11 +71,17 @@ extension Reader {
       } else if KeyTable.sections.contains(path), !isDotted {
         if case .mapping(let inner) = value.content {
           walk(inner, section: path == KeyTable.advanced ? "" : path, file: file)
+        } else if let mistake = value.text.flatMap(YAMLMistakes.explain) {
+          complain(at: .file(path: file, line: value.line), path, mistake)
         } else if !value.isNothing {
           complain(at: source, path, "is a section: its keys stand indented below it")
         }
       } else {
-        let hint = isDotted ? "; sections are nested, not dotted" : Self.hint(for: path)
+        let isMistyped =
+          word.contains(":") || word.unicodeScalars.contains(where: FileText.isInvisible)
+        let mistake = isMistyped ? YAMLMistakes.explain(word).map { "; \($0)" } : nil
+        let hint =
+          mistake ?? (isDotted ? "; sections are nested, not dotted" : Self.hint(for: path))
         problems.append(.init("\(source): unknown key \(Self.name(path))\(hint)", key: path))
       }
     }
@@ -68,11 +89,13 @@ extension Reader {
 
   private mutating func read(_ value: YAMLNode, of key: Key, at source: Source, file: String) {
     switch value.content {
-    case .scalar(let text, _):
+    case .scalar(let text, let isPlain):
+      if isPlain, unset(key, ifMeantBy: text) { return }
       if value.isNothing {
         complain(at: source, key.path, "has no value; give \(key.allowed), or leave it out")
       } else {
-        apply(Assignment(path: key.path, texts: Self.texts(of: text, key), source: source))
+        let texts = Spelling.texts(of: text, key, isFromYAML: true)
+        apply(Assignment(path: key.path, texts: texts, source: source))
       }
     case .sequence(let elements):
       let texts = elements.filter { !$0.isNothing }.compactMap(\.text)
@@ -82,18 +105,30 @@ extension Reader {
         let isColon = elements.contains {
           if case .mapping(let pairs) = $0.content { pairs.count == 1 } else { false }
         }
-        let hint = key.isList && isColon ? "; a text with a colon wants quotes" : ""
+        let isIPv6 = texts.contains { $0.contains("::") }
+        let hint = key.isList && isColon || isIPv6 ? "; a text with a colon wants quotes" : ""
         return complain(at: source, key.path, "\(what) is not allowed; give \(key.allowed)\(hint)")
       }
-      apply(
-        Assignment(path: key.path, texts: texts, source: source, lines: elements.map(\.line)))
+      var (parts, lines): ([String], [Int]) = ([], [])
+      // No list is this long, and the first excess element is enough to report that.
+      for element in elements.prefix(256) {
+        guard case .scalar(let text, let isPlain) = element.content else { continue }
+        let split = isPlain ? Spelling.split(text, key) : [text]
+        parts += split
+        lines += split.map { _ in element.line }
+      }
+      apply(Assignment(path: key.path, texts: parts, source: source, lines: lines))
     case .mapping:
       complain(at: source, key.path, "keys below it are not allowed; give \(key.allowed)")
     }
   }
 
   /// A key as an error may show it.
-  private static func name(_ path: String) -> String {
+  static func name(_ path: String) -> String {
+    // What follows a mistyped separator is a value, and may be a secret.
+    if let end = path.firstIndex(where: { ":= ".contains($0) }) {
+      return name(String(path[..<end])) + "…"
+    }
     let isPlain = path.utf8.count <= 80 && path.utf8.allSatisfy { 0x20 < $0 && $0 < 0x7f }
     return isPlain && !path.contains("@") ? path : shown(path)
   }

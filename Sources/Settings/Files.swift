@@ -30,7 +30,7 @@ package enum Files {
 
   /// Why a file cannot be read, in words.
   package struct Failure: Error {
-    let reason: String
+    package let reason: String
 
     init(_ reason: String) { self.reason = reason }
 

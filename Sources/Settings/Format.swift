@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Wording
 
 /// How a kind of value is read and written, and how to say what it allows.
 struct Format<Value: Sendable>: Sendable {
@@ -49,7 +50,9 @@ struct Format<Value: Sendable>: Sendable {
   where Value == [Element] {
     Format(
       list: "a list of at most \(most), each \(element.allowed)",
-      text: { "[" + $0.compactMap(element.text).joined(separator: ", ") + "]" },
+      text: {
+        "[" + $0.compactMap(element.text).map(Spelling.element).joined(separator: ", ") + "]"
+      },
       parse: { texts in
         var values: [Element] = []
         for (index, text) in texts.enumerated() {
@@ -94,7 +97,10 @@ extension Format where Value: FixedWidthInteger {
 
   private static func time(_ range: ClosedRange<Value>, unit: Int) -> Format {
     let plain = integer(range)
-    return Format("\(plain.allowed), or a time such as 15s", text: plain.text) { text in
+    let allowed =
+      "a whole number of \(unit == 1 ? "milliseconds" : "seconds") from \(range.lowerBound) to "
+      + "\(range.upperBound), or such a time with ms, s, m, h or d, as in 15s"
+    return Format(allowed, text: plain.text) { text in
       Times.parse(text, unit: unit).flatMap { Value(exactly: $0) }.flatMap {
         range.contains($0) ? $0 : nil
       }
@@ -120,7 +126,7 @@ extension Format where Value == Int? {
       "all, or a whole number from \(range.lowerBound) to \(range.upperBound)",
       text: { $0.map { "\($0)" } ?? "all" },
       parse: { text in
-        if text == "all" { return .some(nil) }
+        if text.lowercased() == "all" { return .some(nil) }
         return Int(text).flatMap { range.contains($0) ? .some($0) : nil }
       })
   }
@@ -128,7 +134,13 @@ extension Format where Value == Int? {
 
 extension Format where Value == Bool {
   static var flag: Format {
-    Format("true or false", text: { "\($0)" }) { text in Bool(text) }
+    Format("true or false", text: { "\($0)" }) { text in
+      switch text.lowercased() {
+      case "true", "yes", "on", "1": return true
+      case "false", "no", "off", "0": return false
+      default: return nil
+      }
+    }
   }
 }
 
@@ -205,7 +217,9 @@ extension Format where Value: Equatable {
     let names = words.map(\.word)
     let allowed = names.dropLast().joined(separator: ", ") + " or " + (names.last ?? "")
     return Format(allowed, text: { value in words.first { $0.value == value }?.word }) { text in
-      words.first { $0.word == text }?.value
+      let lowered = text.lowercased()
+      let word = ["warn": "warning", "err": "error"][lowered] ?? lowered
+      return words.first { $0.word.lowercased() == word }?.value
     }
   }
 }
@@ -215,27 +229,12 @@ where Value: RawRepresentable & CaseIterable & Equatable, Value.RawValue == Stri
   static var choice: Format { one(of: Value.allCases.map { ($0.rawValue, $0) }) }
 }
 
-/// A number with what it is counted in behind it, such as `64 KiB`.
-private func amount(_ text: String, in units: [(suffix: String, size: Int)]) -> Int? {
-  guard let unit = units.first(where: { text.hasSuffix($0.suffix) }) else { return nil }
-  var digits = text.dropLast(unit.suffix.count)
-  while digits.last == " " { digits.removeLast() }
-  guard let count = Int(digits) else { return nil }
-  let (amount, overflows) = count.multipliedReportingOverflow(by: unit.size)
-  return overflows ? nil : amount
-}
-
 /// Times with units.
 enum Times {
-  // The longer suffix of two comes first: "ms" ends with "s".
-  private static let units = [
-    ("ms", 1), ("min", 60_000), ("s", 1000), ("h", 3_600_000), ("d", 86_400_000),
-  ]
-
   /// A time in units of `unit` milliseconds; `nil` where it is not a whole number of them.
   static func parse(_ text: String, unit: Int) -> Int? {
     Int(text)
-      ?? amount(text, in: units).flatMap { $0.isMultiple(of: unit) ? $0 / unit : nil }
+      ?? Quantity.milliseconds(text).flatMap { $0.isMultiple(of: unit) ? $0 / unit : nil }
   }
 }
 
@@ -250,7 +249,14 @@ enum Bytes {
     return "\(bytes)"
   }
 
-  static func parse(_ text: String) -> Int? { Int(text) ?? amount(text, in: units) }
+  static func parse(_ text: String) -> Int? {
+    // MB and M are rejected: they mean 1000² to some programs and 1024² to others.
+    let sizes = [
+      "b": 1, "ki": 1 << 10, "kib": 1 << 10, "mi": 1 << 20, "mib": 1 << 20, "gi": 1 << 30,
+      "gib": 1 << 30,
+    ]
+    return Int(text) ?? Quantity.sum(text.lowercased(), units: sizes)
+  }
 }
 
 extension Format where Value == AccessRule {

@@ -22,7 +22,7 @@ extension Settings {
     let lines = try load(file: file, environment: environment, flags: flags).lines
     let groups = [false, true].map { isAdvanced in
       lines.filter { $0.isAdvanced == isAdvanced }
-        .map { "\($0.key): \($0.value ?? "(none)")  # \($0.source)" }.joined(separator: "\n")
+        .map(Listing.text).joined(separator: "\n")
     }
     return groups.joined(separator: "\n# advanced\n")
   }
@@ -37,12 +37,20 @@ extension Settings {
     }
     reader.read(environment: environment)
     reader.read(flags: flags)
+    reader.applyImplied()
     if let directory = environment["CREDENTIALS_DIRECTORY"] {
       reader.read(credentials: directory)
     }
-    reader.validate()
-    guard reader.problems.isEmpty else { throw SettingsError(reader.problems) }
+    if !reader.hasTooManyProblems { reader.validate() }
     reader.settings.sources = reader.sources
+    guard reader.problems.isEmpty else {
+      var problems = Array(reader.problems.prefix(Reader.problemsMax))
+      if reader.hasTooManyProblems {
+        problems.append(.init("stopped after \(Reader.problemsMax) problems; fix these first"))
+      }
+      // An ignored variable may be the reason why a setting is missing.
+      throw SettingsError(problems + reader.settings.readerWarnings.map { .init($0) })
+    }
     return reader
   }
 }

@@ -6,6 +6,12 @@ struct Reader {
   var settings = Settings()
   var sources: [String: Source] = [:]
   var problems: [SettingsError.Problem] = []
+  /// The values that a URL stands for, by the key that has the URL.
+  var implied: [String: [Assignment]] = [:]
+
+  /// Reading stops after this many problems, because each suggestion is expensive.
+  static let problemsMax = 40
+  var hasTooManyProblems: Bool { problems.count >= Self.problemsMax }
 
   /// The texts that one source gives for a key.
   struct Assignment {
@@ -19,13 +25,32 @@ struct Reader {
   mutating func apply(_ assignment: Assignment) {
     guard let key = KeyTable.byPath[assignment.path] else { return }
     sources[key.path] = assignment.source
+    if applyURLs(assignment) { return }
     guard let index = key.assign(assignment.texts, &settings) else { return }
     var source = assignment.source
     if case .file(let path, _) = source, assignment.lines.indices.contains(index) {
       source = .file(path: path, line: assignment.lines[index])
     }
     let value = assignment.texts.indices.contains(index) ? assignment.texts[index] : ""
-    complain(at: source, key.path, "\(shown(value)) is not allowed; give \(key.allowed)")
+    // People paste a secret where its file's path belongs.
+    let isHidden = ["passwordFile", "keyFile", "KeyFiles"].contains { key.path.hasSuffix($0) }
+    let what = isHidden ? "the value (not shown, it may be a secret)" : shown(value)
+    complain(at: source, key.path, "\(what) is not allowed; give \(key.allowed)")
+  }
+
+  /// Applies a value from a variable, a flag or a listing.
+  mutating func apply(_ value: String, to key: Key, from source: Source) {
+    if unset(key, ifMeantBy: value) { return }
+    apply(Assignment(path: key.path, texts: Spelling.texts(of: value, key), source: source))
+  }
+
+  /// Removes a key's value if the text is `(none)` and the key has no default.
+  mutating func unset(_ key: Key, ifMeantBy text: String) -> Bool {
+    guard text == Spelling.unset, key.text(Settings()) == nil else { return false }
+    key.copy(Settings(), &settings)
+    sources[key.path] = nil
+    implied[key.path] = nil
+    return true
   }
 
   mutating func complain(at source: Source, _ path: String, _ text: String) {
@@ -37,17 +62,19 @@ struct Reader {
   mutating func read(environment: [String: String]) {
     for key in KeyTable.all {
       guard let value = environment[key.variable] else { continue }
-      let source = Source.environment(variable: key.variable)
-      apply(Assignment(path: key.path, texts: Self.texts(of: value, key), source: source))
+      apply(value, to: key, from: .environment(variable: key.variable))
     }
     // Other programs may have variables that begin with `HOLDFAST_`, but not with one of our
     // sections.
     let prefixes = KeyTable.sections.map { KeyTable.variable(of: $0) + "_" }
     let known = Set(KeyTable.all.map(\.variable))
     for variable in environment.keys.sorted() where !known.contains(variable) {
-      guard prefixes.contains(where: variable.hasPrefix),
-        !Self.isOfKubernetes(variable, environment[variable] ?? "")
+      guard !hasTooManyProblems, !Self.isOfKubernetes(variable, environment[variable] ?? "")
       else { continue }
+      guard prefixes.contains(where: variable.hasPrefix) else {
+        warn(ifMisspelled: variable)
+        continue
+      }
       let prefix = KeyTable.variable(of: "\(KeyTable.advanced).")
       let name =
         variable.hasPrefix(prefix)
@@ -66,26 +93,19 @@ struct Reader {
   }
 
   mutating func read(flags: [(key: String, value: String)]) {
-    for (path, value) in flags {
+    for (name, value) in flags where !hasTooManyProblems {
+      let path = FileText.trimmed(name)
       guard let key = KeyTable.byPath[path] else {
-        let source = Source.flag(name: path)
+        let source = Source.flag(name: Self.name(path))
         problems.append(.init("\(source): unknown key\(Self.hint(for: path))", key: path))
         continue
       }
       let source = Source.flag(name: key.flag)
-      apply(Assignment(path: path, texts: Self.texts(of: value, key), source: source))
-    }
-  }
-
-  /// The texts of a value. A list that is given as one text is split at its commas.
-  static func texts(of value: String, _ key: Key) -> [String] {
-    guard key.isList else { return [value] }
-    if value.allSatisfy({ $0 == " " }) { return [] }
-    return value.split(separator: ",", omittingEmptySubsequences: false).map { part in
-      var part = part
-      while part.first == " " { part.removeFirst() }
-      while part.last == " " { part.removeLast() }
-      return String(part)
+      if key.isList, sources[path] == source {
+        settings.readerWarnings.append(
+          "\(path): only the last \(source) counts; give one list, separated by commas")
+      }
+      apply(value, to: key, from: source)
     }
   }
 

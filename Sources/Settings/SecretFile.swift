@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Synchronization
+import Wording
 
 /// A file that holds one secret, read anew when it changed.
 public final class SecretFile: Sendable {
@@ -20,9 +21,9 @@ public final class SecretFile: Sendable {
     self.path = path
   }
 
-  /// The content without one trailing newline.
+  /// The content without a byte order mark and one trailing newline.
   ///
-  /// Throws a ``SecretFileError`` when it cannot be read, is empty, over 64 KiB or not UTF-8.
+  /// Throws a ``SecretFileError`` when it cannot be read, is empty, over 64 KiB or not Unicode.
   public func read() throws(SecretFileError) -> String {
     do throws(Files.Failure) {
       return try cached.withLock { cached throws(Files.Failure) in
@@ -39,11 +40,7 @@ public final class SecretFile: Sendable {
   }
 
   private static func secret(of bytes: [UInt8]) throws(Files.Failure) -> String {
-    guard let text = String(validating: bytes, as: UTF8.self) else {
-      throw Files.Failure("Is not UTF-8")
-    }
-    let lineEnd = text.last?.isNewline == true ? 1 : 0
-    let secret = String(text.dropLast(lineEnd))
+    guard let secret = FileText.secret(bytes) else { throw Files.Failure("Is not UTF-8") }
     guard !secret.isEmpty else { throw Files.Failure("Is empty") }
     return secret
   }

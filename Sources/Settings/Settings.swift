@@ -54,6 +54,8 @@ public struct Settings: Sendable {
 
   /// Where values come from, by key; the others are defaults.
   var sources: [String: Source] = [:]
+  /// Warnings about input that was ignored.
+  var readerWarnings: [String] = []
 
   /// All defaults; names no master yet.
   public init() {}

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Wording
 
 /// Everything that is wrong with the settings at once.
 public struct SettingsError: Error, Sendable, Equatable, CustomStringConvertible {
@@ -34,6 +35,16 @@ enum Source: Sendable, Equatable, CustomStringConvertible {
   case flag(name: String)
   case credential(name: String)
 
+  /// A source with a higher precedence overrides one with a lower precedence.
+  var precedence: Int {
+    switch self {
+    case .unset, .credential: 0
+    case .file: 1
+    case .environment: 2
+    case .flag: 3
+    }
+  }
+
   var description: String {
     switch self {
     case .unset: "default"
@@ -48,8 +59,13 @@ enum Source: Sendable, Equatable, CustomStringConvertible {
 /// A value as an error may show it: short, on one line, and hidden where it looks like a login.
 func shown(_ value: String) -> String {
   if value.contains("@") { return "a value with \"@\" (not shown, it may hold a password)" }
-  let clean = value.unicodeScalars.prefix(81).map { scalar in
-    scalar.value < 0x20 || 0x7f..<0xa0 ~= scalar.value ? "?" : String(scalar)
+  let lowered = value.lowercased()
+  if ["://", "password", "requirepass", "-----begin"].contains(where: { lowered.contains($0) }) {
+    return "a value that may hold a secret (not shown)"
+  }
+  let clean = value.unicodeScalars.prefix(81).map { (scalar: Unicode.Scalar) -> String in
+    guard FileText.isInvisible(scalar) else { return String(scalar) }
+    return scalar.value < 0xa0 ? "?" : "<U+\(String(scalar.value, radix: 16, uppercase: true))>"
   }
   return "\"" + (clean.count > 80 ? clean.prefix(80).joined() + "…" : clean.joined()) + "\""
 }

@@ -3,6 +3,7 @@ import Failover
 import Gateway
 import Proxy
 import Sessions
+import Wording
 
 /// Checks what no single key can show: keys that need, exclude or bound each other, and files that
 /// must exist.
@@ -28,7 +29,8 @@ extension Reader {
     var keys: [EncryptionKeys.Key] = []
     for file in settings.encryptionKeyFiles.dropFirst(isPlain ? 1 : 0) {
       do throws(SecretFileError) {
-        guard let key = EncryptionKeys.Key(hexadecimal: try SecretFile(file).read()) else {
+        let digits = FileText.trimmed(try SecretFile(file).read())
+        guard let key = EncryptionKeys.Key(hexadecimal: digits) else {
           complain(
             about: path, "\(file) has no 64 hexadecimal digits, as openssl rand -hex 32 makes them")
           continue
@@ -113,7 +115,7 @@ extension Reader {
 
   /// A user who sets one of these keys believes that the port is open.
   private mutating func checkUnused(_ names: [String], of section: String, without key: String) {
-    for path in names.map({ "\(section).\($0)" }) where source(of: path) != .unset {
+    for path in names.map({ "\(section).\($0)" }) where !hasDefault(path) {
       complain(about: path, "has no effect; set \(section).\(key), or leave it out")
     }
   }
@@ -205,7 +207,7 @@ extension Reader {
     for (lower, low, upper, high) in bounds where low > high {
       guard !wrong.contains(lower), !wrong.contains(upper) else { continue }
       // The default of this key does not bound a single request, for which there is always room.
-      if upper == "limits.inFlightBytesTotal", source(of: upper) == .unset { continue }
+      if upper == "limits.inFlightBytesTotal", hasDefault(upper) { continue }
       let isSize = lower.contains("Bytes")
       let lowText = isSize ? Bytes.text(low) : "\(low)"
       let highText = isSize ? Bytes.text(high) : "\(high)"
@@ -214,11 +216,17 @@ extension Reader {
     }
   }
 
+  private func hasDefault(_ path: String) -> Bool {
+    KeyTable.byPath[path].map { $0.text(settings) == $0.text(Settings()) } ?? true
+  }
+
   func source(of path: String) -> Source { sources[path] ?? .unset }
 
   /// Adds a problem, with the place where the key was set, if it was.
   private mutating func complain(about path: String, _ text: String) {
     let source = source(of: path)
+    // A variable from a file with Windows line endings ends in an invisible CR.
+    let text = text.replacing("\r", with: "<CR>")
     if source == .unset {
       problems.append(.init("\(path): \(text)", key: path))
     } else {

@@ -65,20 +65,14 @@ extension Settings {
       warnings.append(
         "commands.open: \(name) opens none of its subcommands: name those, as in CONFIG|SET")
     }
-    return warnings + secretWarnings + portWarnings + idleWarnings + entranceWarnings
+    return warnings + inputWarnings + secretWarnings + portWarnings + idleWarnings
+      + entranceWarnings
   }
 
   private var secretWarnings: [String] {
-    let lines = secretFiles.filter { key, path in
-      key.hasSuffix(".passwordFile")
-        && ((try? SecretFile(path).read())?.contains(where: \.isNewline) ?? false)
-    }
-    return readableSecrets.map { key, path in
+    readableSecrets.map { key, path in
       "\(key): every user of this host can read \(path): chmod o= \(path)"
     }
-      + lines.map { key, path in
-        "\(key): \(path) has several lines, and all of them are the password"
-      }
   }
 
   /// Redis and Sentinel have ports of their own, which are easily taken for each other.

@@ -76,8 +76,13 @@ struct YAMLReader: ~Copyable {
       switch event.type {
       case YAML_STREAM_END_EVENT: return root
       case YAML_STREAM_START_EVENT, YAML_DOCUMENT_END_EVENT: continue
-      case YAML_DOCUMENT_START_EVENT where root == nil:
-        root = try node(depth: 0, &anchors)
+      case YAML_DOCUMENT_START_EVENT:
+        // A `---` at the end of a file starts an empty document.
+        guard let node = try node(depth: 0, &anchors), !node.isNothing else { continue }
+        guard root == nil else {
+          throw YAMLError(problem: "one document is expected", line: Self.line(event))
+        }
+        root = node
       default: throw YAMLError(problem: "one document is expected", line: Self.line(event))
       }
     }
@@ -122,9 +127,32 @@ struct YAMLReader: ~Copyable {
       {
         pairs.append((key, value))
       }
-      return .mapping(pairs)
+      return .mapping(try Self.merged(pairs))
     default: return nil
     }
+  }
+
+  /// Resolves merge keys (`<<`). A mapping's own keys override merged ones, and an earlier merged
+  /// mapping overrides a later one.
+  private static func merged(
+    _ pairs: [(key: YAMLNode, value: YAMLNode)]
+  ) throws(YAMLError) -> [(key: YAMLNode, value: YAMLNode)] {
+    var result = pairs.filter { $0.key.text != "<<" }
+    var names = Set(result.compactMap { $0.key.text })
+    for (key, value) in pairs where key.text == "<<" {
+      var sources = [value]
+      if case .sequence(let elements) = value.content { sources = elements }
+      for source in sources {
+        guard case .mapping(let inner) = source.content else {
+          throw YAMLError(
+            problem: "<< merges sections only; write `<<: *name` or `<<: [*first, *second]`",
+            line: key.line)
+        }
+        result += inner.filter { !names.contains($0.key.text ?? "") }
+        names.formUnion(inner.compactMap { $0.key.text })
+      }
+    }
+    return result
   }
 
   /// The anchor that an event defines or, for an alias, refers to.
@@ -150,24 +178,13 @@ struct YAMLReader: ~Copyable {
     let parser = parser.pointee
     let problem = parser.problem.map { String(cString: $0) } ?? "it cannot be read"
     guard parser.error == YAML_READER_ERROR else {
-      let line = parser.problem_mark.line
-      return YAMLError(problem: explained(problem, line), line: line + 1)
+      return YAMLMistakes.error(
+        problem, line: parser.problem_mark.line,
+        context: parser.context == nil ? nil : parser.context_mark.line, in: text)
     }
     // A reader's error has an offset instead.
     let before = text.prefix(parser.problem_offset)
     return YAMLError(problem: problem, line: before.count { $0 == 0x0A } + 1)
-  }
-
-  /// What people do most often, in their words. Lines are counted from 0.
-  private func explained(_ problem: String, _ line: Int) -> String {
-    switch problem {
-    case "found unexpected ':'": return "\(problem); a text with a colon wants quotes"
-    case "found character that cannot start any token":
-      let lines = text.split(separator: 0x0A, omittingEmptySubsequences: false)
-      let isTab = lines.dropFirst(line).first?.first { $0 != 0x20 } == 0x09
-      return isTab ? "a tab; indent with spaces" : problem
-    default: return problem
-    }
   }
 
   private static func line(_ event: yaml_event_t) -> Int { event.start_mark.line + 1 }

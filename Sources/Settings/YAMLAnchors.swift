@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Wording
 
 /// The anchors (`&name`) of a YAML document, and the limits on expanding aliases (`*name`).
 ///
@@ -25,6 +26,14 @@ struct YAMLAnchors {
   /// Returns the node that an alias at this line and nesting depth refers to.
   mutating func resolve(_ name: String, line: Int, depth: Int) throws(YAMLError) -> YAMLNode {
     guard let index = indexByName[name] else {
+      let names = indexByName.keys.sorted().prefix(64).filter { $0.utf8.count <= 64 }
+      if let near = Nearest.candidate(to: String(name.prefix(64)), among: names),
+        let index = indexByName[near], let node = nodes[index]
+      {
+        throw YAMLError(
+          problem: "an alias has no anchor; check its spelling against the anchor in line "
+            + "\(node.line)", line: line)
+      }
       throw YAMLError(
         problem: "an alias has no anchor; define &name before *name, "
           + "or quote text that begins with *", line: line)

@@ -115,6 +115,8 @@ public enum Event: String, Sendable, CaseIterable {
   case configurationReloaded = "5d37900d03f645ce95769722978be9e7"
   /// A configuration is unusable; a running daemon keeps the old one.
   case configurationRefused = "6e938c1c1c8c4f90b39f095d3ebcdfc0"
+  /// A setting, variable or password file is valid but probably contains a mistake.
+  case configurationWarning = "c41d7b0e93a6452f8e5b27d90a6f13c8"
   /// The daemon serves.
   case started = "007de80821054ace8c0cb47e18e8a7cd"
   /// The graceful stop began: no new clients, requests in flight finish.
@@ -138,6 +140,7 @@ extension Event {
       .nameUnresolved, .metricsUnavailable, .poolExhausted, .clientRefused, .passwordRefused,
       .accessRefused, .everybodyLoggedOut, .bindingMismatch, .stoodStill, .eventsDropped:
       .warning
+    case .configurationWarning: .warning
     case .masterSwitched, .masterReachable, .masterUp, .drillStarted, .failoverStarted,
       .failoverHastened, .writesFenced, .writesUnfenced, .cutOverComplete, .outageOver,
       .quorumRestored, .nameResolved, .secretsRead, .metricsAvailable, .poolRecovered,

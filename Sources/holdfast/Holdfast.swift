@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 import RESP
+import Wording
 
 /// The operator's command line: asks the daemon on its socket, and draws what it says.
 @main
@@ -96,10 +97,20 @@ struct Common: Parameters {
       throw fail("\(file): \(String(cString: strerror(errno)))", 2)
     }
     defer { fclose(handle) }
-    var line = [CChar](repeating: 0, count: 4096)
-    guard fgets(&line, Int32(line.count), handle) != nil else { throw fail("\(file): is empty", 2) }
-    let bytes = line.prefix { $0 != 0 && $0 != 10 }.map { UInt8(bitPattern: $0) }
-    return String(decoding: bytes, as: UTF8.self)
+    // The file may be a pipe or a terminal, so nothing is read beyond the first line.
+    var bytes: [UInt8] = []
+    while bytes.count < 1 << 16, bytes.last != 0x0A || FileText.isUTF16(bytes),
+      let byte = UInt8(exactly: fgetc(handle))
+    {
+      bytes.append(byte)
+    }
+    guard !bytes.isEmpty else { throw fail("\(file): is empty", 2) }
+    let line = FileText.utf8(bytes).prefix { $0 != 0 && $0 != 0x0A }
+    guard let password = FileText.secret(Array(line)) else {
+      throw fail("\(file): is not UTF-8 text; save it as UTF-8", 2)
+    }
+    if let doubt = FileText.warning(aboutPassword: password) { warn("\(file) \(doubt)") }
+    return password
   }
 
   func connect(timeoutSeconds: Int = 10) throws -> DaemonConnection {

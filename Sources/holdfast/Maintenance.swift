@@ -59,10 +59,9 @@ struct Maintenance: Command {
 
   /// The seconds of `30s`, `10m` or `1h`; nil where the text is no such time, or too long a one.
   static func seconds(_ text: String) -> Int? {
-    let units: [Character: Int] = ["s": 1, "m": 60, "h": 3600]
-    guard let unit = text.last.flatMap({ units[$0] }), let count = Int(text.dropLast()),
-      (1...secondsMax).contains(count), count * unit <= secondsMax
+    guard let milliseconds = Quantity.milliseconds(text), milliseconds.isMultiple(of: 1000),
+      (1...secondsMax).contains(milliseconds / 1000)
     else { return nil }
-    return count * unit
+    return milliseconds / 1000
   }
 }

@@ -28,6 +28,7 @@ struct Daemon {
     let wiring = try Wiring(settings: settings)
     let events = EventLog(
       Journal(leastPriority: wiring.leastPriority, format: settings.logFormat))
+    Self.logWarnings(of: settings, events)
     let troubles = Troubles()
     let names = NameResolver(note: { events.tell($0, troubles) })
     for one in wiring.secrets.all {
@@ -68,6 +69,7 @@ struct Daemon {
       gateway.reconfigure(complete(wiring.gateway, events, console, names, store))
       monitor.reconfigure(waitMilliseconds: wiring.gateway.proxy.waitMilliseconds)
       events.journal.setLeastPriority(wiring.leastPriority)
+      Self.logWarnings(of: settings, events)
     }
     let daemon = RunningDaemon(
       gateway: gateway, monitor: monitor, events: events, live: live, troubles: troubles,
@@ -103,6 +105,13 @@ struct Daemon {
     try await webLoops?.shutdownGracefully()
     try await relayLoops.shutdownGracefully()
     try await controlLoops.shutdownGracefully()
+  }
+
+  private static func logWarnings(of settings: Settings, _ events: EventLog) {
+    for warning in settings.inputWarnings {
+      events.post(
+        JournalEvent(.configurationWarning, warning, fields: [("HOLDFAST_REASON", warning)]))
+    }
   }
 
   /// The server at `metrics.listen`, and what collects its slow figures; empty where it is not set.

@@ -28,7 +28,7 @@ struct Holdfastd: AsyncParsableCommand {
   var listen: String?
 
   @Option(help: "Sentinels, as host:port,host:port,… (sentinel.addresses).")
-  var sentinels: String?
+  var sentinels: [String] = []
 
   @Option(help: "The master's name in sentinel monitor (sentinel.master).")
   var master: String?
@@ -69,9 +69,9 @@ struct Holdfastd: AsyncParsableCommand {
   }
 
   private func flags() throws -> [(key: String, value: String)] {
-    var flags: [(key: String, value: String)] = []
+    var flags: [(key: String, value: String)] = sentinels.map { ("sentinel.addresses", $0) }
     for (key, value) in [
-      ("listen.path", listen), ("sentinel.addresses", sentinels), ("sentinel.master", master),
+      ("listen.path", listen), ("sentinel.master", master),
       ("redis.address", redis),
     ] {
       if let value { flags.append((key, value)) }

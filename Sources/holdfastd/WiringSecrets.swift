@@ -77,11 +77,15 @@ struct SecretFiles: Sendable {
   private static func context(_ tls: Settings.TLS, key: String) throws -> NIOSSLContext {
     var configuration = TLSConfiguration.makeClientConfiguration()
     if let file = tls.caFile {
-      _ = try certificates(file, "\(key).caFile")
-      configuration.trustRoots = .file(file)
+      let path = "\(key).caFile"
+      let roots = try certificates(file, path)
+      configuration.trustRoots =
+        try pem(file, path).hasTrustAttributes ? .file(file) : .certificates(roots)
     }
     if let file = tls.certificateFile {
-      configuration.certificateChain = try certificates(file, "\(key).certificateFile")
+      configuration.certificateChain = try certificates(file, "\(key).certificateFile").map {
+        .certificate($0)
+      }
     }
     if let file = tls.keyFile {
       configuration.privateKey = try privateKey(file, "\(key).keyFile")
@@ -103,29 +107,43 @@ struct SecretFiles: Sendable {
     return try KeptFiles(key: "\(key).tls", files: files, lookEvery: .seconds(1)) {
       try context(
         .makeServerConfiguration(
-          certificateChain: certificates(certificateFile, "\(key).certificateFile"),
+          certificateChain: certificates(certificateFile, "\(key).certificateFile").map {
+            .certificate($0)
+          },
           privateKey: privateKey(keyFile, "\(key).keyFile")), key: key)
     }
   }
 
   // MARK: Errors that name the file
 
+  private static func pem(_ file: String, _ key: String) throws(UnusableFile) -> PEMFile {
+    do throws(Files.Failure) {
+      return try PEMFile(file)
+    } catch {
+      throw UnusableFile(description: "\(key): cannot use \(file): \(error.reason)")
+    }
+  }
+
   private static func certificates(
     _ file: String, _ key: String
-  ) throws(UnusableFile) -> [NIOSSLCertificateSource] {
-    let found = (try? NIOSSLCertificate.fromPEMFile(file)) ?? []
+  ) throws(UnusableFile) -> [NIOSSLCertificate] {
+    let text = try pem(file, key)
+    let found = (try? NIOSSLCertificate.fromPEMBytes(text.bytes)) ?? []
     guard !found.isEmpty else {
-      throw UnusableFile(description: "\(key): \(file) holds no certificate in PEM")
+      throw UnusableFile(
+        description: "\(key): \(file) holds no certificate in PEM: \(text.diagnosis)")
     }
-    return found.map { .certificate($0) }
+    return found
   }
 
   private static func privateKey(
     _ file: String, _ key: String
   ) throws(UnusableFile) -> NIOSSLPrivateKeySource {
-    guard let found = try? NIOSSLPrivateKey(file: file, format: .pem) else {
+    let text = try pem(file, key)
+    guard let found = try? NIOSSLPrivateKey(bytes: text.bytes, format: .pem) else {
       throw UnusableFile(
-        description: "\(key): \(file) holds no private key in PEM that needs no password")
+        description: "\(key): \(file) holds no private key in PEM that needs no password: "
+          + text.diagnosis)
     }
     return .privateKey(found)
   }

@@ -64,8 +64,8 @@ struct BadInputTests {
       #"f.yaml:5: listen.path: "/\#(String(repeating: "x", count: 79))…" is not allowed; "#
         + "give an absolute path of at most 107 bytes"),
     Case(
-      "redis:\n  tls:\n    enabled: yes\n",
-      #"f.yaml:6: redis.tls.enabled: "yes" is not allowed; give true or false"#),
+      "redis:\n  tls:\n    enabled: maybe\n",
+      #"f.yaml:6: redis.tls.enabled: "maybe" is not allowed; give true or false"#),
     Case(
       "redis:\n  tls:\n    verify: maybe\n",
       #"f.yaml:6: redis.tls.verify: "maybe" is not allowed; give full, ca or none"#),
@@ -119,8 +119,8 @@ struct BadInputTests {
   static let together: [Case] = [
     // What follows from a mistake is none.
     Case(
-      "redis:\n  tls:\n    enabled: yes\n    caFile: /nonexistent/ca\n",
-      #"f.yaml:6: redis.tls.enabled: "yes" is not allowed; give true or false"#),
+      "redis:\n  tls:\n    enabled: maybe\n    caFile: /nonexistent/ca\n",
+      #"f.yaml:6: redis.tls.enabled: "maybe" is not allowed; give true or false"#),
     Case(
       "repairs:\n  ttlPrefixes:\n    - sess:\n",
       "f.yaml:5: repairs.ttlPrefixes: a list with such elements is not allowed; give a list of at "
@@ -191,14 +191,14 @@ struct BadInputTests {
       "sentinel.master: missing; give the master's name as in `sentinel monitor NAME ...` "
         + "(--master NAME)"),
     Case(
-      "sentinel:\n  master: m\n  addresses:\n    - a:1\n    - b\n",
-      #"f.yaml:5: sentinel.addresses: "b" is not allowed; give a list of at most 64, each "#
+      "sentinel:\n  master: m\n  addresses:\n    - a:1\n    - b:0\n",
+      #"f.yaml:5: sentinel.addresses: "b:0" is not allowed; give a list of at most 64, each "#
         + "host:port, such as 10.0.0.1:26379, redis1.example.net:26379 or [fd00::1]:26379"),
     Case(
       "redis:\n  address: redis://:hunter2@10.0.0.1:6379\n",
-      #"f.yaml:2: redis.address: a value with "@" (not shown, it may hold a password) is not "#
-        + "allowed; give host:port, such as 10.0.0.1:6379, redis1.example.net:6379 or "
-        + "[fd00::1]:6379"),
+      "f.yaml:2: redis.address: an address must not have a user, a password or options (the value "
+        + "is not shown); write the password to a file, and set redis.passwordFile and "
+        + "redis.username"),
     Case(
       "sentinel:\n  adresses: [a:1]\n  master: m\n",
       "f.yaml:2: unknown key sentinel.adresses; did you mean sentinel.addresses?"),

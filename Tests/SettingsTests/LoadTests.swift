@@ -71,7 +71,7 @@ struct LoadTests {
   @Test(
     arguments: [
       ("3000", 3000), ("3000ms", 3000), ("3s", 3000), ("3 s", 3000), ("2min", 120_000), ("0", 0),
-      ("1.5s", nil), ("1h", nil), ("s", nil), ("-1s", nil), ("3S", nil),
+      ("1.5s", 1500), ("1.5ms", nil), ("1h", nil), ("s", nil), ("-1s", nil), ("3S", nil),
       ("9223372036854775807d", nil),
     ] as [(String, Int?)])
   func time(text: String, milliseconds: Int?) throws {

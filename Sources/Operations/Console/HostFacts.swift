@@ -42,7 +42,8 @@ extension DeploymentFacts {
       ("metrics.certificateFile", settings.metrics.certificateFile),
     ].compactMap { key, path in
       // A file with many authorities often has one that expires; others replace it.
-      guard let path, let ends = try? NIOSSLCertificate.fromPEMFile(path).map(\.notValidAfter),
+      guard let path,
+        let ends = try? NIOSSLCertificate.fromPEMBytes(PEMFile(path).bytes).map(\.notValidAfter),
         let end = key.hasSuffix("caFile") ? ends.max() : ends.min()
       else { return nil }
       return NamedFile(key: key, path: path, daysLeft: Self.daysLeft(until: end, now: time(nil)))

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+import Wording
+
+/// The output of `--check-config`: one `path: value  # source` line for each setting. Values are
+/// written as in a variable, and the output is itself accepted as a settings file.
+enum Listing {
+  static func text(of line: SettingLine) -> String {
+    var value = line.value ?? Spelling.unset
+    let hasOddBlanks =
+      value.hasSuffix(" ") || value.unicodeScalars.contains(where: FileText.isInvisible)
+    if value.utf8.first == UInt8(ascii: "/"), hasOddBlanks, line.key.hasSuffix("File") {
+      value = Spelling.quoted(value)
+    }
+    return "\(line.key): \(value)  # \(line.source)"
+  }
+
+  /// The settings in a listing; nil if the text has any other kind of line.
+  static func entries(_ text: String) -> [(key: Key, value: String, line: Int)]? {
+    var entries: [(key: Key, value: String, line: Int)] = []
+    for (index, bytes) in FileText.lines(text.utf8).enumerated() {
+      let line = String(decoding: bytes, as: UTF8.self)
+      let ignored = ["#", "warning: ", "these settings are ok"]
+      if line.isEmpty || ignored.contains(where: { line.hasPrefix($0) }) { continue }
+      let path = bytes.prefix { $0 != UInt8(ascii: ":") }
+      guard let key = KeyTable.byPath[String(decoding: path, as: UTF8.self)],
+        let comment = bytes.ranges(of: Array("  # ".utf8)).last,
+        comment.lowerBound >= path.count + 2,
+        isSource(String(decoding: bytes[comment.upperBound...], as: UTF8.self))
+      else { return nil }
+      let value = String(decoding: bytes[(path.count + 2)..<comment.lowerBound], as: UTF8.self)
+      entries.append((key, value, index + 1))
+    }
+    return entries.contains { $0.key.path.contains(".") } ? entries : nil
+  }
+
+  private static func isSource(_ text: String) -> Bool {
+    ["default", "flag ", "environment variable ", "credential "].contains { text.hasPrefix($0) }
+      || text.contains(":") && text.last?.isNumber == true
+  }
+}

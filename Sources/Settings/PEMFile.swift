@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+import Wording
+
+/// A file of certificates or of a private key, normalized for the TLS library.
+package struct PEMFile {
+  private let lines: [String]
+  private let isBinary: Bool
+
+  /// Reads a file. Accepts byte order marks, UTF-16, any line ending, indentation, empty lines and
+  /// files that were concatenated without a final newline.
+  package init(_ path: String) throws(Files.Failure) {
+    let bytes = FileText.utf8(try Files.read(path, bytesMax: 1 << 20).bytes)
+    isBinary = bytes.contains(0) || bytes.starts(with: [0x30, 0x82])
+    lines = FileText.lines(bytes).flatMap { (bytes: [UInt8]) -> [String] in
+      let line = FileText.trimmed(String(decoding: bytes, as: UTF8.self))
+      guard line.hasPrefix("-----END "), let next = line.firstRange(of: "-----BEGIN ") else {
+        return line.isEmpty ? [] : [line]
+      }
+      return [FileText.trimmed(line[..<next.lowerBound]), String(line[next.lowerBound...])]
+    }
+  }
+
+  /// The normalized text.
+  package var bytes: [UInt8] { Array((lines.joined(separator: "\n") + "\n").utf8) }
+
+  /// Whether the file has OpenSSL's trust attributes, which the TLS library reads only from a path.
+  package var hasTrustAttributes: Bool { lines.contains("-----BEGIN TRUSTED CERTIFICATE-----") }
+
+  /// The likely reason why the TLS library rejected the file. It never quotes the content.
+  package var diagnosis: String {
+    let begins = lines.filter { $0.hasPrefix("-----BEGIN ") }
+    if lines.isEmpty { return "the file is empty" }
+    if begins.isEmpty {
+      return isBinary
+        ? "it is binary, such as DER or PKCS #12; convert it to PEM with openssl"
+        : "no line begins with -----BEGIN"
+    }
+    if begins.contains(where: { $0.contains("-----END ") }) {
+      return "a whole block is on one line; restore its line breaks"
+    }
+    if begins.count != lines.count(where: { $0.hasPrefix("-----END ") }) {
+      return "a -----BEGIN or -----END line is missing; copy the whole file again"
+    }
+    if lines.contains(where: { $0.contains("ENCRYPTED") }) {
+      return "it has an encrypted key; decrypt it with openssl pkey"
+    }
+    if begins.allSatisfy({ $0.hasSuffix("PRIVATE KEY-----") }) {
+      return "it has only a private key, which is damaged or belongs in keyFile"
+    }
+    if begins.allSatisfy({ $0.hasSuffix("CERTIFICATE-----") }) {
+      return "it has only certificates, which are damaged or belong in certificateFile"
+    }
+    return "its blocks are damaged or of another type"
+  }
+}
