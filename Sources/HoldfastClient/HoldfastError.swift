@@ -17,7 +17,7 @@ public enum HoldfastError: Error, Sendable, Equatable {
   case sessionLimit
   /// The id that the app made is or was another session's.
   case idTaken
-  /// The data are too large.
+  /// The data or the reply is too large. If it is the reply, ``mayHaveRun`` is true.
   case tooBig(String)
   /// No master within the daemon's wait: nothing was done. Try again, or answer 503.
   case noMaster(String)
@@ -52,9 +52,9 @@ public enum HoldfastError: Error, Sendable, Equatable {
   public var mayHaveRun: Bool {
     switch self {
     case .uncertain, .unreplicated, .connectionLost(mayHaveRun: true), .unexpectedAnswer: true
+    case .tooBig(let message): message.hasPrefix(ErrorWord.executedPrefix)
     case .noSession, .conflict, .lockLost, .lockBusy, .bindingMismatch, .sessionLimit, .idTaken,
-      .tooBig, .noMaster, .overloaded, .denied, .other, .unreachable,
-      .connectionLost(mayHaveRun: false):
+      .noMaster, .overloaded, .denied, .other, .unreachable, .connectionLost(mayHaveRun: false):
       false
     }
   }

@@ -42,6 +42,9 @@ public enum ErrorWord: String, CaseIterable, Sendable, CustomStringConvertible {
     case yes
   }
 
+  /// How the message of a ``tooBig`` error begins if it is about the reply to an executed command.
+  package static let executedPrefix = "the command was executed"
+
   /// The word of an error's text; nil: it is none of the daemon's own.
   public init?(of text: String) { self.init(rawValue: String(text.prefix { $0 != " " })) }
 
