@@ -25,6 +25,8 @@ public struct Frame: Sendable {
 public struct ReplyScanner: Sendable {
   private let limits: ScanLimits
   private var state = State()
+  /// `discard(of:)` keeps an incomplete line up to this length, so that it can still be checked.
+  private static let checkedLineBytesMax = 4096
 
   private enum Phase {
     case type, length, count, integer, line, lineFeed, body
@@ -77,6 +79,9 @@ public struct ReplyScanner: Sendable {
       count += skipped
       // Its first bytes cannot be checked any more.
       if state.type == ReplyType.verbatim { state.type = ReplyType.bulk }
+    case .line where count - state.lineOffset > Self.checkedLineBytesMax:
+      // Only text is this long, and text is not checked.
+      state.type = ReplyType.simple
     case .line, .lineFeed: count = min(count, state.lineOffset)
     case .type, .length, .count, .integer: break
     }

@@ -148,7 +148,8 @@ import Testing
     #expect(replies.filter { $0 == "+OK" }.count <= 16)
     #expect(Set(replies.filter { $0 != "+OK" }.map { $0.prefix(11) }) == ["-OVERLOADED"])
     #expect(rig.connectCount - before <= 32)
-    #expect(rig.send(client, "GET a") == ["nil"])
+    #expect(rig.send(client, "GET a").errorCodes == ["-OVERLOADED"], "its last SELECT failed")
+    #expect(rig.send(client, "SELECT 0", "GET a") == ["+OK", "nil"])
     rig.advance(10_000)
     #expect(rig.send(client, "SELECT 200", "GET a") == ["+OK", "nil"], "idle ones make room")
   }

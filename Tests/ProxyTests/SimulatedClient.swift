@@ -33,6 +33,14 @@ final class SimulatedClient {
   private var isInTransaction = false
   /// What `EXEC` decides about.
   private var queued: [Command] = []
+  /// The transaction as its replies have shown it so far.
+  private var isReplyInTransaction = false
+  /// A command that the next `EXEC` depends on was rejected.
+  private var isExecForbidden = false
+  private var wantsOtherDatabase = false
+  private var mustSelectAgain = false
+  /// Values of `SET` commands that were reported as not executed.
+  private var rejectedSets: [Int] = []
   /// What the last `GET` may say: writes that may have been the last one.
   private var possibleValues: Set<String> = ["nil"]
   /// What its log must, and must not hold.
@@ -61,6 +69,10 @@ final class SimulatedClient {
 
   func ask(_ random: inout SimulationRandom) {
     sequence += 1
+    if mustSelectAgain, !isInTransaction {
+      mustSelectAgain = false
+      ask(.select)
+    }
     let choice = Int.random(in: 0..<(usesLeases ? 13 : 10), using: &random)
     switch choice {
     case 0, 1: ask(.echo("e\(number).\(sequence)"))
@@ -74,7 +86,10 @@ final class SimulatedClient {
     }
   }
 
-  func askForAnotherDatabase() { ask(.select) }
+  func askForAnotherDatabase() {
+    wantsOtherDatabase = true
+    ask(.select)
+  }
 
   /// Ends a transaction it may be in.
   func conclude() {
@@ -117,7 +132,7 @@ final class SimulatedClient {
 
   private func judge(_ command: Command, _ reply: String) {
     if reply == "+QUEUED" {
-      if !usesLeases { problems.append("queued outside of a transaction") }
+      if !isReplyInTransaction { problems.append("queued outside of a transaction") }
       return queued.append(command)
     }
     let outcome: Outcome
@@ -127,11 +142,29 @@ final class SimulatedClient {
     // On a connection of its own these may pass through.
     case "-BUSY" where usesLeases, "-READONLY" where usesLeases, "-EXECABORT" where usesLeases:
       outcome = .notExecuted
-    case "-ERR" where command == .exec && reply.contains("without MULTI"): outcome = .notExecuted
     default: outcome = .done
     }
+    checkConnectionState(command, outcome, reply)
     if command == .exec { return conclude(outcome, reply) }
     settle(command, outcome, outcome == .done ? reply : nil)
+  }
+
+  /// Checks that nothing that depends on a rejected `MULTI`, `WATCH` or queued command runs.
+  private func checkConnectionState(_ command: Command, _ outcome: Outcome, _ reply: String) {
+    if command == .exec {
+      if isExecForbidden, reply.hasPrefix("[") { problems.append("EXEC ran after a rejection") }
+      (isReplyInTransaction, isExecForbidden) = (false, false)
+      return
+    }
+    if isReplyInTransaction, outcome == .done {
+      problems.append("\(command) ran outside of its transaction")
+    }
+    if command == .multi { isReplyInTransaction = true }
+    guard outcome != .done else { return }
+    if isReplyInTransaction || command == .watch { isExecForbidden = true }
+    if command == .select { mustSelectAgain = true }
+    if command == .multi { coverage.count("MULTI rejected") }
+    if command == .watch { coverage.count("WATCH rejected") }
   }
 
   private func conclude(_ outcome: Outcome, _ reply: String) {
@@ -153,6 +186,7 @@ final class SimulatedClient {
       expect(reply, ["+OK"], command)
       possibleValues = ["\(number).\(value)"]
     case (.set(let value), .unknown): possibleValues.insert("\(number).\(value)")
+    case (.set(let value), .notExecuted): rejectedSets.append(value)
     case (.get, .done):
       expect(reply, possibleValues, command)
       // What was read of a promoted node that is given up says nothing about the master.
@@ -172,7 +206,7 @@ final class SimulatedClient {
     case (.increment, .unknown): countedMax += 1
     case (.multi, .done), (.watch, .done), (.select, .done): expect(reply, ["+OK"], command)
     case (.pop, .done): expect(reply, ["nil"], command)
-    case (.set, .notExecuted), (.get, _), (.increment, .notExecuted), (.multi, _), (.watch, _),
+    case (.get, _), (.increment, .notExecuted), (.multi, _), (.watch, _),
       (.pop, _), (.exec, _), (.select, _):
       break
     }
@@ -217,6 +251,17 @@ final class SimulatedClient {
   }
 
   // MARK: The end
+
+  /// Compares its "not executed" errors with the commands that Redis ran, and where it ran them.
+  func checkRejections(against store: FakeStore) {
+    let executed = Set(store.executed)
+    for value in rejectedSets where executed.contains("SET \(register) \(number).\(value)") {
+      problems.append("SET \(value) was executed")
+    }
+    if wantsOtherDatabase, [register, log, count].contains(where: { store.values[0]?[$0] != nil }) {
+      problems.append("a write ran in the wrong database")
+    }
+  }
 
   /// Compares what it was told with what the master holds.
   func checkStore(log: String, count: String) {

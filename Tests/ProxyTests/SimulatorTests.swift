@@ -218,6 +218,7 @@ final class Simulation {
       client.checkStore(log: values?[client.log] ?? "", count: values?[client.count] ?? "0")
     }
     for client in clients + departed {
+      client.checkRejections(against: store)
       problems += client.problems.map { "client \(client.number): \($0)" }
     }
     problems += rig.complaints
@@ -251,7 +252,7 @@ final class Simulation {
       [
         "INCR acknowledged", "BLPOP answered", "transaction committed", "command retried",
         "UNCERTAIN", "NOMASTER", "OVERLOADED", "failover followed", "link closed",
-        "link unreachable", "link silent", "link demoted",
+        "link unreachable", "link silent", "link demoted", "MULTI rejected", "WATCH rejected",
       ], by: "the data path simulator")
   }
 }

@@ -7,7 +7,7 @@ extension Client {
   func mayBeHandedOver(_ configuration: ProxyConfiguration) -> Bool {
     entrance == .socket && !configuration.guarded.contains(.socket) && !isSurplus && !isClosed
       && !hasInputEnded && !isInputEnding && !isWatcher && replyMode == .on
-      && !hasOwnDurability && pinned.isUntouched
+      && !hasOwnDurability && pinned.isUntouched && mayHaveRunBefore <= order.issued
       && inputCount <= ConnectionState.inputBytesMax && (0...65_535).contains(database)
   }
 }

@@ -31,6 +31,8 @@ struct LargeReads {
     let dueMilliseconds: Int64
     /// Who has sent it since its last large reply.
     var turn: Turn?
+    /// Whether Redis closes the connection instead of sending the reply.
+    var breaksConnection = false
   }
 
   private var reads: [Read] = []
@@ -44,9 +46,27 @@ struct LargeReads {
     guard bytesPerSecond > 0, command.count <= Self.commandBytesMax else { return }
     let pause = Double(replyBytes) * 1000 / Double(bytesPerSecond)
     let due = now + Int64(min(pause, Double(Self.pauseMillisecondsMax)))
-    reads.removeAll { $0.database == database && $0.command == command }
+    remember(Read(command: command, database: database, dueMilliseconds: due))
+  }
+
+  /// Notes that a read kept breaking a connection that carried nothing else.
+  mutating func noteBreaking(_ command: [UInt8], database: Int, at now: Int64) {
+    guard command.count <= Self.commandBytesMax else { return }
+    remember(
+      Read(command: command, database: database, dueMilliseconds: now, breaksConnection: true))
+  }
+
+  func breaksConnection(_ command: UnsafeRawBufferPointer, database: Int, at now: Int64) -> Bool {
+    reads.contains {
+      $0.breaksConnection && $0.database == database
+        && now - $0.dueMilliseconds < Self.keptMilliseconds && $0.command.elementsEqual(command)
+    }
+  }
+
+  private mutating func remember(_ read: Read) {
+    reads.removeAll { $0.database == read.database && $0.command == read.command }
     if reads.count == Self.readsMax { reads.removeFirst() }
-    reads.append(Read(command: command, database: database, dueMilliseconds: due))
+    reads.append(read)
   }
 
   /// Whether a read may be sent now. If so, its repetitions wait for the size of its reply.

@@ -10,6 +10,8 @@ enum Taken: Equatable {
   case doneBefore(Client.Block)
   /// The command is left as it came, and is looked at again once the wait has ended.
   case wait(Client.Block)
+  /// Holdfast answered it with an error instead of sending it.
+  case rejected(Rejection)
 }
 
 /// This thread had no turn for a while: another master may have taken over.

@@ -20,8 +20,13 @@ enum ErrorReply {
   }
 
   static func replyTooLarge(bytesMax: Int) -> String {
-    "\(ErrorWord.tooBig) the command was executed, and its reply is larger than the \(bytesMax) bytes that a client may hold "
+    "\(ErrorWord.tooBig) \(ErrorWord.executedPrefix), and its reply is larger than the \(bytesMax) bytes that a client may hold "
       + "(limits.outputBytesPerClient), or than there is room for: ask for less at a time"
+  }
+
+  static func argumentTooLarge(_ byteCount: Int, _ setting: String, _ bytesMax: Int) -> String {
+    "\(ErrorWord.tooBig) an argument of \(byteCount) bytes exceeds Redis' \(setting) (\(bytesMax)); "
+      + "nothing was executed"
   }
 
   static func heldTooLong(_ milliseconds: Int64) -> String {
@@ -63,6 +68,12 @@ enum ErrorReply {
 
   static let transactionPoisoned =
     "EXECABORT Transaction discarded because of previous errors."
+
+  static let afterRejectedMulti =
+    "this command belongs to a transaction whose MULTI was rejected; nothing was executed, send DISCARD"
+
+  static let afterRejectedSelect =
+    "this connection's last SELECT was rejected; nothing was executed, send SELECT again"
 
   static let ambiguousName = "ERR unknown command: there is a zero byte in its name"
 

@@ -35,7 +35,12 @@ final class Link {
   /// The process of the client that has leased it.
   var leasedProcess: UInt64?
   var connection: UInt32 = 0
-  var state = State.idle
+  var state = State.idle { didSet { updateIsReady() } }
+  /// Set while the link carries only retries of commands that may have broken its last connection:
+  /// the generation of the master that closed it.
+  var isolatedGeneration: UInt64? { didSet { updateIsReady() } }
+  /// Whether the link accepts new commands. Stored, because every command asks.
+  private(set) var isReady = false
   var generation: UInt64 = 0
   var facts = LinkFacts()
   var handshake: LinkHandshake?
@@ -83,7 +88,6 @@ final class Link {
   }
 
   var id: LinkID { LinkID(slot: slot, connection: connection) }
-  var isReady: Bool { state == .ready }
   var isDiscarding: Bool { discardedBytes != nil }
 
   /// Whether a new command would wait noticeably: behind many commands, a large one, or a large
@@ -103,6 +107,8 @@ final class Link {
   var backoffMilliseconds: Int64 {
     failureCount == 0 ? 0 : min(1_000, 20 << Int64(min(failureCount - 1, 6)))
   }
+
+  private func updateIsReady() { isReady = state == .ready && isolatedGeneration == nil }
 
   /// Forgets the connection; the queue is left alone.
   func disconnect() {

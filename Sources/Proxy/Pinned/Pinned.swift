@@ -56,8 +56,11 @@ struct Pinned {
     var isUnblocking = false
   }
 
-  private(set) var link: LinkID?
-  private(set) var transaction = Transaction.none
+  private(set) var link: LinkID? { didSet { updateIsPlain() } }
+  private(set) var transaction = Transaction.none { didSet { updateIsPlain() } }
+  var rejected = RejectedState() { didSet { updateIsPlain() } }
+  /// Whether commands can go straight to a shared link. Stored, because every command asks.
+  private(set) var isPlain = true
   /// The position of its transaction's first command.
   private var firstPosition: UInt64 = 0
   /// How often commands were taken again since the connection's last reply to one.
@@ -92,7 +95,9 @@ struct Pinned {
   var isMidway: Bool { isWatching || transaction != .none }
 
   /// Whether nothing is begun, and nothing is left of what was.
-  var isUntouched: Bool { !isInUse && !hasState && watch == .none }
+  var isUntouched: Bool { !isInUse && !hasState && watch == .none && rejected.isEmpty }
+
+  private mutating func updateIsPlain() { isPlain = !isInUse && rejected.isEmpty }
 
   // MARK: The connection
 
@@ -123,8 +128,14 @@ struct Pinned {
 
   mutating func postponed() { transaction = .postponed }
 
-  /// A postponed transaction has got no connection.
-  mutating func gaveUp() { transaction = .failed(isWatchBroken: false) }
+  /// Holdfast rejected a command between `MULTI` and `EXEC`, so `EXEC` answers `EXECABORT`.
+  mutating func rejectedInTransaction() {
+    switch transaction {
+    case .open: refusedOne()
+    case .postponed, .failed: transaction = .failed(isWatchBroken: false)
+    case .none, .ending: break
+    }
+  }
 
   /// A command was queued.
   mutating func queued(isWrite: Bool) {
@@ -151,6 +162,8 @@ struct Pinned {
   mutating func ended() {
     transaction = .none
     watch = .none
+    rejected.multi = nil
+    rejected.isWatchMissing = false
   }
 
   /// `MULTI` was refused, or is taken again.
@@ -298,8 +311,7 @@ extension Pinned {
       if outcomes[index] == .again, !isFree { outcomes[index] = .uncertain }
     }
     if isEnding { transaction = .none }
-    // Without a stream, the commands go on by a shared connection.
-    tries = stream != .none && outcomes.last == .again ? tries + 1 : 0
+    tries = outcomes.last == .again ? tries + 1 : 0
     return outcomes
   }
 }

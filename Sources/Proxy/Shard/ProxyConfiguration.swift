@@ -44,8 +44,10 @@ public struct ProxyConfiguration: Sendable {
   public var clientsMax = 10_000
   /// Lengths of requests.
   public var requestLimits = ScanLimits(bulkBytesMax: 64 << 20, frameBytesMax: 64 << 20)
-  /// Lengths of replies.
-  public var replyLimits = ScanLimits(elementsMax: 1 << 30, lineBytesMax: 1 << 20)
+  /// Lengths of replies. Exceeding one closes a shared connection, so sizes are left to
+  /// ``outputBytesPerClientMax``, which drops only the reply.
+  public var replyLimits = ScanLimits(
+    bulkBytesMax: .max, elementsMax: 1 << 30, frameBytesMax: .max, lineBytesMax: .max)
   /// Commands of one client without a reply; above this limit the client is not read.
   public var inFlightPerClientMax = 1024
   /// Bytes of one client's commands without a reply; above this limit the client is not read.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 
 // What clients are told, how much they may have under way, and how they end.
 extension Shard {
@@ -13,6 +14,19 @@ extension Shard {
     budget.answered(bytes.count)
     bytes.withUnsafeBytes { answer(client, position, $0) }
     outbox.reuseScratch(&bytes)
+  }
+
+  /// Answers that the current command was not executed, unless an earlier attempt may have run it.
+  func replyNotExecuted(_ client: Client, _ text: String) {
+    let mayHaveRun = client.order.issued < client.mayHaveRunBefore
+    if mayHaveRun { meter.uncertain() }
+    reply(client) { $0.writeError(mayHaveRun ? ErrorReply.uncertain : text) }
+  }
+
+  /// Answers the current command with an error instead of sending it.
+  func reject(_ client: Client, _ cause: Rejection, _ text: String) -> Taken {
+    replyNotExecuted(client, text)
+    return .rejected(cause)
   }
 
   /// Answers the command at a position of the client's order.

@@ -106,7 +106,7 @@ extension Shard {
 
   private func endDeferred(_ link: Link, where isOvertaken: (DeferredCommand) -> Bool) {
     for command in link.deferred.take(where: isOvertaken) {
-      end(command, .unexecuted(ErrorReply.overtaken))
+      giveUp(command, ErrorReply.overtaken)
     }
   }
 
@@ -123,7 +123,7 @@ extension Shard {
   func expire(_ link: Link, where isOver: (DeferredCommand) -> Bool) {
     for command in link.deferred.take(where: isOver) {
       noteWait(command)
-      if let refusal = command.refusal, view.isServing {
+      if let refusal = command.refusal, view.isServing, !command.isUnknown {
         endRefused(command, refusal)
       } else {
         giveUp(command, ErrorReply.noMaster(waitReason))

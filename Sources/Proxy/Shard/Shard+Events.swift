@@ -216,6 +216,7 @@ extension Shard {
       budget.upstreamChanged(link)
     }
     // Once for all replies that came together.
+    if !link.isReady { retrySuspects(link) }
     if !held.isEmpty { askReplicas() }
     if exits.mustLook(at: now) { settleExits() }
     runResumeQueue()

@@ -46,6 +46,7 @@ extension Shard {
       makeLinks()
       loadScripts(on: link)
       sendKeyspaceEvents(on: link)
+      retrySuspects(link)
       resendDue(link, isNew: true)
       wakeMasterWaiters()
       resumeNatives()

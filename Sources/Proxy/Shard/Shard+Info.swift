@@ -194,8 +194,7 @@ extension Shard {
     case .asked, .stale:
       guard view.isServing else { return awaitMaster(client) }
       guard !client.isFailingFast else {
-        failNoMaster(client, waitReason)
-        return .done
+        return rejectNoMaster(client, waitReason)
       }
       if askMaster(client, words) { return .wait(.answer) }
       guard linkForQuestions(of: client) != nil else { return awaitMaster(client) }

@@ -134,10 +134,7 @@ extension Shard {
   /// Answers `OVERLOADED`: all clients together have as much under way as they may.
   func refuseOverload(_ client: Client) -> Taken {
     meter.overloaded()
-    client.pinned.refusedOne()
-    reply(client) { $0.writeError(ErrorReply.overloaded) }
-    if let lease = client.lease, let link = links[lease] { releaseLeaseIfOver(client, link) }
-    return .done
+    return reject(client, .overloaded, ErrorReply.overloaded)
   }
 
   // MARK: Subscribers get another connection

@@ -62,7 +62,10 @@ extension Shard {
       }
     case .clientSetName: setName(client, arguments)
     case .clientSetInfo: setLibrary(client, arguments)
-    case .clientReply: setReplyMode(client, arguments)
+    case .clientReply:
+      // A command that is retried after a lost lease must keep the reply mode it was sent in.
+      guard client.lease == nil || client.order.isSettled else { return .wait(.settle) }
+      setReplyMode(client, arguments)
     case .clientNoEvict, .clientNoTouch:
       let isKnown = arguments.matches(2, "ON") || arguments.matches(2, "OFF")
       reply(client) { isKnown ? $0.writeSimple("OK") : $0.writeError("ERR syntax error") }
@@ -158,6 +161,7 @@ extension Shard {
       client.database = database
       client.link = nil
     }
+    client.pinned.rejected.select = nil
     reply(client) { $0.writeSimple("OK") }
     return .done
   }
@@ -184,8 +188,7 @@ extension Shard {
     }
     guard hasRoomForGroup() else {
       meter.overloaded()
-      reply(client) { $0.writeError(ErrorReply.tooManyDatabases) }
-      return .done
+      return reject(client, .overloaded, ErrorReply.tooManyDatabases)
     }
     addGroup(key)
     return awaitMaster(client, for: key)
@@ -343,7 +346,9 @@ extension Shard {
   }
 
   func write(_ spec: CommandSpec, _ out: inout [UInt8]) {
-    out.writeArrayHeader(6)
+    // Clients parse the entry by the server's version. Redis 7 added the last three fields.
+    let laterFields = redisVersion.hasPrefix("6.") ? 0 : 3
+    out.writeArrayHeader(7 + laterFields)
     out.writeBulk(spec.name.lowercased())
     out.writeInteger(Int64(spec.arity))
     out.writeArrayHeader(1)
@@ -351,6 +356,9 @@ extension Shard {
     out.writeInteger(Int64(spec.keys.first))
     out.writeInteger(Int64(spec.keys.last))
     out.writeInteger(Int64(spec.keys.step))
+    out.writeArrayHeader(1)
+    out.writeSimple(spec.isWrite ? "@write" : "@read")
+    for _ in 0..<laterFields { out.writeArrayHeader(0) }
   }
 
   /// `HOLDFAST.FAILOVERS [count]`: the last failovers and outages, the newest first.

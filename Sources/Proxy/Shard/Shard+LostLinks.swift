@@ -66,9 +66,9 @@ extension Shard {
     link.queue.removeAll()
     let verdicts = Replay.verdicts(lost.map(\.facts), policy: configuration.replay)
     if !link.deferred.isEmpty { endOvertaken(link, by: lost, verdicts) }
-    let breaker =
-      suspicion > 0 && isBegun
-      ? lost.first.flatMap { breaksAgain($0, link, suspicion) ? $0.due.position : nil } : nil
+    let isSuspect = suspicion > 0 && isBegun
+    if isSuspect { link.isolatedGeneration = link.generation }
+    let breaker = isSuspect ? breaker(among: lost, link, suspicion) : nil
     for (command, verdict) in zip(lost, verdicts) {
       refund(command.due)
       if command.due.kind == .kill { keepPredecessor(command.bytes, of: link) }
@@ -78,7 +78,9 @@ extension Shard {
         answerError(client, command.due, "")
         continue
       }
-      if command.due.position == breaker, client.id == lost[0].due.client {
+      if client.id == breaker, command.due.kind.hasPosition,
+        command.facts.wasSent || command.due.position == lost[0].due.position
+      {
         noteClientRefused(client, "a reply that breaks its connection")
         answerUncertain(client, command.due, ErrorReply.breaksConnection)
         continue
@@ -94,6 +96,18 @@ extension Shard {
       case .uncertain: answerUncertain(client, command.due)
       }
     }
+  }
+
+  /// The client whose commands keep breaking a connection that carries no other client's.
+  private func breaker(among lost: [LostCommand], _ link: Link, _ suspicion: Int) -> ClientID? {
+    guard let first = lost.first, breaksAgain(first, link, suspicion),
+      let client = clients[first.due.client],
+      lost.allSatisfy({ $0.due.client == client.id || $0.due.kind == .kill })
+    else { return nil }
+    if lost.count == 1, first.due.kind == .client, !first.facts.isWrite {
+      budget.largeReads.noteBreaking(first.bytes, database: client.database, at: now)
+    }
+    return client.id
   }
 
   /// Whether a command seems to break its connections: its reply was due each time that a
@@ -173,6 +187,9 @@ extension Shard {
       now < deadline(of: client, begin.due.position)
     else { return false }
     client.pinned.takenAgain()
+    if end.facts.wasSent, lost.dropFirst().dropLast().contains(where: \.facts.isWrite) {
+      client.mayHaveRunBefore = max(client.mayHaveRunBefore, client.order.issued)
+    }
     for command in lost { refund(command.due) }
     unreadLast(client, lost.map { ($0.due, $0.bytes) })
     guard end.facts.wasSent else { return true }
@@ -208,13 +225,20 @@ extension Shard {
           name: reader.name(of: command.1), kind: command.0.kind, verdict: command.2,
           isFreeToRepeat: mayRepeat && command.0.position + behind == client.order.issued)
       })
+    let sentWrites = Set(
+      unanswered(queue).filter { $0.facts.wasSent && $0.facts.isWrite }.map(\.due.position))
     var again: [(due: DueReply, bytes: [UInt8])] = []
     for ((due, command, _), outcome) in zip(lost, outcomes) {
       switch outcome {
       case .queued: answerSimple(client, due, "QUEUED")
       case .ok: answerSimple(client, due, "OK")
+      case .aborted where due.position < client.mayHaveRunBefore: answerUncertain(client, due)
       case .aborted: answerError(client, due, ErrorReply.transactionLost)
-      case .again: again.append((due, command))
+      case .again:
+        if sentWrites.contains(due.position) {
+          client.mayHaveRunBefore = max(client.mayHaveRunBefore, due.position + 1)
+        }
+        again.append((due, command))
       case .uncertain:
         answerUncertain(
           client, due, isBreaking ? ErrorReply.breaksConnection : ErrorReply.uncertain)
@@ -237,12 +261,13 @@ extension Shard {
     guard let predecessor = link.predecessors.last, let shared = sharedLink(of: client) else {
       return
     }
-    if shared.isReady {
+    if shared.state == .ready {
       guard let predecessor, shared.facts.runID == link.predecessors.runID else { return }
       var kill: [UInt8] = []
       kill.writeCommand(["CLIENT", "KILL", "ID", "\(predecessor)"])
       // The `CLIENT KILL` takes a position, so that nothing is executed elsewhere before its reply.
       let position = client.order.issue()
+      if client.mayHaveRunBefore > position { client.mayHaveRunBefore += 1 }
       budget.charge(client, kill.count)
       kill.withUnsafeBytes { enqueue($0, client.id, position, .kill, on: shared) }
     } else if shared.predecessors.isEmpty || shared.predecessors.runID == link.predecessors.runID {

@@ -139,9 +139,14 @@ extension Shard {
     guard due.kind.hasPosition || due.kind == .keysScan else { return }
     // What was read before it may be old by then.
     if due.kind == .native { client.natives[due.position]?.leadReplies = nil }
+    let facts = facts ?? self.facts(bytes, of: due.client, due.position, due.kind)
+    if isUnknown { client.mayHaveRunBefore = max(client.mayHaveRunBefore, due.position + 1) }
+    // A refused or unsent retry says nothing about the attempt before it.
+    let isUnknown =
+      isUnknown
+      || due.position < client.mayHaveRunBefore && facts.replay != .read && facts.replay != .once
     let command = DeferredCommand(
-      due: due, bytes: bytes,
-      facts: facts ?? self.facts(bytes, of: due.client, due.position, due.kind), refusal: refusal,
+      due: due, bytes: bytes, facts: facts, refusal: refusal,
       isReplyLost: isReplyLost, isUnknown: isUnknown,
       deadlineMilliseconds: deadlineMilliseconds
         ?? deadline(of: client, due.position, sentMicroseconds: due.sentMicroseconds),

@@ -13,12 +13,10 @@ extension Shard {
     guard client.order.isSettled else { return .wait(.settle) }
     guard view.isServing, !mayStillExecute(client) else { return awaitMaster(client) }
     if let text = links.databases.refusal(of: client.group) {
-      reply(client) { $0.writeError(text) }
-      return .done
+      return reject(client, .database, text)
     }
     if client.isFailingFast, let refusal = client.pinned.setupRefusal {
-      reply(client) { $0.writeError(refusal) }
-      return .done
+      return reject(client, .noMaster, refusal)
     }
     guard !isShareLeased(client), let spare = links.takeSpare(for: client.group) else {
       return awaitLease(client)
@@ -91,10 +89,7 @@ extension Shard {
       setUp(link, client, ["MULTI"])
       return .wait(.setup)
     }
-    let taken = isFenced ? awaitFence(client) : pin(client, index, arguments, frame)
-    // The command was answered: there is no connection for it.
-    if taken == .done { client.pinned.gaveUp() }
-    return taken
+    return isFenced ? awaitFence(client) : pin(client, index, arguments, frame)
   }
 
   /// Whether a command of a client with a connection of its own may change data.

@@ -73,7 +73,10 @@ extension Shard {
     }
     guard let kind = link.queue.firstKind else { return closeLink(link, event: .closed) }
     let write = held.isInspecting ? writeOfFirst(link, isError: isRefused) : nil
-    if isRefused, !isAuthReplyDue(link), interceptError(link, reply) { return }
+    if isRefused, !isAuthReplyDue(link), interceptError(link, reply) || endRefusedRetry(link, reply)
+    {
+      return
+    }
     if !link.deferred.isEmpty {
       if mustReadAgain(link) { return }
       if !isRefused { endOvertaken(link) }
@@ -102,6 +105,21 @@ extension Shard {
     }
     settle(link, due, reply, write: write)
     if let driver { reportDriverLock(due, driver, reply) }
+  }
+
+  /// Answers `UNCERTAIN` instead of Redis' refusal of a retry, if the first attempt may have run.
+  private func endRefusedRetry(_ link: Link, _ reply: UnsafeRawBufferPointer) -> Bool {
+    guard let entry = link.queue.entries.first, let client = clients[entry.client],
+      entry.position + UInt64(entry.answered) < client.mayHaveRunBefore,
+      entry.kind == .transactionEnd || entry.kind == .client && isNotNow(reply),
+      let due = link.queue.takeReply()
+    else { return false }
+    meter.answered(due, isError: true)
+    meter.uncertain()
+    var error: [UInt8] = []
+    error.writeError(ErrorReply.uncertain)
+    error.withUnsafeBytes { settle(link, due, $0, write: nil) }
+    return true
   }
 
   /// Gives a reply to the client or the part of the daemon that waits for it. `write`: the command,

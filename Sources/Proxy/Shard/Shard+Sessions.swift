@@ -77,6 +77,11 @@ extension Shard {
       guard let link, link.isReady, view.isServing else {
         return awaitMaster(client, for: nativeGroup)
       }
+      if call.byteCount > RequestLimits.smallestBytes,
+        case .stopped(let taken) = checkSize(client, argumentBytes: call.byteCount)
+      {
+        return taken
+      }
       if operation.isChange {
         let argumentBytes = (0..<arguments.count).reduce(0) { $0 + arguments[$1].count }
         keptBytes = max(0, argumentBytes - call.byteCount)

@@ -77,7 +77,7 @@ extension Shard {
         guard let request = try client.scanner.next(in: bytes, from: offset) else { break reading }
         if !request.isEmpty {
           switch take(client, request, bytes, offset) {
-          case .done:
+          case .done, .rejected:
             // The daemon's own answers cost time: after a certain amount, others have their turn.
             if budget.answeredBytes > turnEnd, !client.isFailingFast { wait(client, for: .turn) }
           case .doneBefore(let block): wait(client, for: block)
@@ -124,7 +124,11 @@ extension Shard {
     guard client.order.outstanding < client.requestsMax else { return .wait(.inFlight) }
     let index = table.find(arguments)
     let taken = take(client, index, arguments, frame)
-    if case .wait = taken { return taken }
+    switch taken {
+    case .done, .doneBefore: break
+    case .wait: return taken
+    case .rejected(let cause): noteRejection(client, cause, index, arguments)
+    }
     natives.forgetPacked(of: client.id)
     client.commandCount += 1
     meter.took(index)
@@ -145,23 +149,54 @@ extension Shard {
     if index == nil, client.pinned.stream == .none, arguments.isOwnCommand {
       return answerUnknownOwn(client, arguments)
     }
-    if let rule = client.rule, let refusal = accessRefusal(client, rule, index, arguments) {
-      client.pinned.refusedOne()
-      reply(client) { $0.writeError(refusal) }
-      return .done
+    if let rule = client.rule {
+      // A denial must not be attributed to the transaction that is just ending.
+      if client.pinned.isEnding { return .wait(.settle) }
+      if let refusal = accessRefusal(client, rule, index, arguments) {
+        return reject(client, .denied, refusal)
+      }
+    }
+    if frame.count > RequestLimits.smallestBytes,
+      let taken = takeLarge(client, index, arguments, frame)
+    {
+      return taken
     }
     // Only behind the access check: a refused script must not become known by its digest.
     if index == reader.eval || index == reader.evalReadOnly, let text = arguments.argument(1) {
       memory.ran(text)
     }
-    if client.pinned.isInUse {
-      return takePinned(client, index, arguments, frame)
+    if !client.pinned.isPlain {
+      if let taken = takeAfterRejection(client, index, arguments) { return taken }
+      if client.pinned.isInUse { return takePinned(client, index, arguments, frame) }
     }
     guard let index else {
       meter.takenClass = .write
       return takeUnknown(client, arguments, frame)
     }
     return takeByRoute(client, index, arguments, frame)
+  }
+
+  /// Rejects a request above Redis' limits. If these are unknown, the request gets a connection of
+  /// its own. Returns nil if it can be handled like any other.
+  private func takeLarge(
+    _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments,
+    _ frame: UnsafeRawBufferPointer
+  ) -> Taken? {
+    let route =
+      index.map { reader.route(of: $0, table.facts($0), arguments, configuration) } ?? .pass
+    guard route == .pass, !client.pinned.rejected.blocksCommands, !client.pinned.isEnding else {
+      return nil
+    }
+    let longest = (0..<arguments.count).reduce(0) { max($0, arguments[$1].count) }
+    guard longest + 2 > RequestLimits.smallestBytes else { return nil }
+    switch checkSize(client, argumentBytes: longest) {
+    case .fits: return nil
+    case .stopped(let taken): return taken
+    case .unknown:
+      guard !client.pinned.isInUse else { return nil }
+      if isFenced, index.map({ table.facts($0).isWrite }) ?? true { return awaitFence(client) }
+      return pin(client, index, arguments, frame)
+    }
   }
 
   /// Takes a known command that the client may run.
@@ -176,8 +211,11 @@ extension Shard {
       if facts.isWrite {
         if isFenced { return awaitFence(client) }
         noteWrite(client)
-      } else if !budget.largeReads.isEmpty, let taken = paceLargeRead(client, frame) {
-        return taken
+      } else if !budget.largeReads.isEmpty {
+        if budget.largeReads.breaksConnection(frame, database: client.database, at: now) {
+          return pin(client, index, arguments, frame)
+        }
+        if let taken = paceLargeRead(client, frame) { return taken }
       }
       if let kind = configuration.driverLocks?.kind(of: table[index].name, arguments) {
         return withRepairs(index, arguments, frame) { forwardDriver(client, $0, kind) }

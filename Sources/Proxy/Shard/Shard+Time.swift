@@ -237,6 +237,7 @@ extension Shard {
       } else if silence > configuration.commandTimeoutMilliseconds, !mayBeSilent(link) {
         closeLink(link, event: .timedOut)
       }
+      retrySuspects(link)
       resendDue(link)
     }
   }

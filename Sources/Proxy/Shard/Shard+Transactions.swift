@@ -28,8 +28,14 @@ extension Shard {
     case .pinnedOnly(.discard) where arguments.count != 1:
       send(client, frame, .client, on: link)
       return .done
-    case .pinnedOnly(.exec) where client.pinned.isPoisoned: return discardPoisoned(client, link)
-    case .pinnedOnly(.exec) where isFenced && client.pinned.isWriting: return awaitFence(client)
+    case .pinnedOnly(.exec) where client.pinned.isPoisoned || client.pinned.rejected.isWatchMissing:
+      return abortTransaction(client, link)
+    case .pinnedOnly(.exec) where isFenced && client.pinned.isWriting:
+      guard client.order.isSettled else { return .wait(.settle) }
+      let taken = awaitFence(client)
+      // For the client, any reply to `EXEC` ends the transaction.
+      if case .rejected = taken { discard(client, link) }
+      return taken
     case .pinnedOnly(.exec), .pinnedOnly(.discard):
       if client.pinned.isWriting { noteWrite(client) }
       client.pinned.sentEnd()
@@ -80,14 +86,22 @@ extension Shard {
     reply(client) { $0.writeError(text) }
   }
 
-  private func discardPoisoned(_ client: Client, _ link: Link) -> Taken {
+  /// Answers `EXEC` without running it. After a rejected `WATCH`, the keys count as changed.
+  private func abortTransaction(_ client: Client, _ link: Link) -> Taken {
     guard client.order.isSettled else { return .wait(.settle) }
-    var discard: [UInt8] = []
-    discard.writeCommand(["DISCARD"])
-    discard.withUnsafeBytes { enqueue($0, client.id, 0, .own, on: link) }
-    client.pinned.ended()
-    reply(client) { $0.writeError(ErrorReply.transactionPoisoned) }
+    let (isPoisoned, version) = (client.pinned.isPoisoned, client.version)
+    discard(client, link)
+    if isPoisoned {
+      replyNotExecuted(client, ErrorReply.transactionPoisoned)
+    } else {
+      reply(client) { $0.writeNullArray(version) }
+    }
     return .done
+  }
+
+  private func discard(_ client: Client, _ link: Link) {
+    Self.command(["DISCARD"]).withUnsafeBytes { enqueue($0, client.id, 0, .own, on: link) }
+    client.pinned.ended()
   }
 
   /// Answers `MULTI`, or one more `WATCH`, of a client whose watched keys were lost with their
@@ -112,17 +126,15 @@ extension Shard {
     }
     switch index.map({ table.facts($0).route }) ?? .pass {
     case .pinnedOnly(.exec):
-      client.pinned.notBegun()
+      client.pinned.ended()
       let version = client.version
-      reply(client) {
-        if isWatchBroken {
-          $0.writeNullArray(version)
-        } else {
-          $0.writeError(ErrorReply.transactionLost)
-        }
+      if isWatchBroken {
+        reply(client) { $0.writeNullArray(version) }
+      } else {
+        replyNotExecuted(client, ErrorReply.transactionLost)
       }
     case .pinnedOnly(.discard):
-      client.pinned.notBegun()
+      client.pinned.ended()
       reply(client) { $0.writeSimple("OK") }
     case .pinned(.transaction): reply(client) { $0.writeError("ERR MULTI calls can not be nested") }
     case .local(.quit): return takeLocal(client, .quit, arguments)

@@ -8,17 +8,14 @@ extension Shard {
   /// needs, if not its own.
   func awaitMaster(_ client: Client, for group: LinkGroupKey? = nil) -> Taken {
     if let text = links.databases.refusal(of: group ?? client.group) {
-      reply(client) { $0.writeError(text) }
-      return .done
+      return reject(client, .database, text)
     }
     switch view.state {
     case .hopeless(let reason):
-      failNoMaster(client, reason)
-      return .done
+      return rejectNoMaster(client, reason)
     case .serving, .waiting:
       guard !client.isFailingFast else {
-        failNoMaster(client, waitReason)
-        return .done
+        return rejectNoMaster(client, waitReason)
       }
       client.awaitedGroup = group
       return .wait(.master)
@@ -29,9 +26,8 @@ extension Shard {
   func awaitFence(_ client: Client) -> Taken {
     guard view.isServing, let fence = view.fence else { return awaitMaster(client) }
     guard !client.isFailingFast else {
-      failNoMaster(
+      return rejectNoMaster(
         client, "writes wait, for \(configuration.waitMilliseconds) ms now: \(fence.reason)")
-      return .done
     }
     return .wait(.fence)
   }
@@ -39,12 +35,10 @@ extension Shard {
   func awaitLease(_ client: Client) -> Taken {
     guard !client.isFailingFast else {
       guard links.leasedCount >= configuration.leasesMax || isShareLeased(client) else {
-        failNoMaster(client, waitReason)
-        return .done
+        return rejectNoMaster(client, waitReason)
       }
       meter.overloaded()
-      reply(client) { $0.writeError(ErrorReply.noLease) }
-      return .done
+      return reject(client, .overloaded, ErrorReply.noLease)
     }
     return .wait(.lease)
   }
@@ -67,8 +61,7 @@ extension Shard {
       return .wait(.pace)
     }
     meter.overloaded()
-    reply(client) { $0.writeError(ErrorReply.largeRead) }
-    return .done
+    return reject(client, .overloaded, ErrorReply.largeRead)
   }
 
   func isShareLeased(_ client: Client) -> Bool {
@@ -123,9 +116,9 @@ extension Shard {
     wait(client, for: .retry)
   }
 
-  func failNoMaster(_ client: Client, _ reason: String) {
+  func rejectNoMaster(_ client: Client, _ reason: String) -> Taken {
     meter.noMaster()
-    reply(client) { $0.writeError(ErrorReply.noMaster(reason)) }
+    return reject(client, .noMaster, ErrorReply.noMaster(reason))
   }
 
   /// Why requests wait, in words.

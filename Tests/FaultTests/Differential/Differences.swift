@@ -39,7 +39,7 @@ enum Differences {
       names: ["INFO"]
     ) { $0.plain.map(infoNames) == $0.holdfast.map(infoNames) },
     Rule(
-      why: "from Holdfast's own table: its own commands are among them, and each has six fields",
+      why: "from Holdfast's own table: its own commands are among them, and each has fewer details",
       names: ["COMMAND|", "COMMAND|INFO", "COMMAND|LIST"]
     ) { $0.plain.map(\.first) == $0.holdfast.map(\.first) },
     Rule(

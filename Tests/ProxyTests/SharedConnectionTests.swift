@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import RESP
+import Testing
+
+@testable import Proxy
+
+/// One client's request or reply does not keep breaking a connection that other clients use.
+@Suite struct SharedConnectionTests {
+  private static let large = String(repeating: "x", count: 1_100_000)
+
+  @Test func oversizedReplyBreaksTheSharedConnectionOnce() {
+    let master = FakeMaster()
+    master.fault = { line, _ in line == "GET large" ? .dropAfter : nil }
+    let rig = Rig.serving(master)
+    let (reader, greedy, counter) = (rig.connect(), rig.connect(), rig.connect())
+    rig.push(reader, "GET small")
+    rig.push(greedy, "GET large")
+    rig.endTurn()
+    for round in 0..<2 {
+      if round > 0 { rig.push(greedy, "GET large") }
+      for _ in 0..<40 {
+        rig.push(counter, "INCR n")
+        rig.advance(20)
+      }
+      #expect(greedy.replies().errorCodes == ["-UNCERTAIN"])
+    }
+    #expect(reader.replies() == ["nil"])
+    // Only the first INCR shared a connection with the read.
+    #expect(counter.replies().errorCodes == ["-UNCERTAIN"] + (1...79).map { ":\($0)" })
+    rig.expectNothingHeld()
+  }
+
+  @Test(arguments: [(64 << 20, "-ERR"), (200_000, "-TOOBIG")])
+  func longLineLeavesTheConnectionOpen(limit: Int, code: String) throws {
+    let master = FakeMaster()
+    master.fault = { line, _ in line.hasPrefix("EVAL") ? .error("ERR \(Self.large)") : nil }
+    let rig = Rig.serving(master) { $0.outputBytesPerClientMax = limit }
+    let (greedy, counter) = (rig.connect(), rig.connect())
+    rig.push(greedy, "EVAL x 0")
+    rig.push(counter, "INCR n")
+    rig.endTurn()
+    let connection = try #require(rig.shared(master))
+    let id = try #require(rig.shard.sharedLink)
+    connection.run()
+    while !connection.outbox.isEmpty {
+      rig.deliver(id, connection, limit: 60_000)
+      #expect(rig.shard.budget.upstreamBytes <= limit + 60_000)
+    }
+    rig.pump()
+    #expect(greedy.received.starts(with: "\(code) ".utf8))
+    #expect(counter.replies() == [":1"])
+  }
+
+  @Test(arguments: ["proto-max-bulk-len", "client-query-buffer-limit"])
+  func requestAboveAKnownLimitIsRejected(setting: String) {
+    let master = FakeMaster()
+    var limits: [UInt8] = []
+    limits.writeCommand([setting, "1048576"])
+    master.fault = { line, _ in line.hasPrefix("CONFIG GET") ? .bytes(limits, isLast: false) : nil }
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    let replies = rig.send(client, "MULTI", "SET a \(Self.large)", "EXEC", "SET a \(Self.large)")
+    #expect(replies.errorCodes == ["+OK", "-TOOBIG", "-EXECABORT", "-TOOBIG"])
+    #expect(replies.last?.contains(setting) == true)
+    #expect(master.store.values.count == 0)
+    rig.expectNothingHeld()
+  }
+
+  @Test func largeRequestUsesItsOwnConnectionIfTheLimitsAreUnknown() {
+    let master = FakeMaster()
+    master.fault = { line, _ in
+      line.hasPrefix("CONFIG") ? .error("NOPERM no") : line.hasPrefix("SET") ? .dropBefore : nil
+    }
+    let rig = Rig.serving(master)
+    let (greedy, counter) = (rig.connect(), rig.connect())
+    rig.push(greedy, "SET a \(Self.large)")
+    for _ in 0..<20 {
+      rig.push(counter, "INCR n")
+      rig.advance(20)
+    }
+    #expect(greedy.replies().errorCodes == ["-UNCERTAIN"])
+    #expect(counter.replies() == (1...20).map { ":\($0)" })
+    rig.expectNothingHeld()
+  }
+}
