@@ -125,9 +125,9 @@ struct SentinelFaultTests {
   /// Each may promote a replica of its own. Then the first one's has taken writes in vain, until
   /// the second one began.
   ///
-  /// The second one knows of the first one's epoch, as it does where sentinels vote. Else both lead
-  /// in the same epoch, and Redis' Sentinel may make each replica follow the other: then nobody has
-  /// a master until it is missed.
+  /// Two leaders that both reconfigure replicas can make each replica follow the other, leaving
+  /// no master for half a minute. To rule that out, the second leader learns the first one's epoch,
+  /// as it would in an election, and the first one is paused until the second one has a result.
   @Test("Two are told to fail over at nearly the same time: one of them wins, writes wait for it")
   func twoLeaders() async throws {
     try await withLab { lab, daemon in
@@ -144,9 +144,18 @@ struct SentinelFaultTests {
           "SENTINEL", "IS-MASTER-DOWN-BY-ADDR", "127.0.0.1", "\(old.port)", epoch, leader,
         ])
         try await Task.sleep(for: .milliseconds(300))
+        lab.sentinels[0].freeze()
+        let name = lab.options.masterName
         // It may have heard of the first one, and refuse.
-        _ = try await lab.sentinels[1].query(["SENTINEL", "FAILOVER", lab.options.masterName])
+        _ = try await lab.sentinels[1].query(["SENTINEL", "FAILOVER", name])
         second.mark()
+        try await eventually("the second leader's result") {
+          let leader = try await lab.sentinels[1].query(["SENTINEL", "MASTER", name]).dictionary
+          let third = try await lab.sentinels[2].query(["SENTINEL", "MASTER", name]).dictionary
+          let isAnnounced = third?["config-epoch"]?.integerValue ?? 0 > Int64(epoch) ?? 0
+          return isAnnounced || leader?["failover-state"] == nil
+        }
+        lab.sentinels[0].thaw()
         try await recorder.wait(for: "+switch-master")
         try await daemon.waitUntilServing(insteadOf: old)
         try await load.waitForProgress()
