@@ -57,6 +57,7 @@ extension MasterTracker {
     if let generation, generation.address == address, identity.isMaster,
       identity.runID == generation.runID
     {
+      recordReturnFromReplica(generation, identity, now)
       self.generation?.lastIdentity = identity
       self.generation?.identifiedAt = node.verdictOf
       recordHealthy(probeBeganAt: node.verdictOf)

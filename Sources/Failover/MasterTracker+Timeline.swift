@@ -134,6 +134,21 @@ extension MasterTracker {
     }
   }
 
+  /// Reports that the master has replicated another node since it was last identified. Its address
+  /// and run id are unchanged, but a full resynchronization may have replaced its data.
+  mutating func recordReturnFromReplica(
+    _ generation: Generation, _ identity: NodeIdentity, _ now: Int64
+  ) {
+    let last = generation.lastIdentity
+    guard identity.secondOffset > 0, Self.isBroken(old: last, new: identity) else { return }
+    recordFailover(.unknown, now)
+    timeline?.newAddress = generation.address
+    timeline?.newGeneration = generation.number
+    timeline?.cutOverMilliseconds = now
+    timeline?.evidence = "\(generation.address) replicated another master, then was promoted again"
+    timeline?.history = .unknown
+  }
+
   /// When this process stood still, if that was a moment ago: times from then on say little.
   private func stoodStillSince(_ now: Int64) -> Int64 {
     now - stillToldAt < Self.falseAlarmMilliseconds ? stillToldAt : now
