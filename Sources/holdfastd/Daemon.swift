@@ -75,6 +75,7 @@ struct Daemon {
       gateway: gateway, monitor: monitor, events: events, live: live, troubles: troubles,
       version: Holdfastd.version)
     console.fill(Console(daemon: daemon, reloader: reloader))
+    let stopSignals = await StopSignalService()
     try await listeners.open(activated.listeners, tcp: wiring.gateway.tcp)
 
     let services = ServiceGroup(
@@ -88,8 +89,8 @@ struct Daemon {
           .init(
             service: GatewayService(
               gateway: gateway, events: events, live: live, kept: activated.connections)),
+          .init(service: stopSignals, successTerminationBehavior: .gracefullyShutdownGroup),
         ],
-        gracefulShutdownSignals: [.sigterm, .sigint],
         logger: Logger(label: "holdfastd") { _ in SwiftLogNoOpLogHandler() }))
 
     announceStart(
@@ -211,7 +212,6 @@ private struct GatewayService: Service {
   let kept: [KeptConnection]
 
   func run() async throws {
-    // A signal stops the daemon gracefully from here on; before, it would end these connections.
     takeOver()
     try? await gracefulShutdown()
     let drainMilliseconds = live.current.drainMilliseconds
