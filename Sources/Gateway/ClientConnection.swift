@@ -168,35 +168,3 @@ final class ClientConnection: StreamOwner {
     return ioctl(socket.descriptor, question, &count) == 0 ? Int(count) : 0
   }
 }
-
-/// The groups of a process behind a Unix-domain socket.
-enum PeerGroups {
-  /// The most groups that are read. A user with more is not recognized by groups.
-  private static let countMax = 64
-
-  /// Empty where the kernel does not say.
-  static func read(_ descriptor: CInt) -> [UInt32] {
-    var groups = [UInt32](repeating: 0, count: countMax)
-    var size = socklen_t(countMax * MemoryLayout<UInt32>.size)
-    guard getsockopt(descriptor, SOL_SOCKET, SO_PEERGROUPS, &groups, &size) == 0 else { return [] }
-    return Array(groups.prefix(Int(size) / MemoryLayout<UInt32>.size))
-  }
-}
-
-/// The process behind a Unix-domain socket, as the kernel saw it at connect.
-enum PeerCredentials {
-  /// Linux' `struct ucred`, see unix(7).
-  private struct Raw {
-    var pid: Int32 = 0
-    var uid: UInt32 = 0
-    var gid: UInt32 = 0
-  }
-
-  /// Nil where the other end is no local process.
-  static func read(_ descriptor: CInt) -> Peer? {
-    var raw = Raw()
-    var size = socklen_t(MemoryLayout<Raw>.size)
-    guard getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &raw, &size) == 0 else { return nil }
-    return Peer(pid: raw.pid, uid: raw.uid, gid: raw.gid)
-  }
-}

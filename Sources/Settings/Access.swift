@@ -41,7 +41,7 @@ public struct AccessRule: Sendable, Equatable {
   /// A rule of this text; `nil` where the text is no rule.
   public init?(_ text: String) {
     self.text = text
-    for word in text.split(separator: " ") {
+    for word in text.split(whereSeparator: \.isWhitespace) {
       guard let equals = word.firstIndex(of: "=") else { return nil }
       let values = word[word.index(after: equals)...].split(separator: "+").map(String.init)
       guard !values.isEmpty, parseField(String(word[..<equals]), values) else { return nil }
@@ -51,8 +51,8 @@ public struct AccessRule: Sendable, Equatable {
 
   private mutating func parseField(_ name: String, _ values: [String]) -> Bool {
     switch name {
-    case "uid": users = values
-    case "gid": groups = values
+    case "uid": users += values
+    case "gid": groups += values
     case "allow":
       kinds = values.compactMap { AccessPolicy.Kind(rawValue: $0.lowercased()) }
       return kinds.count == values.count

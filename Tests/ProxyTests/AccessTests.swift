@@ -263,6 +263,14 @@ struct AccessTests {
     #expect(rig.send(client, "GET a").first?.contains("\"gid=9\"") == true)
   }
 
+  @Test func aClientWithUnreadableGroupsIsDeniedIfARuleNamesAGroup() {
+    let peer = Peer(pid: 1, uid: 34, gid: 34, groups: [.max])
+    let byGroup = Self.rig { $0.gids = [9] }
+    #expect(byGroup.send(byGroup.connect(peer), "GET a").first?.hasPrefix("-DENIED") == true)
+    let byUser = Self.rig { _ in }
+    #expect(byUser.send(byUser.connect(peer), "SET a 1") == ["+OK"])
+  }
+
   @Test func refusalsAreNotedNowAndThen() {
     let rig = Self.rig { $0.kinds = [.read] }
     let client = rig.connect(Self.bound)

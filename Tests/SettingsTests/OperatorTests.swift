@@ -27,6 +27,12 @@ struct OperatorSettingsTests {
     "uid=1 databases=x", "uid=1 nonsense=1", "uid=1 bytes=1+2",
   ]) func noRule(text: String) { #expect(AccessRule(text) == nil) }
 
+  /// A client that no rule names is unrestricted, so a dropped name would fail open.
+  @Test func aRuleKeepsEveryUserAndGroup() throws {
+    let rule = try #require(AccessRule("uid=a uid=b gid=c gid=d keys=k:\tallow=read"))
+    #expect(rule.users == ["a", "b"] && rule.groups == ["c", "d"] && rule.kinds == [.read])
+  }
+
   @Test func whatIsSeldomMeantIsWarnedOf() throws {
     #expect(Settings().warnings.isEmpty)
     let folder = try TestFolder()

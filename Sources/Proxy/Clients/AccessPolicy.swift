@@ -64,6 +64,18 @@ public struct AccessPolicy: Sendable, Equatable {
     }
   }
 
+  /// The rule to enforce for a client. If its groups are unknown and could decide, that is a rule
+  /// that allows nothing.
+  func enforcedRule(for peer: Peer?, groups: [UInt32]) -> Rule? {
+    let index = rule(for: peer, groups: groups)
+    if groups == Peer.unknownGroups,
+      let undecided = rules.prefix(index ?? rules.count).first(where: { !$0.gids.isEmpty })
+    {
+      return Rule(text: "\(undecided.text) (the client's groups could not be read)")
+    }
+    return index.map { rules[$0] }
+  }
+
   /// Whether a client may administer.
   public func isAdministrator(_ peer: Peer?, groups: [UInt32]) -> Bool {
     guard let peer else { return false }

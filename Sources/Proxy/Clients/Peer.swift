@@ -15,6 +15,9 @@ public struct Peer: Sendable, Equatable {
   /// The process' other groups; only known where a rule names a group.
   public let groups: [UInt32]
 
+  /// Stands for groups that the kernel did not report. No real group has this id.
+  package static let unknownGroups = [UInt32.max]
+
   /// A peer's credentials as the kernel gives them.
   public init(
     pid: Int32, uid: UInt32, gid: UInt32, processKey: UInt64? = nil, groups: [UInt32] = []

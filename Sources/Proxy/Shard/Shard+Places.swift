@@ -151,9 +151,7 @@ extension Shard {
   }
 
   private func findRule(_ client: Client, groups: [UInt32]) {
-    let policy = configuration.access
-    let index = policy?.rule(for: client.peer, groups: groups)
-    client.rule = index.flatMap { policy?.rules[$0] }
+    client.rule = configuration.access?.enforcedRule(for: client.peer, groups: groups)
     client.requestsMax = min(configuration.inFlightPerClientMax, client.rule?.requestsMax ?? .max)
     client.bytesMax = min(configuration.inFlightBytesPerClientMax, client.rule?.bytesMax ?? .max)
   }
