@@ -130,7 +130,7 @@ let package = Package(
       name: "holdfastd",
       dependencies: [
         "CLinux", "Failover", "Gateway", "Operations", "Proxy", "RESP", "Resolver",
-        "SentinelMonitor", "Settings", "Systemd", nioTLS,
+        "SentinelMonitor", "Settings", "Systemd", "Wording", nioTLS,
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -249,7 +249,8 @@ let package = Package(
     .testTarget(
       name: "DoctorTests", dependencies: ["Doctor", "TestSupport"], swiftSettings: strict),
     .testTarget(
-      name: "OperatorTests", dependencies: ["holdfast", "RESP", "Wording"], swiftSettings: strict),
+      name: "OperatorTests", dependencies: ["holdfast", "RESP", "TestSupport", "Wording"],
+      swiftSettings: strict),
     .testTarget(
       name: "FaultTests",
       dependencies: ["Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "TestSupport"],

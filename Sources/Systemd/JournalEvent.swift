@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import Wording
 
 /// How grave an event is, as in syslog.
 public enum Priority: Int, Sendable, Comparable, CaseIterable {
@@ -75,9 +76,10 @@ extension JournalEvent {
   /// Every journal field, `MESSAGE` first.
   var allFields: [(String, String)] {
     [
-      ("MESSAGE", message), ("PRIORITY", "\(priority.rawValue)"), ("MESSAGE_ID", kind.rawValue),
+      ("MESSAGE", clean(message)), ("PRIORITY", "\(priority.rawValue)"),
+      ("MESSAGE_ID", kind.rawValue),
       ("CODE_FILE", "\(file)"), ("CODE_LINE", "\(line)"), ("CODE_FUNC", "\(function)"),
-    ] + fields.map { (Self.fieldName($0.0), $0.1) }
+    ] + fields.map { (Self.fieldName($0.0), clean($0.1)) }
   }
 
   /// Makes a valid name: the journal silently drops fields with other names.
@@ -95,7 +97,7 @@ extension JournalEvent {
 
   /// For a service manager that reads standard error: `<N>` and one line.
   var prefixedLine: String {
-    "<\(priority.rawValue)>\(Self.singleLine(message))\(fieldsText) MESSAGE_ID=\(kind.rawValue)\n"
+    "<\(priority.rawValue)>\(clean(message))\(fieldsText) MESSAGE_ID=\(kind.rawValue)\n"
   }
 
   /// One object for programs.
@@ -110,16 +112,17 @@ extension JournalEvent {
   /// For people.
   func line(time: String, isColoured: Bool) -> String {
     let (name, colour) = Self.terminalName(priority)
-    let text = "\(Self.singleLine(message))\(fieldsText)"
+    let text = "\(clean(message))\(fieldsText)"
     return isColoured
       ? "\(time) \u{1b}[\(colour)m\(name)\u{1b}[0m \(text)\n" : "\(time) \(name) \(text)\n"
   }
 
   private var fieldsText: String {
     fields.map { name, value in
-      let value = Self.singleLine(value)
-      return value.contains(" ")
-        ? " \(Self.fieldName(name))=\"\(value)\"" : " \(Self.fieldName(name))=\(value)"
+      let value = clean(value)
+      let needsQuotes = value.unicodeScalars.contains { $0 == " " || $0 == "\"" }
+      let text = needsQuotes ? "\"\(escape(value, ["\"": "\\\"", "\\": "\\\\"]))\"" : value
+      return " \(Self.fieldName(name))=\(text)"
     }.joined()
   }
 
@@ -132,16 +135,5 @@ extension JournalEvent {
     case .info: ("INFO  ", 32)
     case .debug: ("DEBUG ", 90)
     }
-  }
-
-  /// Removes control characters: names and error texts of others must neither begin a line nor
-  /// control a terminal.
-  private static func singleLine(_ text: String) -> String {
-    var line = String.UnicodeScalarView()
-    for scalar in text.unicodeScalars {
-      let isControl = scalar.value < 0x20 || 0x7f..<0xa0 ~= scalar.value
-      line.append(isControl || scalar == "\u{2028}" || scalar == "\u{2029}" ? " " : scalar)
-    }
-    return String(line)
   }
 }

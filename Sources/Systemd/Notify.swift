@@ -3,14 +3,15 @@
 import CSystemd
 import Clocks
 import Glibc
+import Wording
 
 /// Tells the service manager the daemon's state. Does nothing where `NOTIFY_SOCKET` is unset.
 public enum Notify {
   /// Serving, or serving again after ``reloading()``.
-  public static func ready(status: String) { send("READY=1\nSTATUS=\(line(status))") }
+  public static func ready(status: String) { send("READY=1\nSTATUS=\(clean(status))") }
 
   /// One line for `systemctl status`.
-  public static func status(_ text: String) { send("STATUS=\(line(text))") }
+  public static func status(_ text: String) { send("STATUS=\(clean(text))") }
 
   /// The graceful stop has begun.
   public static func stopping() { send("STOPPING=1") }
@@ -30,9 +31,4 @@ public enum Notify {
   }
 
   private static func send(_ state: String) { _ = sd_notify(0, state) }
-
-  /// A line end would begin another assignment.
-  private static func line(_ text: String) -> String {
-    String(text.map { $0.isNewline ? " " : $0 })
-  }
 }

@@ -1,14 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// The text without control characters: what others sent must neither begin a line nor steer a
-/// terminal.
-public func clean(_ text: String) -> String {
-  String(
-    String.UnicodeScalarView(
-      text.unicodeScalars.map { $0.value < 0x20 || 0x7f..<0xa0 ~= $0.value ? " " : $0 }))
-}
-
 /// `1 day 3 h`, `4 min 2 s`, `0.25 s`.
 public func duration(milliseconds: Int64) -> String {
   let seconds = milliseconds / 1000

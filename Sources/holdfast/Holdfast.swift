@@ -161,7 +161,7 @@ func fail(_ reason: String, _ status: Int32) -> ExitCode {
 
 /// Writes a message to standard error.
 func warn(_ message: String) {
-  let bytes = Array("holdfast: \(message)\n".utf8)
+  let bytes = Array("holdfast: \(cleanLines(message))\n".utf8)
   _ = write(STDERR_FILENO, bytes, bytes.count)
 }
 

@@ -22,9 +22,9 @@ struct Report: Command {
     for (title, text) in parts {
       put("\n== \(title)\n")
       do {
-        put(try text())
+        put(cleanLines(try text()))
       } catch {
-        put("not to be had: \(error)\n")
+        put("not to be had: \(clean("\(error)"))\n")
       }
     }
   }

@@ -4,6 +4,7 @@ import Glibc
 import Operations
 import Settings
 import Systemd
+import Wording
 
 /// The daemon's command line. What is given here overrides environment and file.
 @main
@@ -58,7 +59,7 @@ struct Holdfastd: AsyncParsableCommand {
         _ = try Wiring(settings: live.current)
         print(try Settings.explain(file: config, environment: environment, flags: flags))
         let warnings = live.current.warnings
-        for warning in warnings { print("warning: \(warning)") }
+        for warning in warnings { print(cleanLines("warning: \(warning)")) }
         print("these settings are ok" + (warnings.isEmpty ? "" : ", but see the warnings"))
         return
       }
@@ -100,7 +101,7 @@ struct Holdfastd: AsyncParsableCommand {
 
   /// Writes the reason to standard error and ends with EX_CONFIG.
   private static func refuse(_ reason: String) throws -> Never {
-    let text = reason.split(separator: "\n").map { "holdfastd: \($0)\n" }.joined()
+    let text = cleanLines(reason).split(separator: "\n").map { "holdfastd: \($0)\n" }.joined()
     _ = Array(text.utf8).withUnsafeBytes { write(STDERR_FILENO, $0.baseAddress, $0.count) }
     throw ExitCode(78)
   }

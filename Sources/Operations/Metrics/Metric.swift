@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Wording
 
 /// A figure for Prometheus, in its text format of version 0.0.4.
 struct Metric: Sendable {
@@ -75,13 +76,6 @@ struct Metric: Sendable {
   }
 
   private static func escaped(_ text: String) -> String {
-    text.replacing(["\\": "\\\\", "\"": "\\\"", "\n": "\\n"])
-  }
-}
-
-extension String {
-  /// Replaces letters, such as those that a format has escapes for.
-  func replacing(_ letters: [Character: String]) -> String {
-    reduce(into: "") { $0 += letters[$1] ?? String($1) }
+    escape(text, ["\\": "\\\\", "\"": "\\\"", "\n": "\\n"])
   }
 }

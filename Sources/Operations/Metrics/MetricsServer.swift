@@ -201,6 +201,10 @@ private final class MetricsHandler: ChannelInboundHandler {
       version: request.version, status: HTTPResponseStatus(statusCode: answer.code))
     head.headers.add(name: "content-type", value: "\(answer.type); charset=utf-8")
     head.headers.add(name: "cache-control", value: "no-store")
+    head.headers.add(
+      name: "content-security-policy",
+      value: "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'")
+    head.headers.add(name: "x-content-type-options", value: "nosniff")
     if answer.code == 401 {
       head.headers.add(name: "www-authenticate", value: "Basic realm=\"holdfastd\"")
     }

@@ -2,6 +2,7 @@
 import Failover
 import RESP
 import SentinelMonitor
+import Wording
 
 /// An HTTP response.
 struct WebAnswer {
@@ -41,7 +42,7 @@ enum Page: String, CaseIterable {
       switch snapshot.monitor.view.state {
       case .serving: return WebAnswer(200, "ready\n")
       case .waiting(let reason), .hopeless(let reason):
-        return WebAnswer(503, "no master: \(reason)\n")
+        return WebAnswer(503, "no master: \(clean(reason))\n")
       }
     }
   }

@@ -134,6 +134,6 @@ struct StatusPage {
 
   /// Names and errors come from outside, and must not become markup.
   private static func escaped(_ text: String) -> String {
-    text.replacing(["<": "&lt;", ">": "&gt;", "&": "&amp;", "\"": "&quot;"])
+    escape(text, ["<": "&lt;", ">": "&gt;", "&": "&amp;", "\"": "&quot;", "'": "&#39;"])
   }
 }
