@@ -162,9 +162,12 @@ extension MasterTracker {
       // `+switch-master` follows, and has the sentinel polled.
       break
     case "+role-change" where instance.type == "slave",
-      "-role-change" where instance.type == "slave", "+slave":
+      "-role-change" where instance.type == "slave":
       // The list of replicas is asked for when it is due, which is soon while something goes on.
       break
+    case "+slave":
+      // The next poll fetches the list, because the new replica can be promoted from now on.
+      sentinels[index].replicasAt = .min / 2
     case "+sentinel", "+sentinel-invalid-addr": sentinelsChanged(at: index, now)
     default: sentinels[index].isPollWanted = true
     }

@@ -165,7 +165,7 @@ extension MasterTracker {
     _ address: NodeAddress, since: Int64, _ votes: [String: SentinelWord]
   ) -> NodeIdentity? {
     guard let node = nodes[address], node.verdictOf >= since, let identity = node.identity,
-      identity.isMaster, !isBeingReplaced(address, votes)
+      identity.isMaster, !isBeingReplaced(address, votes), !isForeign(address)
     else { return nil }
     return identity
   }
@@ -180,7 +180,7 @@ extension MasterTracker {
   private mutating func followRestart(_ votes: [String: SentinelWord], _ now: Int64) {
     guard let restart, let generation, generation.early == nil,
       let identity = nodes[generation.address]?.identity,
-      identity.isMaster, identity.runID == restart.runID,
+      identity.isMaster, identity.runID == restart.runID, !isForeign(generation.address),
       !isBeingReplaced(generation.address, votes),
       !isDisowned(generation, votes)
     else { return }

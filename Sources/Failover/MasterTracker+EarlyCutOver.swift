@@ -50,7 +50,7 @@ extension MasterTracker {
       // names the new master.
       sentinels[leader].word?.flags.contains(.coordinatedFailover) != true,
       let node = nodes[selected], node.verdictOf >= failover.selectedAt,
-      let identity = node.identity, identity.isMaster,
+      let identity = node.identity, identity.isMaster, !isForeign(selected),
       !abandoned.contains(where: {
         $0.address == selected && $0.runID == identity.runID && $0.leader == failover.leader
       }),
@@ -217,7 +217,7 @@ extension MasterTracker {
       let old = generation.previous,
       !votes.values.contains(where: { $0.flags.contains(.failoverInProgress) }),
       let node = nodes[old], node.verdictOf >= fence.sinceMilliseconds,
-      let identity = node.identity, identity.isMaster
+      let identity = node.identity, identity.isMaster, !isForeign(old)
     else { return false }
     let supporters = votes.values.filter {
       $0.master == old && $0.heardAt >= fence.sinceMilliseconds

@@ -192,6 +192,9 @@ extension MasterTracker {
     if unheard > Self.identityMilliseconds {
       return "it had not answered for \(unheard) ms before: nobody knows what its replicas lack"
     }
+    if currentReplicaLists.contains(where: { $0.unidentifiedCount > 0 }) {
+      return "a replica with replica-announced no cannot be checked"
+    }
     let choice = mayBePromoted
     if choice.isEmpty { return "no replica can be promoted" }
     for replica in choice {

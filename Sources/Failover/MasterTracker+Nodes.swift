@@ -48,6 +48,9 @@ extension MasterTracker {
     }
     node.verdict = verdict
     node.verdictOf = node.probedAt ?? now
+    if let identity = node.identity, identity.runID != node.process?.runID {
+      node.process = (identity.runID, now - identity.uptimeMilliseconds, false)
+    }
     nodes[address] = node
     updateRefusals(address, verdict, now)
     updateCoverage(address, node)
@@ -165,6 +168,7 @@ extension MasterTracker {
     if let candidate { matters.insert(candidate.claim.address) }
     if let reset { matters.insert(reset.claim.address) }
     matters.formUnion(hurriedReplicas(now))
+    for record in ownSentinels { matters.formUnion(unlistedReplicas(record)) }
     for address in matters where nodes[address] == nil { wantProbe(address) }
 
     for address in nodes.keys.sorted(by: { ($0.host, $0.port) < ($1.host, $1.port) }) {

@@ -116,8 +116,11 @@ extension MasterTracker {
   }
 
   var shortOfReplicas: String? {
-    let lists = ownSentinels.lazy.filter(\.isReachable).compactMap(\.replicas)
-    return !lists.isEmpty && !lists.contains { $0.contains(where: \.isPromotable) }
+    let lists = replicaLists.filter(\.isReachable)
+    let isAnyPromotable = lists.contains {
+      $0.unidentifiedCount > 0 || $0.replicas.contains(where: \.isPromotable)
+    }
+    return !lists.isEmpty && !isAnyPromotable
       ? "no replica can be promoted" : nil
   }
 

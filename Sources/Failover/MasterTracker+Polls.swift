@@ -71,8 +71,13 @@ extension MasterTracker {
     let isAttaching =
       now - (generation?.adoptedAt ?? now) < Self.attachingMilliseconds
       && record.replicas?.contains { !$0.isLinkedToMaster } == true
+    // No event reports that a replica has become promotable by a new priority or a restored link.
+    let mayBecomePromotable =
+      record.replicas?.contains {
+        !$0.flags.isDown && ($0.priority == 0 || !$0.isLinkedToMaster)
+      } == true
     let age =
-      pace == .stable && !isAttaching
+      pace == .stable && !isAttaching && !mayBecomePromotable
       ? Self.stableListsMilliseconds
       : view.isServing ? Self.urgentListsMilliseconds : Self.awaitedListsMilliseconds
     return now - record.replicasAt >= age

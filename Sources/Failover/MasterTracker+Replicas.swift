@@ -14,15 +14,22 @@ extension MasterTracker {
     let listedAt: Int64
     /// Whether that sentinel answers now.
     let isReachable: Bool
+    /// Unannounced replicas that could not be added to ``replicas``.
+    let unidentifiedCount: Int
+    /// That sentinel's `down-after-milliseconds`; 0 if unknown.
+    let downAfter: Int64
   }
 
   /// The lists of this deployment's sentinels.
   var replicaLists: [ReplicaList] {
     ownSentinels.compactMap { record in
-      record.replicas.map {
-        ReplicaList(
-          master: record.replicasMaster, replicas: $0, listedAt: record.replicasAt,
-          isReachable: record.isReachable)
+      record.replicas.map { listed in
+        let unannounced = unannouncedReplicas(record)
+        return ReplicaList(
+          master: record.replicasMaster, replicas: listed + unannounced,
+          listedAt: record.replicasAt, isReachable: record.isReachable,
+          unidentifiedCount: max(0, record.unannouncedCount - unannounced.count),
+          downAfter: record.word?.downAfterMilliseconds ?? 0)
       }
     }
   }
@@ -33,13 +40,18 @@ extension MasterTracker {
     lists.max { ($0.replicas.count, $0.listedAt) < ($1.replicas.count, $1.listedAt) }
   }
 
-  /// The replicas by the list of a sentinel that names our master; until there is one, by any list.
-  /// Where no sentinel can be reached, their last lists count.
-  var replicaList: (of: NodeAddress?, replicas: [ReplicaRecord]) {
+  /// The lists of the sentinels that name our master, or all lists until one does. If no sentinel
+  /// is reachable, their last lists count.
+  var currentReplicaLists: [ReplicaList] {
     let known = replicaLists
     let listing = known.contains(where: \.isReachable) ? known.filter(\.isReachable) : known
     let ours = listing.filter { $0.master == generation?.address }
-    let list = fullest(ours.isEmpty ? listing : ours)
+    return ours.isEmpty ? listing : ours
+  }
+
+  /// The fullest of the current lists.
+  var replicaList: (of: NodeAddress?, replicas: [ReplicaRecord]) {
+    let list = fullest(currentReplicaLists)
     return (list?.master, list?.replicas ?? [])
   }
 

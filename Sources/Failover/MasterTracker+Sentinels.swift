@@ -146,7 +146,9 @@ extension MasterTracker {
     if let replicas = poll.replicas {
       record.replicas = Array(replicas.prefix(Self.listMax))
       record.replicasAt = now
+      record.unannouncedCount = min(poll.unannouncedCount, Self.listMax)
     }
+    record.recordRunIDs(of: poll, now)
     if let isTilted = poll.isTilted {
       record.tiltedUntil =
         isTilted ? max(record.tiltedUntil, now + Self.tiltMilliseconds) : .min

@@ -116,7 +116,10 @@ extension MasterTracker {
     let lostBytes = Self.lostBytes(old: old.lastIdentity, new: identity)
     timeline?.possiblyLostBytes = lostBytes
     if new.address == old.address {
-      timeline?.history = .restarted
+      // A master that loaded a snapshot names the snapshot's position in the old history.
+      let isOlder = identity.startupData == .snapshot && lostBytes ?? 0 > 0
+      timeline?.history =
+        identity.startupData == .nothing ? .broken : isOlder ? .behind : .restarted
     } else if Self.isBroken(old: old.lastIdentity, new: identity) || Self.isOlder(identity, old) {
       timeline?.history = new.epoch > old.epoch + 1 ? .unknown : .broken
     } else if lostBytes ?? 0 > 0,

@@ -37,11 +37,13 @@ extension MasterTracker {
   }
 
   private func makeView(_ state: MasterView.State) -> MasterView {
-    MasterView(
+    var view = MasterView(
       generation: generation?.number ?? 0, address: generation?.address,
       runID: generation?.runID, state: state, fence: fence, replicaCount: promotableReplicaCount,
       areReplicasAwaited: generation?.isFormerMasterAwaited ?? false,
       failoverNumber: timelinesMade, heardMilliseconds: heardAt)
+    view.roster = roster
+    return view
   }
 
   /// Why the generation's node cannot be used; nil: the node itself confirms that it is the master.
@@ -49,7 +51,9 @@ extension MasterTracker {
     _ generation: Generation, _ votes: [String: SentinelWord]
   ) -> String? {
     let identity = nodes[generation.address]?.identity
-    let isUsable = identity.map { $0.isMaster && $0.runID == generation.runID } ?? false
+    let isUsable =
+      identity?.isMaster == true && identity?.runID == generation.runID
+      && !isForeign(generation.address)
     guard !isUsable || isDisowned(generation, votes) else { return nil }
     if let named = newlyNamed(generation) { return why(named) ?? "\(named) is being verified" }
     if isUsable { return "a majority of the sentinels names another node" }
@@ -76,7 +80,7 @@ extension MasterTracker {
         : "\(address) was not asked yet"
     case .failed(let failure): return "\(address): \(failure.reason)"
     case .identified(let identity):
-      return identity.isMaster ? nil : "\(address) says it is a \(identity.role)"
+      return identity.isMaster ? whyForeign(address) : "\(address) says it is a \(identity.role)"
     }
   }
 

@@ -117,6 +117,7 @@ public struct MasterTracker: Tracker {
     updateFormerMaster(now)
     hasten(now)
     if mayRecount || quorumShortSince != nil { updateQuorum(votes, now) }
+    noteForeignNodes()
     updateView(votes, now)
     schedule(now)
     updateTimeline(now)

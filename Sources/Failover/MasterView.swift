@@ -29,6 +29,8 @@ public struct MasterView: Sendable, Equatable {
   /// Sentinel is still making replicas follow this master, which has just taken over in a planned
   /// failover.
   public var areReplicasAwaited: Bool
+  /// Which replicas need a write for it to survive a failover; nil without Sentinel.
+  package var roster: ReplicaRoster?
   /// Number of the failover under way, or of the last one (``FailoverTimeline/number``); 0: none
   /// yet.
   public var failoverNumber: UInt64

@@ -73,6 +73,8 @@ public struct MasterRecord: Hashable, Sendable {
   /// that leads a failover tells the old master's, though it names the new one already
   /// (`sentinel.c`, `sentinelGetCurrentMasterAddress`).
   public var runID: String?
+  /// How long ago the sentinel read the master's `INFO`, in milliseconds.
+  package var infoAgeMilliseconds: Int64?
 
   /// More sentinels than anybody runs; a larger number is taken for this one.
   public static let countMax = 10_000
@@ -129,6 +131,13 @@ public struct ReplicaRecord: Hashable, Sendable {
   public var isLinkedToMaster: Bool
   /// Its replication offset in bytes, as last told to the sentinel.
   public var offset: UInt64
+  /// Its `run_id`, and how long ago the sentinel read it, in milliseconds.
+  package var runID: String?
+  package var infoAgeMilliseconds: Int64?
+  /// Other addresses under which the sentinel lists the same process.
+  package var aliases: [NodeAddress] = []
+  /// For how long its link to the master has been down, in milliseconds.
+  package var linkDownMilliseconds: Int64 = 0
 
   /// Makes a replica.
   public init(
@@ -170,6 +179,8 @@ public struct SentinelPoll: Hashable, Sendable {
   public var replicas: [ReplicaRecord]?
   /// `sentinel_tilt` of `INFO sentinel`; nil when not asked this time.
   public var isTilted: Bool?
+  /// How many replicas the list omits because they have `replica-announced no`.
+  package var unannouncedCount = 0
 
   /// Makes a poll.
   public init(
@@ -257,6 +268,17 @@ public struct NodeIdentity: Hashable, Sendable {
   public var isLinkedToMaster: Bool
   /// Of a master: replicas connected to it.
   public var replicaCount: Int
+  /// Of a master: its replicas, including those that are still synchronizing.
+  package var replicas: [ConnectedReplica] = []
+  /// Of a replica with `replica-announced no`: its priority.
+  package var unannouncedPriority: Int?
+  /// Its uptime when the probe's connection was opened, in milliseconds.
+  package var uptimeMilliseconds: Int64 = 0
+  /// Of a master that replaced another process at the same address: the data it started with.
+  package var startupData: StartupData?
+
+  /// What a restarted master loaded.
+  package enum StartupData: Sendable { case nothing, snapshot, appendOnlyFile }
   /// What it says of ``MasterTracker/maintenanceKey``.
   public var maintenance: Maintenance
   /// Set if this node has replaced another one behind `redis.address`.

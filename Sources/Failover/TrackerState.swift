@@ -105,6 +105,10 @@ struct SentinelRecord {
   var replicasAt: Int64 = .min / 2
   /// Whose they are.
   var replicasMaster: NodeAddress?
+  /// How many replicas it knows but does not list (`replica-announced no`).
+  var unannouncedCount = 0
+  /// The process that it last found at each address.
+  var runIDs: [NodeAddress: RunIDReport] = [:]
 
   /// What it thinks of the master that it names; nil: it does not say.
   var opinion: TrackerStatus.Sentinel.Opinion? {
@@ -150,6 +154,8 @@ struct NodeRecord {
   var verdict = Verdict.unknown
   /// When the probe began that gave the verdict.
   var verdictOf: Int64 = .min
+  /// The process that answered last, and the latest time at which it can have started.
+  var process: (runID: String, startedBy: Int64, isNotedForeign: Bool)?
   var isProbing = false
   /// The answer that is due is to a question from before this process stood still.
   var isAnswerOld = false

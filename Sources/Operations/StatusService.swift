@@ -48,6 +48,11 @@ package struct StatusService: Service {
         Self.hasFigures(after: SentinelMonitor.nowMilliseconds - ended, waiting: waiting)
       else { return }
       announced = report.timeline.number
+      if report.hasLostData {
+        let fields = [("HOLDFAST_FAILOVER", "\(report.number)")]
+        daemon.events.post(
+          JournalEvent(.dataLost, "data was lost in \(report.summary)", fields: fields))
+      }
       daemon.events.post(
         JournalEvent(
           report.timeline.kind == .outage ? .outageOver : .cutOverComplete, report.summary,

@@ -16,10 +16,13 @@ struct MonitorLoop {
   /// A node's worker: at most one request is pending.
   private struct Node {
     let requests: AsyncStream<Void>.Continuation
+    let startedAt: Int64
     var usedAt: Int64
   }
 
   private static let nodeIdleMilliseconds: Int64 = 60_000
+  /// The minimum time between connections to an address that leads to the wrong Redis.
+  private static let redialMilliseconds: Int64 = 1000
   /// The longest time between ticks: the service manager must hear of us in time.
   private static let stableTickMillisecondsMax: Int64 = 2_000
   /// Ticks for each poll of a sentinel while all is well. The master is probed at each.
@@ -202,12 +205,20 @@ struct MonitorLoop {
   private mutating func probe(
     _ address: NodeAddress, _ now: Int64, _ tasks: inout DiscardingTaskGroup
   ) {
+    if let node = nodes[address], now - node.startedAt >= Self.redialMilliseconds,
+      (tracker as? MasterTracker)?.isForeign(address) == true
+    {
+      // The address may lead to the right process by now, and only a new connection finds out.
+      node.requests.finish()
+      nodes[address] = nil
+    }
     if nodes[address] == nil {
       let (requests, continuation) = AsyncStream<Void>.makeStream(
         bufferingPolicy: .bufferingNewest(1))
-      nodes[address] = Node(requests: continuation, usedAt: now)
+      nodes[address] = Node(requests: continuation, startedAt: now, usedAt: now)
       let worker = NodeWorker(
-        address: address, configuration: configuration, group: group, inbox: inbox,
+        address: address, knownRunID: tracker.view.address == address ? tracker.view.runID : nil,
+        configuration: configuration, group: group, inbox: inbox,
         requests: requests)
       tasks.addTask { await worker.run() }
     }

@@ -7,6 +7,8 @@ import RESP
 /// Probes one Redis node on request, on a connection that is kept.
 struct NodeWorker: Sendable {
   let address: NodeAddress
+  /// The master's run id, if the master in use has this address.
+  let knownRunID: String?
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
   let inbox: Inbox
@@ -19,12 +21,15 @@ struct NodeWorker: Sendable {
       dialer: Dialer(node: address, .monitor, configuration, group),
       introduction: NodeIdentity.introduction,
       onLost: { [inbox, address] in inbox.post(.nodeClosed(address)) })
+    var restart = RestartCheck(runID: knownRunID)
     for await _ in requests {
       do throws(ConnectionError) {
         let replies = try await connection.ask(
           NodeIdentity.commands(withMaintenance: configuration.haste != .never),
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
-        let identity = try NodeIdentity(replies: replies)
+        let identity = try await restart.complete(
+          try NodeIdentity(replies: replies), on: &connection,
+          timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
         inbox.post(.nodeProbed(address, identity))
       } catch {
         connection.failed(error)

@@ -22,6 +22,11 @@ extension MasterRecord {
       failoverTimeoutMilliseconds: fields["failover-timeout"]?.clampedInteger
         ?? Self.usualFailoverTimeoutMilliseconds,
       runID: fields["runid"]?.text.flatMap { $0.isEmpty ? nil : $0 })
+    infoAgeMilliseconds = Self.infoAge(fields)
+  }
+
+  fileprivate static func infoAge(_ fields: [String: RESPValue]) -> Int64? {
+    fields["info-refresh"]?.clampedInteger.map { min(max($0, 0), millisecondsMax) }
   }
 
   /// Epochs that are believed. Each failover adds one: no deployment reaches a larger number, which
@@ -43,15 +48,17 @@ extension ReplicaRecord {
   /// All of `SENTINEL REPLICAS`. A node that a sentinel knows by its name and by its address is
   /// one, by its `run_id`.
   static func all(_ values: [RESPValue]) -> [ReplicaRecord] {
-    var known: Set<String> = []
-    return values.compactMap { value in
-      if let runID = value.dictionary?["runid"]?.text, !runID.isEmpty,
-        !known.insert(runID).inserted
-      {
-        return nil
+    var all: [ReplicaRecord] = []
+    var indices: [String: Int] = [:]
+    for replica in values.compactMap({ ReplicaRecord($0) }) {
+      if let index = replica.runID.flatMap({ indices[$0] }) {
+        all[index].aliases.append(replica.address)
+        continue
       }
-      return ReplicaRecord(value)
+      if let runID = replica.runID { indices[runID] = all.count }
+      all.append(replica)
     }
+    return all
   }
 
   /// From an element of `SENTINEL REPLICAS`.
@@ -64,6 +71,9 @@ extension ReplicaRecord {
       priority: Int(fields["slave-priority"]?.clampedInteger ?? 100),
       isLinkedToMaster: fields["master-link-status"]?.text == "ok",
       offset: UInt64(max(0, fields["slave-repl-offset"]?.clampedInteger ?? 0)))
+    runID = fields["runid"]?.text.flatMap { $0.isEmpty ? nil : $0 }
+    infoAgeMilliseconds = MasterRecord.infoAge(fields)
+    linkDownMilliseconds = fields["master-link-down-time"]?.clampedInteger ?? 0
   }
 }
 
@@ -103,7 +113,10 @@ extension SentinelPoll {
       master: try Self.address(replies[2]))
     if replies.count >= 6 {
       peers = (try Self.known(replies[3])?.elements ?? []).compactMap { PeerSentinel($0) }
-      replicas = ReplicaRecord.all(try Self.known(replies[4])?.elements ?? [])
+      let listed = try Self.known(replies[4])?.elements ?? []
+      replicas = ReplicaRecord.all(listed)
+      let total = replies[1].dictionary?["num-slaves"]?.clampedInteger ?? 0
+      unannouncedCount = max(Int(clamping: total), listed.count) - listed.count
       isTilted = replies[5].infoField("sentinel_tilt").map { $0 != "0" }
     }
   }
@@ -170,6 +183,8 @@ extension NodeIdentity {
       secondReplicationID: said.infoField("master_replid2") ?? "",
       secondOffset: said.infoField("second_repl_offset").flatMap { Int64($0) } ?? -1)
     if isMaster { readMaster(said) } else { readReplica(said) }
+    let uptime = replies[0].infoField("uptime_in_seconds").flatMap { UInt32($0) } ?? 0
+    uptimeMilliseconds = Int64(uptime) * 1000
     if replies.count > 2 { maintenance = Self.maintenance(replies[2]) }
   }
 
@@ -177,6 +192,7 @@ extension NodeIdentity {
     offset = info.infoField("master_repl_offset").flatMap { UInt64($0) } ?? 0
     // `slave0:ip=...,port=...,state=online,...`
     info.forEachInfoLine { name, value in
+      if let replica = ConnectedReplica(name: name, value: value) { replicas.append(replica) }
       guard name.starts(with: "slave".utf8), name.last.map({ (48...57).contains($0) }) == true
       else {
         return
@@ -189,6 +205,9 @@ extension NodeIdentity {
   private mutating func readReplica(_ info: RESPValue) {
     offset = info.infoField("slave_repl_offset").flatMap { UInt64($0) } ?? 0
     isLinkedToMaster = info.infoField("master_link_status") == "up"
+    if info.infoField("replica_announced") == "0" {
+      unannouncedPriority = info.infoField("slave_priority").flatMap { Int($0) }
+    }
     if let host = info.infoField("master_host"), let port = info.infoField("master_port") {
       master = NodeAddress(host: host, portText: port)
     }

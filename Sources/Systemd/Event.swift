@@ -40,6 +40,8 @@ public enum Event: String, Sendable, CaseIterable {
   case writesUnfenced = "7ed2f9cd603448b8a635f2ea8928d938"
   /// A promotion that was followed early was not completed; what was written to it is lost.
   case generationAbandoned = "480563c719da438294cea9081a29e8e8"
+  /// The master restarted empty or from an older snapshot, or its successor has other data.
+  case dataLost = "6b1f0c7e94d2483aa5c3e8d17f40b962"
   /// A failover is over: how it ended, and what requests went through in it.
   case cutOverComplete = "de6fde8db61e483a8467d7e3108dc615"
   /// The master could not be used for a while, without any failover: for how long, and what
@@ -133,7 +135,7 @@ extension Event {
     switch self {
     case .masterLost, .masterUnreachable, .generationAbandoned, .authenticationFailed, .tlsFailed,
       .secretsRefused, .databaseRefused, .masterRefuses, .denialsNotSaved, .socketLost,
-      .configurationRefused:
+      .configurationRefused, .dataLost:
       .error
     case .staleMasterRefused, .masterSubjectivelyDown, .masterObjectivelyDown, .failoverAborted,
       .failoverNotHastened, .sentinelLost, .quorumLost, .sentinelsDisagree, .sentinelTilt,

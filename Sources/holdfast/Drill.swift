@@ -30,8 +30,8 @@ struct Drill: Command {
     let failover = PlannedFailover(try common.connect(timeoutSeconds: 60))
     if report { return format.show(try failover.last(after: 0)) }
     let master = try failover.settledMaster()
-    if try PlannedFailover.isAnyReplicaBehind(common), !format.json {
-      put("\(PlannedFailover.behind) See holdfast doctor.\n")
+    if let lag = try PlannedFailover.replicaLag(common), !format.json {
+      put("\(lag) See holdfast doctor.\n")
     }
     if !yes { try PlannedFailover.confirm(master) }
     var load = DrillLoad(connection: try common.connect(timeoutSeconds: 60))

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Clocks
+import Failover
 import Glibc
 import RESP
 import Wording
@@ -24,8 +25,8 @@ struct HandOver: Command {
   func run() throws {
     let failover = PlannedFailover(try common.connect(timeoutSeconds: 60))
     let master = try failover.settledMaster()
-    if try PlannedFailover.isAnyReplicaBehind(common), !force {
-      throw fail("\(PlannedFailover.behind) Nothing was done; --force does it all the same.", 1)
+    if let lag = try PlannedFailover.replicaLag(common), !force {
+      throw fail("\(lag) Nothing was done; --force does it all the same.", 1)
     }
     if !yes { try PlannedFailover.confirm(master) }
     let last = try failover.command { usleep(20_000) }
@@ -38,7 +39,7 @@ struct HandOver: Command {
 struct PlannedFailover {
   private static let secondsMax: Int64 = 60
 
-  static let behind =
+  private static let behind =
     "Not every replica that may be promoted has this command's first write after 2 s. One that lags would lose what it "
     + "lacks."
 
@@ -79,9 +80,9 @@ struct PlannedFailover {
     return status.text("master")
   }
 
-  /// Whether a replica lacks a write made now. One that has just connected says so up to a second
-  /// before the master streams to it; promoted then, it would lack all of that second.
-  static func isAnyReplicaBehind(_ common: Common) throws -> Bool {
+  /// Describes the promotable replicas that lack a write made now; nil if all have it. A replica
+  /// reports `connected` up to a second before the master streams to it, so only a write can tell.
+  static func replicaLag(_ common: Common) throws -> String? {
     let connection = try common.connect(timeoutSeconds: 60)
     _ = try connection.ask([
       "HOLDFAST.DURABILITY", "REPLICATED", "REPLICAS", "ALL", "TIMEOUT", "2000",
@@ -91,8 +92,16 @@ struct PlannedFailover {
     if case .error(let text) = answer, text.hasPrefix("OOM ") || text.hasPrefix("MISCONF ") {
       throw fail("Redis refuses writes, which says nothing of its replicas: \(text)", 1)
     }
-    // Any other answer, such as `NOREPLICAS`, leaves open whether the replicas have the write.
-    return answer != .simple("OK")
+    guard case .error(let text) = answer else { return answer == .simple("OK") ? nil : behind }
+    let missing = ReplicaRoster.Missing.all(in: text)
+    // Any other error, such as `NOREPLICAS`, leaves open whether the replicas have the write.
+    guard !missing.isEmpty else { return "\(behind) The write failed with: \(text)." }
+    let replicas = try connection.ask(["HOLDFAST.STATUS"]).dictionary?["replicas"]?.elements ?? []
+    let unpromotable = replicas.compactMap(\.dictionary).filter {
+      $0["promotable"] == .boolean(false) || $0["promotable"] == .integer(0)
+    }.compactMap { $0["address"]?.text }
+    let blocking = missing.filter { !$0.isDown && !unpromotable.contains($0.name) }.map(\.name)
+    return blocking.isEmpty ? nil : "\(behind) Lagging: \(blocking.joined(separator: ", "))."
   }
 
   static func confirm(_ master: String) throws {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
 /// Asks how far replication is: on a connection of its own, once for all writers of a shard.
@@ -7,6 +8,16 @@ import RESP
 /// replication offset (Redis 7.0 `pubsub.c`, `publishCommand` forces its propagation), and with it
 /// what `WAIT` waits for.
 struct Barrier {
+  /// The result of one round.
+  struct Answer {
+    /// How many replicas have every write that preceded the round.
+    let count: Int
+    /// The master's offset at the start of the round, and its replicas at the end.
+    var progress: (offset: UInt64, replicas: [ConnectedReplica])?
+  }
+
+  private enum Step { case offset, publish, wait, progress }
+
   /// How long Redis may wait for replicas before it says how many there are so far.
   static let sliceMilliseconds = 50
   static let channel = "holdfast:barrier"
@@ -16,48 +27,70 @@ struct Barrier {
   private(set) var isUnderWay = false
   /// How many replicas the last question was about, and when it was asked.
   private var asked: (count: Int, milliseconds: Int64) = (0, 0)
-  /// `PUBLISH` failed: `WAIT` would say yes without having looked.
+  /// A command failed. Without the `PUBLISH`, `WAIT` would succeed without checking anything.
   private var isVoid = false
+  /// The commands whose replies are due, and what the earlier replies reported.
+  private var steps: ArraySlice<Step> = []
+  private var offset: UInt64?
+  private var answer: Answer?
   /// When the next question may be asked after one that could not be answered.
   private var notBeforeMilliseconds: Int64 = 0
 
   func mayAsk(at now: Int64) -> Bool { !isUnderWay && now >= notBeforeMilliseconds }
 
-  /// What to send: two commands with one reply each.
-  mutating func ask(for count: Int, coveredBelow: UInt64, at now: Int64) -> (
-    mark: [UInt8], wait: [UInt8]
-  ) {
+  /// Returns the commands to send. The reply to the last one goes to ``answered(_:at:)``, the
+  /// others to ``marked(_:)``.
+  ///
+  /// - Parameter identifiesReplicas: Whether to find out which replicas have acknowledged, too.
+  mutating func ask(
+    for count: Int, identifiesReplicas: Bool, coveredBelow: UInt64, at now: Int64
+  ) -> [[UInt8]] {
     isUnderWay = true
-    isVoid = false
     self.coveredBelow = coveredBelow
     asked = (count, now)
-    var (mark, wait): ([UInt8], [UInt8]) = ([], [])
-    mark.writeCommand(["PUBLISH", Self.channel, ""])
-    wait.writeCommand(["WAIT", "\(count)", "\(Self.sliceMilliseconds)"])
-    return (mark, wait)
+    (isVoid, answer, offset) = (false, nil, nil)
+    steps = identifiesReplicas ? [.offset, .publish, .wait, .progress] : [.publish, .wait]
+    return steps.map { step in
+      var bytes: [UInt8] = []
+      switch step {
+      case .offset, .progress: bytes.writeCommand(["INFO", "replication"])
+      case .publish: bytes.writeCommand(["PUBLISH", Self.channel, ""])
+      case .wait: bytes.writeCommand(["WAIT", "\(count)", "\(Self.sliceMilliseconds)"])
+      }
+      return bytes
+    }
   }
 
-  /// The reply to the `PUBLISH`.
+  /// Handles the next reply.
   mutating func marked(_ reply: UnsafeRawBufferPointer) {
-    isVoid = reply.first == UInt8(ascii: "-")
+    if reply.first == UInt8(ascii: "-") { isVoid = true }
+    switch steps.popFirst() {
+    case .offset: offset = ReplicationProgress(reply)?.offset
+    case .wait:
+      let text = String(decoding: reply.dropFirst().dropLast(2), as: UTF8.self)
+      answer = Int(text).map { Answer(count: $0) }
+    case .progress:
+      guard let offset, let progress = ReplicationProgress(reply) else { return isVoid = true }
+      answer?.progress = (offset, progress.replicas)
+    case .publish, nil: break
+    }
   }
 
-  /// The reply to the `WAIT`: how many replicas have everything up to the question; nil: nothing is
-  /// known.
-  mutating func answered(_ reply: UnsafeRawBufferPointer, at now: Int64) -> Int? {
+  /// Handles the last reply. Returns nil if the replies prove nothing.
+  mutating func answered(_ reply: UnsafeRawBufferPointer, at now: Int64) -> Answer? {
+    marked(reply)
     isUnderWay = false
-    let text = String(decoding: reply.dropFirst().dropLast(2), as: UTF8.self)
-    guard reply.first != UInt8(ascii: "-"), !isVoid, let count = Int(text) else {
+    guard !isVoid, let answer else {
       // Not allowed, or the node's role has changed.
       notBeforeMilliseconds = now + Int64(Self.sliceMilliseconds)
       return nil
     }
-    if count < asked.count {
+    if answer.count < asked.count {
       // Redis waits before it reports too few replicas. A server that does not wait must not be
       // asked again and again.
       notBeforeMilliseconds = asked.milliseconds + Int64(Self.sliceMilliseconds)
     }
-    return count
+    return answer
   }
 
   /// The connection that asks was lost: the question is asked again on the next.

@@ -11,7 +11,7 @@ struct HeldReply {
     case write
     /// `WAIT`: the answer is how many replicas there are.
     case wait
-    /// A native command that asks whether any replica has what it wrote.
+    /// A native command that asks whether its writes would survive a failover.
     case confirmation
   }
 
@@ -31,6 +31,29 @@ struct HeldReply {
   fileprivate(set) var replicasReached = -1
   /// The reply's number among all that were held: a barrier covers those with lower numbers.
   fileprivate(set) var number: UInt64 = 0
+  /// A replication offset that includes the write.
+  fileprivate(set) var offset: UInt64?
+  /// Whether the replicas that Sentinel could promote have the write, and which ones lack it.
+  fileprivate(set) var isOnPromotable = false
+  fileprivate(set) var missing: [ReplicaRoster.Missing] = []
+
+  /// Whether it matters which replicas have the write. An app's `WAIT` only counts them.
+  fileprivate func needsRoster(_ view: MasterView) -> Bool {
+    guard purpose != .wait, replicas != nil, !isOnPromotable, let roster = view.roster else {
+      return false
+    }
+    return purpose == .confirmation || replicas == .all || roster.hasUnpromotable
+  }
+
+  /// How many acknowledgements to wait for next; nil if the replicas have the write.
+  fileprivate func wantedCount(_ view: MasterView) -> Int? {
+    guard let replicas else { return nil }
+    let needed = purpose == .confirmation && view.roster != nil ? 0 : replicas.needed(view)
+    guard needsRoster(view) else { return replicasReached < needed ? needed : nil }
+    let expected = purpose == .confirmation ? view.roster?.expectedCount ?? 0 : 0
+    // If the wrong replicas satisfied the last `WAIT`, the next one must wait for more.
+    return max(needed, expected, min(replicasReached, Int(Int32.max)) + 1)
+  }
 
   /// Until when it is held. Replicas have their time from when they follow the master: a planned
   /// failover is a pause. What an app itself waits for (`WAIT`) ends when it said.
@@ -115,7 +138,7 @@ struct HeldReplies {
     guard !isDoubtful else { return [] }
     return take { item in
       guard item.generation == view.generation else { return false }
-      if let replicas = item.replicas, item.replicasReached < replicas.needed(view) { return false }
+      if item.wantedCount(view) != nil { return false }
       guard let fence = view.fence else { return true }
       return item.purpose == .wait || item.arrivedMilliseconds < fence.coveredMilliseconds
     }
@@ -129,25 +152,46 @@ struct HeldReplies {
   /// connections.
   func wantedReplicas(_ view: MasterView, at now: Int64) -> Int? {
     guard !items.isEmpty, barrier.mayAsk(at: now) else { return nil }
-    return items.lazy.compactMap { item in
-      guard item.generation == view.generation, let needed = item.replicas?.needed(view) else {
-        return nil
-      }
-      return item.replicasReached < needed ? needed : nil
-    }.max()
+    return items.lazy.compactMap { $0.generation == view.generation ? $0.wantedCount(view) : nil }
+      .max()
   }
 
-  mutating func ask(for count: Int, at now: Int64) -> (mark: [UInt8], wait: [UInt8]) {
-    barrier.ask(for: count, coveredBelow: self.count, at: now)
+  mutating func ask(for count: Int, _ view: MasterView, at now: Int64) -> [[UInt8]] {
+    let identifiesReplicas = items.contains { $0.needsRoster(view) }
+    return barrier.ask(
+      for: count, identifiesReplicas: identifiesReplicas, coveredBelow: self.count, at: now)
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) { barrier.marked(reply) }
 
-  /// Takes the reply to a `WAIT`. False: it tells nothing.
-  mutating func answered(_ reply: UnsafeRawBufferPointer, at now: Int64) -> Bool {
-    guard let count = barrier.answered(reply, at: now) else { return false }
+  /// Handles the barrier's last reply. Returns false if the round proved nothing.
+  mutating func answered(
+    _ reply: UnsafeRawBufferPointer, _ view: MasterView, at now: Int64
+  ) -> Bool {
+    guard let answer = barrier.answered(reply, at: now) else { return false }
+    var last: HeldReply?
     for index in items.indices where items[index].number < barrier.coveredBelow {
-      items[index].replicasReached = max(items[index].replicasReached, count)
+      items[index].replicasReached = max(items[index].replicasReached, answer.count)
+      guard let progress = answer.progress, let roster = view.roster,
+        items[index].needsRoster(view)
+      else { continue }
+      var item = items[index]
+      let offset = item.offset ?? progress.offset
+      item.offset = offset
+      if let last, last.offset == offset, last.purpose == item.purpose,
+        last.replicas == item.replicas
+      {
+        // Writes of the same round share their result.
+        (item.isOnPromotable, item.missing) = (last.isOnPromotable, last.missing)
+      } else if item.purpose == .confirmation || item.replicas == .all {
+        item.missing = roster.missing(
+          offset, progress.replicas, includesDown: item.purpose == .write)
+        item.isOnPromotable = item.missing.isEmpty
+      } else {
+        item.isOnPromotable = roster.isOnAnyPromotable(offset, progress.replicas)
+      }
+      items[index] = item
+      last = item
     }
     return true
   }

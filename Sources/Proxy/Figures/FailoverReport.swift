@@ -37,6 +37,13 @@ public struct FailoverReport: Sendable, Equatable {
     hasSwitched && timeline.history != .continued && timeline.history != .restarted
   }
 
+  /// Whether data is known to be lost: the new master has none of the old one's data, or the master
+  /// restarted from an older snapshot.
+  package var hasLostData: Bool {
+    hasSwitched
+      && (timeline.history == .broken || timeline.kind == .restart && timeline.history == .behind)
+  }
+
   /// How long it took so far, or in all; nil: it has not ended.
   var durationMilliseconds: Int64? {
     timeline.endedMilliseconds.map { $0 - (timeline.startMilliseconds ?? $0) }
@@ -75,6 +82,11 @@ public struct FailoverReport: Sendable, Equatable {
       "no acknowledged write is known to be lost"
         + (timeline.kind == .crash ? ", but replicas may not have had the last ones" : "")
     case .continued: "\(counted(figures.possiblyLost.count, "acknowledged write")) possibly lost"
+    case .behind where timeline.kind == .restart:
+      "it restarted from an older snapshot: at least \(timeline.possiblyLostBytes ?? 0) bytes of "
+        + "its replication stream are lost"
+    case .broken where timeline.kind == .restart:
+      "it restarted empty: all data that it held is lost, and its replicas copy the empty data set"
     case .behind:
       "the new master lacks at least \(timeline.possiblyLostBytes ?? 0) bytes of the old one's "
         + "replication stream: acknowledged writes may be among them"

@@ -48,9 +48,9 @@ enum EntryKind: UInt8, Sendable {
   case question
   /// `SCRIPT KILL` and the like: sent past all queues. The client gets the reply, whatever it says.
   case interrupt
-  /// The daemon's `PUBLISH` before a `WAIT`: it advances the offset that `WAIT` waits for.
+  /// A command of the ``Barrier`` other than its last.
   case barrierMark
-  /// The daemon's `WAIT`: how many replicas have what came before.
+  /// The last command of the ``Barrier``.
   case barrier
 
   /// Whether the reply takes a position in the client's order.

@@ -135,7 +135,8 @@ extension Shard {
           item.reply.withUnsafeBytes { answer(client, item.due, $0) }
           break
         }
-        answerError(client, item.due, ErrorReply.unreplicated(max(0, item.replicasReached)))
+        let text = ErrorReply.unreplicated(max(0, item.replicasReached))
+        answerError(client, item.due, text + ReplicaRoster.Missing.suffix(item.missing))
       }
       finishHeld(client)
     }
@@ -156,7 +157,7 @@ extension Shard {
   /// Redis says how many replicas have everything up to the question.
   func receiveBarrierReply(_ kind: EntryKind, _ reply: UnsafeRawBufferPointer) {
     if kind == .barrierMark { return held.marked(reply) }
-    guard held.answered(reply, at: now) else { return }
+    guard held.answered(reply, view, at: now) else { return }
     releaseHeld()
     askReplicas()
   }

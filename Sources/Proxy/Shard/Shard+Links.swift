@@ -262,9 +262,11 @@ extension Shard {
       return makeLinks()
     }
     guard link.isReady, view.isServing else { return }
-    let question = held.ask(for: count, at: now)
-    question.mark.withUnsafeBytes { enqueue($0, .nobody, 0, .barrierMark, on: link) }
-    question.wait.withUnsafeBytes { enqueue($0, .nobody, 0, .barrier, on: link) }
+    let commands = held.ask(for: count, view, at: now)
+    for (index, command) in commands.enumerated() {
+      let kind: EntryKind = index == commands.count - 1 ? .barrier : .barrierMark
+      command.withUnsafeBytes { enqueue($0, .nobody, 0, kind, on: link) }
+    }
   }
 
   func setDurability(_ client: Client, _ durability: Durability) {

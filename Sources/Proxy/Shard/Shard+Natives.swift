@@ -97,7 +97,7 @@ extension Shard {
   private func confirmNative(
     _ client: Client, _ position: UInt64, timeoutMilliseconds: Int64
   ) {
-    guard view.replicaCount > 0 else {
+    guard view.replicaCount > 0 || view.roster != nil else {
       return finishConfirmation(client, position, isConfirmed: true)
     }
     let due = DueReply(

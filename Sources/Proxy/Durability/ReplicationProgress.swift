@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// A master's replication offset, and how much of it each replica has acknowledged.
+struct ReplicationProgress {
+  let offset: UInt64
+  private(set) var replicas: [ConnectedReplica] = []
+
+  /// Parses the reply to `INFO replication`; nil if it is an error or the node is not a master.
+  init?(_ reply: UnsafeRawBufferPointer) {
+    guard let info = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?.value,
+      info.infoField("role") == "master",
+      let offset = info.infoField("master_repl_offset").flatMap({ UInt64($0) })
+    else { return nil }
+    self.offset = offset
+    var replicas: [ConnectedReplica] = []
+    info.forEachInfoLine { name, value in
+      if let replica = ConnectedReplica(name: name, value: value) { replicas.append(replica) }
+    }
+    self.replicas = replicas
+  }
+}
