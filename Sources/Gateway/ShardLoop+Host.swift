@@ -12,6 +12,16 @@ extension ShardLoop {
     shard.deny(denial, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
   }
 
+  /// Hands a pending revocation to the host, and tells the shard when its reply may be sent.
+  func save(_ denial: PendingDenial, in denials: HostDenials, from index: Int) {
+    let bound = NIOLoopBound(self, eventLoop: loop)
+    denials.add(denial, from: index) { [loop] in
+      loop.execute {
+        bound.value.shard.denialSaved(denial, nowMilliseconds: bound.value.nowMilliseconds)
+      }
+    }
+  }
+
   func run(_ call: RedisCall, ticket: UInt64) {
     shard.run(call, ticket: ticket, nowMilliseconds: nowMilliseconds)
   }

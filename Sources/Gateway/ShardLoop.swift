@@ -60,6 +60,7 @@ final class ShardLoop: ReactorWork {
     self.report = report
     shard = Shard(configuration: configuration.proxy)
     let figures = shared.figures
+    shard.host.acknowledgesDenials = true
     shard.host.processFacts = { .now }
     shard.host.nextClientNumber = { figures.nextClient() }
     shard.host.statistics = { figures.sum($0, of: index) }
@@ -322,7 +323,7 @@ final class ShardLoop: ReactorWork {
     case .handOver(let id): handOver(id)
     case .setReading(let id, let isReading): connection(id)?.setReading(isReading)
     case .report(let report): self.report(report)
-    case .deny(let denial): shared.denials.add(denial, from: index)
+    case .deny(let denial): save(denial, in: shared.denials, from: index)
     case .allow(let denial): shared.denials.remove(denial, from: index)
     case .pack(let id, let command, let data): pack(data, of: id, command)
     case .lock(let ask): shared.locks.ask(ask, isInherited: shared.hasEnded(ask.peer), from: index)

@@ -101,9 +101,6 @@ struct DenialRetry: Procedure {
 
   mutating func begin() -> SessionStep {
     guard let epoch = denial.epoch, !epoch.current.isEmpty else { return tell(from: 0) }
-    guard !epoch.user.isEmpty else {
-      return logOut(keys.globalEpoch, epoch, milliseconds: bytes(SessionKeys.lastingMilliseconds))
-    }
     guard !epoch.former.isEmpty else { return tell(from: 0) }
     let key = keys.epoch(ofUser: epoch.user)
     guard !epoch.spared.isEmpty else { return logOut(key, epoch) }
@@ -120,11 +117,8 @@ struct DenialRetry: Procedure {
     }
   }
 
-  private mutating func logOut(
-    _ key: [UInt8], _ epoch: PendingDenial.Epoch, milliseconds: [UInt8] = []
-  ) -> SessionStep {
-    let call = RedisCall(
-      UserScript.logoutAgain, [key], [epoch.former, epoch.current, milliseconds])
+  private mutating func logOut(_ key: [UInt8], _ epoch: PendingDenial.Epoch) -> SessionStep {
+    let call = RedisCall(UserScript.logoutAgain, [key], [epoch.former, epoch.current, []])
     let settling = context.settling(epoch.spared, of: epoch.user, by: epoch.current)
     return run(call) { work, _ in
       work.send(epoch.spared.isEmpty ? [] : [settling]) { work, _ in work.tell(from: 0) }

@@ -103,8 +103,8 @@ public struct SessionKeys: Sendable, Equatable {
   /// The stored id in a lock's key.
   func stored(ofLock key: [UInt8]) -> [UInt8]? { name(in: key, "lock:session:{", "}") }
 
-  /// A pattern that matches every user's attached-key index and session index, in either format.
-  var indexPattern: [UInt8] { Self.literal(prefix) + Array("user:*s".utf8) }
+  /// A pattern that matches every session and every user's indexes, in either format.
+  var revocationPattern: [UInt8] { Self.literal(prefix) + Array("[su][es][se][sr]*".utf8) }
 
   /// Whether the key is named like a session index, in either format.
   func isSessionIndex(_ key: [UInt8]) -> Bool { name(in: key, "user:", ":sessions") != nil }

@@ -136,7 +136,8 @@ struct SessionList: Procedure {
       let living = sightings.filter(\.isLiving)
       let attached = living.filter { $0.entry.stored == nil }.map(\.entry.member)
       let about = [work.keys.aboutAttached(toUser: work.user)] + attached
-      return work.send(attached.isEmpty ? [] : [.command("HMGET", about)]) { work, replies in
+      return work.send(attached.isEmpty ? [] : [.command("HMGET", about).optional]) {
+        work, replies in
         var notes = (replies.first?.elements ?? [])[...]
         let rows = living.map {
           Self.row($0, $0.entry.stored == nil ? notes.popFirst()?.bulk : nil)

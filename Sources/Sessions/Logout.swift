@@ -124,10 +124,12 @@ struct UserLogout: Procedure {
   }
 
   private mutating func finish() -> SessionStep {
-    confirm { work, isConfirmed in
-      if !isConfirmed { work.deny() }
-      let count = work.left.addingClamped(Int64(work.flow.ended.all.count))
-      return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
+    checkEviction { work, hasEvicted in
+      work.confirm { work, isConfirmed in
+        if !isConfirmed { work.deny() }
+        let count = work.left.addingClamped(Int64(work.flow.ended.all.count))
+        return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed && !hasEvicted))
+      }
     }
   }
 

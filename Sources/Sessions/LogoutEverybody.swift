@@ -3,8 +3,9 @@ import RESP
 
 /// `SESSION.LOGOUTALL *`: what to do when cookies have leaked.
 ///
-/// A new global epoch ends all sessions of all users at once. Frameworks' own keys know no epoch:
-/// they are looked for and deleted, before the answer.
+/// A new global epoch revokes all native sessions immediately. Before the reply, a scan deletes the
+/// attached keys, which have no epoch, and replaces the revoked sessions with tombstones, so that
+/// they stay revoked if Redis evicts the epoch.
 struct EverybodyLogout: ScanningProcedure {
   /// It is an emergency, and a step of Redis still takes less than a millisecond.
   private static let keysPerSecond: Int64 = 50_000
@@ -22,7 +23,17 @@ struct EverybodyLogout: ScanningProcedure {
   private var detached: Int64 = 0
   /// Nil: the epoch is not changed yet.
   private var denial: PendingDenial?
-  private(set) var pendingDenials: [PendingDenial] = []
+  private var isReplicated = false
+  /// The epoch change to repeat, if this is the retry of a pending logout.
+  private var retried: PendingDenial.Epoch?
+
+  /// Also covers a command that ends early, such as at shutdown: the retry finishes its scan.
+  var pendingDenials: [PendingDenial] { isReplicated ? [] : denial.map { [$0] } ?? [] }
+
+  /// Written after the scan. A master that has this key has all of the scan's deletions.
+  private var completionMarker: [UInt8] {
+    keys.once(nonce + bytes(":done"), beside: keys.globalEpoch)
+  }
 
   init(_ context: SessionContext, nonce: [UInt8]) {
     flow = Flow(context)
@@ -30,13 +41,19 @@ struct EverybodyLogout: ScanningProcedure {
     scan = Self.scan(context)
   }
 
+  init(_ context: SessionContext, retrying epoch: PendingDenial.Epoch) {
+    self.init(context, nonce: epoch.current)
+    retried = epoch
+  }
+
   private static func scan(_ context: SessionContext) -> Scan {
-    Scan(pattern: context.keys.indexPattern, keysPerSecond: keysPerSecond)
+    Scan(pattern: context.keys.revocationPattern, keysPerSecond: keysPerSecond)
   }
 
   var name: String { "SESSION.LOGOUTALL" }
 
   mutating func begin() -> SessionStep {
+    if let retried { return retry(retried) }
     let counting = RedisCall(StatisticsScript.active, [keys.active], [], .read).optional
     // The layout may still have to be read from the sessions that live.
     return send([.command("GET", movable: [keys.layout]), counting]) { work, replies in
@@ -53,17 +70,52 @@ struct EverybodyLogout: ScanningProcedure {
       let epoch = PendingDenial.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)
       work.denial = PendingDenial(members: [], epoch: epoch)
       return work.send([.command("UNLINK", [work.keys.active], .aside)]) { work, _ in
-        work.pause(milliseconds: Self.waitMilliseconds) { work in
-          work.scan = Self.scan(work.context)
-          return work.beginScan()
-        }
+        work.scanAfterEpochSpreads()
+      }
+    }
+  }
+
+  private mutating func retry(_ epoch: PendingDenial.Epoch) -> SessionStep {
+    let call = RedisCall(
+      UserScript.logoutAgain, [keys.globalEpoch],
+      [epoch.former, epoch.current, bytes(SessionKeys.lastingMilliseconds)])
+    return send([.command("EXISTS", [completionMarker]).optional, call]) { work, replies in
+      replies[0] == .integer(1) ? work.answer(hasEvicted: false) : work.scanAfterEpochSpreads()
+    }
+  }
+
+  private mutating func scanAfterEpochSpreads() -> SessionStep {
+    pause(milliseconds: Self.waitMilliseconds) { work in
+      work.scan = Self.scan(work.context)
+      return work.beginScan()
+    }
+  }
+
+  mutating func visit(_ found: [[UInt8]]) -> SessionStep {
+    let sessions = found.filter { keys.stored(ofSession: $0) != nil }
+    return purge(sessions[...]) { $0.visitIndexes(found) }
+  }
+
+  /// Keeps sessions of this logout's epoch, or of the current one if a later logout changed it.
+  private mutating func purge(_ sessions: ArraySlice<[UInt8]>, then next: @escaping Next)
+    -> SessionStep
+  {
+    guard !sessions.isEmpty else { return next(&self) }
+    return readEpochs(of: nil) { work, _ in
+      let current = work.flow.epochs.global.value ?? work.nonce
+      let arguments = [work.nonce, current, work.context.tombstone]
+      let calls = sessions.prefix(Fragment.pageEntries).map {
+        RedisCall(RevocationScript.purge, [$0], arguments, .aside)
+      }
+      return work.send(calls) { work, _ in
+        work.purge(sessions.dropFirst(Fragment.pageEntries), then: next)
       }
     }
   }
 
   /// Key format 1 keeps attached keys in session indexes. Few indexes have any, so a whole batch is
   /// probed in one round trip.
-  mutating func visit(_ found: [[UInt8]]) -> SessionStep {
+  private mutating func visitIndexes(_ found: [[UInt8]]) -> SessionStep {
     let users = found.compactMap { keys.user(ofAttached: $0) }
     let scans = found.filter(keys.isSessionIndex).map {
       IndexScan($0, script: LegacyScript.scanExactKey)
@@ -87,20 +139,28 @@ struct EverybodyLogout: ScanningProcedure {
     detached += Int64(flow.ended.all.count)
     flow.ended = EndedMembers()
     guard let user = users.first else { return scanOn() }
-    return detach(user, isOptional: true) { $0.detach(users.dropFirst()) }
+    return detach(user) { $0.detach(users.dropFirst()) }
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
-    guard let denial else { return nil }
-    pendingDenials = [denial]
-    return word == .noMaster ? Confirmation.interrupted : nil
+    denial != nil && word == .noMaster ? Confirmation.interrupted : nil
   }
 
   mutating func finish() -> SessionStep {
+    let marking = RedisCall(
+      KeyScript.mark, [completionMarker], [[], Self.onceMilliseconds], .aside)
+    return send([marking.optional]) { work, _ in
+      // A retry's reply only says whether a replica has the logout.
+      guard work.retried == nil else { return work.answer(hasEvicted: false) }
+      return work.checkEviction { $0.answer(hasEvicted: $1) }
+    }
+  }
+
+  private mutating func answer(hasEvicted: Bool) -> SessionStep {
     confirm { work, isConfirmed in
-      if !isConfirmed, let denial = work.denial { work.pendingDenials = [denial] }
+      work.isReplicated = isConfirmed
       let count = work.ended.addingClamped(work.detached)
-      return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
+      return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed && !hasEvicted))
     }
   }
 }

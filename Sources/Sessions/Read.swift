@@ -173,6 +173,7 @@ struct SessionRead: Procedure {
     case .data, .details(isFull: false, _): break
     case .ttl, .details: return runScript(nowMilliseconds)
     }
+    guard context.pendingEpochs.isEmpty else { return runScript(nowMilliseconds) }
     let mustSlide = slides && !isFenced && context.configuration.slidingPercent == 0
     guard !mustSlide, followed.hops == 0, flow.epochs.global.layout != .former else {
       return runScript(nowMilliseconds)

@@ -11,9 +11,16 @@ public final class SessionContext: Sendable {
   let perUserMax: [UInt8]
   let erased: [UInt8]
   let tombstone: [UInt8]
+  let pendingEpochs: PendingEpochs
 
   /// The context of a configuration.
-  public init(_ configuration: SessionConfiguration) {
+  public convenience init(_ configuration: SessionConfiguration) {
+    self.init(configuration, pendingEpochs: PendingEpochs())
+  }
+
+  /// A context in which pending logouts apply, whatever epochs the master has.
+  package init(_ configuration: SessionConfiguration, pendingEpochs: PendingEpochs) {
+    self.pendingEpochs = pendingEpochs
     self.configuration = configuration
     keys = SessionKeys(prefix: configuration.prefix)
     slidingPercent = bytes(configuration.slidingPercent)

@@ -172,7 +172,12 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   public static func retry(
     _ denial: PendingDenial, _ context: SessionContext
   ) -> SessionOperation {
-    SessionOperation(.of(.logoutAll), DenialRetry(denial, context))
+    // A retry must see the epochs that Redis really has.
+    let context = SessionContext(context.configuration)
+    if let epoch = denial.epoch, epoch.user.isEmpty, !epoch.current.isEmpty {
+      return SessionOperation(.of(.logoutAll), EverybodyLogout(context, retrying: epoch))
+    }
+    return SessionOperation(.of(.logoutAll), DenialRetry(denial, context))
   }
 
   /// Whether the answer of ``retry(_:_:)`` says that a replica has it; nil: perhaps not even the

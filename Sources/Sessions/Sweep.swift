@@ -46,8 +46,8 @@ extension SessionContext {
       }
       return SessionRekey(self, scan: scan)
     case "DRYRUN": return SessionSweep(self, mode: .dryRun, scan: scan)
-    case "REMOVE": return SessionSweep(self, mode: .remove, scan: scan)
-    default: return SessionSweep(self, mode: .repair, scan: scan)
+    case "REMOVE": return SessionSweep(self, mode: .remove, scan: scan, hasPattern: pattern != nil)
+    default: return SessionSweep(self, mode: .repair, scan: scan, hasPattern: pattern != nil)
     }
   }
 }
@@ -76,6 +76,8 @@ struct SessionSweep: ScanningProcedure {
   var flow: Flow<Self>
   var scan: Scan
   private let mode: Mode
+  /// Without an explicit `PATTERN`, only keys that Holdfast wrote are changed.
+  private let hasPattern: Bool
   private var seen = CountedKeys()
   private var offenders = CountedKeys()
   private var scanned: Int64 = 0
@@ -83,9 +85,10 @@ struct SessionSweep: ScanningProcedure {
   private var mended: Int64 = 0
   private var examples: [RESPValue] = []
 
-  init(_ context: SessionContext, mode: Mode, scan: Scan) {
+  init(_ context: SessionContext, mode: Mode, scan: Scan, hasPattern: Bool = false) {
     flow = Flow(context, beginsAgain: false)
     self.mode = mode
+    self.hasPattern = hasPattern
     self.scan = scan
   }
 
@@ -114,8 +117,10 @@ struct SessionSweep: ScanningProcedure {
     case .remove: ttl = []
     }
     // To those alone that still have none: what it counts is what was found.
-    return send(keys.map { RedisCall(KeyScript.mend, [$0], [scan.database, ttl]) }) { work, _ in
-      work.mended += Int64(new.count)
+    let arguments = [scan.database, ttl, flag(!hasPattern)]
+    return send(keys.map { RedisCall(KeyScript.mend, [$0], arguments) }) { work, replies in
+      let skipped = Set(zip(keys, replies).filter { ScriptAnswer($1)?.integer(0) == 0 }.map(\.0))
+      work.mended += Int64(new.count { !skipped.contains($0) })
       return work.scanOn()
     }
   }

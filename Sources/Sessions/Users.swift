@@ -191,7 +191,12 @@ struct SessionKill: Procedure {
     word == .noMaster && !flow.ended.all.isEmpty ? answer(isConfirmed: false) : nil
   }
 
-  private mutating func finish() -> SessionStep { confirm { $0.answer(isConfirmed: $1) } }
+  private mutating func finish() -> SessionStep {
+    guard !isFound else { return confirm { $0.answer(isConfirmed: $1) } }
+    return checkEviction { work, hasEvicted in
+      work.confirm { $0.answer(isConfirmed: $1 && !hasEvicted) }
+    }
+  }
 
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
     let ended = flow.ended.all

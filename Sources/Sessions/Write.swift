@@ -128,6 +128,7 @@ struct SessionSet: Procedure {
 
   mutating func start(isFenced: Bool, nowMilliseconds now: Int64) -> SessionStep {
     beganMilliseconds = now
+    guard context.pendingEpochs.isEmpty else { return runScript(now) }
     let global = flow.epochs.global
     guard followed.hops == 0, let known, let content = known.content, global.layout == .braces
     else { return runScript(now) }

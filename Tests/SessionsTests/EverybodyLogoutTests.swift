@@ -77,11 +77,14 @@ import Testing
       let id = try runner.create("a")
       for round in 0..<2 {
         let epoch = try runner.redis(bytes("GET"), runner.keys.globalEpoch)
+        let session = try runner.sessionKey(id)
+        let backup = try #require(try runner.redis(bytes("DUMP"), session).bulk)
         runner.isConfirming = false
         #expect(try runner.run("LOGOUTALL", "*")["state"] == .text("pending"))
         runner.isConfirming = true
         let denial = try #require(runner.last?.pendingDenials.first)
         #expect(denial.isRetryable)
+        _ = try runner.redis(bytes("RESTORE"), session, bytes(600_000), backup, bytes("REPLACE"))
         if case .bulk(let former) = epoch {
           _ = try runner.redis(
             bytes("SET"), runner.keys.globalEpoch, former, bytes("EX"), bytes("1000"))

@@ -8,8 +8,7 @@ import Sessions
 /// Ended sessions that no replica has confirmed: told to every shard, and kept across a restart.
 ///
 /// One queue writes the file, always with the current list, so that no older list can win. After
-/// each write the queue pauses while changes gather: a storm of logouts takes only a part of the
-/// disk's time.
+/// each write the queue pauses while changes accumulate, unless a reply is waiting for the file.
 final class HostDenials: Sendable {
   private struct State {
     var denials = DenialList()
@@ -78,10 +77,23 @@ final class HostDenials: Sendable {
   }
 
   /// A shard denies these sessions, and makes their end certain.
-  func add(_ denial: PendingDenial, from index: Int) {
+  ///
+  /// - Parameter saved: Called when every shard denies the sessions and the file has them, or
+  ///   cannot be written.
+  func add(_ denial: PendingDenial, from index: Int, saved: (@Sendable () -> Void)? = nil) {
     let others = change(from: index) { $0.add(denial, countMax: countMax) }
+    let group = DispatchGroup()
     for shard in others {
-      shard.eventLoop.execute { shard.value.deny(denial, isOwner: false) }
+      group.enter()
+      shard.eventLoop.execute {
+        shard.value.deny(denial, isOwner: false)
+        group.leave()
+      }
+    }
+    guard let saved else { return }
+    group.notify(queue: queue) {
+      if self.state.withLockedValue({ $0.isDirty }) { _ = self.write() }
+      saved()
     }
   }
 
@@ -188,7 +200,8 @@ private struct DenialList {
   /// The oldest first.
   var all: [PendingDenial] { byNumber.sorted { $0.key < $1.key }.map(\.value) }
 
-  /// Adds a denial. Where there are too many, the oldest is removed.
+  /// Adds a denial. If there are too many, removes the oldest one of a single session, or else
+  /// the oldest logout.
   mutating func add(_ denial: PendingDenial, countMax: Int) {
     guard numbers[denial] == nil else { return }
     last += 1
@@ -196,7 +209,9 @@ private struct DenialList {
     numbers[denial] = last
     guard byNumber.count > countMax else { return }
     while byNumber[oldest] == nil { oldest += 1 }
-    if let denial = byNumber[oldest] { remove(denial) }
+    let single = (oldest...last).lazy.compactMap { [byNumber] in byNumber[$0] }
+      .first { $0.epoch == nil }
+    if let denial = single ?? byNumber[oldest] { remove(denial) }
   }
 
   mutating func remove(_ denial: PendingDenial) {

@@ -50,6 +50,10 @@ final class NativeRun {
   var deadlineMilliseconds: Int64?
   /// The generation that the call's script was loaded in for this call.
   var loadedGeneration: UInt64?
+  /// The generation of the master that had executed all its writes when it asked for replicas.
+  var appliedGeneration: UInt64?
+  /// The reply, while it waits for the host to save this revocation.
+  var unsaved: (denial: PendingDenial, answer: SessionReply)?
 
   init(operation: SessionOperation?, purpose: Purpose, scope: SessionScope? = nil) {
     self.operation = operation

@@ -12,6 +12,8 @@ struct Natives {
   /// Compressed data of clients' next commands, each with its command's number.
   private var packed: [ClientID: (command: UInt64, data: StoredData)] = [:]
   private var denials: Denials
+  private var pendingEpochs = PendingEpochs()
+  private var sessions: SessionConfiguration
   /// What makes these ends certain.
   var pendingEnds = PendingEnds()
   /// What clients' commands have left to be tidied up. What is beyond a few is met and dropped
@@ -33,12 +35,14 @@ struct Natives {
   }
 
   init(_ configuration: ProxyConfiguration) {
+    sessions = configuration.sessions
     context = SessionContext(configuration.sessions)
     denials = Denials(countMax: configuration.denialsMax)
   }
 
   mutating func reconfigure(_ configuration: SessionConfiguration) {
-    context = SessionContext(configuration)
+    sessions = configuration
+    context = SessionContext(configuration, pendingEpochs: pendingEpochs)
   }
 
   mutating func learn(_ hint: SessionHint) { hints.learn(hint) }
@@ -111,9 +115,17 @@ struct Natives {
 
   mutating func deny(_ denial: PendingDenial, at now: Int64) {
     denials.add(denial.handles, since: now + denial.delayMilliseconds)
+    guard let epoch = denial.epoch else { return }
+    pendingEpochs.add(epoch)
+    reconfigure(sessions)
   }
 
-  mutating func allow(_ denial: PendingDenial) { denials.remove(denial.handles) }
+  mutating func allow(_ denial: PendingDenial) {
+    denials.remove(denial.handles)
+    guard let epoch = denial.epoch else { return }
+    pendingEpochs.remove(epoch)
+    reconfigure(sessions)
+  }
 
   /// Whether the daemon has commands of its own to run.
   var hasOwnWork: Bool { !pendingEnds.isEmpty || !remainders.isEmpty || !absent.isEmpty }

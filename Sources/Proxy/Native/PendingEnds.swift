@@ -4,7 +4,7 @@ import Sessions
 
 /// Ends of sessions that no replica has confirmed.
 ///
-/// The master in use is told of each once more, as the first answer may have been another master's.
+/// Each is applied once per master: a second deletion of an attached key could hit a new session.
 /// Replicas get all writes in their order: once one has the last of them, it has all. So one
 /// question is enough, however many ends there are.
 struct PendingEnds {
@@ -38,12 +38,19 @@ struct PendingEnds {
 
   /// Returns what is given up because there are more than `countMax`: the oldest of a single
   /// session. Logouts of a user or of all are kept.
+  ///
+  /// - Parameter isApplied: The current master has executed the whole revocation.
   mutating func add(
-    _ denial: PendingDenial, failures: Int = 0, countMax: Int, at now: Int64
+    _ denial: PendingDenial, isApplied: Bool = false, failures: Int = 0, countMax: Int,
+    at now: Int64
   ) -> PendingDenial? {
     guard denial.isRetryable else { return nil }
     let pause = max(Self.backoff(failures), denial.delayMilliseconds)
-    untold.append(Untold(denial: denial, failures: failures, dueMilliseconds: now + pause))
+    if isApplied, denial.delayMilliseconds == 0 {
+      told.append(denial)
+    } else {
+      untold.append(Untold(denial: denial, failures: failures, dueMilliseconds: now + pause))
+    }
     guard untold.count + told.count > countMax else { return nil }
     if let place = told.firstIndex(where: { $0.epoch == nil }) {
       // At worst another end is taken for certain a question later.
@@ -59,9 +66,9 @@ struct PendingEnds {
       let due = untold.remove(at: place)
       return attempt(due.denial, failures: due.failures, isProbe: false)
     }
-    guard !probe.isUnderWay, probe.dueMilliseconds <= now, let last = told.last else { return nil }
+    guard !probe.isUnderWay, probe.dueMilliseconds <= now, !told.isEmpty else { return nil }
     probe.isUnderWay = true
-    return attempt(last, failures: probe.failures, isProbe: true)
+    return attempt(PendingDenial(members: []), failures: probe.failures, isProbe: true)
   }
 
   private func attempt(_ denial: PendingDenial, failures: Int, isProbe: Bool) -> Attempt {

@@ -290,6 +290,13 @@ extension Shard {
     if isOwner { makeCertain(denial) }
   }
 
+  /// The host has saved a revocation from ``Action/deny(_:)``, and every shard enforces it.
+  package func denialSaved(_ denial: PendingDenial, nowMilliseconds: Int64) {
+    now = nowMilliseconds
+    releaseReplies(awaiting: denial)
+    runResumeQueue()
+  }
+
   /// Stops denying sessions: a replica has confirmed their end.
   public func allow(_ denial: PendingDenial) { natives.allow(denial) }
 

@@ -34,6 +34,7 @@ extension Shard {
     case .confirm(let timeout):
       run.call = nil
       run.wait = .confirmation
+      run.appliedGeneration = view.generation
       confirmNative(client, position, timeoutMilliseconds: timeout)
     case .pause where waiting.isDraining && run.isWalk: endScan(client, position, run)
     case .pause(let milliseconds):
@@ -132,6 +133,10 @@ extension Shard {
           natives.wait(client, position)
           continue
         }
+        if let unsaved = run.unsaved {
+          finishNative(client, position, run, unsaved.answer)
+          continue
+        }
         guard let step = run.operation?.resumed(nowMilliseconds: now) else { continue }
         // A walk may take minutes, and meet several failovers. What waits behind it keeps its time.
         run.deadlineMilliseconds = nil
@@ -165,14 +170,21 @@ extension Shard {
   func finishNative(
     _ client: Client, _ position: UInt64, _ run: NativeRun, _ answer: SessionReply
   ) {
+    // Taken out: each look at it there would copy it.
+    if case .client = run.purpose, let operation = run.operation.take() {
+      learn(from: operation, answer, isApplied: run.appliedGeneration == view.generation)
+      if host.acknowledgesDenials, let denial = operation.pendingDenials.last {
+        run.unsaved = (denial, answer)
+        run.wait = .time(now + Self.saveTimeoutMilliseconds)
+        return natives.wait(client, position)
+      }
+    }
     client.natives.remove(position)
     budget.keep(client, -run.keptBytes)
     var bytes = outbox.takeScratch()
     defer { outbox.reuseScratch(&bytes) }
     switch run.purpose {
     case .client(let isSilent):
-      // Taken out: each look at it there would copy it.
-      if let operation = run.operation.take() { learn(from: operation, answer) }
       if !isSilent { answer.write(into: &bytes, client.version) }
     case .end(let attempt):
       let isConfirmed = SessionOperation.isConfirmed(answer)
@@ -193,13 +205,13 @@ extension Shard {
   }
 
   /// What a client's command leaves behind besides its answer.
-  private func learn(from operation: SessionOperation, _ answer: SessionReply) {
+  private func learn(from operation: SessionOperation, _ answer: SessionReply, isApplied: Bool) {
     meter.answered(session: operation.command.kind, answer)
     if let hint = operation.learned { natives.learn(hint) }
     for note in operation.notes { self.note(note) }
     for denial in operation.pendingDenials {
       natives.deny(denial, at: now)
-      makeCertain(denial)
+      makeCertain(denial, isApplied: isApplied)
       outbox.append(.deny(denial))
     }
     if let remainder = operation.remainder { natives.tidyLater(remainder) }
@@ -292,9 +304,23 @@ extension Shard {
 
   /// Sees to it that a replica gets the end of sessions. Where too many wait for that, the oldest
   /// is left to the master alone.
-  func makeCertain(_ denial: PendingDenial) {
-    let oldest = natives.pendingEnds.add(denial, countMax: configuration.denialsMax, at: now)
+  func makeCertain(_ denial: PendingDenial, isApplied: Bool = false) {
+    let oldest = natives.pendingEnds.add(
+      denial, isApplied: isApplied, countMax: configuration.denialsMax, at: now)
     if let oldest { endDenial(oldest) }
+  }
+
+  /// A disk that hangs must not block logouts: after this time the reply is sent anyway.
+  private static let saveTimeoutMilliseconds: Int64 = 5_000
+
+  /// Sends the replies that waited for the host to save this revocation.
+  func releaseReplies(awaiting denial: PendingDenial) {
+    for (id, position) in natives.waiters {
+      guard let client = clients[id], let run = client.natives[position],
+        let unsaved = run.unsaved, unsaved.denial == denial
+      else { continue }
+      finishNative(client, position, run, unsaved.answer)
+    }
   }
 
   private func endDenial(_ denial: PendingDenial) {
@@ -312,7 +338,8 @@ extension Shard {
       if let attempt = natives.pendingEnds.take(at: now) {
         operation = .retry(attempt.denial, natives.context)
         purpose = .end(attempt)
-      } else if let remainder = natives.takeRemainder() {
+      } else if client.natives.count < 8, let remainder = natives.takeRemainder() {
+        // Cleanup can take minutes, so half of the capacity is reserved for revocations.
         operation = remainder
         purpose = .tidying
       } else {

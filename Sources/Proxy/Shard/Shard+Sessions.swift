@@ -67,7 +67,9 @@ extension Shard {
       reply(client) { answer.write(into: &$0, version) }
       return .done
     }
-    if operation.isWalk, let taken = holdUpWalk(client) { return taken }
+    // Other work never keeps a revocation out. A client has only one in flight, which bounds them.
+    let isRevocation = kind == .destroy || kind == .kill || kind == .logoutAll
+    if operation.isWalk, !isRevocation, let taken = holdUpWalk(client) { return taken }
     let step = operation.start(nowMilliseconds: now, isFenced: isFenced, hints: natives.hints)
     var keptBytes = 0
     if case .call(let call) = step {
@@ -86,7 +88,7 @@ extension Shard {
         let argumentBytes = (0..<arguments.count).reduce(0) { $0 + arguments[$1].count }
         keptBytes = max(0, argumentBytes - call.byteCount)
       }
-      guard budget.admits(call.byteCount + keptBytes, configuration) else {
+      guard isRevocation || budget.admits(call.byteCount + keptBytes, configuration) else {
         return refuseOverload(client)
       }
     }

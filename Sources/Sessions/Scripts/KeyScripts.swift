@@ -41,10 +41,15 @@ enum KeyScript {
   static let scan = Script(
     "scan", Fragment.select + "return call('SCAN', ARGV[2], 'MATCH', ARGV[3], 'COUNT', ARGV[4])")
 
-  /// Gives a key the ttl `ARGV[2]`, or removes it, if it still has none.
+  /// Gives a key the ttl `ARGV[2]`, or removes it, if it still has none. If `ARGV[3]` is 1, skips
+  /// a key that is neither a native session nor a tombstone, and returns 0 for it.
   static let mend = Script(
     "mend",
     Fragment.select + """
+      if ARGV[3] == '1' and not (\(Fragment.isSession)) and not (call('TYPE', key).ok == 'hash'
+        and call('HEXISTS', key, 'gone') + call('HEXISTS', key, 'nonce') == 2) then
+        return {'OK', 0}
+      end
       if call('PTTL', key) == -1 then
         if ARGV[2] == '' then call('UNLINK', key) else call('PEXPIRE', key, ARGV[2]) end
       end

@@ -13,17 +13,19 @@ enum LayoutScript {
       local call, p = redis.call, table.remove(ARGV)
       local layout = call('GET', p .. 'sessions:layout')
       if not layout then
-        -- Nobody has said it yet: the sessions that end first and last tell. Where none of them is
-        -- found, the former spelling is the one that logs nobody out.
-        local count, former, braced = 0, 0, 0
-        for _, range in ipairs({{0, 15}, {-16, -1}}) do
-          for _, h in ipairs(call('ZRANGE', p .. 'sessions:active', unpack(range))) do
-            count = count + 1
-            former = former + call('EXISTS', p .. 'session:' .. h)
-            braced = braced + call('EXISTS', p .. 'session:{' .. h .. '}')
+        -- Detect the format from the sessions that expire first and last. An entry without a
+        -- session, as left by eviction or FLUSHDB, proves nothing and widens the sample.
+        local former, braced = 0, 0
+        for _, size in ipairs({16, 1000}) do
+          if former + braced > 0 then break end
+          for _, range in ipairs({{0, size - 1}, {-size, -1}}) do
+            for _, h in ipairs(call('ZRANGE', p .. 'sessions:active', unpack(range))) do
+              former = former + call('EXISTS', p .. 'session:' .. h)
+              braced = braced + call('EXISTS', p .. 'session:{' .. h .. '}')
+            end
           end
         end
-        layout = count > 0 and braced == 0 and 'former' or former > 0 and 'moving' or 'braces'
+        layout = former == 0 and 'braces' or braced == 0 and 'former' or 'moving'
         redis.pcall('SET', p .. 'sessions:layout', layout, 'PX', \(SessionKeys.lastingMilliseconds))
       end
       -- An app's key of the same name stays where it is.

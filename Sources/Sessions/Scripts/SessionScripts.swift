@@ -92,6 +92,8 @@ enum SessionScript {
   static let rekey = Script(
     "rekey",
     """
+    local call, key = redis.call, KEYS[1]
+    if not (\(Fragment.isSession)) then return {'OK', 0} end
     if redis.call('HGET', KEYS[1], 'data') ~= ARGV[1] then return {'OK', 0} end
     redis.call('HSET', KEYS[1], 'data', ARGV[2])
     return {'OK', 1}

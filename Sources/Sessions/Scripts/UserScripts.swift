@@ -87,6 +87,7 @@ enum UserScript {
   static let page = Script(
     movable: "page",
     """
+    if redis.call('TYPE', KEYS[1]).ok ~= 'zset' then return {'OK', {}} end
     local last, same, count = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
     local page = redis.call('ZRANGEBYSCORE', KEYS[1], last, '+inf', 'WITHSCORES', 'LIMIT', same,
       count)
@@ -101,6 +102,7 @@ enum UserScript {
   static let find = Script(
     movable: "find",
     """
+    if redis.call('TYPE', KEYS[1]).ok ~= 'zset' then return {'OK', {}, '0'} end
     local cursor, page = unpack(redis.call('ZSCAN', KEYS[1], ARGV[2], 'COUNT', 250))
     for i = 1, #page, 2 do
       if redis.sha1hex(page[i]):sub(1, 24) == ARGV[1] then
@@ -172,6 +174,12 @@ enum UserScript {
   static let attach = Script(
     "attach",
     Fragment.clock + """
+      local kind = call('TYPE', key).ok
+      local last = kind == 'zset' and call('ZRANGE', key, -1, -1)[1] or ''
+      if kind ~= 'none' and not last:match('^k%d+:') then
+        return redis.error_reply('ERR the key user:UID:keys holds application data; '
+          .. 'set sessions.prefix or sessions.database to keep sessions separate')
+      end
       call('ZADD', key, now, ARGV[1])
       call('PEXPIRE', key, \(attachedMilliseconds))
       local excess = call('ZCARD', key) - ARGV[2]
@@ -179,10 +187,15 @@ enum UserScript {
         call('ZRANGE', key, 0, excess > 0 and \(Fragment.pageEntries - 1) or 9, 'WITHSCORES')}
       """)
 
-  /// Notes address and `META` of an attached key.
+  /// Notes address and `META` of an attached key, unless an application uses the same key name.
   static let describe = Script(
     "describe",
     """
+    local kind = redis.call('TYPE', KEYS[1]).ok
+    local field = kind == 'hash' and redis.call('HSCAN', KEYS[1], 0)[2][1]
+    if kind ~= 'none' and (kind ~= 'hash' or field and not field:match('^k%d+:')) then
+      return {'OK'}
+    end
     redis.call('HSET', KEYS[1], ARGV[1], ARGV[2])
     redis.call('PEXPIRE', KEYS[1], \(attachedMilliseconds))
     return {'OK'}

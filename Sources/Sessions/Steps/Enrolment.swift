@@ -185,7 +185,8 @@ extension Procedure {
       UserScript.epoch, [keys.epoch(ofUser: user)],
       [candidate, bytes(max(1, lifeMilliseconds)), flag(isUrgent)], .aside)
     return readEpochs(of: nil, along: [call]) { work, replies in
-      guard let epoch = ScriptAnswer(replies[0])?.bytes(0) else { return .unexpected }
+      guard let stored = ScriptAnswer(replies[0])?.bytes(0) else { return .unexpected }
+      let epoch = work.context.pendingEpochs.resolve(stored, of: user)
       (work.flow.epochs.user, work.flow.epochs.ofUser) = (user, epoch)
       return next(&work, epoch)
     }

@@ -77,6 +77,11 @@ extension Procedure {
     return send(reads + calls) { work, replies in
       let values = RESPValue.array(replies.prefix(count).flatMap { $0.elements ?? [] })
       guard work.flow.epochs.receive(values, askedMilliseconds: asked) else { return .unexpected }
+      let pending = work.context.pendingEpochs
+      if !pending.isEmpty {
+        let session = work.target?.stored
+        pending.apply(to: &work.flow.epochs, session: session)
+      }
       return next(&work, Array(replies.dropFirst(count)))
     }
   }

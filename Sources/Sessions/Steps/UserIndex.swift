@@ -182,6 +182,8 @@ extension Procedure {
   }
 
   private func dropping(_ entries: [IndexEntry], _ ending: Ending) -> [RedisCall] {
+    // Any other member belongs to an application that uses the same key name.
+    let entries = entries.filter { $0.stored != nil || $0.attached != nil }
     guard let index = ending.index, !entries.isEmpty else { return [] }
     // A framework's key may have been written and attached again meanwhile.
     let pairs = entries.flatMap { [$0.member, $0.stored == nil ? $0.score : []] }
@@ -241,20 +243,24 @@ extension Procedure {
 
   /// Deletes all frameworks' keys of a user but one: no epoch ends them.
   ///
-  /// - Parameter isOptional: Whether a key that is no such index is passed over.
+  /// - Parameter rank: The number of leading members that stay: the spared key, and any that an
+  ///   application wrote.
   mutating func detach(
-    _ user: [UInt8], sparing spared: [UInt8] = [], isOptional: Bool = false, pages: Int = 0,
+    _ user: [UInt8], sparing spared: [UInt8] = [], from rank: Int = 0, pages: Int = 0,
     then next: @escaping Next
   ) -> SessionStep {
     let index = keys.attached(toUser: user)
-    let call = RedisCall.command(
-      "ZRANGE", [index, bytes(0), bytes(Fragment.pageEntries - 1), bytes("WITHSCORES")])
-    return send([isOptional ? call.optional : call]) { work, replies in
-      let entries = IndexEntry.all(in: replies[0]).filter { $0.member != spared }
-      guard !entries.isEmpty, pages < Self.pagesMax else { return next(&work) }
+    let range = [bytes(rank), bytes(rank + Fragment.pageEntries - 1)]
+    return run(RedisCall(RevocationScript.attached, [index], range, .read)) { work, answer in
+      let page = IndexEntry.all(in: answer[0])
+      let entries = page.filter { $0.attached != nil && $0.member != spared }
+      guard !entries.isEmpty || page.count == Fragment.pageEntries, pages < Self.pagesMax else {
+        return next(&work)
+      }
+      let nextRank = rank + page.count - entries.count
       let ending = Ending(user: user, index: index, why: .logout, nonce: bytes(0))
       return work.end(entries, ending) { work, _ in
-        work.detach(user, sparing: spared, isOptional: isOptional, pages: pages + 1, then: next)
+        work.detach(user, sparing: spared, from: nextRank, pages: pages + 1, then: next)
       }
     }
   }

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Epoch changes that no replica has confirmed. A new master may still have the old epoch, so this
+/// host applies the change to every epoch that it reads.
+package struct PendingEpochs: Sendable {
+  /// By user and old epoch. The global epoch has an empty user.
+  private var changes: [[[UInt8]]: PendingDenial.Epoch] = [:]
+
+  package init() {}
+
+  var isEmpty: Bool { changes.isEmpty }
+
+  package mutating func add(_ change: PendingDenial.Epoch) {
+    guard !change.current.isEmpty, change.user.isEmpty || !change.former.isEmpty else { return }
+    changes[[change.user, change.former]] = change
+  }
+
+  package mutating func remove(_ change: PendingDenial.Epoch) {
+    let key = [change.user, change.former]
+    if changes[key]?.current == change.current { changes[key] = nil }
+  }
+
+  /// Returns the epoch that is in force when Redis has `stored`.
+  ///
+  /// - Parameter session: The stored id that the command is about. A logout that spared this
+  ///   session does not apply, because the master may not know that it was spared.
+  func resolve(_ stored: [UInt8], of user: [UInt8], session: [UInt8]? = nil) -> [UInt8] {
+    var (epoch, inForce) = (stored, stored)
+    // The bound guards against a cycle in a damaged state file.
+    for _ in 0..<changes.count {
+      guard let change = changes[[user, epoch]] else { break }
+      epoch = change.current
+      if change.spared != session { inForce = epoch }
+    }
+    return inForce
+  }
+
+  func apply(to epochs: inout Epochs, session: [UInt8]?) {
+    let global = resolve(epochs.global.value ?? [], of: [])
+    if !global.isEmpty { epochs.global.value = global }
+    if let user = epochs.user, let stored = epochs.ofUser {
+      epochs.ofUser = resolve(stored, of: user, session: session)
+    }
+  }
+}

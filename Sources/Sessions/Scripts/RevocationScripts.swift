@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Scripts for keys that a revocation finds by name, and that may belong to an application.
+enum RevocationScript {
+  /// Replaces a session with a tombstone unless it belongs to the global epoch `ARGV[1]` or
+  /// `ARGV[2]`. `ARGV[3]` is the tombstone's lifetime. The key name comes from `SCAN`.
+  static let purge = Script(
+    "purge",
+    "local call, key = redis.call, KEYS[1]\n" + Fragment.bury + """
+      if not (\(Fragment.isSession)) then return {'OK'} end
+      local epoch = call('HGET', key, 'all')
+      if epoch ~= ARGV[1] and epoch ~= ARGV[2] then bury('logout', ARGV[3], '') end
+      return {'OK'}
+      """)
+
+  /// Returns a page of an attached-key index from rank `ARGV[1]` to `ARGV[2]`. A key of another
+  /// type counts as empty.
+  static let attached = Script(
+    "attached",
+    """
+    local call, key = redis.call, KEYS[1]
+    if call('TYPE', key).ok ~= 'zset' then return {'OK', {}} end
+    return {'OK', call('ZRANGE', key, ARGV[1], ARGV[2], 'WITHSCORES')}
+    """)
+}
+
+extension Fragment {
+  /// Whether `key` holds a native session, as opposed to a tombstone or an application's data.
+  static let isSession = """
+    call('TYPE', key).ok == 'hash' and call('HEXISTS', key, 'absolute')
+      + call('HEXISTS', key, 'idle') + call('HEXISTS', key, 'seen') == 3
+    """
+}
