@@ -437,7 +437,7 @@ advanced:
     #largeReadBytesPerSecond: 32MiB
 
     # [seconds; default 0: never] After how long without traffic a client is disconnected. Pools of apps keep idle
-    # connections on purpose; set it only against apps that leak them.
+    # connections on purpose; set it only against apps that leak them. A client that holds a lock is not idle.
     #idleClientSeconds: 0
 
   commands:

@@ -64,6 +64,7 @@ final class ShardLoop: ReactorWork {
     shard.host.processFacts = { .now }
     shard.host.nextClientNumber = { figures.nextClient() }
     shard.host.statistics = { figures.sum($0, of: index) }
+    shard.host.holdsLock = { [locks = shared.locks] in !locks.held(by: $0, from: index).isEmpty }
     shard.host.withGuessLimit = { figures.withGuessLimit($0) }
     shard.host.groupsOf = { [unowned self] in connection($0)?.peerGroups() ?? [] }
     woken(eventCount: 0)

@@ -27,6 +27,8 @@ public struct HostServices {
   public var wallClockMicroseconds: () -> Int64 = { HostClock.wallMicroseconds }
   /// A client's groups besides its own, asked of the kernel when a rule depends on them.
   public var groupsOf: (ClientID) -> [UInt32] = { _ in [] }
+  /// Whether a client holds a session lock or a driver's lock. Such a client is never idle.
+  public var holdsLock: (ClientID) -> Bool = { _ in false }
   /// The number of a new client. All shards of a host count together, as one Redis does.
   public var nextClientNumber: () -> Int64
   /// The figures of all shards of the host, given those of this shard.

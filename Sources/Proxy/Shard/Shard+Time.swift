@@ -171,7 +171,7 @@ extension Shard {
     for client in clients.all
     where client.activeMilliseconds <= since && client.order.isSettled && client.block == nil
       && client.pinned.stream == .none
-      && !client.isInternal
+      && !client.isInternal && !(client.hasLocks && host.holdsLock(client.id))
     {
       close(client)
     }
