@@ -29,6 +29,12 @@ extension SessionContext {
     activating([Activation(stored: stored, nowMilliseconds: now, expiryMilliseconds: expiry)])
   }
 
+  /// Updates the entry of a session whose expiry has slid.
+  func prolonging(_ stored: [UInt8], at now: Int64, until expiry: Int64) -> RedisCall {
+    let arguments = [bytes(now), bytes(expiry), stored]
+    return RedisCall(StatisticsScript.prolong, [keys.active], arguments, .aside).optional
+  }
+
   fileprivate func activating(_ activations: [Activation]) -> RedisCall {
     let latestFirst = activations.sorted { $0.expiryMilliseconds > $1.expiryMilliseconds }
     let entries = latestFirst.flatMap { [bytes($0.expiryMilliseconds), $0.stored] }

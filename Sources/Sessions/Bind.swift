@@ -40,7 +40,7 @@ struct SessionBind: Procedure {
     switch answer.word {
     case .ok: .reply(.value(.simple("OK")))
     case .none: .reply(.noSession)
-    case .moved: followed.follow(answer) ? begin() : .reply(.noSession)
+    case .moved: followed.follow(answer) ? begin() : followed.limitError ?? .reply(.noSession)
     case .mismatch, .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: .unexpected
     }
   }

@@ -102,9 +102,18 @@ struct SessionCreate: Procedure {
     guard options.user.isEmpty else {
       return ensureEpoch(
         of: options.user, candidate: nonce, lifeMilliseconds: lifeMilliseconds, isUrgent: false
-      ) { work, _ in work.create(data) }
+      ) { work, _ in work.send(work.reserving) { work, _ in work.create(data) } }
     }
     return visit(data) ?? knowEpochs(of: nil) { $0.create(data) }
+  }
+
+  /// The client knows a given id even if this command is interrupted, so the id is indexed first.
+  /// With `REJECT` it is not, because an existing entry counts as admitted.
+  private var reserving: [RedisCall] {
+    guard isGiven, !options.isRejecting else { return [] }
+    return [
+      context.reserving(new.stored, of: options.user, lifeMilliseconds: bytes(lifeMilliseconds))
+    ]
   }
 
   /// The data, then other fields and their values.
@@ -235,6 +244,11 @@ struct SessionCreate: Procedure {
       let mayHaveTaken = work.isTaken
       work.isTaken = true
       return work.send([call.optional]) { work, replies in
+        guard replies[0] != .null else {
+          // The key may still exist, and its cookie could be imported again after a logout.
+          let retry = RedisCall(KeyScript.erase, [key], [database])
+          return work.send([retry]) { work, _ in next(&work) }
+        }
         let isLost = ScriptAnswer(replies[0])?.integer(0) == 0 && !mayHaveTaken
         return isLost ? work.discard(.noKey) : next(&work)
       }

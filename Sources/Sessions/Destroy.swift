@@ -67,7 +67,7 @@ struct SessionDestroy: Procedure {
       return send(context.deactivating([followed.stored]) + dropping) { work, _ in work.finish() }
     // Also for none: an earlier try may have ended it, and was told `pending`.
     case .none: return finish()
-    case .moved: return followed.follow(answer) ? begin() : finish()
+    case .moved: return followed.follow(answer) ? begin() : followed.limitError ?? finish()
     case .mismatch, .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: return .unexpected
     }
   }

@@ -63,6 +63,7 @@ struct SessionList: Procedure {
   private let user: [UInt8]
   private let first: Position
   private let count: Int
+  private var pages = 0
 
   init(_ context: SessionContext, user: [UInt8], from first: Position, count: Int) {
     flow = Flow(context)
@@ -88,12 +89,16 @@ struct SessionList: Procedure {
     return run(call) { work, answer in
       let entries = Array(IndexEntry.all(in: answer[0]).prefix(size))
       let cursor = answer[1].text.map { $0 + start.index.rawValue }
-      let left = count - entries.count
       return work.describe(entries, in: start.index) { work, found in
+        // Expired entries do not count toward `COUNT`.
+        let left = count - found.count
+        work.pages += 1
         guard let cursor else {
           return work.list(left, following: start.index, after: rows + found)
         }
-        guard left > 0, !entries.isEmpty, let next = Position(cursor: bytes(cursor)) else {
+        guard left > 0, !entries.isEmpty, work.pages < Self.pagesMax,
+          let next = Position(cursor: bytes(cursor))
+        else {
           return .reply(.rows(cursor: cursor, rows + found))
         }
         return work.list(left, from: next, after: rows + found)
@@ -132,7 +137,7 @@ struct SessionList: Procedure {
   private mutating func describe(_ entries: [IndexEntry], then next: @escaping Then<[Row]>)
     -> SessionStep
   {
-    examine(entries, of: user, withDetails: true) { work, sightings in
+    examineWithSuccessors(entries, of: user, withDetails: true) { work, sightings in
       let living = sightings.filter(\.isLiving)
       let attached = living.filter { $0.entry.stored == nil }.map(\.entry.member)
       let about = [work.keys.aboutAttached(toUser: work.user)] + attached

@@ -265,7 +265,21 @@ struct SessionRead: Procedure {
 
   // MARK: By a script
 
+  /// The index entry is extended before the deadline is, so that the session cannot outlive it.
   mutating func begin() -> SessionStep {
+    guard case .ttl(let changes?) = wanted, wanted.changesDeadline else { return askScript() }
+    let (context, stored, address) = (context, followed.stored, address)
+    return ask {
+      context.reading(.ttl, of: stored, $0, from: address, isSliding: false)
+    } then: { work, answer in
+      guard answer.word == .ok else { return work.scriptAnswered(answer) }
+      guard let user = work.flow.epochs.user else { return work.askScript() }
+      let call = context.reserving(stored, of: user, lifeMilliseconds: changes.absolute)
+      return work.send([call]) { work, _ in work.askScript() }
+    }
+  }
+
+  private mutating func askScript() -> SessionStep {
     let (context, stored, address) = (context, followed.stored, address)
     let isSliding = slides && !isFenced
     return ask { [wanted, slides] epochs in
@@ -287,8 +301,8 @@ struct SessionRead: Procedure {
     case .ok: return finish(answer)
     case .none: return .reply(missing(answer[0].text.flatMap(SessionEnd.init) ?? .unknown))
     case .moved:
-      // The grace may end, or the chain be too long: then there is no session.
-      return !isDenied && followed.follow(answer) ? begin() : .reply(missing(.regenerated))
+      if !isDenied, followed.follow(answer) { return begin() }
+      return followed.limitError ?? .reply(missing(.regenerated))
     case .mismatch:
       note(isEnforced: true)
       return .reply(.bindingMismatch(hasAddress: address != nil))
@@ -296,9 +310,17 @@ struct SessionRead: Procedure {
     }
   }
 
+  /// The reply reveals the new id, which an interrupted regeneration may not have indexed.
+  private var reindexing: [RedisCall] {
+    guard !isFenced, let previous = followed.previous, let user = flow.epochs.user else {
+      return []
+    }
+    return [context.renaming(previous, to: followed.stored, of: user, mayWait: false)]
+  }
+
   /// With a new deadline the user's index and epoch must last as long.
   private mutating func finish(_ answer: ScriptAnswer) -> SessionStep {
-    let (result, calls) = (found(answer), activating(followed.stored, after: answer))
+    let (result, calls) = (found(answer), activating(followed.stored, after: answer) + reindexing)
     guard wanted.changesDeadline, let user = answer.bytes(2),
       let absolute = answer.integer(3)
     else { return reply(result, after: calls) }

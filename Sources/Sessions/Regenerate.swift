@@ -39,10 +39,8 @@ extension SessionContext {
     let request = SessionRegenerate.Request(
       options: options, condition: condition, data: stored,
       graceMilliseconds: grace ?? (options.user.isEmpty ? configuration.graceMilliseconds : 0),
-      // One for each id that may have to be sealed under: with a login the chain is followed.
-      sealNonces: (0...SessionTarget.hopsMax).map { _ in
-        (0..<12).map { _ in UInt8.random(in: 0...255, using: &random) }
-      },
+      // One nonce is enough: the plaintext never changes, and each old id has its own key.
+      sealNonce: (0..<12).map { _ in UInt8.random(in: 0...255, using: &random) },
       nonce: nonce(&random), epoch: nonce(&random), loginNonce: isLogin ? nonce(&random) : nil)
     return SessionRegenerate(
       target, self, new: SessionTarget(new, configuration.idStorage), request)
@@ -62,7 +60,7 @@ struct SessionRegenerate: Procedure {
     /// New data; nil: they stay.
     let data: StoredData?
     let graceMilliseconds: Int64
-    let sealNonces: [[UInt8]]
+    let sealNonce: [UInt8]
     let nonce: [UInt8]
     /// For a user who has none.
     let epoch: [UInt8]
@@ -133,7 +131,9 @@ struct SessionRegenerate: Procedure {
     case .ok: return SessionCopy(answer, request).map { prepare($0) } ?? .unexpected
     case .none: return giveUp(.reply(.noSession))
     case .moved:
-      guard followed.follow(answer) else { return giveUp(.reply(.noSession)) }
+      guard followed.follow(answer) else {
+        return giveUp(followed.limitError ?? .reply(.noSession))
+      }
       // A login is more than a new id: it happens to the successor, and ends its id at once. So do
       // new data, and what they depend on.
       guard request.options.user.isEmpty, request.data == nil, request.condition.isEmpty else {
@@ -176,7 +176,7 @@ struct SessionRegenerate: Procedure {
 
   private mutating func commit(_ copy: SessionCopy) -> SessionStep {
     guard
-      let sealed = Seal.seal(new.id, under: followed.id, nonce: request.sealNonces[followed.hops])
+      let sealed = Seal.seal(new.id, under: followed.id, nonce: request.sealNonce)
     else { return .unexpected }
     isCommitting = true
     let call = RedisCall(
@@ -184,10 +184,16 @@ struct SessionRegenerate: Procedure {
       [
         request.nonce, copy.stamp, bytes(copy.lockEndsMilliseconds), sealed,
         bytes(copy.graceMilliseconds), context.tombstone, keys.formerLock(new.stored),
+        copy.keptUser == nil ? [] : new.member,
       ])
     return run(call) { work, answer in
       work.hasWon = answer.word == .ok
-      if work.hasWon { return work.announce(copy) }
+      if work.hasWon {
+        let renaming = copy.keptUser.map {
+          [work.context.renaming(work.followed.stored, to: work.new.stored, of: $0)]
+        }
+        return work.send(renaming ?? []) { work, _ in work.announce(copy) }
+      }
       work.isCommitting = false
       work.tries += 1
       return work.begin()
@@ -250,8 +256,12 @@ struct SessionRegenerate: Procedure {
       return .reply(.bindingMismatch(hasAddress: true))
     case .ok, .mismatch:
       new = followed
-      return finish()
-    case .moved: return followed.follow(answer) ? askForSuccessor() : .reply(.noSession)
+      // The winner may have been interrupted before it indexed the new id.
+      guard let previous = followed.previous, let user = flow.epochs.user else { return finish() }
+      return send([context.renaming(previous, to: new.stored, of: user)]) { work, _ in work.finish()
+      }
+    case .moved:
+      return followed.follow(answer) ? askForSuccessor() : followed.limitError ?? .reply(.noSession)
     case .none: return .reply(.noSession)
     case .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: return .unexpected
     }
@@ -317,6 +327,8 @@ private struct RegenerationRemainder: Procedure {
   }
 
   private mutating func finish() -> SessionStep {
-    enrol(enrolment) { _, _ in .reply(.value(.null)) }
+    send([context.renaming(former, to: new, of: enrolment.user)]) { work, _ in
+      work.enrol(work.enrolment) { _, _ in .reply(.value(.null)) }
+    }
   }
 }

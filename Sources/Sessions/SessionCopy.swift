@@ -52,6 +52,9 @@ struct SessionCopy: Sendable {
     }
   }
 
+  /// The session's user, unless it has none or the regeneration changes it.
+  var keptUser: [UInt8]? { user == formerUser ? user : nil }
+
   /// When the lock ends that was read.
   var lockEndsMilliseconds: Int64 { nowMilliseconds.addingClamped(lockMilliseconds) }
 

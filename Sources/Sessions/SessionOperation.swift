@@ -106,6 +106,10 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     return work.received(reply, nowMilliseconds: nowMilliseconds)
   }
 
+  /// Reports that the current call, a write, may have run without its reply arriving. The call is
+  /// to be retried, unless it ``isOutdated``.
+  public mutating func writeReplyWasLost() { work.writeReplyWasLost() }
+
   /// What it has found out about its session and was not known.
   public var learned: SessionHint? { work.learned }
 

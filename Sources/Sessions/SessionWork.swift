@@ -21,6 +21,8 @@ protocol SessionWork: Sendable {
   /// What to do where the replies before that to the last call are missing, or another master's;
   /// nil: that does not matter.
   mutating func missedLead() -> SessionStep?
+  /// See ``SessionOperation/writeReplyWasLost()``.
+  mutating func writeReplyWasLost()
   /// Whether a replica has it.
   mutating func confirmed(_ isConfirmed: Bool) -> SessionStep
   /// A pause is over.
@@ -53,6 +55,7 @@ extension SessionWork {
   var learned: SessionHint? { nil }
   mutating func failed(_ word: ErrorWord?) -> SessionStep? { nil }
   mutating func missedLead() -> SessionStep? { nil }
+  mutating func writeReplyWasLost() {}
   mutating func confirmed(_ isConfirmed: Bool) -> SessionStep { .unexpected }
   mutating func resumed(nowMilliseconds: Int64) -> SessionStep { .unexpected }
   mutating func asksWhyDenied() -> Bool { false }
@@ -101,10 +104,18 @@ struct SessionTarget: Sendable, Equatable {
   private(set) var stored: [UInt8]
   /// How often it was followed to a successor.
   private(set) var hops = 0
+  /// The stored id before the last hop. Nil before the first one.
+  private(set) var previous: [UInt8]?
   private let storage: SessionConfiguration.IDStorage
 
-  /// So many regenerations within one grace period are followed.
-  static let hopsMax = 8
+  /// Maximum number of regenerations that one command follows. It also ends a cyclic chain.
+  static let hopsMax = 1000
+
+  static let tooManyHops =
+    "ERR the session was regenerated more than \(hopsMax) times; use its current id"
+
+  /// The reply if following failed at ``hopsMax``. The session may still be live then.
+  var limitError: SessionStep? { hops < Self.hopsMax ? nil : .reply(.error(Self.tooManyHops)) }
 
   init(_ id: SessionID, _ storage: SessionConfiguration.IDStorage) {
     self.id = id
@@ -115,6 +126,7 @@ struct SessionTarget: Sendable, Equatable {
   /// Goes to the successor; false if it cannot be opened or the chain is too long.
   mutating func follow(_ sealed: [UInt8]) -> Bool {
     guard hops < Self.hopsMax, let next = Seal.open(sealed, under: id) else { return false }
+    previous = stored
     id = next
     stored = next.stored(as: storage)
     hops += 1

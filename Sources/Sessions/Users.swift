@@ -74,6 +74,7 @@ struct SessionAttach: Procedure {
   private let entry: IndexEntry
   /// Its address, a line feed, and its `META`; nil: it has neither.
   private let about: [UInt8]?
+  private var isPruned = false
 
   init(_ context: SessionContext, user: [UInt8], _ entry: IndexEntry, about: [UInt8]?) {
     flow = Flow(context)
@@ -115,6 +116,11 @@ struct SessionAttach: Procedure {
   /// that live the oldest end.
   private mutating func trim(_ oldest: [Sighting], excess: Int64) -> SessionStep {
     let dead = oldest.filter { !$0.isLiving }.map(\.entry)
+    // Expired entries beyond this page must not cost a live key its place.
+    if excess > dead.count, oldest.count >= Fragment.pageEntries - 1, !isPruned {
+      isPruned = true
+      return pruneAttached(of: user) { $0.begin() }
+    }
     let living = oldest.filter(\.isLiving).prefix(Int(max(0, excess - Int64(dead.count))))
     let ending = Ending(
       user: user, index: keys.attached(toUser: user), why: .evicted, nonce: bytes(0))
@@ -124,12 +130,14 @@ struct SessionAttach: Procedure {
 }
 
 /// `SESSION.KILL`: the handle is looked for page by page, among sessions and then attached keys.
+/// If the session was regenerated since it was listed, its current id is revoked.
 struct SessionKill: Procedure {
   var flow: Flow<Self>
   private let user: [UInt8]
   private let nonce: [UInt8]
   private let handle: [UInt8]
   private var pages = 0
+  private var hops = 0
   /// It was found alive: at another master ``Flow/recall`` ends it.
   private var isFound = false
   private var hasTriedStrandedIndex = false
@@ -148,7 +156,7 @@ struct SessionKill: Procedure {
   }
 
   private mutating func findInStrandedIndex() -> SessionStep {
-    guard !hasTriedStrandedIndex else { return finish() }
+    guard !hasTriedStrandedIndex else { return followAlias(of: handle) }
     hasTriedStrandedIndex = true
     return findStrandedIndex(of: user) { work, index in work.find(in: index.map { [$0] } ?? []) }
   }
@@ -179,12 +187,34 @@ struct SessionKill: Procedure {
   }
 
   private mutating func kill(_ found: [Sighting], _ index: [UInt8]) -> SessionStep {
+    if let successor = found.first?.successor { return follow(successor) }
     let living = found.filter(\.isLiving).map(\.entry)
     isFound = !living.isEmpty
     let ending = Ending(user: user, index: index, why: .killed, nonce: nonce)
-    return end(living, ending, dropping: found.filter { !$0.isLiving }.map(\.entry)) { work, _ in
-      work.finish()
+    return end(living, ending, dropping: found.filter { !$0.isLiving }.map(\.entry)) {
+      work, isMissed in
+      guard let entry = found.first?.entry, entry.stored != nil, work.flow.ended.all.isEmpty else {
+        return work.finish()
+      }
+      return isMissed
+        ? work.follow(entry) : work.followAlias(of: bytes(IndexMember.handle(of: entry.member)))
     }
+  }
+
+  private mutating func followAlias(of handle: [UInt8]) -> SessionStep {
+    send([.command("GET", [keys.alias(ofHandle: handle, user: user)])]) { work, replies in
+      guard let member = replies[0].bulk, IndexMember.isSession(member) else {
+        return work.finish()
+      }
+      return work.follow(IndexEntry(member: member))
+    }
+  }
+
+  private mutating func follow(_ entry: IndexEntry) -> SessionStep {
+    guard hops < SessionTarget.hopsMax else { return .reply(.error(SessionTarget.tooManyHops)) }
+    hops += 1
+    isFound = false
+    return examine([entry], of: user) { $0.kill($1, $0.keys.index(ofUser: $0.user)) }
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {

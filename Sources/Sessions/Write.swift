@@ -63,6 +63,9 @@ extension SessionReply {
 
   static let lockLost = SessionReply.error(
     "\(ErrorWord.lockLost) the lock is no longer held; nothing was written")
+
+  fileprivate static let writeUncertain = SessionReply.error(
+    "\(ErrorWord.uncertain) the write may have been executed; read the session before retrying")
 }
 
 /// `SESSION.SET`: a write to a session, or to its successor within the grace.
@@ -103,6 +106,12 @@ struct SessionSet: Procedure {
   private var known: SessionHint?
   private var beganMilliseconds: Int64 = 0
   private var hint: SessionHint?
+  /// A version that the session had before this write. Nil if unknown.
+  private var baseVersion: Int64?
+  /// An earlier attempt may have run. The script then writes only if its history rules that out.
+  private var mayHaveWritten = false
+  /// The current call lacks that check, so it must be rebuilt instead of retried.
+  private(set) var isOutdated = false
 
   init(
     _ target: SessionTarget, _ context: SessionContext, nonce: [UInt8], _ data: StoredData,
@@ -128,6 +137,7 @@ struct SessionSet: Procedure {
 
   mutating func start(isFenced: Bool, nowMilliseconds now: Int64) -> SessionStep {
     beganMilliseconds = now
+    baseVersion = version ?? known?.content?.version
     guard context.pendingEpochs.isEmpty else { return runScript(now) }
     let global = flow.epochs.global
     guard followed.hops == 0, let known, let content = known.content, global.layout == .braces
@@ -172,8 +182,21 @@ struct SessionSet: Procedure {
 
   /// Whatever is wrong, the script says it as it is; but what was written needs no second look.
   mutating func failed(_ word: ErrorWord?) -> SessionStep? {
+    isOutdated = false
     if case .script = stage { return take(error: word) }
+    if case .writing = stage, word == .uncertain { mayHaveWritten = true }
     return word?.wasExecuted == .yes ? nil : missedLead()
+  }
+
+  mutating func writeReplyWasLost() {
+    guard !mayHaveWritten, flow.outcome == nil else { return }
+    mayHaveWritten = true
+    if case .script = stage { isOutdated = true }
+  }
+
+  mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
+    if let outcome = flow.outcome { return .reply(outcome) }
+    return mayHaveWritten && word?.wasExecuted ?? .no == .no ? .reply(.writeUncertain) : nil
   }
 
   mutating func missedLead() -> SessionStep? {
@@ -197,7 +220,12 @@ struct SessionSet: Procedure {
         flow.epochs.global)
       return .reply(.value(.integer(living.version)))
     case .writing(var known, var content, let awaitsEpochs):
-      guard answer == .integer(1), !awaitsEpochs else { return runScript(now) }
+      guard answer == .integer(1), !awaitsEpochs else {
+        if answer == .integer(1) { mayHaveWritten = true }
+        // The cached version was stale.
+        if !mayHaveWritten { baseVersion = version }
+        return runScript(now)
+      }
       content.version += 1
       content.digest = digest
       content.isPacked = data.expandedBytes != nil
@@ -205,6 +233,10 @@ struct SessionSet: Procedure {
       known.globalEpoch = flow.epochs.global
       hint = known
       return .reply(.value(.integer(content.version)))
+    case .script where isOutdated:
+      isOutdated = false
+      flow.epochs.forget()
+      return runScript(now)
     case .script: return take(answer, nowMilliseconds: now)
     }
   }
@@ -233,13 +265,27 @@ struct SessionSet: Procedure {
     return begin(nowMilliseconds: now)
   }
 
-  mutating func begin() -> SessionStep { write(heldUntil: nil) }
+  mutating func begin() -> SessionStep {
+    guard baseVersion == nil else { return write(heldUntil: nil) }
+    return knowLayout { work in
+      let (key, field) = (work.keys.session(work.followed.stored), bytes("version"))
+      let call: RedisCall =
+        work.flow.epochs.global.layout == .braces
+        ? .command("HGET", [key, field]) : .command("HGET", movable: [key], [field])
+      // Zero is a safe lower bound: it only makes a retry more likely to be uncertain.
+      return work.send([call.optional]) { work, replies in
+        work.baseVersion = replies[0].clampedInteger ?? 0
+        return work.write(heldUntil: nil)
+      }
+    }
+  }
 
   private mutating func write(heldUntil: [UInt8]?) -> SessionStep {
     let names = [keys.session(followed.stored), keys.lock(followed.stored)]
     var arguments = [
       nonce, data.bytes, data.expandedBytes.map { bytes($0) } ?? [],
       version.map { bytes($0) } ?? [], token, flag(!slides), context.slidingPercent,
+      mayHaveWritten ? bytes(baseVersion ?? 0) : [],
     ]
     if let heldUntil { arguments.append(heldUntil) }
     return ask { [arguments] in
@@ -257,14 +303,18 @@ struct SessionSet: Procedure {
       learn(answer)
       return reply(.value(answer[0]), after: activating(followed.stored, after: answer))
     case .none: return .reply(.noSession)
-    case .moved: return followed.follow(answer) ? begin() : .reply(.noSession)
+    case .moved:
+      // The tombstone's history has ruled out an earlier write, and it has no version.
+      (mayHaveWritten, baseVersion) = (false, version)
+      return followed.follow(answer) ? begin() : followed.limitError ?? .reply(.noSession)
+    case .more: return .reply(.writeUncertain)
     case .conflict: return .reply(.conflict(answer.integer(0) ?? 0))
     case .lockLost where hasCheckedFormerLock: return .reply(.lockLost)
     case .lockLost:
       return checkFormerLock(answer, token: token) { work, expiry in
         expiry == nil ? .reply(.lockLost) : work.write(heldUntil: expiry)
       }
-    case .mismatch, .limit, .taken, .more, .epoch, .wait: return .unexpected
+    case .mismatch, .limit, .taken, .epoch, .wait: return .unexpected
     }
   }
 

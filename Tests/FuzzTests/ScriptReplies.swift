@@ -32,6 +32,7 @@ enum ScriptReplies {
       RegenerationScript.read, RegenerationScript.copy, RegenerationScript.commit,
       UserScript.epoch, UserScript.enrol, UserScript.claim, UserScript.drop, UserScript.page,
       UserScript.find, RevocationScript.purge, RevocationScript.attached,
+      IndexScript.reserve, IndexScript.rename, StatisticsScript.prolong,
       UserScript.logoutAll, UserScript.logoutEverybody, UserScript.logoutAgain, UserScript.attach,
       UserScript.describe, KeyScript.lifetime, KeyScript.erase, KeyScript.fetch, KeyScript.mend,
       StatisticsScript.login, StatisticsScript.active, StatisticsScript.activate,
@@ -54,7 +55,7 @@ enum ScriptReplies {
     ],
     "set": [
       "OK i", "OK i s i i I", "NONE", "M", "CONFLICT i", "LOCKLOST", "LOCKLOST s", "WAIT",
-      "EPOCH s",
+      "EPOCH s", "MORE",
     ],
     "read": [
       "OK i s E i i i i s i", "OK i s E i i i i n i", "NONE", "M", "CONFLICT i", "LOCKLOST s",

@@ -160,6 +160,19 @@ import Testing
     }
   }
 
+  @Test func theFirstIDStillWorksAfterManyRegenerations() async throws {
+    try await withSessions { _, runner in
+      let first = text(try runner.create("1"))
+      let token = try #require(try lock(runner, "LOCK", first, "TTL", "600000")["token"].text)
+      var last = first
+      for _ in 0..<12 { last = text(try runner.run("REGENERATE", last, "GRACE", "600000").id) }
+      #expect(try lock(runner, "UNLOCK", first, token) == .value(.integer(1)))
+      #expect(try runner.run("GET", first)["id"] == .text(last))
+      #expect(try runner.run("DESTROY", first)["count"] == .integer(1))
+      #expect(try runner.run("GET", last).word == "nil")
+    }
+  }
+
   /// Whoever has planted an id must not lock out the user who logged in with it.
   @Test func afterALoginTheOldIDTakesNoLock() async throws {
     try await withSessions { _, runner in

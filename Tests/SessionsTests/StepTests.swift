@@ -182,7 +182,8 @@ import Testing
         let members = try other.redis(bytes("ZRANGE"), index, bytes(0), bytes(-1)).elements ?? []
         let member = IndexMember.session(try other.stored(first))
         guard let rival = members.compactMap(\.bulk).first(where: { $0 != member }) else { return }
-        let answer = try other.send(RedisCall(UserScript.claim, [index], [member, rival]))
+        let names = [index, other.keys.evicting(ofUser: bytes("u"))]
+        let answer = try other.send(RedisCall(UserScript.claim, names, [member, rival]))
         isClaimed = ScriptAnswer(answer)?.word == .ok
       }
       #expect(try reply == nil || Self.lives(other, text(first)) == isClaimed)

@@ -89,6 +89,8 @@ final class Runner {
   var hasMasterChanged = false
   /// Each call is answered `NOMASTER`.
   var hasNoMaster = false
+  /// The next call is a retry after a lost connection.
+  var hasLostConnection = false
 
   init(_ client: BlockingClient, _ configuration: SessionConfiguration, isReplaying: Bool) {
     self.client = client
@@ -157,8 +159,13 @@ final class Runner {
     -> SessionStep
   {
     if hasNoMaster { return operation.received(.error("NOMASTER none"), nowMilliseconds: now()) }
-    let isWhole = !hasMasterChanged || call.leadCount == 0
-    hasMasterChanged = false
+    let isLost = hasLostConnection
+    let isWhole = !(hasMasterChanged || isLost) || call.leadCount == 0
+    (hasMasterChanged, hasLostConnection) = (false, false)
+    if isLost, call.replay == .once {
+      return operation.received(.error("UNCERTAIN the reply was lost"), nowMilliseconds: now())
+    }
+    if isLost, call.isWrite { operation.writeReplyWasLost() }
     if operation.isOutdated { return operation.received(.null, nowMilliseconds: now()) }
     var leads: [[UInt8]] = []
     call.forEachRequest { request, isLead in if isLead, isWhole { leads.append(Array(request)) } }
@@ -169,6 +176,13 @@ final class Runner {
       reply.withUnsafeBytes { operation.receivedLead($0) }
     }
     return operation.received(try send(call), isWhole: isWhole, nowMilliseconds: now())
+  }
+
+  /// Runs all requests of a call without passing the replies to its operation.
+  func execute(_ call: RedisCall) throws -> [RESPValue] {
+    var leads: [[UInt8]] = []
+    call.forEachRequest { request, isLead in if isLead { leads.append(Array(request)) } }
+    return try leads.map { try sendLead($0) } + [sendOnce(call)]
   }
 
   func send(_ call: RedisCall) throws -> RESPValue {
@@ -274,7 +288,14 @@ final class Runner {
         local isDeclared = name == 'SELECT' or name == 'SCAN'
         for _, declared in ipairs(KEYS) do isDeclared = isDeclared or key == declared end
         if not isDeclared then error('a key that was not handed over: ' .. key) end
-        return run(name, key, ...)
+        -- Redis 7.2.0 to 7.2.4 pass round numbers to commands in exponent notation.
+        local rest = {...}
+        for i, value in ipairs(rest) do
+          if type(value) == 'number' and value > 0 and value % 1e8 == 0 then
+            rest[i] = string.format('%.0fe+8', value / 1e8)
+          end
+        end
+        return run(name, key, unpack(rest))
       end
     end
     local redis = {call = checked(redis.call), pcall = checked(redis.pcall),

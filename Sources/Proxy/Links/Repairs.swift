@@ -24,12 +24,13 @@ public struct Repairs: Sendable, Equatable {
   /// for all hosts. It begins with this prefix, so that a search for sessions does not find it.
   static let markPrefix = SessionKeys.deletedPrefix
 
-  /// `DEL` or `UNLINK` as a script, which also sets the marks of deleted keys.
+  /// `DEL` or `UNLINK` as a script, which also sets the marks of deleted keys. It deletes first:
+  /// at `maxmemory`, Redis allows a script's `SET` only after another write.
   static let deletion = Array(
     """
     local keys, count = tonumber(ARGV[2]), 0
-    for i = keys + 1, #KEYS do redis.call('SET', KEYS[i], '', 'PX', ARGV[3]) end
     for i = 1, keys do count = count + redis.call(ARGV[1], KEYS[i]) end
+    for i = keys + 1, #KEYS do redis.call('SET', KEYS[i], '', 'PX', ARGV[3]) end
     return count
     """.utf8)
 

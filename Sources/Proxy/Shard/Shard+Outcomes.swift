@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import Sessions
 
 // What becomes of a command that Redis has answered, or never will.
 extension Shard {
@@ -138,7 +139,10 @@ extension Shard {
   ) {
     guard due.kind.hasPosition || due.kind == .keysScan else { return }
     // What was read before it may be old by then.
-    if due.kind == .native { client.natives[due.position]?.leadReplies = nil }
+    if due.kind == .native, let run = client.natives[due.position] {
+      run.leadReplies = nil
+      if isUnknown, run.call?.isWrite == true { run.operation?.writeReplyWasLost() }
+    }
     let facts = facts ?? self.facts(bytes, of: due.client, due.position, due.kind)
     if isUnknown { client.mayHaveRunBefore = max(client.mayHaveRunBefore, due.position + 1) }
     // A refused or unsent retry says nothing about the attempt before it.

@@ -15,7 +15,7 @@ enum LockScript {
     next = next or (held or ''):match('^moved:(.*)$')
     if next then
       if call('PTTL', key) < ms + \(marginMilliseconds) then
-        call('PEXPIRE', key, ms + \(marginMilliseconds))
+        call('PEXPIRE', key, string.format('%d', ms + \(marginMilliseconds)))
       end
       local t = call('TIME')
       return {'MORE', next, till and tonumber(till) <= t[1] * 1000 + math.floor(t[2] / 1000)}
@@ -76,6 +76,8 @@ enum LockScript {
         if floor > number and floor < most and floor == math.floor(floor) then number = floor end
       end
       local text = string.format('%.0f', number)
+      -- After a DEL, Redis allows the SET at maxmemory. Some drivers lock even to read.
+      call('DEL', key)
       call('SET', key, own .. text, 'PX', ms)
       if found[1] then call('HSET', session, 'fence', text) end
       return {'OK', freed, own .. text, number, tonumber(ms)}

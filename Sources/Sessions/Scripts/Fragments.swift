@@ -9,11 +9,13 @@ enum Fragment {
   /// So many sessions of a user are looked at in one step: others' commands wait behind it.
   static let pageEntries = 100
 
-  /// Redis' own clock in ms.
+  /// Defines `now`, Redis' clock in ms, and `int`. Pass computed times to commands through `int`:
+  /// Redis 7.2.0 to 7.2.4 format the number 100000000 as `1e+8`, which is not a valid integer.
   static let clock = """
     local call, key = redis.call, KEYS[1]
     local time = call('TIME')
     local now = time[1] * 1000 + math.floor(time[2] / 1000)
+    local function int(number) return string.format('%d', number) end
 
     """
 
@@ -111,8 +113,8 @@ enum Fragment {
     -- Slides the expiry, capped by the absolute deadline; the write is spared while less than
     -- `percent` of the idle time has passed (0: never). A session that was seen in the future was
     -- so by a clock that is no longer in use. `ip` is noted, where given, if it slides. Returns the
-    -- ttl in ms.
-    local function touch(s, percent, ip)
+    -- ttl in ms. If `isOptional`, it does not slide while Redis rejects all writes.
+    local function touch(s, percent, ip, isOptional)
       local unseen = now - s.seen
       if percent > 0 and unseen >= 0 and unseen < s.idle * percent / 100 then
         return call('PTTL', key)
@@ -120,12 +122,14 @@ enum Fragment {
       local left = math.min(s.idle, s.absolute - now)
       -- A Redis whose memory is full refuses a script's writes, but not behind one that only
       -- frees. So whoever is logged in stays so.
-      call('HDEL', key, '')
-      call('HSET', key, 'seen', now)
+      if type((isOptional and redis.pcall or call)('HDEL', key, '')) == 'table' then
+        return call('PTTL', key)
+      end
+      call('HSET', key, 'seen', int(now))
       \(settle)
       if (ip or '') ~= '' then call('HSET', key, 'ip', ip) end
       -- Last: where no time is left, the key is gone.
-      call('PEXPIRE', key, left)
+      call('PEXPIRE', key, int(left))
       slid = {now, now + left}
       return left
     end

@@ -29,7 +29,7 @@ enum RegenerationScript {
       if expected ~= '' and tonumber(expected) ~= version then return {'CONFLICT', version} end
       if freezes == '1' then
         call('HDEL', key, '')
-        call('HSET', key, 'frozen', now + \(Fragment.frozenMilliseconds),
+        call('HSET', key, 'frozen', int(now + \(Fragment.frozenMilliseconds)),
           'version', string.format('00%.0f', version))
       end
       local names = {'data', 'size', 'version', 'created', 'user', 'login', 'epoch', 'coming',
@@ -62,20 +62,21 @@ enum RegenerationScript {
   /// winner's nonce. The old lock leads to the new one for as long as anyone may use it.
   ///
   /// `ARGV`: the nonce, the stamp, when the copied lock ends, the sealed successor, the grace, how
-  /// long the tombstone stays, the new lock.
+  /// long the tombstone stays, the new lock, and the new index entry if the user stays the same.
   static let commit = Script(
     movable: "commit",
     Fragment.clock + Fragment.bury + stamp + """
-      local nonce, expected, lockEnds, sealed, grace, tomb, newLock = unpack(ARGV)
+      local nonce, expected, lockEnds, sealed, grace, tomb, newLock, entry = unpack(ARGV)
       if call('HGET', key, 'nonce') == nonce then return {'OK'} end
       local left = call('PTTL', KEYS[2])
       -- Two looks at the same lock may be a millisecond apart.
       if stamp() ~= expected or left > 0 and now + left > lockEnds + 2 then return {'CONFLICT'} end
-      bury('regenerated', math.max(tomb, grace), nonce)
+      bury('regenerated', int(math.max(tomb, grace)), nonce)
+      if entry ~= '' then call('HSET', key, 'next', entry) end
       call('HSET', key, 'grace', grace)
-      if grace ~= '0' then call('HSET', key, 'sealed', sealed, 'until', now + grace) end
+      if grace ~= '0' then call('HSET', key, 'sealed', sealed, 'until', int(now + grace)) end
       call('SET', KEYS[2], string.format('moved-until:%.0f:', now + grace) .. newLock,
-        'PX', math.max(left, grace, tomb))
+        'PX', int(math.max(left, grace, tomb)))
       return {'OK'}
       """)
 }

@@ -23,13 +23,13 @@ enum SessionScript {
       else
         -- A host may know an ended session of the same id: see the script `write`.
         call('HSET', key, 'version', nonce ~= '' and '001' or 1, 'idle', idle, 'absolute',
-          now + life, 'created', now, 'seen', now, 'data', unpack(ARGV, 7))
-        call('PEXPIRE', key, math.min(idle, life))
+          int(now + life), 'created', int(now), 'seen', int(now), 'data', unpack(ARGV, 7))
+        call('PEXPIRE', key, int(math.min(idle, life)))
         if nonce ~= '' then call('HSET', key, 'made', nonce) end
       end
       -- Also in a second run: another master may have other epochs.
       if global ~= '' then call('HSET', key, 'all', global) end
-      if user ~= '' then call('HSET', key, 'user', user, 'login', made, 'epoch', epoch) end
+      if user ~= '' then call('HSET', key, 'user', user, 'login', int(made), 'epoch', epoch) end
       return {'OK', made, made + life, now}
       """)
 
@@ -57,7 +57,8 @@ enum SessionScript {
       local address, slides, percent, ip, wanted = unpack(ARGV, 3)
       local fits = bound(s, address) and 1 or 0
       if fits == 0 and s.mode == 'ENFORCE' then return {'MISMATCH'} end
-      local ttl = slides == '1' and touch(s, tonumber(percent), ip) or call('PTTL', key)
+      local ttl = slides == '1' and touch(s, tonumber(percent), ip, wanted ~= 'ttl')
+        or call('PTTL', key)
       if wanted == 'ttl' then return {'OK', ttl, fits, slid} end
       local d = call('HMGET', key, 'data', 'size', 'login', 'ip', 'meta')
       if wanted == 'data' then
@@ -75,13 +76,15 @@ enum SessionScript {
       local address, ip, idle, life, meta = unpack(ARGV, 3)
       local fits = bound(s, address) and 1 or 0
       if fits == 0 and s.mode == 'ENFORCE' then return {'MISMATCH'} end
+      -- Only new META needs memory. After an HDEL, Redis allows the rest at maxmemory.
+      if meta == '' then call('HDEL', key, '') end
       if idle ~= '' then
         s.idle = tonumber(idle)
-        call('HSET', key, 'idle', s.idle, 'version', string.format('00%.0f', s.version))
+        call('HSET', key, 'idle', idle, 'version', string.format('00%.0f', s.version))
       end
       if life ~= '' then
         s.absolute = now + life
-        call('HSET', key, 'absolute', s.absolute, 'life', life)
+        call('HSET', key, 'absolute', int(s.absolute), 'life', life)
       end
       if meta ~= '' then call('HSET', key, 'meta', meta) end
       local ttl = touch(s, 0, ip)
@@ -120,16 +123,24 @@ enum SessionScript {
 
   /// Never creates. A second run finds its nonce, also when others wrote in between. Answers the
   /// version, the user, in how many ms the expiry is next to slide, and the idle time.
+  ///
+  /// A retry passes `base`, a version from before its first attempt. If more than eight writes have
+  /// followed that version, its nonce may have been overwritten, and it answers `MORE`.
   static let set = Script(
     movable: "set",
     Fragment.load + Fragment.touch + Fragment.written + """
-      local nonce, data, size, expected, token, keep, percent, heldUntil = unpack(ARGV, 3)
+      local nonce, data, size, expected, token, keep, percent, base, heldUntil = unpack(ARGV, 3)
       local s, refusal = load(call)
       -- The script `write` also writes to a session that an epoch has ended: that counts for
       -- nothing.
       local counts = not refusal or s.gone and s.gone ~= 'logout' and s.gone ~= 'denied'
       local done = counts and written():match(nonce .. ':(%d+)')
       if done then return {'OK', tonumber(done)} end
+      if counts and base ~= '' then
+        for version in written():gmatch(':(%d+)') do
+          if version - base > 8 then return {'MORE'} end
+        end
+      end
       if refusal then return refusal end
 
       """ + Fragment.thawed + """
@@ -137,16 +148,19 @@ enum SessionScript {
         local version = tonumber(s.version)
         if expected ~= '' and tonumber(expected) ~= version then return {'CONFLICT', version} end
         local was = call('HMGET', key, 'data', 'size', 'writes')
-        if was[1] ~= data or (was[2] or '') ~= size then
+        local isSame = was[1] == data and (was[2] or '') == size
+        if not isSame then
           version = version + 1
-          call('HSET', key, 'data', data, 'version', version, 'w' .. version % 8,
+          call('HSET', key, 'data', data, 'version', int(version), 'w' .. version % 8,
             nonce .. ':' .. version)
           if size ~= '' then call('HSET', key, 'size', size, 'version', '0' .. version)
           elseif was[2] then call('HDEL', key, 'size') end
         else
-          call('HSET', key, 'writes', ((was[3] or '') .. ' ' .. nonce .. ':' .. version):sub(-104))
+          -- Unchanged data must not fail while Redis rejects writes.
+          redis.pcall('HSET', key, 'writes',
+            ((was[3] or '') .. ' ' .. nonce .. ':' .. version):sub(-104))
         end
-        if keep == '0' then touch(s, tonumber(percent)) end
+        if keep == '0' then touch(s, tonumber(percent), '', isSame) end
         local unseen = slid == 0 and math.max(0, now - s.seen) or 0
         return {'OK', version, s.user, math.floor(s.idle * percent / 100 - unseen), tonumber(s.idle),
           slid}
@@ -182,6 +196,7 @@ enum SessionScript {
     movable: "peek",
     Fragment.load + """
       local s, refusal = load(redis.pcall)
+      if s.gone == 'regenerated' then return {'NONE', s.gone, call('HGET', key, 'next')} end
       if s.user ~= ARGV[3] then return {'NONE', s.gone} end
       if refusal then return refusal end
       local result = {'OK', tonumber(s.created), tonumber(s.seen)}

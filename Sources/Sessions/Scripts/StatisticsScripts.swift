@@ -23,6 +23,12 @@ enum StatisticsScript {
 
       """ + Fragment.clear(atMost: 128) + "end return 1")
 
+  /// ``activate`` for an existing session whose expiry has slid. It passes at `maxmemory`, and does
+  /// nothing while Redis rejects all writes, so that a read never waits for statistics.
+  static let prolong = Script(
+    "activate",
+    "if type(redis.pcall('ZREM', KEYS[1], '')) == 'table' then return 1 end\n" + activate.source)
+
   /// How many sessions live.
   static let active = Script(
     "active", Fragment.clock + "return {'OK', call('ZCOUNT', key, now, '+inf')}")

@@ -19,7 +19,8 @@ enum UserScript {
   /// and `refuse` where more are refused, or `look` where it was added before. Answers how many
   /// others there are, and of too many the first ones. With a seventh argument, the index contains
   /// attached keys (key format 1), and only the sessions among its first ``legacyEntriesMax``
-  /// entries are counted and returned. An unread entry must never cause an eviction.
+  /// entries are counted and returned. An unread entry must never cause an eviction. The reply
+  /// ends with the entries that ``claim`` has marked in `KEYS[3]`.
   static let enrol = Script(
     movable: "enrol",
     Fragment.clock + """
@@ -54,19 +55,30 @@ enum UserScript {
         local last = count <= page and -1 or math.min(count - room + 21, page) - 1
         local first = isFull and (skips and sessions() or call('ZRANGE', key, 0, last, 'WITHSCORES'))
         if first and skips and last >= 0 then first = {unpack(first, 1, 2 * last + 2)} end
-        return {isRefused and 'LIMIT' or 'OK', count, first or {}}
+        return {isRefused and 'LIMIT' or 'OK', count, first or {},
+          isFull and call('SMEMBERS', KEYS[3]) or {}}
         """)
 
   /// Bounds the one step that reads more than a page, for an index that contains attached keys.
   private static let legacyEntriesMax = 2000
 
-  /// Takes entries out that are to end for the entry `ARGV[1]`, unless that one was taken out
-  /// itself: two logins never end each other.
+  /// Marks entries in the set `KEYS[2]` for eviction by the entry `ARGV[1]`, unless that entry is
+  /// marked or gone itself: two logins never evict each other. The entries stay in the index until
+  /// their sessions are revoked, so the next login completes an interrupted eviction.
   static let claim = Script(
     movable: "claim",
     """
-    if not redis.call('ZSCORE', KEYS[1], ARGV[1]) then return {'NONE'} end
-    redis.call('ZREM', KEYS[1], unpack(ARGV, 2))
+    local call, index, marks = redis.call, unpack(KEYS)
+    if not call('ZSCORE', index, ARGV[1]) or call('SISMEMBER', marks, ARGV[1]) == 1 then
+      return {'NONE'}
+    end
+    -- After an SREM, Redis allows the SADD at maxmemory.
+    call('SREM', marks, '')
+    for _, member in ipairs(call('SMEMBERS', marks)) do
+      if not call('ZSCORE', index, member) then call('SREM', marks, member) end
+    end
+    call('SADD', marks, unpack(ARGV, 2))
+    call('PEXPIRE', marks, 60000)
     return {'OK'}
     """)
 

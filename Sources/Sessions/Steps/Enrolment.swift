@@ -66,7 +66,8 @@ extension Procedure {
     guard enrolment.rounds < Self.pagesMax else { return .contended }
     let (user, room) = (enrolment.user, enrolment.room(context.configuration))
     let call = RedisCall(
-      UserScript.enrol, [keys.index(ofUser: user), keys.epoch(ofUser: user)],
+      UserScript.enrol,
+      [keys.index(ofUser: user), keys.epoch(ofUser: user), keys.evicting(ofUser: user)],
       [
         enrolment.member, bytes(enrolment.absoluteMilliseconds), enrolment.former,
         enrolment.isReplacing ? enrolment.former : [], bytes(room),
@@ -77,7 +78,8 @@ extension Procedure {
         return .unexpected
       }
       let page = IndexPage(
-        isAdmitted: answer.word == .ok, count: count, entries: IndexEntry.all(in: answer[1]))
+        isAdmitted: answer.word == .ok, count: count, entries: IndexEntry.all(in: answer[1]),
+        marked: Set((answer[2].elements ?? []).compactMap(\.bulk)))
       return work.send(work.notingCrowd(of: user, count + 1)) { work, _ in
         page.entries.isEmpty
           ? next(&work, page.isAdmitted) : work.makeRoom(for: enrolment, page, then: next)
@@ -101,12 +103,7 @@ extension Procedure {
     again.isAdded = page.isAdmitted
     let isLimited = enrolment.limit > 0 && page.count >= enrolment.limit
     if isLimited, page.count > Fragment.pageEntries, !enrolment.isTidy {
-      again.isTidy = true
-      return walkSessions(of: enrolment.user, tidies: true) { [again] work, tally in
-        var again = again
-        again.skipsAttached = tally.hasAttached
-        return work.enrol(again, then: next)
-      }
+      return pruneAndEnrol(again, then: next)
     }
     if !enrolment.skipsAttached, page.entries.contains(where: { $0.attached != nil }) {
       again.skipsAttached = true
@@ -120,20 +117,39 @@ extension Procedure {
         return next(&work, page.isAdmitted)
       }
       if others.contains(where: { $0.state == .regenerated }), again.waits < Enrolment.waitsMax {
-        return work.enrolOnceMore(again, then: next)
+        return work.send(work.context.renaming(others, of: enrolment.user)) { work, _ in
+          work.enrolOnceMore(again, then: next)
+        }
       }
       // No session is evicted for a damaged entry.
       let foreign = page.isAdmitted ? page.entries.count { $0.stored == nil } : 0
       let count = page.count - Int64(foreign + others.count { !$0.isLiving })
       let excess = count + 1 - enrolment.room(work.context.configuration)
+      // Expired entries beyond this page must not cost a live session its place.
+      if excess > 0, page.count > Fragment.pageEntries, !enrolment.isTidy {
+        return work.pruneAndEnrol(again, then: next)
+      }
       return work.dropDead(others, of: enrolment.user) { work in
         guard page.isAdmitted else {
           return excess > 0 ? next(&work, false) : work.enrol(again, then: next)
         }
         var living = others.filter(\.isLiving)
         if isLimited, page.count <= Fragment.pageEntries { living.sort(by: Sighting.isOlder) }
+        let marked = living.filter { page.marked.contains($0.entry.member) }
+        living = marked + living.filter { !page.marked.contains($0.entry.member) }
         return work.evict(excess, of: living, for: again, goesOn: isLimited, then: next)
       }
+    }
+  }
+
+  /// Removes all dead entries from the index, and then counts again.
+  private mutating func pruneAndEnrol(_ enrolment: Enrolment, then next: @escaping Then<Bool>)
+    -> SessionStep
+  {
+    walkSessions(of: enrolment.user, tidies: true) { work, tally in
+      var again = enrolment
+      (again.isTidy, again.skipsAttached) = (true, tally.hasAttached)
+      return work.enrol(again, then: next)
     }
   }
 
@@ -144,17 +160,13 @@ extension Procedure {
   ) -> SessionStep {
     guard count > 0, !living.isEmpty else { return next(&self, true) }
     let victims = living.prefix(Int(count)).map(\.entry)
+    let index = keys.index(ofUser: enrolment.user)
     let claim = RedisCall(
-      UserScript.claim, [keys.index(ofUser: enrolment.user)],
+      UserScript.claim, [index, keys.evicting(ofUser: enrolment.user)],
       [enrolment.member] + victims.map(\.member), .aside)
-    let ending = Ending(user: enrolment.user, index: nil, why: .evicted, nonce: enrolment.nonce)
-    // The index no longer has them, where only the claim outlives a failover.
-    recall(victims, ending)
+    let ending = Ending(user: enrolment.user, index: index, why: .evicted, nonce: enrolment.nonce)
     return run(claim) { work, answer in
-      guard answer.word == .ok else {
-        work.flow.recall = nil
-        return next(&work, true)
-      }
+      guard answer.word == .ok else { return next(&work, true) }
       return work.end(victims, ending) { work, isMissed in
         if isMissed, enrolment.waits < Enrolment.waitsMax {
           return work.enrolOnceMore(enrolment, mayHurry: false, then: next)
@@ -200,6 +212,8 @@ private struct IndexPage: Sendable {
   let count: Int64
   /// The first ones, where they are too many.
   let entries: [IndexEntry]
+  /// The entries that other logins have chosen to evict.
+  let marked: Set<[UInt8]>
 }
 
 extension Sighting {

@@ -134,6 +134,6 @@ extension Procedure {
   func activating(_ stored: [UInt8], after answer: ScriptAnswer) -> [RedisCall] {
     guard let times = answer.rest.last?.elements?.compactMap(\.clampedInteger), times.count == 2
     else { return [] }
-    return [context.activating(stored, at: times[0], until: times[1])]
+    return [context.prolonging(stored, at: times[0], until: times[1])]
   }
 }

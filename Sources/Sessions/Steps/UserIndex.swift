@@ -44,6 +44,11 @@ struct Sighting: Sendable {
   let details: [RESPValue]
 
   var isLiving: Bool { state == .living }
+  /// The entry of the session's new id, if it was regenerated for the same user.
+  var successor: IndexEntry? {
+    guard state == .regenerated, let member = details.dropFirst().first?.bulk else { return nil }
+    return IndexMember.isSession(member) ? IndexEntry(member: member) : nil
+  }
   var createdMilliseconds: Int64 { details.first?.clampedInteger ?? 0 }
   var seenMilliseconds: Int64 { details.dropFirst().first?.clampedInteger ?? 0 }
 
@@ -209,7 +214,8 @@ extension Procedure {
       }
       let entries = IndexEntry.all(in: parts[1])
       let hasAttached = tally.hasAttached || entries.contains { $0.attached != nil }
-      return work.examine(entries.filter { $0.stored != nil }, of: user) { work, sightings in
+      let sessions = entries.filter { $0.stored != nil }
+      return work.examineWithSuccessors(sessions, of: user) { work, sightings in
         let living = sightings.filter(\.isLiving)
         let tally = IndexTally(
           count: tally.count + Int64(living.count),
@@ -235,10 +241,12 @@ extension Procedure {
   ) -> SessionStep {
     guard !sightings.allSatisfy(\.isLiving) else { return next(&self) }
     let ending = Ending(user: user, index: keys.index(ofUser: user), why: .logout, nonce: bytes(0))
-    return end(
-      sightings.filter { $0.state == .loggedOut }.map(\.entry), ending,
-      dropping: sightings.filter { !$0.isLiving && $0.state != .loggedOut }.map(\.entry)
-    ) { work, _ in next(&work) }
+    return send(context.renaming(sightings, of: user)) { work, _ in
+      work.end(
+        sightings.filter { $0.state == .loggedOut }.map(\.entry), ending,
+        dropping: sightings.filter { !$0.isLiving && $0.state != .loggedOut }.map(\.entry)
+      ) { work, _ in next(&work) }
+    }
   }
 
   /// Deletes all frameworks' keys of a user but one: no epoch ends them.

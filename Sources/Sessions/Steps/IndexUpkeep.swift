@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+extension SessionKeys {
+  /// The index entry that replaced the one with this handle in a regeneration.
+  func alias(ofHandle handle: [UInt8], user: [UInt8]) -> [UInt8] {
+    key(ofUser: user, "renamed:") + handle
+  }
+
+  /// The set of index entries that a login has chosen to evict.
+  func evicting(ofUser user: [UInt8]) -> [UInt8] { key(ofUser: user, "evicting") }
+
+  private func key(ofUser user: [UInt8], _ suffix: String) -> [UInt8] {
+    userEpochs.head + user + bytes("}:" + suffix)
+  }
+}
+
+extension SessionContext {
+  /// See ``IndexScript/reserve``.
+  func reserving(_ stored: [UInt8], of user: [UInt8], lifeMilliseconds: [UInt8]) -> RedisCall {
+    RedisCall(
+      IndexScript.reserve, [keys.index(ofUser: user), keys.epoch(ofUser: user)],
+      [IndexMember.session(stored), lifeMilliseconds], .aside)
+  }
+
+  /// See ``IndexScript/rename``. Both ids are stored ids.
+  func renaming(_ old: [UInt8], to new: [UInt8], of user: [UInt8], mayWait: Bool = true)
+    -> RedisCall
+  {
+    let member = IndexMember.session(old)
+    let alias = keys.alias(ofHandle: bytes(IndexMember.handle(of: member)), user: user)
+    return RedisCall(
+      IndexScript.rename, [keys.index(ofUser: user), alias],
+      [member, IndexMember.session(new), flag(mayWait)], .aside
+    ).optional
+  }
+
+  /// Completes the regenerations that have not yet updated these entries.
+  func renaming(_ sightings: [Sighting], of user: [UInt8]) -> [RedisCall] {
+    sightings.compactMap { sighting in
+      guard let old = sighting.entry.stored, let new = sighting.successor?.stored else {
+        return nil
+      }
+      return renaming(old, to: new, of: user)
+    }
+  }
+}
+
+extension Procedure {
+  /// Examines entries, and appends the successors of regenerated sessions. Writes nothing.
+  mutating func examineWithSuccessors(
+    _ entries: [IndexEntry], of user: [UInt8], withDetails: Bool = false, seen: Set<[UInt8]> = [],
+    hops: Int = 0, then next: @escaping Then<[Sighting]>
+  ) -> SessionStep {
+    examine(entries, of: user, withDetails: withDetails) { work, sightings in
+      let seen = seen.union(entries.map(\.member))
+      let successors = sightings.compactMap(\.successor).filter { !seen.contains($0.member) }
+      guard !successors.isEmpty, hops < SessionTarget.hopsMax else { return next(&work, sightings) }
+      return work.examineWithSuccessors(
+        successors, of: user, withDetails: withDetails, seen: seen, hops: hops + 1
+      ) { work, more in next(&work, sightings + more) }
+    }
+  }
+
+  /// Removes the entries of attached keys that no longer exist, one page at a time.
+  mutating func pruneAttached(
+    of user: [UInt8], from cursor: [UInt8] = bytes(0), pages: Int = 0, then next: @escaping Next
+  ) -> SessionStep {
+    let index = keys.attached(toUser: user)
+    let words = [index, cursor, bytes("COUNT"), bytes(Fragment.pageEntries)]
+    return send([.command("ZSCAN", words)]) { work, replies in
+      guard let parts = replies[0].elements, parts.count == 2, let cursor = parts[0].bulk else {
+        return .unexpected
+      }
+      return work.examine(IndexEntry.all(in: parts[1]), of: user) { work, sightings in
+        let dead = sightings.filter { !$0.isLiving }.map(\.entry)
+        let ending = Ending(user: user, index: index, why: .evicted, nonce: bytes(0))
+        return work.end([], ending, dropping: dead) { work, _ in
+          guard cursor != bytes(0), pages < Self.pagesMax else { return next(&work) }
+          return work.pruneAttached(of: user, from: cursor, pages: pages + 1, then: next)
+        }
+      }
+    }
+  }
+}

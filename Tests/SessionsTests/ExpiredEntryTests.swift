@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import Testing
+
+@testable import Sessions
+
+/// An index entry outlives its session if the session expires by idle time.
+@Suite struct ExpiredEntryTests {
+  private static func addExpired(_ runner: Runner, to index: [UInt8], _ kind: String, score: String)
+    throws
+  {
+    let entries = (0..<120).flatMap { [bytes(score), bytes("\(kind):expired\($0)")] }
+    _ = try runner.client.command([bytes("ZADD"), index] + entries)
+  }
+
+  @Test func perUserMaxCountsOnlyLiveSessions() async throws {
+    try await withSessions({ $0.perUserMax = 145 }) { _, runner in
+      for _ in 0..<25 { _ = try runner.create("a", "USER", "u") }
+      try Self.addExpired(runner, to: runner.keys.index(ofUser: bytes("u")), "s", score: "9e12")
+      #expect(try runner.run("CREATE", "b", "USER", "u")["evicted"] == .array([]))
+      #expect(try runner.run("LIST", "u").rows.count == 26)
+    }
+  }
+
+  @Test func perUserMaxCountsOnlyLiveAttachedKeys() async throws {
+    try await withSessions({ $0.perUserMax = 220 }) { _, runner in
+      let keys = (0...100).map { bytes(runner.configuration.prefix + "framework\($0)") }
+      let index = runner.keys.attached(toUser: bytes("u"))
+      for key in keys {
+        if key == keys.last { try Self.addExpired(runner, to: index, "k1", score: "9e12") }
+        _ = try runner.redis(bytes("SETEX"), key, bytes(600), bytes("a"))
+        try runner.run([bytes("ATTACH"), bytes("u"), key])
+      }
+      #expect(try runner.client.command([bytes("EXISTS")] + keys) == .integer(101))
+    }
+  }
+
+  @Test func listFillsItsPageWithLiveSessions() async throws {
+    try await withSessions { _, runner in
+      for _ in 0..<3 { _ = try runner.create("a", "USER", "u") }
+      try Self.addExpired(runner, to: runner.keys.index(ofUser: bytes("u")), "s", score: "5")
+      #expect(try runner.run("LIST", "u").rows.count == 3)
+    }
+  }
+}
