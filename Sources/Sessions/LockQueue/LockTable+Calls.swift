@@ -12,10 +12,11 @@ extension LockTable {
     guard let name = tickets.removeValue(forKey: ticket), var entry = entries[name],
       let attempt = entry.attempt, attempt.ticket == ticket
     else { return }
-    var answer = ScriptAnswer(reply)
+    var (answer, reply) = (ScriptAnswer(reply), reply)
     if let way = answer, way.word == .more {
       if follow(way, attempt, of: name) { return }
       answer = nil
+      if attempt.hops >= SessionTarget.hopsMax { reply = .error(SessionTarget.tooManyHops) }
     }
     entry.attempt = nil
     let held = entry.holder?.token
@@ -126,9 +127,7 @@ extension LockTable {
     let isOld = now - began > Self.lateMilliseconds && now - began > expiry - now
     // Too late for who has given up or is gone, and worth nothing where the master is not verified,
     // as when a call was sent again to the next one: freed, for the next in line.
-    guard let waiter, isVerified, !isOld,
-      waiter.isImmediate || waiter.deadlineMilliseconds > now
-    else {
+    guard let waiter, isVerified, !isOld else {
       entry.tasks.append(.release(nil, token: token, untilMilliseconds: max(expiry, now)))
       guard let waiter else { return }
       if waiter.deadlineMilliseconds > now {

@@ -23,7 +23,7 @@ extension LockTable {
     let beganMilliseconds: Int64
     let deadlineMilliseconds: Int64
     /// It does not wait: the next answer decides.
-    let isImmediate: Bool
+    var isImmediate: Bool
     /// It would wait if the daemon went on.
     let isPatient: Bool
     var attemptsLeft: Int64
@@ -59,7 +59,7 @@ extension LockTable {
     /// What it frees, and for whom.
     let task: Task?
     /// Whom it is to give the lock.
-    let waiter: Waiter?
+    var waiter: Waiter?
     /// Whether that one gives way to other hosts.
     let isYielding: Bool
     /// How often it was led on to the lock of its session's next id.
@@ -105,6 +105,18 @@ extension LockTable {
 
     /// Until when it is held, here or elsewhere; nil: not known, or not held.
     var heldUntilMilliseconds: Int64? { holder?.expiryMilliseconds ?? foreignMilliseconds }
+
+    /// `LOCKBUSY` would be a guess until Redis has answered. Expired waiters therefore stay
+    /// for that answer, like those without `WAIT`.
+    mutating func keepExpiredWaitersUntilAnswered(_ now: Int64) {
+      guard attempt != nil, holder?.isHearsay ?? true, failures == 0 else { return }
+      if attempt?.waiter?.deadlineMilliseconds ?? .max <= now {
+        attempt?.waiter?.isImmediate = true
+      }
+      for index in waiters.indices where waiters[index].deadlineMilliseconds <= now {
+        waiters[index].isImmediate = true
+      }
+    }
 
     var isIdle: Bool { holder == nil && waiters.isEmpty && tasks.isEmpty && attempt == nil }
   }

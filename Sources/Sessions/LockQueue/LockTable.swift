@@ -96,6 +96,7 @@ public struct LockTable: Sendable {
       if let holder = entry.holder, holder.expiryMilliseconds <= now {
         forgetHolder(&entry)
       }
+      if isVerified { entry.keepExpiredWaitersUntilAnswered(now) }
       if let waiter = entry.attempt?.waiter, entry.attempt?.isWaiterGone == false,
         !waiter.isImmediate, waiter.deadlineMilliseconds <= now
       {

@@ -209,15 +209,29 @@ import Testing
   }
 
   @Test func whoHasWaitedLongEnoughIsToldSoAndHoldsNothing() {
+    var other = LockRig(seed: 2)
+    other.send(1, lock + " TTL 50")
     var rig = LockRig()
-    rig.isKeeping = true
+    rig.model = other.model
     rig.send(1, lock + " WAIT 100")
+    rig.isKeeping = true
     rig.advance(200)
     #expect(rig.last(1) == "LOCKBUSY")
     rig.answerKept()
     #expect(rig.answers[1]?.count == 1)
     rig.send(2, lock)
     #expect(rig.holds(2), "it was freed again")
+  }
+
+  @Test(arguments: [false, true]) func aShortWaitOutlastsRedisFirstReply(hasTicked: Bool) {
+    var rig = LockRig()
+    rig.isKeeping = true
+    rig.send(1, lock + " WAIT 10")
+    rig.send(2, lock + " WAIT 10")
+    if hasTicked { rig.advance(50) } else { rig.now += 50 }
+    rig.answerKept()
+    rig.advance(1)
+    #expect(rig.holds(1) && rig.last(2) == "LOCKBUSY")
   }
 
   @Test func aLostAnswerIsAskedForAgainWithTheSameToken() {
