@@ -4,15 +4,11 @@ import RESP
 extension SessionKeys {
   /// The index entry that replaced the one with this handle in a regeneration.
   func alias(ofHandle handle: [UInt8], user: [UInt8]) -> [UInt8] {
-    key(ofUser: user, "renamed:") + handle
+    once(bytes("renamed:") + handle, beside: index(ofUser: user))
   }
 
   /// The set of index entries that a login has chosen to evict.
-  func evicting(ofUser user: [UInt8]) -> [UInt8] { key(ofUser: user, "evicting") }
-
-  private func key(ofUser user: [UInt8], _ suffix: String) -> [UInt8] {
-    userEpochs.head + user + bytes("}:" + suffix)
-  }
+  func evicting(ofUser user: [UInt8]) -> [UInt8] { userEpochs.head + user + bytes("}:evicting") }
 }
 
 extension SessionContext {
