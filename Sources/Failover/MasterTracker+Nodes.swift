@@ -60,6 +60,10 @@ extension MasterTracker {
     if let generation, generation.address == address, identity.isMaster,
       identity.runID == generation.runID
     {
+      if identity.replicaCount != generation.lastIdentity.replicaCount {
+        // A replica has joined or left, so the next polls fetch the sentinels' lists.
+        for index in sentinels.indices { sentinels[index].replicasAt = .min / 2 }
+      }
       recordReturnFromReplica(generation, identity, now)
       self.generation?.lastIdentity = identity
       self.generation?.identifiedAt = node.verdictOf
