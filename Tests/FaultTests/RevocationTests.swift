@@ -30,7 +30,8 @@ struct RevocationTests {
 
   @Test("Revocations are admitted when the in-flight limit is reached")
   func revocationsAreNotOverloaded() async throws {
-    try await withFixed(arguments: setting("limits.inFlightTotal=4")) { lab, daemon in
+    let limits = setting("limits.inFlightTotal=4", "limits.inFlightPerClient=4")
+    try await withFixed(arguments: limits) { lab, daemon in
       let rig = try await RevocationRig(lab, daemon)
       let sessions = [try await rig.create(), try await rig.create("USER ann")]
       var blocked: [LabClient] = []
