@@ -9,9 +9,10 @@ extension SentinelMonitor {
   /// after its key. A test compares this list with the Lua scripts.
   private static let sessionCommands: KeyValuePairs<String, Int> = [
     "DEL": 0, "EXISTS": 0, "GET": 0, "HDEL": 1, "HEXISTS": 1, "HGET": 1, "HINCRBY": 2, "HMGET": 1,
-    "HSET": 2, "MGET": 0, "PEXPIRE": 1, "PEXPIREAT": 1, "PTTL": 0, "SET": 1, "STRLEN": 0, "TYPE": 0,
-    "UNLINK": 0, "ZADD": 2, "ZCARD": 0, "ZCOUNT": 2, "ZINCRBY": 2, "ZPOPMIN": 0, "ZRANGE": 2,
-    "ZRANGEBYSCORE": 2, "ZREM": 1, "ZREVRANGE": 2, "ZSCAN": 1, "ZSCORE": 1,
+    "HSCAN": 1, "HSET": 2, "MGET": 0, "PEXPIRE": 1, "PEXPIREAT": 1, "PTTL": 0, "SADD": 1, "SET": 1,
+    "SISMEMBER": 1, "SMEMBERS": 0, "SREM": 1, "STRLEN": 0, "TYPE": 0, "UNLINK": 0, "ZADD": 2,
+    "ZCARD": 0, "ZCOUNT": 2, "ZINCRBY": 2, "ZPOPMIN": 0, "ZRANGE": 2, "ZRANGEBYSCORE": 2, "ZREM": 1,
+    "ZREVRANGE": 2, "ZSCAN": 1, "ZSCORE": 1,
   ]
 
   static var sessionNeeds: [(name: String, command: [String])] {

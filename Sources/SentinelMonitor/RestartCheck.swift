@@ -4,7 +4,7 @@ import Failover
 import RESP
 
 /// Finds out whether a restarted master came back without data. It asks once per process, before
-/// the tracker hears of that process and lets requests write to it.
+/// the tracker learns about that process and lets requests write to it.
 struct RestartCheck {
   private var runID: String?
   private var data: NodeIdentity.StartupData?
