@@ -93,8 +93,10 @@ struct SessionDestroy: Procedure {
 struct DenialRetry: Procedure {
   var flow: Flow<Self>
   private let denial: PendingDenial
+  private let earlierEpochs: Set<[UInt8]>
 
-  init(_ denial: PendingDenial, _ context: SessionContext) {
+  init(_ denial: PendingDenial, _ context: SessionContext, after earlierEpochs: Set<[UInt8]>) {
+    self.earlierEpochs = earlierEpochs
     flow = Flow(context)
     self.denial = denial
   }
@@ -103,6 +105,10 @@ struct DenialRetry: Procedure {
     guard let epoch = denial.epoch, !epoch.current.isEmpty else { return tell(from: 0) }
     guard !epoch.former.isEmpty else { return tell(from: 0) }
     let key = keys.epoch(ofUser: epoch.user)
+    return requireEpoch(notIn: earlierEpochs, at: key) { $0.repeatLogout(key, epoch) }
+  }
+
+  private mutating func repeatLogout(_ key: [UInt8], _ epoch: PendingDenial.Epoch) -> SessionStep {
     guard !epoch.spared.isEmpty else { return logOut(key, epoch) }
     return readEpochs(of: epoch.user) { work, _ in
       work.flow.epochs.ofUser == epoch.former ? work.spare(key, epoch) : work.tell(from: 0)

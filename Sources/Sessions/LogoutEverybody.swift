@@ -26,6 +26,7 @@ struct EverybodyLogout: ScanningProcedure {
   private var isReplicated = false
   /// The epoch change to repeat, if this is the retry of a pending logout.
   private var retried: PendingDenial.Epoch?
+  private var earlierEpochs: Set<[UInt8]> = []
 
   /// Also covers a command that ends early, such as at shutdown: the retry finishes its scan.
   var pendingDenials: [PendingDenial] { isReplicated ? [] : denial.map { [$0] } ?? [] }
@@ -41,9 +42,11 @@ struct EverybodyLogout: ScanningProcedure {
     scan = Self.scan(context)
   }
 
-  init(_ context: SessionContext, retrying epoch: PendingDenial.Epoch) {
+  init(_ context: SessionContext, retrying epoch: PendingDenial.Epoch, after earlier: Set<[UInt8]>)
+  {
     self.init(context, nonce: epoch.current)
     retried = epoch
+    earlierEpochs = earlier
   }
 
   private static func scan(_ context: SessionContext) -> Scan {
@@ -53,7 +56,9 @@ struct EverybodyLogout: ScanningProcedure {
   var name: String { "SESSION.LOGOUTALL" }
 
   mutating func begin() -> SessionStep {
-    if let retried { return retry(retried) }
+    if let retried {
+      return requireEpoch(notIn: earlierEpochs, at: keys.globalEpoch) { $0.retry(retried) }
+    }
     let counting = RedisCall(StatisticsScript.active, [keys.active], [], .read).optional
     // The layout may still have to be read from the sessions that live.
     return send([.command("GET", movable: [keys.layout]), counting]) { work, replies in

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 
 /// Epoch changes that no replica has confirmed. A new master may still have the old epoch, so this
 /// host applies the change to every epoch that it reads.
@@ -35,11 +36,38 @@ package struct PendingEpochs: Sendable {
     return inForce
   }
 
+  /// The epochs that pending changes replaced before `change`.
+  func epochs(before change: PendingDenial.Epoch) -> Set<[UInt8]> {
+    var found: Set<[UInt8]> = []
+    var epoch = change.former
+    while let earlier = changes.values.first(where: {
+      $0.user == change.user && $0.current == epoch
+    }),
+      found.insert(earlier.former).inserted
+    {
+      epoch = earlier.former
+    }
+    return found
+  }
+
   func apply(to epochs: inout Epochs, session: [UInt8]?) {
     let global = resolve(epochs.global.value ?? [], of: [])
     if !global.isEmpty { epochs.global.value = global }
     if let user = epochs.user, let stored = epochs.ofUser {
       epochs.ofUser = resolve(stored, of: user, session: session)
+    }
+  }
+}
+
+extension Procedure {
+  /// Continues unless Redis still has one of the `earlier` epochs. A retry that overtook an earlier
+  /// logout's retry would change nothing, so it fails and runs again later.
+  mutating func requireEpoch(
+    notIn earlier: Set<[UInt8]>, at key: [UInt8], then next: @escaping Next
+  ) -> SessionStep {
+    guard !earlier.isEmpty else { return next(&self) }
+    return send([.command("GET", movable: [key])]) { work, replies in
+      earlier.contains(replies[0].bulk ?? []) ? .contended : next(&work)
     }
   }
 }

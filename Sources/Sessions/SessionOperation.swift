@@ -176,12 +176,14 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   public static func retry(
     _ denial: PendingDenial, _ context: SessionContext
   ) -> SessionOperation {
+    let earlier = denial.epoch.map(context.pendingEpochs.epochs(before:)) ?? []
     // A retry must see the epochs that Redis really has.
     let context = SessionContext(context.configuration)
     if let epoch = denial.epoch, epoch.user.isEmpty, !epoch.current.isEmpty {
-      return SessionOperation(.of(.logoutAll), EverybodyLogout(context, retrying: epoch))
+      return SessionOperation(
+        .of(.logoutAll), EverybodyLogout(context, retrying: epoch, after: earlier))
     }
-    return SessionOperation(.of(.logoutAll), DenialRetry(denial, context))
+    return SessionOperation(.of(.logoutAll), DenialRetry(denial, context, after: earlier))
   }
 
   /// Whether the answer of ``retry(_:_:)`` says that a replica has it; nil: perhaps not even the

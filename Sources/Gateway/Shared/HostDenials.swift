@@ -194,6 +194,8 @@ private struct DenialList {
   private var last: UInt64 = 0
   /// No denial with a smaller number is there.
   private var oldest: UInt64 = 1
+  /// The same for revocations of a single session.
+  private var oldestSingle: UInt64 = 1
 
   var count: Int { byNumber.count }
 
@@ -209,9 +211,10 @@ private struct DenialList {
     numbers[denial] = last
     guard byNumber.count > countMax else { return }
     while byNumber[oldest] == nil { oldest += 1 }
-    let single = (oldest...last).lazy.compactMap { [byNumber] in byNumber[$0] }
-      .first { $0.epoch == nil }
-    if let denial = single ?? byNumber[oldest] { remove(denial) }
+    while oldestSingle <= last, byNumber[oldestSingle].map({ $0.epoch != nil }) ?? true {
+      oldestSingle += 1
+    }
+    if let denial = byNumber[oldestSingle] ?? byNumber[oldest] { remove(denial) }
   }
 
   mutating func remove(_ denial: PendingDenial) {

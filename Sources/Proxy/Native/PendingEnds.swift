@@ -37,7 +37,7 @@ struct PendingEnds {
   var isEmpty: Bool { untold.isEmpty && told.isEmpty }
 
   /// Returns what is given up because there are more than `countMax`: the oldest of a single
-  /// session. Logouts of a user or of all are kept.
+  /// session, or else the oldest logout.
   ///
   /// - Parameter isApplied: The current master has executed the whole revocation.
   mutating func add(
@@ -52,7 +52,7 @@ struct PendingEnds {
       untold.append(Untold(denial: denial, failures: failures, dueMilliseconds: now + pause))
     }
     guard untold.count + told.count > countMax else { return nil }
-    if let place = told.firstIndex(where: { $0.epoch == nil }) {
+    if let place = told.firstIndex(where: { $0.epoch == nil }) ?? (untold.isEmpty ? 0 : nil) {
       // At worst another end is taken for certain a question later.
       leftCount += 1
       return told.remove(at: place)

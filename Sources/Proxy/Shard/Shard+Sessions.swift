@@ -67,8 +67,11 @@ extension Shard {
       reply(client) { answer.write(into: &$0, version) }
       return .done
     }
-    // Other work never keeps a revocation out. A client has only one in flight, which bounds them.
-    let isRevocation = kind == .destroy || kind == .kill || kind == .logoutAll
+    // Revocations bypass the admission limits, as a client has only one in flight. That is no
+    // bound if clients keep disconnecting while their commands run.
+    let isRevocation =
+      (kind == .destroy || kind == .kill || kind == .logoutAll)
+      && natives.absent.count < configuration.clientsMax
     if operation.isWalk, !isRevocation, let taken = holdUpWalk(client) { return taken }
     let step = operation.start(nowMilliseconds: now, isFenced: isFenced, hints: natives.hints)
     var keptBytes = 0

@@ -22,7 +22,16 @@ enum KeyScript {
       """)
 
   /// Deletes a framework's session, and answers whether it was there.
-  static let erase = Script("erase", Fragment.select + "return {'OK', call('DEL', key)}")
+  static let erase = Script(
+    "erase",
+    """
+    if ARGV[1] ~= '' then
+      local failure = redis.pcall('SELECT', ARGV[1]).err
+      if failure and failure:find('out of range') then return {'OK', 0} end
+      if failure then return redis.error_reply(failure) end
+    end
+    return {'OK', redis.call('DEL', KEYS[1])}
+    """)
 
   /// A framework's session and its ttl, if it has at most `ARGV[2]` bytes.
   static let fetch = Script(

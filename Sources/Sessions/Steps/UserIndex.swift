@@ -143,7 +143,8 @@ extension Procedure {
     return erase(entries, ending, flow.epochs) { work, words in
       let gone = entries.filter { words[$0.member] != "spared" }
       let calls =
-        work.context.deactivating(gone.compactMap(\.stored)) + work.dropping(gone + dead, ending)
+        work.context.deactivating(gone.compactMap(\.stored))
+        + work.dropping(gone, dead: dead, ending)
       let isMissed = words.values.contains(SessionEnd.regenerated.rawValue)
       return work.send(calls) { work, _ in next(&work, isMissed) }
     }
@@ -186,12 +187,14 @@ extension Procedure {
     }
   }
 
-  private func dropping(_ entries: [IndexEntry], _ ending: Ending) -> [RedisCall] {
+  private func dropping(_ ended: [IndexEntry], dead: [IndexEntry], _ ending: Ending) -> [RedisCall]
+  {
     // Any other member belongs to an application that uses the same key name.
-    let entries = entries.filter { $0.stored != nil || $0.attached != nil }
+    let entries = (ended + dead).filter { $0.stored != nil || $0.attached != nil }
     guard let index = ending.index, !entries.isEmpty else { return [] }
-    // A framework's key may have been written and attached again meanwhile.
-    let pairs = entries.flatMap { [$0.member, $0.stored == nil ? $0.score : []] }
+    // A changed score means that a key was attached again, or a reserved session was created.
+    let revoked = Set(ended.filter { $0.stored != nil }.map(\.member))
+    let pairs = entries.flatMap { [$0.member, revoked.contains($0.member) ? [] : $0.score] }
     let drop = RedisCall(UserScript.drop, [index], pairs, .aside)
     let attached = entries.filter { $0.stored == nil }.map(\.member)
     guard !attached.isEmpty else { return [drop] }

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+import Sessions
+import Testing
+
+@testable import Proxy
+
+@Suite struct PendingEndsTests {
+  @Test func aListOfOnlyLogoutsGivesUpItsOldest() {
+    var pending = PendingEnds()
+    let logouts = (0..<3).map { (user: UInt8) in
+      PendingDenial(members: [], epoch: .init(user: [user], former: [1], current: [2]))
+    }
+    let dropped = logouts.map { pending.add($0, isApplied: true, countMax: 2, at: 0) }
+    #expect(dropped == [nil, nil, logouts[0]])
+  }
+}
