@@ -57,7 +57,7 @@ public struct FailoverTimeline: Sendable, Equatable {
   public var number: UInt64
   /// What made the master change.
   public var kind: Kind
-  /// Whether `redis.address` has come to lead to another node. ``kind`` is `unknown` then.
+  /// Whether `redis.address` now points to a different node. If so, ``kind`` is `unknown`.
   package var isMove = false
   /// The kind as reports show it.
   package var kindName: String { isMove ? "move" : kind.rawValue }

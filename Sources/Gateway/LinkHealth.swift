@@ -32,7 +32,7 @@ struct LinkHealth {
     }
     if let error = shard.passwordRejection {
       guard shared.passwordRejections.begin(error, in: index) else { return }
-      let message = "\(error) Open connections keep using the previous password"
+      let message = "\(error) (open connections keep using the previous password)"
       note(.links(.authenticationFailed(master, isSentinel: false, message: message)))
     } else {
       _ = shared.passwordRejections.end(in: index)

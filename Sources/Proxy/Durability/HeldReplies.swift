@@ -152,8 +152,13 @@ struct HeldReplies {
   /// connections.
   func wantedReplicas(_ view: MasterView, at now: Int64) -> Int? {
     guard !items.isEmpty, barrier.mayAsk(at: now) else { return nil }
-    return items.lazy.compactMap { $0.generation == view.generation ? $0.wantedCount(view) : nil }
-      .max()
+    func wanted(ofConfirmations: Bool) -> Int? {
+      items.lazy.filter {
+        $0.generation == view.generation && ($0.purpose == .confirmation) == ofConfirmations
+      }.compactMap { $0.wantedCount(view) }.max()
+    }
+    // A logout that waits for a stalled replica must not delay writes that need fewer replicas.
+    return wanted(ofConfirmations: false) ?? wanted(ofConfirmations: true)
   }
 
   mutating func ask(for count: Int, _ view: MasterView, at now: Int64) -> [[UInt8]] {
