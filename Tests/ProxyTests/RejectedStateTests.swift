@@ -66,6 +66,13 @@ extension [String] {
     rig.expectNothingHeld()
   }
 
+  @Test func transactionLongAfterRejectedWatchFailsVisibly() {
+    reject("WATCH n")
+    rig.advance(11_000, step: 1_000)
+    #expect(rig.send(client, "MULTI", "INCR n", "EXEC").errorCodes == ["-NOMASTER"])
+    #expect(client.isClosed && master.store.values.isEmpty)
+  }
+
   @Test func rejectedExecEndsItsTransaction() {
     rig.send(client, "MULTI", "INCR n")
     rig.fence()

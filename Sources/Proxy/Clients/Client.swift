@@ -153,7 +153,7 @@ public final class Client {
   /// What it may do; nil: all but administration.
   @Rare var rule: AccessPolicy.Rule?
   /// The text of the rule whose connections it is one of; nil: of none, as it has no place.
-  var countedRule: String?
+  @Rare var countedRule: String?
   /// How many commands without a reply it may have, and how many bytes they may take.
   var requestsMax: Int
   var bytesMax: Int

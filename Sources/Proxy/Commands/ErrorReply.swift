@@ -74,6 +74,8 @@ enum ErrorReply {
 
   static let afterRejectedSelect =
     "this connection's last SELECT was rejected; nothing was executed, send SELECT again"
+  static let afterRejectedWatch =
+    "this connection's last WATCH was rejected; nothing was executed, reconnect and try again"
 
   static let ambiguousName = "ERR unknown command: there is a zero byte in its name"
 

@@ -58,7 +58,14 @@ struct Pinned {
 
   private(set) var link: LinkID? { didSet { updateIsPlain() } }
   private(set) var transaction = Transaction.none { didSet { updateIsPlain() } }
-  var rejected = RejectedState() { didSet { updateIsPlain() } }
+  @Rare private var storedRejected: RejectedState?
+  var rejected: RejectedState {
+    get { storedRejected ?? RejectedState() }
+    set {
+      storedRejected = newValue.isEmpty ? nil : newValue
+      updateIsPlain()
+    }
+  }
   /// Whether commands can go straight to a shared link. Stored, because every command asks.
   private(set) var isPlain = true
   /// The position of its transaction's first command.
@@ -163,7 +170,7 @@ struct Pinned {
     transaction = .none
     watch = .none
     rejected.multi = nil
-    rejected.isWatchMissing = false
+    rejected.watch = nil
   }
 
   /// `MULTI` was refused, or is taken again.

@@ -34,8 +34,8 @@ struct RejectedState {
   /// A rejected `SELECT`, until a successful one or `RESET`.
   var select: Failure?
   /// A rejected `WATCH`, until `UNWATCH` or the end of the next transaction.
-  var isWatchMissing = false
+  var watch: Failure?
 
   var blocksCommands: Bool { multi != nil || select != nil }
-  var isEmpty: Bool { !blocksCommands && !isWatchMissing }
+  var isEmpty: Bool { !blocksCommands && watch == nil }
 }

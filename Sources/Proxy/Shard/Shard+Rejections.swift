@@ -30,14 +30,14 @@ extension Shard {
     let failure = RejectedState.Failure(cause: cause, milliseconds: now)
     switch route {
     case .pinned(.transaction): client.pinned.rejected.multi = failure
-    case .pinned(.watch): client.pinned.rejected.isWatchMissing = true
+    case .pinned(.watch): client.pinned.rejected.watch = failure
     case .local(.select):
       // A database that Redis itself refuses leaves the connection as it was, as in Redis.
       guard cause != .database, arguments.integer(1) != Int64(client.database) else { return }
       client.pinned.rejected.select = failure
     case .local(.hello), .pinned(.subscription), .pinned(.tracking), .pinnedOnly(.unsubscribe),
       .pinnedOnly(.trackingOff), .pinnedOnly(.caching):
-      // Every later reply depends on these. A denial is permanent and acts like Redis' `NOPERM`.
+      // Every later reply depends on these. An access rule acts like Redis' `NOPERM`.
       if cause != .denied, !arguments.matches(0, "MONITOR") { finish(client) }
     case .pass, .local, .session, .pinned, .pinnedOnly, .refused, .forbidden: break
     }
@@ -67,7 +67,13 @@ extension Shard {
       client.pinned.rejected.multi = nil
     }
     if route == .pinnedOnly(.unwatch), arguments.count == 1 {
-      client.pinned.rejected.isWatchMissing = false
+      client.pinned.rejected.watch = nil
+    }
+    // This is probably another caller's transaction, which would not expect `EXEC` to answer nil.
+    if route == .pinned(.transaction), let watch = client.pinned.rejected.watch,
+      now - watch.milliseconds >= Self.blockedMillisecondsMax
+    {
+      return rejectDependent(client, on: watch, ErrorReply.afterRejectedWatch)
     }
     guard let select = client.pinned.rejected.select, usesDatabase(route) else { return nil }
     return rejectDependent(client, on: select, ErrorReply.afterRejectedSelect)

@@ -28,7 +28,7 @@ extension Shard {
     case .pinnedOnly(.discard) where arguments.count != 1:
       send(client, frame, .client, on: link)
       return .done
-    case .pinnedOnly(.exec) where client.pinned.isPoisoned || client.pinned.rejected.isWatchMissing:
+    case .pinnedOnly(.exec) where client.pinned.isPoisoned || client.pinned.rejected.watch != nil:
       return abortTransaction(client, link)
     case .pinnedOnly(.exec) where isFenced && client.pinned.isWriting:
       guard client.order.isSettled else { return .wait(.settle) }
