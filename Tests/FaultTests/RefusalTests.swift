@@ -20,7 +20,7 @@ struct RefusalTests {
     var description: String { name }
   }
 
-  private static let refusals: [Refusal] = [
+  static let refusals: [Refusal] = [
     // Nobody listens on port 1: a replica without its master.
     Refusal(
       name: "READONLY", refusesReads: false,
@@ -218,7 +218,7 @@ struct RefusalTests {
     }
   }
 
-  private static func withRedis(
+  static func withRedis(
     _ change: @Sendable (inout TopologyOptions) -> Void = { _ in }, arguments: [String] = [],
     _ body: @Sendable (Node, Daemon) async throws -> Void
   ) async throws {

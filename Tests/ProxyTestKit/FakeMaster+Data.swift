@@ -17,6 +17,9 @@ extension FakeConnection {
   package func execute(_ name: String, _ command: [String]) {
     let isWrite = Self.writes.contains(name)
     if isRefused(name) { return outbox.writeError(Self.readOnly) }
+    if name.hasPrefix("EVAL"), command.count == 3, command[2] == "1" {
+      return outbox.writeError("ERR Number of keys can't be greater than number of args")
+    }
     master.store.executed.append(command.joined(separator: " "))
     if isWrite, command.count > 1 { master.store.changes[command[1], default: 0] += 1 }
     let key = command.count > 1 ? command[1] : ""
@@ -70,6 +73,9 @@ extension FakeConnection {
       master.isBusy = false
     case "CONFIG" where command.count < 3, "SCRIPT" where command.count < 3:
       outbox.writeArrayHeader(0)
+    case "SCRIPT" where command[1] == "EXISTS":
+      outbox.writeArrayHeader(1)
+      outbox.writeInteger(master.scripts.contains(command[2].lowercased()) ? 1 : 0)
     case "SCRIPT", "EVAL", "EVALSHA": executeScript(name, command)
     case "CONFIG" where command[1] == "SET":
       master.keyspaceEvents = command[3]

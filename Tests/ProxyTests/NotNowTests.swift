@@ -77,7 +77,7 @@ import Testing
     "NOREPLICAS Not enough good replicas to write.",
     "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
   ])
-  func aScriptIsTriedAFewTimes(_ error: String) {
+  func aScriptThatImitatesARejectionRunsOnce(_ error: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 60_000 }
     let client = rig.connect()
@@ -85,9 +85,8 @@ import Testing
     rig.send(client, "SCRIPT LOAD x")
     rig.push(client, "EVALSHA \(FakeConnection.digest(of: "x")) 0")
     rig.advance(30_000)
-    #expect(client.replies() == ["-\(error)"], "in the end these are its client's")
-    let count = master.log.filter { $0.hasPrefix("EVALSHA") }.count
-    #expect((2...5).contains(count), "\(count)")
+    #expect(client.replies() == ["-\(error)"])
+    #expect(master.store.executed.count { $0.hasPrefix("EVALSHA") } == 1)
     rig.expectNothingHeld()
   }
 
@@ -97,7 +96,7 @@ import Testing
     "MISCONF Redis is configured to save RDB snapshots script: 2a, on @user_script:1.",
     "READONLY You can't write against a read only replica. script: 2a, on @user_script:1.",
     "ERR Error running script (call to f_2a): @user_script:1: -NOREPLICAS Not enough good replicas",
-    "ERR Error running script (call to f_2a): @user_script:1: -READONLY You can't write against",
+    "ERR Error running script (call to f_2a): @user_script:1: -READONLY You can't write against a read only replica.",
   ])
   func aWriteThatIsRefusedInAScriptIsTriedUntilItWorks(_ error: String) {
     let master = NativeCommands.master([.integer(1)])
@@ -105,12 +104,15 @@ import Testing
     let (client, other) = (rig.connect(), rig.connect())
     let usual = master.scriptAnswer
     master.scriptAnswer = { _ in Array("-\(error)\r\n".utf8) }
+    let rejection = error.split(separator: ": -").last.map(String.init) ?? error
+    master.fault = { line, _ in line.hasPrefix("EXPIRE") ? .error(rejection) : nil }
     rig.send(client, "SCRIPT LOAD x")
     rig.push(client, "EVALSHA \(master.digest("x")) 0")
     rig.push(other, "SESSION.DESTROY \(NativeCommands.id)")
     rig.advance(8_000)
     #expect(client.replies().isEmpty && other.replies().isEmpty)
     master.scriptAnswer = usual
+    master.fault = nil
     rig.advance(1_000)
     #expect(client.replies().count == 1 && other.replies() == ["[:1 confirmed]"])
     rig.expectNothingHeld()
@@ -126,7 +128,7 @@ import Testing
     master.scriptAnswer = { _ in Array("-\(error)\r\n".utf8) }
     rig.send(client, "SCRIPT LOAD \(script)")
     #expect(rig.send(client, "EVALSHA \(master.digest(script)) 0") == ["-\(error)"])
-    #expect(master.log.count { $0.hasPrefix("EVALSHA") } == 1)
+    #expect(master.store.executed.count { $0.hasPrefix("EVALSHA") } == 1)
   }
 
   @Test func aScriptsOwnReadOnlyIsItsClients() {

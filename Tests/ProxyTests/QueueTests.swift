@@ -274,16 +274,21 @@ extension InFlightQueue {
     }
   }
 
-  /// A script may return Redis' own words: they count only where Redis alone can have said them.
+  /// For a script, the result is a claim that a probe must confirm.
   @Test(arguments: [
-    ("-READONLY You can't write against a read only replica.", ServerReply.passThrough),
+    ("-READONLY You can't write against a read only replica.", ServerReply.notMaster),
+    (
+      "-READONLY You can't write against a read only replica. script: on @user_script:1.",
+      .notMaster
+    ),
+    ("-@user_script: 1: -READONLY You can't write against a read only replica.", .notMaster),
     (
       "-READONLY You can't write against a read only replica. script: 2a, on @user_script:1.",
       .notMaster
     ),
     ("-READONLY Can not run script with write flag on readonly replica", .notMaster),
     (
-      "-ERR Error running script (call to f_2a): @user_script:1: -READONLY You can't write against",
+      "-ERR Error running script (call to f_2a): @user_script:1: -READONLY You can't write against a read only replica.",
       .notMaster
     ),
     (

@@ -14,7 +14,7 @@ private let bob = ClientID(slot: 1, serial: 1)
   ) -> Unanswered {
     Unanswered(
       client: client, replay: replay, isWrite: write, wasSent: sent, keys: keys,
-      sources: replay == .read ? keys : sources)
+      sources: replay == .read ? keys : sources, effect: replay == .absolute ? .replace : .other)
   }
 
   @Test(arguments: ReplayClass.allCases, [true, false])
@@ -77,6 +77,9 @@ private let bob = ClientID(slot: 1, serial: 1)
     for kind in [ReplayClass.absolute, .settling] {
       let first = command(kind, write: true)
       let second = command(behind, write: true, keys: keys)
+      var expected = expected
+      // Only a write that replaces its key may precede an arbitrary retried write.
+      if kind == .settling, [.settling, .absolute].contains(behind) { expected[0] = .uncertain }
       #expect(Replay.verdicts([first, second], policy: .standard) == expected, "\(kind)")
       let unsent = command(behind, write: true, sent: false, keys: keys)
       #expect(Replay.verdicts([first, unsent], policy: .standard) == [.resend, .resend])
@@ -89,10 +92,11 @@ private let bob = ClientID(slot: 1, serial: 1)
   @Test func writeFromAKeyThatIsWrittenBehindIt() {
     let store = command(.settling, write: true, keys: [1, 2], sources: [2])
     let change = command(.settling, write: true, keys: [2])
-    let expire = command(.settling, write: true, keys: [1])
+    var expire = command(.settling, write: true, keys: [1])
+    expire.effect = .expiry
     #expect(Replay.verdicts([store, change], policy: .standard) == [.uncertain, .resend])
     #expect(Replay.verdicts([store, expire], policy: .standard) == [.resend, .resend])
-    #expect(Replay.verdicts([change, store], policy: .standard) == [.resend, .resend])
+    #expect(Replay.verdicts([change, store], policy: .standard) == [.uncertain, .resend])
     let sort = command(.settling, write: true, keys: .any, sources: .any)
     #expect(Replay.verdicts([sort, expire], policy: .standard) == [.uncertain, .resend])
   }
@@ -103,8 +107,8 @@ private let bob = ClientID(slot: 1, serial: 1)
       ("SADD k a", Verdict.uncertain), ("HSET k f v", .uncertain), ("ZADD k 1 a", .uncertain),
       ("PFADD k a", .uncertain), ("EXPIRE k 5; HSET k f v", .uncertain),
       ("HSET k f v; EXPIRE j 5", .uncertain), ("HSET k f v; SCRIPT LOAD x", .uncertain),
-      ("SADD j a", .resend), ("SET k v", .resend), ("DEL k", .resend), ("SREM k a", .resend),
-      ("HSET k f v; EXPIRE k 5", .resend), ("SADD k a; SETEX k 5 v", .resend),
+      ("SADD j a", .resend), ("SET k v", .resend), ("DEL k", .resend), ("SREM k a", .uncertain),
+      ("HSET k f v; EXPIRE k 5", .uncertain), ("SADD k a; SETEX k 5 v", .uncertain),
     ] as [(String, Verdict)])
   func anExpiryBeforeOtherWrites(_ lines: String, _ expected: Verdict) {
     let reader = CommandReader()
@@ -123,11 +127,11 @@ private let bob = ClientID(slot: 1, serial: 1)
     ]
     #expect(
       Replay.verdicts(commands, policy: .standard) == [.uncertain, .uncertain, .uncertain])
-    // One that settles a single key explains what comes before it.
+    // The same holds for a write that only the strict policy does not retry.
     let strict = [
       command(.absolute, write: true, keys: [1]), command(.settling, write: true, keys: [1]),
     ]
-    #expect(Replay.verdicts(strict, policy: .strict) == [.resend, .uncertain])
+    #expect(Replay.verdicts(strict, policy: .strict) == [.uncertain, .uncertain])
   }
 
   @Test func writesOfOtherQueuesBehindCount() {

@@ -122,8 +122,8 @@ public final class Client {
   /// The command that was first in line when the client's connection to this generation's master
   /// broke: its reply may be the cause.
   @Rare var suspect: (position: UInt64, generation: UInt64, suspicion: Int)?
-  /// Commands before this position may have been executed by an attempt whose reply was lost. They
-  /// are never reported as not executed.
+  /// Commands before this position may have been executed on a leased connection that was lost.
+  /// They are never reported as not executed. For shared connections, see ``deferred``.
   var mayHaveRunBefore: UInt64 = 0
   var replyMode = ReplyMode.on
 

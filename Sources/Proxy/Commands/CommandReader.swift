@@ -52,8 +52,10 @@ struct CommandReader {
     }
   }
 
+  /// Whether a command runs a script; `SCRIPT LOAD` does not.
   func isScript(_ command: [UInt8]) -> Bool {
-    index(of: command).map { table.facts($0).rule == .script } ?? false
+    guard let facts = index(of: command).map(table.facts) else { return false }
+    return facts.rule == .script && facts.keys == .countedAtTwo
   }
 
   /// A command's name as people write it: `CONFIG SET`.
@@ -181,7 +183,9 @@ struct CommandReader {
       keys: keys,
       sources: replay == .read
         ? keys : index.map { sources(of: $0, arguments) } ?? .none,
-      isExpiring: facts?.rule == .expire, isAdding: facts?.isAdding ?? false)
+      effect: isRepaired
+        ? WriteEffect(ofRepaired: arguments)
+        : index.map { WriteEffect(of: $0, replay, in: table) } ?? .other)
   }
 
   private func facts(

@@ -87,6 +87,6 @@ extension CommandTable {
     // The reply is what a second run no longer finds.
     .write("HGETDEL", -5, .once, .one),
     .write("HGETEX", -5, .once, .one, by: .getExpire),
-    .adding("HSETEX", -6, by: .hashSetExpire),
+    .write("HSETEX", -6, .settling, .one, by: .hashSetExpire),
   ]
 }

@@ -21,59 +21,66 @@ enum ServerReply: Equatable {
       || reply.starts(with: "*-1".utf8)
   }
 
-  /// Reads the first words of an error frame. They are from Redis 7.0 (`server.c`,
-  /// `createSharedObjects`); Valkey writes its own name in them.
+  /// A state in which a node rejects commands without executing them.
+  enum Rejection: Equatable {
+    case readOnly, masterDown, loading, busy, noReplicas, diskError
+
+    /// Whether only writes are rejected, so that a script can run up to its first write.
+    var isWritesOnly: Bool { self == .readOnly || self == .noReplicas || self == .diskError }
+  }
+
+  /// How each rejection begins (`server.c`, `createSharedObjects`; `script.c`,
+  /// `scriptPrepareForRun`). The text that follows differs between servers.
+  private static let rejections: [(prefix: StaticString, rejection: Rejection)] = [
+    ("READONLY You can't write against a read only replica", .readOnly),
+    ("READONLY Can not run script with write flag", .readOnly),
+    ("MASTERDOWN Link with MASTER is down", .masterDown),
+    ("LOADING Redis is loading", .loading), ("LOADING Valkey is loading", .loading),
+    ("BUSY Redis is busy", .busy), ("BUSY Valkey is busy", .busy),
+    ("ERR max number of clients reached", .busy),
+    ("NOREPLICAS Not enough good replicas", .noReplicas),
+    ("MISCONF Redis is configured", .diskError), ("MISCONF Valkey is configured", .diskError),
+    ("MISCONF Errors writing", .diskError),
+  ]
+
+  /// Classifies a reply by its text.
   ///
-  /// - Parameter isScript: Whether the command runs a script. A script may return any words, also
-  ///   those of Redis' own errors (``isRaised(_:)``).
+  /// - Parameter isScript: Whether the command runs a script. A script can imitate any error, so
+  ///   the result is then only a claim, which a ``ScriptProbe`` must confirm.
   static func read(_ frame: UnsafeRawBufferPointer, isScript: Bool) -> ServerReply {
     guard let text = errorText(frame) else { return .passThrough }
     func begins(_ word: StaticString) -> Bool { starts(text, with: word) }
-    if isReadOnly(text, isScript) || begins("MASTERDOWN Link with MASTER is down") {
-      return .notMaster
+    if let rejection = rejection(frame, isScript: isScript) {
+      return rejection == .readOnly || rejection == .masterDown ? .notMaster : .tryLater
     }
     // No script can wait for data.
     if !isScript {
       if begins("UNBLOCKED force") { return .demoted }
       if begins("UNBLOCKED client unblocked") { return .unblocked }
     }
-    if refusal(text) != nil || isScript && refusal(unwrapped(text)) != nil { return .tryLater }
     if begins("NOSCRIPT No matching script") { return .noScript }
     return .passThrough
   }
 
-  /// Whether an error has ended a script, and was not returned by it. Redis refuses a script's
-  /// first write, or none (`script.c`, `scriptVerifyWriteCommandAllow`): nothing was written.
-  static func isRaised(_ frame: UnsafeRawBufferPointer) -> Bool {
-    errorText(frame).map { contains($0, ", on @user_") || isWrapped($0) } ?? false
+  /// Returns the rejection that a reply names, if any.
+  static func rejection(_ frame: UnsafeRawBufferPointer, isScript: Bool) -> Rejection? {
+    guard let whole = errorText(frame) else { return nil }
+    let text = isScript ? unwrapped(whole) : whole
+    return rejections.first { starts(text, with: $0.prefix) }?.rejection
   }
 
-  private static func isWrapped(_ text: Slice<UnsafeRawBufferPointer>) -> Bool {
-    starts(text, with: "ERR Error running script")
+  static func isOutOfMemory(_ frame: UnsafeRawBufferPointer) -> Bool {
+    errorText(frame).flatMap(noMemory) != nil
   }
 
-  /// The error that has ended a script. Before Redis 7 the script's place stands in front of it.
+  /// Removes the location that Redis 6 puts before the error of `redis.call` or `redis.pcall`.
   private static func unwrapped(
     _ text: Slice<UnsafeRawBufferPointer>
   ) -> Slice<UnsafeRawBufferPointer> {
-    guard isWrapped(text), let end = text.firstRange(of: ": -".utf8)?.upperBound else {
-      return text
-    }
+    guard starts(text, with: "ERR Error running script") || starts(text, with: "@user_script"),
+      let end = text.firstRange(of: ": -".utf8)?.upperBound
+    else { return text }
     return text[end...]
-  }
-
-  /// Whether the command was refused because the node is a replica: no write before it can have
-  /// succeeded there either.
-  private static func isReadOnly(
-    _ text: Slice<UnsafeRawBufferPointer>, _ isScript: Bool
-  ) -> Bool {
-    let isRefused = starts(text, with: "READONLY You can't write against a read only replica")
-    guard isScript else { return isRefused }
-    // `script_lua.c`, `luaCallFunction`; `script.c`, `scriptPrepareForRun`; before Redis 7 a script
-    // wraps the error.
-    return isRefused && contains(text, ", on @user_")
-      || starts(text, with: "READONLY Can not run script with write flag")
-      || isWrapped(text) && contains(text, "-READONLY You can't write")
   }
 
   /// Redis' words where it refuses for a reason of its own: no memory, no disk, a script that does
@@ -104,13 +111,8 @@ enum ServerReply: Equatable {
 
   /// The first words of an error by which Redis refuses everything, or all writes, for now.
   private static func refusal(_ text: Slice<UnsafeRawBufferPointer>) -> StaticString? {
-    let known: [StaticString] = [
-      "LOADING Redis is loading", "LOADING Valkey is loading", "BUSY Redis is busy",
-      "BUSY Valkey is busy", "NOREPLICAS Not enough good replicas",
-      "MISCONF Redis is configured", "MISCONF Valkey is configured", "MISCONF Errors writing",
-      "ERR max number of clients reached",
-    ]
-    return known.first { starts(text, with: $0) }
+    guard let match = rejections.first(where: { starts(text, with: $0.prefix) }) else { return nil }
+    return match.rejection == .readOnly || match.rejection == .masterDown ? nil : match.prefix
   }
 
   private static func noMemory(_ text: Slice<UnsafeRawBufferPointer>) -> StaticString? {
@@ -128,15 +130,5 @@ enum ServerReply: Equatable {
   private static func starts(_ text: Slice<UnsafeRawBufferPointer>, with word: StaticString) -> Bool
   {
     word.withUTF8Buffer { text.starts(with: $0) }
-  }
-
-  private static func contains(_ text: Slice<UnsafeRawBufferPointer>, _ part: StaticString) -> Bool
-  {
-    var rest = text
-    while rest.count >= part.utf8CodeUnitCount {
-      if starts(rest, with: part) { return true }
-      rest = rest.dropFirst()
-    }
-    return false
   }
 }

@@ -14,6 +14,17 @@ struct DeferredCommand {
   let isUnknown: Bool
   let deadlineMilliseconds: Int64
   fileprivate(set) var retryMilliseconds: Int64
+  /// Set for a script that was answered with a rejection.
+  fileprivate(set) var probe: ScriptProbe?
+  /// Set until the probe is answered. The script is not retried meanwhile.
+  fileprivate(set) var unconfirmed: UnconfirmedError?
+}
+
+/// A script's error that looks like a rejection, but may be the script's own.
+struct UnconfirmedError {
+  let reply: [UInt8]
+  /// The link's ``InFlightQueue/answeredCount`` when the probe's reply is the next one.
+  let probeNumber: UInt64
 }
 
 /// The commands of one link that wait to be sent again; each client's in their order.
@@ -45,6 +56,17 @@ struct DeferredQueue {
     return taken
   }
 
+  /// Returns the script that waits for the probe with this number.
+  func script(awaiting probeNumber: UInt64) -> DeferredCommand? {
+    commands.first { $0.unconfirmed?.probeNumber == probeNumber }
+  }
+
+  mutating func confirm(_ probeNumber: UInt64) {
+    for index in commands.indices where commands[index].unconfirmed?.probeNumber == probeNumber {
+      commands[index].unconfirmed = nil
+    }
+  }
+
   /// The lowest position of a client's commands.
   func firstPosition(of client: ClientID) -> UInt64? {
     commands.lazy.filter { $0.due.client == client }.map(\.due.position).min()
@@ -66,7 +88,52 @@ struct DeferredSummary {
   /// No waiting command has a lower position than this.
   private(set) var firstPosition: UInt64 = 0
   /// Keys that the waiting commands may touch, and maybe keys of commands that wait no longer.
-  private(set) var keys = KeyHashes.none
+  var keys: KeyHashes { details?.keys ?? .none }
+  /// Allocated on first use, because most clients never have a deferred command.
+  private var details: Details?
+
+  private final class Details {
+    var keys = KeyHashes.none
+    /// Positions of retried writes whose first attempt may have been executed.
+    var uncertainAttempts: Set<UInt64> = []
+    /// Keys of the writes that were answered `UNCERTAIN`, and the position after the last of them.
+    var abandoned: (keys: KeyHashes, end: UInt64) = (.none, 0)
+  }
+
+  private mutating func allocatedDetails() -> Details {
+    let allocated = details ?? Details()
+    details = allocated
+    return allocated
+  }
+
+  /// - Parameter answered: How many of the client's commands have their reply.
+  mutating func noteUncertainAttempt(at position: UInt64, answered: UInt64) {
+    let details = allocatedDetails()
+    if count == 0 {
+      details.uncertainAttempts = details.uncertainAttempts.filter { $0 >= answered }
+    }
+    details.uncertainAttempts.insert(position)
+  }
+
+  func hasUncertainAttempt(at position: UInt64) -> Bool {
+    details?.uncertainAttempts.contains(position) ?? false
+  }
+
+  /// The steps of a session command share one position, and each starts without an attempt.
+  mutating func forgetAttempts(at position: UInt64) { details?.uncertainAttempts.remove(position) }
+
+  mutating func noteAbandoned(_ keys: KeyHashes, at position: UInt64, answered: UInt64) {
+    let details = allocatedDetails()
+    if details.abandoned.end <= answered { details.abandoned.keys = .none }
+    details.abandoned.keys.formUnion(keys)
+    details.abandoned.end = max(details.abandoned.end, position + 1)
+  }
+
+  /// Returns the keys that writes after `position` may have changed without being retried.
+  func abandonedKeys(after position: UInt64) -> KeyHashes {
+    guard let abandoned = details?.abandoned, abandoned.end > position else { return .none }
+    return abandoned.keys
+  }
 
   /// When the next command may be sent: not before the earlier ones.
   func retry(_ milliseconds: Int64) -> Int64 {
@@ -78,8 +145,8 @@ struct DeferredSummary {
     let position = command.due.position
     let isLast = count == 0 || position > last.position
     if isLast { last = (position, command.retryMilliseconds) }
-    if count == 0 { keys = .none }
-    keys.formUnion(command.facts.keys)
+    if count == 0 { forgetKeys() }
+    note(command.facts.keys)
     firstPosition = count == 0 ? position : min(firstPosition, position)
     count += 1
     return isLast
@@ -94,6 +161,6 @@ struct DeferredSummary {
   mutating func firstIs(_ position: UInt64) { firstPosition = position }
 
   /// Forgets the keys; the caller notes those of the commands that still wait.
-  mutating func forgetKeys() { keys = .none }
-  mutating func note(_ keys: KeyHashes) { self.keys.formUnion(keys) }
+  mutating func forgetKeys() { details?.keys = .none }
+  mutating func note(_ keys: KeyHashes) { allocatedDetails().keys.formUnion(keys) }
 }

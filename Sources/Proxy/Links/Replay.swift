@@ -18,10 +18,7 @@ struct Unanswered {
   let keys: KeyHashes
   /// The keys whose values decide what it answers or writes elsewhere.
   let sources: KeyHashes
-  /// Whether it gives its key an expiry, if the key is there.
-  var isExpiring = false
-  /// Whether it makes its key where there is none, and leaves the expiry of one that is there.
-  var isAdding = false
+  var effect = WriteEffect.other
 }
 
 /// Decides for each command of a given-up link, in their order, whether it may be sent again.
@@ -36,9 +33,14 @@ enum Replay {
     // From the last to the first: the verdict depends on later writes of the same client.
     for index in commands.indices.reversed() {
       let command = commands[index]
-      guard command.wasSent else { continue }
-      verdicts[index] = verdict(command, behind[command.client] ?? WritesBehind(), policy)
-      if command.isWrite {
+      // Running a guarded command again cannot change what its first run did.
+      let isExempt = command.wasSent && command.replay == .guarded
+      if !isRepeatable(command, policy)
+        || !isExempt && behind[command.client]?.supersedes(command) == true
+      {
+        verdicts[index] = .uncertain
+      }
+      if command.wasSent {
         behind[command.client, default: WritesBehind()].add(command, verdicts[index])
       }
     }
@@ -52,50 +54,57 @@ enum Replay {
     return verdicts(commands, policy: policy, behind: &behind)
   }
 
-  private static func verdict(
-    _ command: Unanswered, _ behind: WritesBehind, _ policy: ProxyConfiguration.ReplayPolicy
-  ) -> Verdict {
+  private static func isRepeatable(
+    _ command: Unanswered, _ policy: ProxyConfiguration.ReplayPolicy
+  ) -> Bool {
     switch command.replay {
-    case .read, .absolute: isOvertaken(command, behind) ? .uncertain : .resend
-    case .guarded: .resend
-    case .settling:
-      policy == .standard && !isOvertaken(command, behind) ? .resend : .uncertain
-    case .once: .uncertain
+    case .read, .absolute, .guarded: true
+    case .settling: !command.wasSent || policy == .standard
+    case .once: !command.wasSent
     }
-  }
-
-  /// Whether a command must not be sent again because of later writes. It could read what a later
-  /// write has changed: `SUNIONSTORE d a`, then `DEL a`, would leave no `d`. Or it could undo part
-  /// of a write that is not sent again: `SET k v`, then `RENAME k j`, would leave both keys.
-  /// Or it could find a key that a later write has made: `EXPIRE k 9`, then `SADD k a`, would let
-  /// a new key expire.
-  private static func isOvertaken(_ command: Unanswered, _ behind: WritesBehind) -> Bool {
-    behind.all.mayTouch(command.sources)
-      || command.isWrite && behind.final.mayTouch(command.keys)
-      || command.isExpiring && behind.added.mayTouch(command.keys)
   }
 }
 
-/// Writes of one client that were sent behind a command and have no reply.
+/// The writes that one client sent after a command, and that may have been executed.
 struct WritesBehind {
-  private(set) var all = KeyHashes.none
-  /// Keys of the writes that are not sent again and may have been executed.
-  private(set) var final = KeyHashes.none
-  /// Keys that a write may have made, and whose expiry no write behind that one decides.
-  private(set) var added = KeyHashes.none
-  /// Keys whose expiry a write decides that is sent again.
-  private var timed = KeyHashes.none
+  private var all = KeyHashes.none
+  /// Keys of the writes that are not retried.
+  private var final = KeyHashes.none
+  /// Keys of the session commands' writes, which take effect once however often they are retried.
+  private var guarded = KeyHashes.none
+  private var retried: [WriteEffect: KeyHashes] = [:]
 
   mutating func add(_ command: Unanswered, _ verdict: Verdict) {
+    guard command.isWrite, command.replay != .read else { return }
+    guard verdict == .resend else { return addFinal(command.keys) }
     all.formUnion(command.keys)
-    if command.isAdding, !timed.mayTouch(command.keys) { added.formUnion(command.keys) }
-    if verdict == .resend, command.keys.isOne, command.isExpiring || command.replay == .absolute {
-      timed.formUnion(command.keys)
+    if command.replay != .guarded {
+      retried[command.effect, default: .none].formUnion(command.keys)
+    } else if command.keys != .any {
+      guarded.formUnion(command.keys)
     }
-    // A repeatable write to a single key is left out: if an earlier command runs again after it,
-    // the key looks as if this write had not been executed.
-    if verdict == .uncertain, command.replay == .once || !command.keys.isOne {
-      final.formUnion(command.keys)
+  }
+
+  /// Adds the keys of a write that is not retried.
+  mutating func addFinal(_ keys: KeyHashes) {
+    all.formUnion(keys)
+    final.formUnion(keys)
+  }
+
+  /// The one rule for lost, rejected and held commands: a command is not sent again if a later
+  /// write touches its keys. The only exception is an idempotent write whose later writes are all
+  /// retried after it and leave the same result (``WriteEffect/mayPrecede(_:)``).
+  func supersedes(_ command: Unanswered) -> Bool {
+    if all.mayTouch(command.sources) { return true }
+    guard command.isWrite else { return false }
+    if final.mayTouch(command.keys) { return true }
+    switch command.replay {
+    case .read, .once: return all.mayTouch(command.keys)
+    case .guarded: return guarded.mayTouch(command.keys)
+    case .absolute, .settling:
+      return retried.contains {
+        !command.effect.mayPrecede($0.key) && $0.value.mayTouch(command.keys)
+      }
     }
   }
 }

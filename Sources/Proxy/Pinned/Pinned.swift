@@ -58,6 +58,8 @@ struct Pinned {
 
   private(set) var link: LinkID? { didSet { updateIsPlain() } }
   private(set) var transaction = Transaction.none { didSet { updateIsPlain() } }
+  /// Whether commands can go straight to a shared link. Stored, because every command asks.
+  private(set) var isPlain = true
   @Rare private var storedRejected: RejectedState?
   var rejected: RejectedState {
     get { storedRejected ?? RejectedState() }
@@ -66,8 +68,6 @@ struct Pinned {
       updateIsPlain()
     }
   }
-  /// Whether commands can go straight to a shared link. Stored, because every command asks.
-  private(set) var isPlain = true
   /// The position of its transaction's first command.
   private var firstPosition: UInt64 = 0
   /// How often commands were taken again since the connection's last reply to one.
@@ -83,7 +83,7 @@ struct Pinned {
   /// lost.
   var moveDeadlineMilliseconds: Int64?
   /// Redis' error when a connection could not be prepared for the client for the moment.
-  var setupRefusal: String?
+  @Rare var setupRefusal: String?
 
   /// Whether the client has a connection of its own, or has lost one in a transaction.
   var isInUse: Bool { link != nil || transaction != .none }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import DequeModule
 import Failover
 import Sessions
 import RESP
@@ -11,6 +12,9 @@ extension Shard {
     guard link.isReady, view.isServing, !link.deferred.isEmpty else { return }
     // A command must not overtake others of its client that are under way.
     var mustWait = isNew ? [] : Set(link.queue.entries.map(\.client))
+    for command in link.deferred.commands where command.unconfirmed != nil {
+      mustWait.insert(command.due.client)
+    }
     let due = link.deferred.take { command in
       guard let client = clients[command.due.client] else { return true }
       let isDue =
@@ -40,6 +44,8 @@ extension Shard {
         isSilent: command.due.isSilent, isSingle: true)
     }
     link.queue.noteTries(command.due.tries)
+    // In the same write, so that the node's state cannot change between the script and its probe.
+    command.probe?.command.withUnsafeBytes { enqueue($0, .nobody, 0, .own, on: link) }
     reconsider(client)
   }
 
@@ -62,51 +68,92 @@ extension Shard {
     for link in links.all { link.deferred.retryLocks(retries) }
   }
 
-  /// Ends commands that wait to be sent again, but were overtaken by the write that is being
-  /// answered. Sent now, they would undo this write, or see it.
-  func endOvertaken(_ link: Link) {
+  /// Ends the deferred commands that are superseded by the write that is being answered.
+  func endSuperseded(_ link: Link) {
     guard let entry = link.queue.entries.first, entry.kind.hasPosition,
-      let client = clients[entry.client], client.deferred.count > 0, !client.isAside,
+      let client = clients[entry.client], client.deferred.count > 0,
       let command = reader.first(of: link)
     else { return }
-    let write = facts(
-      command, of: entry.client, entry.position + UInt64(entry.answered), entry.kind)
-    guard write.isWrite, client.deferred.keys.mayTouch(write.keys) else { return }
+    let position = entry.position + UInt64(entry.answered)
+    endSuperseded(
+      link, byExecuted: facts(command, of: entry.client, position, entry.kind), at: position)
+  }
+
+  private func endSuperseded(_ link: Link, byExecuted write: Unanswered, at position: UInt64) {
+    guard write.isWrite, let client = clients[write.client],
+      client.deferred.keys.mayTouch(write.keys)
+    else { return }
+    var behind = WritesBehind()
+    behind.add(write, .uncertain)
+    endSuperseded(link, by: [client.id: behind], before: [client.id: position])
     client.deferred.forgetKeys()
-    endDeferred(link) { earlier in
-      guard earlier.due.client == write.client else { return false }
-      let isOvertaken = write.keys.mayTouch(earlier.facts.keys)
-      if !isOvertaken { client.deferred.note(earlier.facts.keys) }
-      return isOvertaken
+    for command in link.deferred.commands where command.due.client == client.id {
+      client.deferred.note(command.facts.keys)
     }
   }
 
-  /// Ends commands that were overtaken by writes whose connection is lost. If such a write is sent
-  /// again, it sets its keys anew behind them, and only commands that read these keys end.
-  func endOvertaken(_ link: Link, by lost: [LostCommand], _ verdicts: [Verdict]) {
-    var behind: [ClientID: (again: KeyHashes, final: KeyHashes)] = [:]
+  /// Decides which commands of a lost connection are retried, and ends the deferred commands that
+  /// they supersede.
+  func judgeLost(_ lost: [LostCommand], on link: Link) -> [Verdict] {
+    var behind: [ClientID: WritesBehind] = [:]
+    let verdicts = Replay.verdicts(lost.map(\.facts), policy: configuration.replay, behind: &behind)
     for (command, verdict) in zip(lost, verdicts)
-    where command.facts.isWrite && command.facts.wasSent
-      && clients[command.due.client].map({ $0.deferred.count > 0 }) ?? false
-    {
-      var keys = behind[command.due.client] ?? (.none, .none)
-      if verdict == .resend {
-        keys.again.formUnion(command.facts.keys)
-      } else {
-        keys.final.formUnion(command.facts.keys)
-      }
-      behind[command.due.client] = keys
+    where verdict == .uncertain && command.facts.isWrite && !held.isEmpty {
+      guard let client = clients[command.due.client] else { continue }
+      client.deferred.noteAbandoned(
+        command.facts.keys, at: command.due.position, answered: client.order.answered)
     }
-    guard !behind.isEmpty else { return }
-    endDeferred(link) { earlier in
-      guard let keys = behind[earlier.due.client] else { return false }
-      return keys.final.mayTouch(earlier.facts.keys) || keys.again.mayTouch(earlier.facts.sources)
+    guard !link.deferred.isEmpty else { return verdicts }
+    let positions = lost.filter(\.due.kind.hasPosition).map { ($0.due.client, $0.due.position) }
+    endSuperseded(link, by: behind, before: Dictionary(positions, uniquingKeysWith: min))
+    return verdicts
+  }
+
+  /// Returns the writes that follow held replies and whose connection was lost earlier.
+  func lostWritesBehindHeld() -> [ClientID: WritesBehind] {
+    var behind: [ClientID: WritesBehind] = [:]
+    for command in links.all.flatMap(\.deferred.commands) where command.isUnknown {
+      behind[command.due.client, default: WritesBehind()].add(command.facts, .resend)
+    }
+    for item in held.items {
+      guard let keys = clients[item.due.client]?.deferred.abandonedKeys(after: item.due.position)
+      else { continue }
+      behind[item.due.client, default: WritesBehind()].addFinal(keys)
+    }
+    return behind
+  }
+
+  /// - Parameter positions: For each client, the position of its first write in `writes`.
+  private func endSuperseded(
+    _ link: Link, by writes: [ClientID: WritesBehind], before positions: [ClientID: UInt64]
+  ) {
+    var writes = writes
+    var decisions: [Bool] = []
+    for command in link.deferred.commands.reversed() {
+      let id = command.due.client
+      let isSuperseded =
+        command.due.position < positions[id] ?? 0 && clients[id]?.isAside == false
+        && writes[id]?.supersedes(command.facts) == true
+      if isSuperseded, command.isUnknown || command.unconfirmed != nil {
+        writes[id]?.add(command.facts, .uncertain)
+      }
+      decisions.append(isSuperseded)
+    }
+    for command in link.deferred.take(where: { _ in decisions.removeLast() }) {
+      giveUp(command, ErrorReply.overtaken)
     }
   }
 
-  private func endDeferred(_ link: Link, where isOvertaken: (DeferredCommand) -> Bool) {
-    for command in link.deferred.take(where: isOvertaken) {
-      giveUp(command, ErrorReply.overtaken)
+  /// Answers scripts with their own error, because no probe has confirmed it as a rejection.
+  ///
+  /// - Parameter probeNumber: Selects the script that waits for this probe; nil selects all.
+  func endUnconfirmed(_ link: Link, probeNumber: UInt64? = nil) {
+    let scripts = link.deferred.take { command in
+      command.unconfirmed.map { probeNumber == nil || $0.probeNumber == probeNumber } ?? false
+    }
+    for script in scripts {
+      endSuperseded(link, byExecuted: script.facts, at: script.due.position)
+      if let error = script.unconfirmed { endRefused(script, error.reply) }
     }
   }
 
@@ -141,6 +188,7 @@ extension Shard {
 
   /// - Parameter text: The error, unless the command may have been executed.
   private func giveUp(_ command: DeferredCommand, _ text: String) {
+    if let error = command.unconfirmed { return endRefused(command, error.reply) }
     end(command, command.isUnknown ? .uncertain : .unexecuted(text))
   }
 

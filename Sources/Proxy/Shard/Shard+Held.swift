@@ -168,7 +168,7 @@ extension Shard {
   /// up.
   func writesBehindHeld() -> [ClientID: WritesBehind] {
     guard !held.isEmpty else { return [:] }
-    var behind: [ClientID: WritesBehind] = [:]
+    var behind = lostWritesBehindHeld()
     for link in links.all {
       _ = Replay.verdicts(
         unanswered(link.queue).map(\.facts), policy: configuration.replay, behind: &behind)

@@ -15,6 +15,7 @@ extension Shard {
       report(link, event)
       meter.lost(event)
     }
+    endUnconfirmed(link)
     let wasUsed = link.state == .ready
     if let event, !wasUsed { noteFailedAttempt(link, event) }
     if wasUsed || link.state == .handshake { rememberPredecessor(link) }
@@ -64,8 +65,7 @@ extension Shard {
     let isBegun = link.queue.sentOffset > link.queue.firstOffset
     let lost = unanswered(link.queue)
     link.queue.removeAll()
-    let verdicts = Replay.verdicts(lost.map(\.facts), policy: configuration.replay)
-    if !link.deferred.isEmpty { endOvertaken(link, by: lost, verdicts) }
+    let verdicts = judgeLost(lost, on: link)
     let isSuspect = suspicion > 0 && isBegun
     if isSuspect { link.isolatedGeneration = link.generation }
     let breaker = isSuspect ? breaker(among: lost, link, suspicion) : nil

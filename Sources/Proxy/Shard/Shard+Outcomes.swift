@@ -6,7 +6,10 @@ import Sessions
 extension Shard {
   /// Answers a command with what Redis said, or with nothing where its client sees no reply.
   func answer(_ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer) {
-    if due.kind == .native { return continueNative(client, due.position, reply) }
+    if due.kind == .native {
+      client.deferred.forgetAttempts(at: due.position)
+      return continueNative(client, due.position, reply)
+    }
     answer(
       client, due.position,
       due.isSeen ? reply : UnsafeRawBufferPointer(start: nil, count: 0))
@@ -135,7 +138,8 @@ extension Shard {
   func deferCommand(
     _ due: DueReply, _ bytes: [UInt8], _ facts: Unanswered? = nil, of client: Client, on link: Link,
     isUnknown: Bool, isReplyLost: Bool = false, refusal: [UInt8]? = nil, retryMilliseconds: Int64,
-    deadlineMilliseconds: Int64? = nil
+    deadlineMilliseconds: Int64? = nil, probe: ScriptProbe? = nil,
+    unconfirmed: UnconfirmedError? = nil
   ) {
     guard due.kind.hasPosition || due.kind == .keysScan else { return }
     // What was read before it may be old by then.
@@ -143,18 +147,17 @@ extension Shard {
       run.leadReplies = nil
       if isUnknown, run.call?.isWrite == true { run.operation?.writeReplyWasLost() }
     }
-    let facts = facts ?? self.facts(bytes, of: due.client, due.position, due.kind)
-    if isUnknown { client.mayHaveRunBefore = max(client.mayHaveRunBefore, due.position + 1) }
-    // A refused or unsent retry says nothing about the attempt before it.
-    let isUnknown =
-      isUnknown
-      || due.position < client.mayHaveRunBefore && facts.replay != .read && facts.replay != .once
+    if isUnknown {
+      client.deferred.noteUncertainAttempt(at: due.position, answered: client.order.answered)
+    }
     let command = DeferredCommand(
-      due: due, bytes: bytes, facts: facts, refusal: refusal,
-      isReplyLost: isReplyLost, isUnknown: isUnknown,
+      due: due, bytes: bytes,
+      facts: facts ?? self.facts(bytes, of: due.client, due.position, due.kind), refusal: refusal,
+      isReplyLost: isReplyLost, isUnknown: client.deferred.hasUncertainAttempt(at: due.position),
       deadlineMilliseconds: deadlineMilliseconds
         ?? deadline(of: client, due.position, sentMicroseconds: due.sentMicroseconds),
-      retryMilliseconds: client.deferred.retry(retryMilliseconds))
+      retryMilliseconds: client.deferred.retry(retryMilliseconds), probe: probe,
+      unconfirmed: unconfirmed)
     link.deferred.add(command, isLast: client.deferred.add(command))
     if due.kind.hasPosition { budget.charge(client, bytes.count) }
   }

@@ -5,8 +5,7 @@ import Sessions
 
 // Errors of Redis that mean "not executed, not now": their commands are tried again.
 extension Shard {
-  /// How often a script that answers with such an error is run, with longer and longer pauses. The
-  /// error may be the script's own, returned after it has written; in the end the client gets it.
+  /// After this many attempts, `NOSCRIPT` is passed on instead of loading the script again.
   private static let scriptTriesMax = 4
 
   /// Operators are told of a master that answers and refuses, whatever becomes of the command.
@@ -21,15 +20,22 @@ extension Shard {
   func interceptError(_ link: Link, _ reply: UnsafeRawBufferPointer) -> Bool {
     guard let entry = link.queue.entries.first, entry.kind != .kill, entry.kind != .interrupt
     else { return false }
-    let isScript = isScriptFirst(link, entry)
+    let isAppScript = isAppScriptFirst(link)
+    let isScript = isAppScript || entry.kind == .native || isRepairScriptFirst(link)
     noteTrouble(reply, isScript: isScript)
+    let rejection = ServerReply.rejection(reply, isScript: isScript)
+    func deferRejected(refusal: UnsafeRawBufferPointer?, pause: Int64) -> Bool {
+      guard isAppScript, let rejection else {
+        return deferFirst(link, refusal: refusal, retryMilliseconds: now + pause)
+      }
+      return deferScript(
+        link, .rejected(rejection), reply, refusal: refusal, retryMilliseconds: now + pause)
+    }
     switch ServerReply.read(reply, isScript: isScript) {
-    case .passThrough: return false
+    case .passThrough: return ServerReply.isOutOfMemory(reply) && endUncertainRetry(link, entry)
     case .notMaster:
       report(link, .readOnly)
-      let mayHaveWritten = isScript && self.mayHaveWritten(link, entry, reply)
-      guard let pause = pause(link, entry, mayHaveWritten, usual: 50) else { return false }
-      return deferFirst(link, retryMilliseconds: now + pause)
+      return deferRejected(refusal: nil, pause: 50)
     case .demoted:
       report(link, .readOnly)
       // The deadline from before the command blocked is long over.
@@ -37,57 +43,36 @@ extension Shard {
       return deferFirst(link, retryMilliseconds: now + 50)
     case .unblocked: return receiveUnblocked(link)
     case .tryLater:
-      let mayHaveWritten = isScript && self.mayHaveWritten(link, entry, reply)
-      if mayHaveWritten, ServerReply.isRaised(reply) { return false }
-      report(link, reply.dropFirst().starts(with: "LOADING".utf8) ? .loading : .busy)
-      guard let pause = pause(link, entry, mayHaveWritten, usual: 100) else { return false }
-      return deferFirst(link, refusal: reply, retryMilliseconds: now + pause)
+      report(link, rejection == .loading ? .loading : .busy)
+      return deferRejected(refusal: reply, pause: 100)
     case .noScript: return loadScript(link, entry, reply)
     }
   }
 
-  /// How long to wait until a refused command is sent again, in milliseconds; nil: it is not sent
-  /// again.
-  private func pause(
-    _ link: Link, _ entry: InFlightEntry, _ mayHaveWritten: Bool, usual: Int64
-  ) -> Int64? {
-    guard mayHaveWritten else { return usual }
-    guard link.isShared, entry.tries < Self.scriptTriesMax else { return nil }
-    return (0..<entry.tries).reduce(usual) { pause, _ in pause * 5 }
-  }
-
-  /// Whether a script that Redis has refused may have changed something before. The daemon's own
-  /// scripts can be repeated, and no client has written them.
-  private func mayHaveWritten(
-    _ link: Link, _ entry: InFlightEntry, _ reply: UnsafeRawBufferPointer
-  ) -> Bool {
-    entry.kind != .native && !(ServerReply.isRaised(reply) && isRepeatableScript(link))
-  }
-
-  /// Whether a script can be run again that Redis has ended at its first write: before that it may
-  /// have published something, or have raised the error itself.
-  private func isRepeatableScript(_ link: Link) -> Bool {
-    guard let command = reader.first(of: link) else { return false }
-    let text = reader.withArguments(command) { arguments in
-      arguments.matches(0, "EVAL") ? arguments.argument(1).map { Array($0) } : nil
-    }
-    guard let source = text ?? scriptOfFirst(link) else { return false }
-    let words = String(decoding: source, as: UTF8.self).lowercased()
-    return !words.contains("publish") && !words.contains("error")
-  }
-
-  private func isScriptFirst(_ link: Link, _ entry: InFlightEntry) -> Bool {
-    if entry.kind == .native { return true }
-    return reader.first(of: link).map(reader.isScript) ?? false
+  /// Answers `UNCERTAIN` to a rejected retry whose first attempt may have been executed. Returns
+  /// false for any other command.
+  private func endUncertainRetry(_ link: Link, _ entry: InFlightEntry) -> Bool {
+    guard link.isShared, entry.kind == .client, let client = clients[entry.client],
+      client.deferred.hasUncertainAttempt(at: entry.position + UInt64(entry.answered)),
+      let due = link.queue.takeReply()
+    else { return false }
+    refund(due)
+    answerUncertain(client, due)
+    return true
   }
 
   /// Loads the missing script, if it is known, and sends its command again behind it.
   private func loadScript(
     _ link: Link, _ entry: InFlightEntry, _ reply: UnsafeRawBufferPointer
   ) -> Bool {
-    guard entry.tries < Self.scriptTriesMax || entry.kind == .native,
+    guard entry.kind.hasPosition, entry.tries < Self.scriptTriesMax || entry.kind == .native,
       let load = scriptOfFirst(link)
     else { return false }
+    if isAppScriptFirst(link), ScriptProbe.mayImitateErrors(load) {
+      return deferScript(
+        link, .missing(load: load), reply, refusal: reply,
+        retryMilliseconds: entry.tries == 0 ? now : now + 100)
+    }
     if case .leased = link.purpose { return repeatLeased(link, entry, behind: load) }
     load.withUnsafeBytes { enqueue($0, .nobody, 0, .own, on: link) }
     // Sent again at once, but after a pause if loading the script has not helped.

@@ -79,7 +79,9 @@ extension Shard {
     }
     if !link.deferred.isEmpty {
       if mustReadAgain(link) { return }
-      if !isRefused { endOvertaken(link) }
+      if kind == .own { receiveProbeReply(link, reply) }
+      // A script may have written before it failed.
+      if !isRefused || isAppScriptFirst(link) { endSuperseded(link) }
     }
     var driver: [UInt8]?
     switch kind {

@@ -115,7 +115,8 @@ extension Shard {
     let mayLeave = links.all.allSatisfy { link in
       link.deferred.commands.allSatisfy { command in
         !isIts(command)
-          || command.due.kind == .client && !(command.isUnknown && isWrite(command, of: client))
+          || command.due.kind == .client && command.unconfirmed == nil
+            && !(command.isUnknown && isWrite(command, of: client))
       }
     }
     guard mayLeave else { return }

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// A command without any effect whose reply shows whether Redis really rejected a script.
+///
+/// The script's own error cannot show that: a script can write and then return any text.
+struct ScriptProbe {
+  enum Claim {
+    case rejected(ServerReply.Rejection)
+    /// The script is not loaded, and this command loads it.
+    case missing(load: [UInt8])
+  }
+
+  let claim: Claim
+  private(set) var command: [UInt8] = []
+
+  /// Makes the probe for a call of `EVAL`, `EVALSHA`, `FCALL` or one of their `_RO` forms.
+  ///
+  /// - Parameter source: Bytes that contain the script's source, if that is known.
+  init(_ claim: Claim, call: RequestArguments, source: [UInt8]?) {
+    self.claim = claim
+    let script = call.argument(1).map { Array($0) } ?? []
+    switch claim {
+    case .missing: command.writeCommand([Array("SCRIPT".utf8), Array("EXISTS".utf8), script])
+    case .rejected(let rejection) where rejection.isWritesOnly && !Self.mayPublish(call, source):
+      // Redis rejects a script's first write or none, so the script has had no effect if the node
+      // rejects writes. This write is invalid. It names the script's key to satisfy an ACL.
+      let key = (call.integer(2) ?? 0) > 0 ? call.argument(3).map { Array($0) } : nil
+      command.writeCommand([
+        Array("EXPIRE".utf8), key ?? Array("holdfast:probe".utf8), Array("never".utf8),
+      ])
+    case .rejected:
+      // The same call with a missing key never runs. It gets the same rejection only if Redis
+      // rejects this script before starting it (`server.c`, `processCommand`).
+      command.writeCommand([Array(call[0]), script, Array("1".utf8)])
+    }
+  }
+
+  func isConfirmed(by reply: UnsafeRawBufferPointer) -> Bool {
+    switch claim {
+    case .rejected(let rejection): ServerReply.rejection(reply, isScript: false) == rejection
+    case .missing: reply.elementsEqual("*1\r\n:0\r\n".utf8)
+    }
+  }
+
+  /// Whether a script can build an error reply: directly, or by returning decoded data.
+  static func mayImitateErrors(_ source: [UInt8]) -> Bool {
+    mentions(source, anyOf: ["err", "cjson", "cmsgpack"])
+  }
+
+  /// A node that rejects writes still executes `PUBLISH`.
+  private static func mayPublish(_ call: RequestArguments, _ source: [UInt8]?) -> Bool {
+    guard let source else { return true }
+    return mentions(source, anyOf: ["publish"])
+      || (0..<call.count).contains { call.matches($0, "PUBLISH") || call.matches($0, "SPUBLISH") }
+  }
+
+  private static func mentions(_ source: [UInt8], anyOf words: [String]) -> Bool {
+    let lowercased = source.map { $0 | 0x20 }
+    return words.contains { lowercased.firstRange(of: Array($0.utf8)) != nil }
+  }
+}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import RESP
+import Testing
+
+@testable import Proxy
+
+/// What a client is told about a rejected or retried command matches what Redis did.
+@Suite struct RetryOutcomeTests {
+  private static let noReplicas = "NOREPLICAS Not enough good replicas to write."
+  private let master = FakeMaster()
+
+  private func codes(_ replies: [String]) -> [String] {
+    replies.map { String($0.prefix { $0 != " " }) }
+  }
+
+  @Test(arguments: [FakeConnection.readOnly, noReplicas], [false, true])
+  func aRejectedScriptIsRetriedWithoutGrowingPauses(_ error: String, _ isWatching: Bool) {
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    rig.send(client, "SCRIPT LOAD publish")
+    if isWatching { rig.send(client, "WATCH w") }
+    master.fault = { line, _ in line.hasPrefix("EVALSHA") ? .error(error) : nil }
+    rig.push(client, "EVALSHA \(master.digest("publish")) 0")
+    rig.advance(3_400)
+    #expect(client.replies().isEmpty)
+    master.fault = nil
+    rig.advance(200)
+    #expect(client.replies() == ["ran"])
+    #expect(master.store.executed.count { $0.hasPrefix("EVALSHA") } == 1)
+    rig.send(client, "UNWATCH")
+    rig.expectNothingHeld()
+  }
+
+  @Test func aScriptThatIsRejectedInsideMultiIsQueuedLater() {
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    master.fault = { line, _ in line.hasPrefix("EVAL") ? .error(Self.noReplicas) : nil }
+    rig.push(client, "MULTI", "EVAL x 0", "EXEC")
+    rig.advance(500)
+    master.fault = nil
+    rig.advance(500)
+    #expect(client.replies() == ["+OK", "+QUEUED", "[+OK]"])
+    rig.expectNothingHeld()
+  }
+
+  @Test(arguments: [false, true])
+  func aScriptKeepsItsErrorIfTheProbeIsLost(_ isWatching: Bool) {
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    if isWatching { rig.send(client, "WATCH w") }
+    master.fault = { line, _ in
+      line == "EVAL x 0" ? .bytes(Array("-\(Self.noReplicas)\r\n".utf8), isLast: true) : nil
+    }
+    rig.push(client, "EVAL x 0")
+    rig.advance(2_000)
+    #expect(client.replies() == ["-\(Self.noReplicas)"])
+    #expect(master.log.count { $0 == "EVAL x 0" } == 1)
+    rig.expectNothingHeld()
+  }
+
+  @Test(arguments: ["ERR failed after a write", noReplicas])
+  func aScriptThatFailedMayHaveSupersededARejectedWrite(_ error: String) {
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    master.fault = { line, _ in
+      line == "SET k 1" ? .error(Self.noReplicas) : line == "EVAL x 1 k" ? .error(error) : nil
+    }
+    rig.send(client, "SET k 1", "EVAL x 1 k")
+    master.fault = nil
+    rig.advance(1_000)
+    #expect(!master.store.executed.contains("SET k 1"))
+    rig.expectNothingHeld()
+  }
+
+  @Test(arguments: [FakeConnection.readOnly, noReplicas, "OOM command not allowed"])
+  func aWriteWhoseReplyWasLostIsUncertainIfItsRetryIsRejected(_ error: String) {
+    let rig = Rig.serving(master) { $0.waitMilliseconds = 1_000 }
+    let client = rig.connect()
+    var count = 0
+    master.fault = { line, _ in
+      guard line == "SET k 1" else { return nil }
+      count += 1
+      return count == 1 ? .dropAfter : .error(error)
+    }
+    rig.push(client, "SET k 1")
+    rig.advance(3_000)
+    #expect(codes(client.replies()) == ["-UNCERTAIN"])
+    rig.expectNothingHeld()
+  }
+
+  @Test func aRejectedExpiryIsNotAppliedToAKeyThatALostWriteCreated() {
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    master.fault = { line, _ in
+      if line == "EXPIRE k 9" { return .error(Self.noReplicas) }
+      return line == "HSET k f v" ? .bytes([], isLast: true) : nil
+    }
+    rig.push(client, "EXPIRE k 9", "HSET k f v")
+    rig.endTurn()
+    rig.shared(master)?.run()
+    master.fault = nil
+    rig.advance(1_000)
+    #expect(codes(client.replies()).first == "-NOMASTER")
+    #expect(!master.store.executed.contains("EXPIRE k 9"))
+    rig.expectNothingHeld()
+  }
+
+  @Test(arguments: ["HSET k f v", "INCR k"])
+  func aHeldExpiryIsNotRetriedBeforeAWriteThatWasLostEarlier(_ later: String) {
+    let rig = Rig.serving(master) {
+      $0.durability = .replicated(.count(1), timeoutMilliseconds: 9_000)
+    }
+    let client = rig.connect()
+    master.isHoldingWaits = true
+    #expect(rig.send(client, "EXPIRE k 9").isEmpty)
+    rig.push(client, later)
+    rig.endTurn()
+    rig.isRefusing = true
+    rig.cut(master)
+    rig.pump()
+    rig.isRefusing = false
+    rig.serve(FakeMaster(port: 6380, runID: "run-b"))
+    rig.advance(1_000)
+    #expect(codes(client.replies()).first == "-UNCERTAIN")
+  }
+
+  @Test(arguments: [
+    "SETEX k 9 a; SETEX k 9 b; GET k", "SET k a; EXPIRE k 9; SET k b; EXPIRE k 9",
+    "HSET k a 1; HSET k b 2; EXPIRE k 9", "DEL k; HMSET k a 1; PEXPIRE k 9; PERSIST k",
+  ])
+  func ordinarySessionPipelinesAreRetriedWhole(_ pipeline: String) {
+    let commands = pipeline.split(separator: "; ").map {
+      CommandReader().facts(
+        Rig.bytes([String($0)]), of: ClientID(slot: 0, serial: 1), wasSent: true,
+        isRepairing: false, call: nil)
+    }
+    #expect(Replay.verdicts(commands, policy: .standard).allSatisfy { $0 == .resend })
+  }
+
+  @Test func repeatedWritesOfAKeyWithATombstoneAreRetried() {
+    var repairs = Repairs()
+    repairs.tombstonePrefixes = [Array("k".utf8)]
+    let rig = Rig.serving(master) { $0.repairs = repairs }
+    let client = rig.connect()
+    rig.push(client, "SETEX k 9 a", "SETEX k 9 b", "DEL k")
+    rig.endTurn()
+    rig.cut(master)
+    rig.advance(1_000)
+    #expect(client.replies() == ["+OK", "+OK", "+OK"])
+  }
+}
