@@ -24,11 +24,11 @@ struct ScriptProbe {
     case .missing: command.writeCommand([Array("SCRIPT".utf8), Array("EXISTS".utf8), script])
     case .rejected(let rejection) where rejection.isWritesOnly && !Self.mayPublish(call, source):
       // Redis rejects a script's first write or none, so the script has had no effect if the node
-      // rejects writes. This write is invalid. It names the script's key to satisfy an ACL.
-      let key = (call.integer(2) ?? 0) > 0 ? call.argument(3).map { Array($0) } : nil
-      command.writeCommand([
-        Array("EXPIRE".utf8), key ?? Array("holdfast:probe".utf8), Array("never".utf8),
-      ])
+      // rejects writes. This write is invalid.
+      command.writeCommand([Array("EXPIRE".utf8), Self.key(of: call), Array("never".utf8)])
+    case .rejected(.masterDown):
+      // Redis checks this for a script only after its arguments, but for a read before them.
+      command.writeCommand([Array("EXISTS".utf8), Self.key(of: call)])
     case .rejected:
       // The same call with a missing key never runs. It gets the same rejection only if Redis
       // rejects this script before starting it (`server.c`, `processCommand`).
@@ -46,6 +46,14 @@ struct ScriptProbe {
   /// Whether a script can build an error reply: directly, or by returning decoded data.
   static func mayImitateErrors(_ source: [UInt8]) -> Bool {
     mentions(source, anyOf: ["err", "cjson", "cmsgpack"])
+  }
+
+  /// Prefers the script's first key, which an ACL is known to allow.
+  private static func key(of call: RequestArguments) -> [UInt8] {
+    guard let count = call.integer(2), count > 0, let key = call.argument(3) else {
+      return Array("holdfast:probe".utf8)
+    }
+    return Array(key)
   }
 
   /// A node that rejects writes still executes `PUBLISH`.
