@@ -10,7 +10,7 @@ import Testing
   @Test func roundLifetimesWork() async throws {
     try await withSessions({ $0.tombstoneSeconds = 100_000 }) { _, runner in
       let id = text(try runner.create("a", "USER", "u", "IDLE", "100000", "ABSOLUTE", "2592000"))
-      #expect(try runner.run("TOUCH", id) == .value(.integer(100_000_000)))
+      #expect(try runner.run("TOUCH", id, "META", "m") == .value(.integer(100_000_000)))
       #expect(try runner.run("TOUCH", id, "IDLE", "200000") == .value(.integer(200_000_000)))
       let idle = try runner.redis(bytes("HGET"), runner.sessionKey(bytes(id)), bytes("idle"))
       #expect(idle == .text("200000000"))
