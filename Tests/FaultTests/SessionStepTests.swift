@@ -15,14 +15,16 @@ struct SessionStepTests {
         let (client, other) = (try await daemon.connect(), try await direct.connect())
         for condition in [["VERSION", "2"], []] {
           let id = try #require(try await other.command("SESSION.CREATE", "a").elements?[0].text)
-          // Loads the script, so that the write below runs at the first attempt.
           try await other.command("SESSION.SET", id, "b")
+          // This conflict loads the script, so that the write below runs at the first attempt.
+          try await client.command("SESSION.SET", id, "c", "VERSION", "1")
+          let data = "lost-reply-\(condition.count)"
           relay.beforeCut = {
             let writer = try? BlockingClient(direct.endpoint)
             for number in 1...8 { _ = try? writer?.command(["SESSION.SET", id, "\(number)"]) }
           }
-          relay.mode = .cutReply(containing: "lost-reply")
-          let reply = try await client.command(["SESSION.SET", id, "lost-reply"] + condition)
+          relay.mode = .cutReply(containing: data)
+          let reply = try await client.command(["SESSION.SET", id, data] + condition)
           #expect(reply.errorWord == "UNCERTAIN")
           #expect(try await other.command("SESSION.GET", id).elements?[0] == .text("8"))
         }
