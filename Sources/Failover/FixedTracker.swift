@@ -186,7 +186,9 @@ public struct FixedTracker: Tracker {
     timeline.endedMilliseconds = now
     timeline.outcome = .returned
     if let generation, timeline.oldGeneration > 0 {
-      (timeline.kind, timeline.history, timeline.outcome) = (.restart, .restarted, .switched)
+      (timeline.kind, timeline.outcome) = (.restart, .switched)
+      timeline.history = MasterTracker.historyAfterRestart(old: lastMaster, new: identity)
+      timeline.possiblyLostBytes = MasterTracker.lostBytes(old: lastMaster, new: identity)
       (timeline.newAddress, timeline.newGeneration) = (address, generation)
       timeline.cutOverMilliseconds = now
       identity.move?.record(in: &timeline, old: lastMaster, new: identity)

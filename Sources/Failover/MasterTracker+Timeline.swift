@@ -116,10 +116,7 @@ extension MasterTracker {
     let lostBytes = Self.lostBytes(old: old.lastIdentity, new: identity)
     timeline?.possiblyLostBytes = lostBytes
     if new.address == old.address {
-      // A master that loaded a snapshot names the snapshot's position in the old history.
-      let isOlder = identity.startupData == .snapshot && lostBytes ?? 0 > 0
-      timeline?.history =
-        identity.startupData == .nothing ? .broken : isOlder ? .behind : .restarted
+      timeline?.history = Self.historyAfterRestart(old: old.lastIdentity, new: identity)
     } else if Self.isBroken(old: old.lastIdentity, new: identity) || Self.isOlder(identity, old) {
       timeline?.history = new.epoch > old.epoch + 1 ? .unknown : .broken
     } else if lostBytes ?? 0 > 0,
@@ -173,7 +170,16 @@ extension MasterTracker {
       && UInt64(new.secondOffset - 1) < old.adoptedOffset
   }
 
-  private static func lostBytes(old: NodeIdentity?, new: NodeIdentity) -> Int64? {
+  /// What a restarted master still has of its previous process's data.
+  static func historyAfterRestart(old: NodeIdentity?, new: NodeIdentity) -> FailoverTimeline.History
+  {
+    if new.startupData == .nothing { return .broken }
+    // A master that loaded a snapshot names the snapshot's position in the old history.
+    return new.startupData == .snapshot && lostBytes(old: old, new: new) ?? 0 > 0
+      ? .behind : .restarted
+  }
+
+  static func lostBytes(old: NodeIdentity?, new: NodeIdentity) -> Int64? {
     guard let old, !old.replicationID.isEmpty, new.secondReplicationID == old.replicationID,
       new.secondOffset > 0
     else { return nil }

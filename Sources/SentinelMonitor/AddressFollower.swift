@@ -41,6 +41,7 @@ struct AddressFollower {
   private let group: any EventLoopGroup
   private var current: (endpoint: SocketAddress, runID: String, move: AddressMove?)?
   private var previousRunID: String?
+  private var restart = RestartCheck(runID: nil)
   /// An open connection to the master in use. It still works if new connections are rejected.
   private var kept: KeptConnection?
   /// Whether the node in use last answered as a master; nil if it has stopped answering.
@@ -59,6 +60,22 @@ struct AddressFollower {
   private var now: Int64 { SentinelMonitor.nowMilliseconds }
 
   mutating func probe() async throws(ConnectionError) -> NodeIdentity {
+    let identity = try await findNode()
+    guard var connection = kept else { return identity }
+    kept = nil
+    do throws(ConnectionError) {
+      let completed = try await restart.complete(
+        identity, on: &connection,
+        timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
+      kept = connection
+      return completed
+    } catch {
+      connection.failed(error)
+      throw error
+    }
+  }
+
+  private mutating func findNode() async throws(ConnectionError) -> NodeIdentity {
     let known = try await askKept()
     if let known, now - verifiedAt < Self.verifyMilliseconds { return known }
     verifiedAt = now

@@ -5,24 +5,27 @@ import Testing
 
 @Suite("The master is a process, not an address", .faultTest)
 struct MasterIdentityTests {
-  @Test("A master that restarts empty is reported as data loss", arguments: [true, false])
-  func restart(isEmpty: Bool) async throws {
+  @Test("A master that restarts empty is reported as data loss", arguments: [true, false], [1, 0])
+  func restart(isEmpty: Bool, sentinels: Int) async throws {
     let options = TopologyOptions {
       $0.replicas = 0
-      $0.sentinels = 1
+      $0.sentinels = sentinels
       $0.quorum = 1
       $0.appendOnly = true
       $0.downAfterMilliseconds = 120_000
     }
-    try await withLab(options) { lab, daemon in
-      try await daemon.waitUntilServing()
-      let client = try await daemon.connect()
-      #expect(try await client.command("SET", "k", "v") == .simple("OK"))
-      try await lab.initialMaster.restart(empty: isEmpty)
-      try await daemon.waitForLog("used again after")
-      #expect(daemon.log.contains("data was lost") == isEmpty)
-      let metrics = try await client.command("HOLDFAST.METRICS").text ?? ""
-      #expect(metrics.contains("\nholdfast_failovers_lossy_total \(isEmpty ? 1 : 0)\n"))
+    try await Topology.with(options) { lab in
+      let address = sentinels == 0 ? ["--redis", "127.0.0.1:\(lab.initialMaster.port)"] : []
+      try await withDaemon(try await Daemon.start(for: lab, arguments: address)) { daemon in
+        try await daemon.waitUntilServing()
+        let client = try await daemon.connect()
+        #expect(try await client.command("SET", "k", "v") == .simple("OK"))
+        try await lab.initialMaster.restart(empty: isEmpty)
+        try await daemon.waitForLog("used again after")
+        #expect(daemon.log.contains("data was lost") == isEmpty)
+        let metrics = try await client.command("HOLDFAST.METRICS").text ?? ""
+        #expect(metrics.contains("\nholdfast_failovers_lossy_total \(isEmpty ? 1 : 0)\n"))
+      }
     }
   }
 }
