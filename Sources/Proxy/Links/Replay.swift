@@ -73,9 +73,12 @@ struct WritesBehind {
   /// Keys of the session commands' writes, which take effect once however often they are retried.
   private var guarded = KeyHashes.none
   private var retried: [WriteEffect: KeyHashes] = [:]
+  /// Keys that these writes read.
+  private var sources = KeyHashes.none
 
   mutating func add(_ command: Unanswered, _ verdict: Verdict) {
     guard command.isWrite, command.replay != .read else { return }
+    sources.formUnion(command.sources)
     guard verdict == .resend else { return addFinal(command.keys) }
     all.formUnion(command.keys)
     if command.replay != .guarded {
@@ -91,13 +94,13 @@ struct WritesBehind {
     final.formUnion(keys)
   }
 
-  /// The one rule for lost, rejected and held commands: a command is not sent again if a later
-  /// write touches its keys. The only exception is an idempotent write whose later writes are all
-  /// retried after it and leave the same result (``WriteEffect/mayPrecede(_:)``).
+  /// The one rule for lost, rejected and held commands: a command is not retried if a later
+  /// write reads or changes its keys. The only exception is an idempotent write whose later writes
+  /// are all retried after it and leave the same result (``WriteEffect/mayPrecede(_:)``).
   func supersedes(_ command: Unanswered) -> Bool {
     if all.mayTouch(command.sources) { return true }
     guard command.isWrite else { return false }
-    if final.mayTouch(command.keys) { return true }
+    if final.mayTouch(command.keys) || sources.mayTouch(command.keys) { return true }
     switch command.replay {
     case .read, .once: return all.mayTouch(command.keys)
     case .guarded: return guarded.mayTouch(command.keys)
