@@ -71,6 +71,8 @@ def dump(redis):
             elif kind in ("hash", "zset"):
                 flat = redis("HGETALL", name) if kind == "hash" else redis("ZRANGE", name, 0, -1, "WITHSCORES")
                 value = dict(sorted(zip(flat[::2], flat[1::2], strict=True)))
+            elif kind == "set":
+                value = sorted(redis("SMEMBERS", name))
             elif kind == "none":
                 continue
             else:
@@ -92,6 +94,8 @@ def load(redis, keys):
                 redis("SET", name, value)
             elif key["type"] == "hash":
                 redis("HSET", name, *(word for pair in value.items() for word in pair))
+            elif key["type"] == "set":
+                redis("SADD", name, *value)
             else:
                 redis("ZADD", name, *(word for member, score in value.items() for word in (score, member)))
             if key["ttl"] >= 0:
