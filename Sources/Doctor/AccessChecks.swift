@@ -180,7 +180,10 @@ extension Doctor {
   private static let commands: Check = { facts in
     facts.reachableNodes.flatMap { node -> [Finding] in
       let failover = node.absentCommands.filter { ["SLAVEOF", "CONFIG"].contains($0) }
-      let own = node.absentCommands.filter { !failover.contains($0) }
+      // Managed services disable CLIENT, and their users cannot change that.
+      let optional =
+        facts.masterName == nil ? node.absentCommands.filter { $0.hasPrefix("CLIENT ") } : []
+      let own = node.absentCommands.filter { !failover.contains($0) && !optional.contains($0) }
       let remedy =
         "Take rename-command out of redis.conf on every node, and restart them one by one"
       var findings: [Finding] = []
@@ -189,6 +192,14 @@ extension Doctor {
           Finding(
             .critical, "command-missing", node.address, "it has no \(own.joined(separator: ", "))",
             "Holdfast needs it, now or in a failover. \(remedy); an ACL can forbid it to others."))
+      }
+      if !optional.isEmpty {
+        findings.append(
+          Finding(
+            .advice, "command-missing", node.address,
+            "it has no \(optional.joined(separator: ", "))",
+            "Holdfast works without CLIENT, but more writes answer UNCERTAIN after a lost connection. "
+              + "See guide/managed.md."))
       }
       if !failover.isEmpty, facts.masterName != nil {
         findings.append(

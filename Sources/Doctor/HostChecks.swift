@@ -15,7 +15,8 @@ extension Doctor {
         .critical, "not-serving", "this host",
         "no master can be used for \(outage.seconds) s now: \(outage.reason)",
         facts.masterName == nil
-          ? "Requests wait or fail. Start that Redis, or mend redis.address or redis.tls."
+          ? "Requests wait or fail. Start that Redis, or check redis.address, redis.username, "
+            + "redis.passwordFile and redis.tls."
           : "Requests wait or fail. Mend first what follows here. If another host serves (`holdfast "
             + "status` there), it is this host's network, credentials or settings.")
     ]

@@ -183,6 +183,9 @@ public final class Gateway: Sendable {
   /// Whether data connections have been failing for a while. Does not wake the shards.
   public var areLinksFailing: Bool { shared.linkFailures.isActive }
 
+  /// Whether Redis rejects the current password while open connections still use an earlier one.
+  package var isPasswordRejected: Bool { shared.passwordRejections.isActive }
+
   /// Databases that the settings name and Redis does not let us select, with Redis' reason.
   public var refusedDatabases: [(number: Int, reason: String)] { shared.databases.refused }
 

@@ -36,6 +36,19 @@ package struct RunningDaemon: Sendable {
     return gateway.refusedDatabases.filter { named.contains($0.number) }
   }
 
+  /// The recorded faults, and a rotated password that Redis rejects.
+  var currentTroubles: [Troubles.Trouble] {
+    let part = "redis.passwordFile"
+    let recorded = troubles.all
+    guard gateway.isPasswordRejected, !recorded.contains(where: { $0.part == part }) else {
+      return recorded
+    }
+    let rejected = Troubles.Trouble(
+      part: part, text: "\(part): Redis rejects the new password, so new connections fail",
+      advice: "Correct the file, or add the password in Redis, before you remove the old one.")
+    return recorded + [rejected]
+  }
+
   /// Asks all parts. Throws when the daemon is stopping.
   func snapshot() async throws -> Snapshot {
     var snapshot = Snapshot()
@@ -51,7 +64,7 @@ package struct RunningDaemon: Sendable {
     snapshot.locks = gateway.lockStatistics
     snapshot.refusedDatabases = refusedDatabases
     snapshot.unfinishedHandshakes = gateway.unfinishedHandshakes
-    snapshot.troubles = troubles.all
+    snapshot.troubles = currentTroubles
     snapshot.eventCounts = events.counts
     snapshot.droppedEvents = events.journal.droppedCount
     snapshot.leftOutEvents = events.leftOutCount

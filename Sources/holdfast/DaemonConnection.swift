@@ -46,7 +46,9 @@ final class DaemonConnection {
     let hello = try command(["HELLO", "3"] + credentials + ["SETNAME", "holdfast-cli"])
     // Operators are answered without the password too.
     if case .error(let text) = hello, password != nil || !text.hasPrefix("NOAUTH") {
-      throw Failure(description: password == nil ? text : Redaction.daemonLoginError(text))
+      let reason = password == nil ? text : Redaction.daemonLoginError(text)
+      let hint = text.hasPrefix("WRONGPASS") ? " Give the password of listen.passwordFile." : ""
+      throw Failure(description: reason + hint)
     }
   }
 

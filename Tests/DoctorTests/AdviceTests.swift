@@ -49,6 +49,14 @@ struct AdviceTests {
     #expect(!Doctor.examine(facts).contains { $0.code == "sentinel-channel-open" })
   }
 
+  @Test(arguments: [true, false]) func onlySentinelDeploymentsNeedClient(hasSentinel: Bool) {
+    var facts = DeploymentFacts.healthy
+    if !hasSentinel { facts.masterName = nil }
+    facts.nodes[0].absentCommands = ["CLIENT KILL", "CLIENT UNBLOCK"]
+    let findings = Doctor.examine(facts).filter { $0.code == "command-missing" }
+    #expect(findings.map(\.severity) == [hasSentinel ? .critical : .advice])
+  }
+
   /// Nodes and sentinels log in as that user too, where they were given no other.
   @Test func nothingIsTakenFromTheDefaultUser() throws {
     var facts = DeploymentFacts.healthy

@@ -85,6 +85,7 @@ struct TokenRotationTests {
         daemon.log.contains("keep using the previous password")
       }
       #expect(try await client.command("GET", "k") == .text("v"))
+      #expect(try await daemon.troubles().contains("Redis rejects the new password"))
       #expect(!daemon.log.contains("token-"))
     }
   }

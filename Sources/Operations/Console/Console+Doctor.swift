@@ -26,7 +26,7 @@ extension Console {
     // A rejected database has its own finding.
     if problem?.sinceMilliseconds == nil { problem = nil }
     facts.outage = Self.outage(daemon.monitor.status.including(problem))
-    facts.troubles = daemon.troubles.all.map {
+    facts.troubles = daemon.currentTroubles.map {
       DeploymentFacts.Trouble(part: $0.part, text: $0.text, advice: $0.advice)
     }
     if let first = words.first {
