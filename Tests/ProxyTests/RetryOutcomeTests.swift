@@ -5,7 +5,7 @@ import Testing
 
 @testable import Proxy
 
-/// What a client is told about a rejected or retried command matches what Redis did.
+/// The reply to a rejected or retried command matches what Redis did.
 @Suite struct RetryOutcomeTests {
   private static let noReplicas = "NOREPLICAS Not enough good replicas to write."
   private let master = FakeMaster()
@@ -73,10 +73,12 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test(arguments: [FakeConnection.readOnly, noReplicas, "OOM command not allowed"])
-  func aWriteWhoseReplyWasLostIsUncertainIfItsRetryIsRejected(_ error: String) {
+  @Test(
+    arguments: [FakeConnection.readOnly, noReplicas, "OOM command not allowed"], [false, true])
+  func aWriteWhoseReplyWasLostIsUncertainIfItsRetryIsRejected(_ error: String, _ isWatching: Bool) {
     let rig = Rig.serving(master) { $0.waitMilliseconds = 1_000 }
     let client = rig.connect()
+    if isWatching { rig.send(client, "WATCH w") }
     var count = 0
     master.fault = { line, _ in
       guard line == "SET k 1" else { return nil }

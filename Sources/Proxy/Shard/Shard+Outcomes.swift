@@ -147,12 +147,14 @@ extension Shard {
       run.leadReplies = nil
       if isUnknown, run.call?.isWrite == true { run.operation?.writeReplyWasLost() }
     }
-    if isUnknown {
+    let facts = facts ?? self.facts(bytes, of: due.client, due.position, due.kind)
+    // The first attempt of an idempotent write may also have been on a leased connection.
+    let isIdempotentWrite = facts.replay != .read && facts.replay != .once
+    if isUnknown || due.position < client.mayHaveRunBefore && isIdempotentWrite {
       client.deferred.noteUncertainAttempt(at: due.position, answered: client.order.answered)
     }
     let command = DeferredCommand(
-      due: due, bytes: bytes,
-      facts: facts ?? self.facts(bytes, of: due.client, due.position, due.kind), refusal: refusal,
+      due: due, bytes: bytes, facts: facts, refusal: refusal,
       isReplyLost: isReplyLost, isUnknown: client.deferred.hasUncertainAttempt(at: due.position),
       deadlineMilliseconds: deadlineMilliseconds
         ?? deadline(of: client, due.position, sentMicroseconds: due.sentMicroseconds),

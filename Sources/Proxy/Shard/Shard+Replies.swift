@@ -113,7 +113,8 @@ extension Shard {
   private func endRefusedRetry(_ link: Link, _ reply: UnsafeRawBufferPointer) -> Bool {
     guard let entry = link.queue.entries.first, let client = clients[entry.client],
       entry.position + UInt64(entry.answered) < client.mayHaveRunBefore,
-      entry.kind == .transactionEnd || entry.kind == .client && isNotNow(reply),
+      entry.kind == .transactionEnd
+        || entry.kind == .client && (isNotNow(reply) || ServerReply.isOutOfMemory(reply)),
       let due = link.queue.takeReply()
     else { return false }
     meter.answered(due, isError: true)
