@@ -36,8 +36,8 @@ struct PendingEnds {
 
   var isEmpty: Bool { untold.isEmpty && told.isEmpty }
 
-  /// Returns what is given up because there are more than `countMax`: the oldest of a single
-  /// session, or else the oldest logout.
+  /// Returns the revocation that is dropped if there are more than `countMax`: the oldest one of a
+  /// single session, or else the oldest logout.
   ///
   /// - Parameter isApplied: The current master has executed the whole revocation.
   mutating func add(
@@ -52,12 +52,15 @@ struct PendingEnds {
       untold.append(Untold(denial: denial, failures: failures, dueMilliseconds: now + pause))
     }
     guard untold.count + told.count > countMax else { return nil }
-    if let place = told.firstIndex(where: { $0.epoch == nil }) ?? (untold.isEmpty ? 0 : nil) {
-      // At worst another end is taken for certain a question later.
-      leftCount += 1
-      return told.remove(at: place)
+    let (applied, unapplied) = (
+      told.firstIndex { $0.epoch == nil }, untold.firstIndex { $0.denial.epoch == nil }
+    )
+    guard applied != nil || unapplied == nil && !told.isEmpty else {
+      return untold.remove(at: unapplied ?? 0).denial
     }
-    return untold.remove(at: untold.firstIndex { $0.denial.epoch == nil } ?? 0).denial
+    // At worst, another revocation is confirmed one probe later.
+    leftCount += 1
+    return told.remove(at: applied ?? 0)
   }
 
   /// The next command that is due; nil: none is.
