@@ -47,7 +47,7 @@ final class DaemonConnection {
     // Operators are answered without the password too.
     if case .error(let text) = hello, password != nil || !text.hasPrefix("NOAUTH") {
       let reason = password == nil ? text : Redaction.daemonLoginError(text)
-      let hint = text.hasPrefix("WRONGPASS") ? " Give the password of listen.passwordFile." : ""
+      let hint = text.hasPrefix("WRONGPASS") ? " Use the password in listen.passwordFile." : ""
       throw Failure(description: reason + hint)
     }
   }

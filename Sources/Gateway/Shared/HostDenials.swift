@@ -194,7 +194,7 @@ private struct DenialList {
   private var last: UInt64 = 0
   /// No denial with a smaller number is there.
   private var oldest: UInt64 = 1
-  /// The same for revocations of a single session.
+  /// A lower bound on the numbers of single-session revocations.
   private var oldestSingle: UInt64 = 1
 
   var count: Int { byNumber.count }

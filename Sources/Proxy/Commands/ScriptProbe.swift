@@ -24,7 +24,7 @@ struct ScriptProbe {
     case .missing: command.writeCommand([Array("SCRIPT".utf8), Array("EXISTS".utf8), script])
     case .rejected(let rejection) where rejection.isWritesOnly && !Self.mayPublish(call, source):
       // Redis rejects a script's first write or none, so the script has had no effect if the node
-      // rejects writes. This write is invalid.
+      // rejects writes. The probe's TTL is invalid, so it never changes the key.
       command.writeCommand([Array("EXPIRE".utf8), Self.key(of: call), Array("never".utf8)])
     case .rejected(.masterDown):
       // Redis checks this for a script only after its arguments, but for a read before them.

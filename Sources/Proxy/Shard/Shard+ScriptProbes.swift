@@ -72,7 +72,7 @@ extension Shard {
     unreadLast(client, [(script.due, script.bytes)])
   }
 
-  /// On a leased connection, only the client's last command can be taken back.
+  /// On a leased connection, only the client's last command can be requeued.
   private func mayRetryOnLease(_ client: Client, _ link: Link) -> Bool {
     guard link.queue.replyCount == 1, let entry = link.queue.entries.first else { return false }
     let position = entry.position + UInt64(entry.answered)

@@ -67,8 +67,8 @@ extension Shard {
       reply(client) { answer.write(into: &$0, version) }
       return .done
     }
-    // Revocations bypass the admission limits, as a client has only one in flight. That is no
-    // bound if clients keep disconnecting while their commands run.
+    // Revocations bypass the admission limits, as a client has only one in flight. That does
+    // not limit them if clients keep disconnecting while their commands run.
     let isRevocation =
       (kind == .destroy || kind == .kill || kind == .logoutAll)
       && natives.absent.count < configuration.clientsMax
