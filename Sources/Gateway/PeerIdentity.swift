@@ -5,7 +5,7 @@ import Proxy
 
 /// The supplementary groups of the process behind a Unix socket.
 enum PeerGroups {
-  /// Returns ``Peer/unknownGroups`` if the kernel does not report them.
+  /// Returns `Peer.unknownGroups` if the kernel does not report them.
   static func read(_ descriptor: CInt) -> [UInt32] {
     let width = MemoryLayout<UInt32>.size
     var size = socklen_t(64 * width)

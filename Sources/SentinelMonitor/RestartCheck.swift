@@ -12,7 +12,7 @@ struct RestartCheck {
   /// - Parameter runID: The process last known at the address, if any.
   init(runID: String?) { self.runID = runID }
 
-  /// Returns the identity with ``NodeIdentity/startupData`` filled in.
+  /// Returns the identity with `startupData` filled in.
   mutating func complete(
     _ identity: NodeIdentity, on connection: inout KeptConnection, timeoutMilliseconds: Int64
   ) async throws(ConnectionError) -> NodeIdentity {
