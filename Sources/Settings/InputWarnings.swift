@@ -35,7 +35,8 @@ extension Settings {
       guard Set(fields).count < fields.count else { continue }
       warn(
         "access.rules",
-        "\(shown(rule.text)) repeats a field, and only the last counts; join values with +")
+        "\(shown(rule.text)) repeats a field; except for uid and gid, only the last counts. "
+          + "Join values with +")
     }
     return warnings
   }
