@@ -189,10 +189,10 @@ let package = Package(
     // A shard with its input and output in memory.
     .target(
       name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions", "TestSupport"],
-      path: "Tests/ProxyTestKit", swiftSettings: strict),
+      path: "Tests/Support/ProxyTestKit", swiftSettings: strict),
 
     // The project's files, folders of tests' own, and choices that a seed repeats.
-    .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: strict),
+    .target(name: "TestSupport", path: "Tests/Support/TestSupport", swiftSettings: strict),
 
     .testTarget(
       name: "RESPTests", dependencies: ["RESP", "TestSupport"], swiftSettings: strict),

@@ -157,7 +157,7 @@ failover:
   # [never or refused; default never] Whether Sentinel is told not to wait for a master that is certainly dead. refused:
   # once its host refuses connections and the sentinels have lost it too, one of them is told SENTINEL FAILOVER. Then a
   # crash costs half a second, where down-after-milliseconds is 3000 or more. Needs +sentinel|failover where sentinels
-  # have users. Before you stop Redis on purpose: holdfast maintenance 10m. See config/failover.md.
+  # have users. Before you stop Redis on purpose: holdfast maintenance 10m. See Sources/Documentation/guides/fast-failover.md.
   #hasten: never
 
   # [wait or fail; default fail] What requests do while no failover can come: too few sentinels are alive, no replica
@@ -309,7 +309,7 @@ metrics:
   #keyFile: /etc/holdfast/metrics.key
 
   # [true or false; default false] Export holdfast_links and holdfast_locks_total with the label values of release
-  # 1d1f191, for dashboards written against it. See config/guide/upgrading.md.
+  # 1d1f191, for dashboards written against it. See Sources/Documentation/upgrading.md.
   #legacyLabels: false
 
 # The graceful stop.

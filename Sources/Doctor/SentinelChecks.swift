@@ -336,7 +336,8 @@ extension Doctor {
       Finding(
         .advice, "crashes-wait", deployment,
         "a dead master costs every request \(value) ms, which Sentinel waits for",
-        "With failover.hasten: refused it costs about half a second: see config/failover.md.")
+        "With failover.hasten: refused it costs about half a second: see Sources/Documentation/guides/fast-failover.md."
+      )
     ]
   }
 

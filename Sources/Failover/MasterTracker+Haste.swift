@@ -43,7 +43,7 @@ struct Hurry {
 }
 
 // Has a master that is certainly dead replaced before Sentinel itself would. Two masters, or more
-// failovers than crashes, must never come of it: `config/failover.md` says why they do not.
+// failovers than crashes, must never come of it: the fast failover guide says why they do not.
 extension MasterTracker {
   /// A master counts as dead after so many refusals in a row, over so long: a service that is
   /// restarted at once is used again.

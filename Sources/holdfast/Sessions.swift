@@ -232,7 +232,10 @@ struct Sessions: Command {
 
     private static let walksMax = 5
 
-    @Flag(help: "Write them unencrypted: no key may write any more (see config/guide/rotation.md).")
+    @Flag(
+      help:
+        "Write them unencrypted: no key may write any more (see Sources/Documentation/guides/rotation.md)."
+    )
     var plain = false
 
     func run() throws {

@@ -369,7 +369,7 @@ struct DaemonTests {
 
   @Test("The README's example is this code, and counts")
   func readme() async throws {
-    let text = try Project.text("config/guide/sessions.md")
+    let text = try Project.text("Sources/Documentation/reference/session-commands.md")
     let section = try #require(text.components(separatedBy: "## The same in five languages").last)
     let parts = section.components(separatedBy: "```swift\n")
     let example = try #require(parts.count > 1 ? parts[1].components(separatedBy: "```")[0] : nil)

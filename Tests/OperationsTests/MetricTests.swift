@@ -22,7 +22,9 @@ struct MetricTests {
   }
 
   /// An alert about a figure that is not there never comes, and its panel stays empty.
-  @Test(arguments: ["config/prometheus-alerts.yml", "config/grafana/holdfast.json"])
+  @Test(arguments: [
+    "config/monitoring/prometheus-alerts.yml", "config/monitoring/grafana-dashboard.json",
+  ])
   func rulesAndPanelsAreAboutFiguresThatThereAre(file: String) throws {
     let names = Set(Metric.all.map(\.name))
     let words = try Project.text(file)

@@ -6,7 +6,8 @@ import Testing
 @testable import Sessions
 
 /// Data in key format 1: attached keys in the session index, locks under a session's previous id,
-/// and data that looks encrypted. `Tests/Compatibility/stored` loads recorded data of each release.
+/// and data that looks encrypted. `Tests/Integration/Compatibility/stored` loads recorded data
+/// of each release.
 @Suite struct LegacyDataTests {
   /// How a Redis with data in key format 1 can look to this daemon.
   enum Situation: CaseIterable {

@@ -60,7 +60,8 @@ import Testing
   @Test func everyKeyInTheGuideExists() throws {
     let known = Set(KeyTable.all.map(\.path)).union(KeyTable.sections)
     var found = 0
-    for page in try Project.pages() where page == "README.md" || page.hasPrefix("config/guide/") {
+    for page in try Project.pages()
+    where page == "README.md" || page.hasPrefix("Sources/Documentation/") {
       for match in try Self.prose(page).matches(of: /`([a-z]+(?:\.[a-zA-Z]+)+)(?:: [^`]*)?`/) {
         let path = String(match.1)
         let section = String(path.prefix { $0 != "." })

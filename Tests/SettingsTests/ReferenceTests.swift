@@ -105,7 +105,7 @@ struct ReferenceTests {
     }
   }
 
-  @Test(arguments: ["config/guide/operate.md", "systemd/man/settings-page"])
+  @Test(arguments: ["Sources/Documentation/guides/monitoring.md", "systemd/man/settings-page"])
   func whatNeedsARestartIsToldTruly(file: String) throws {
     func section(_ key: KeyReference) -> String { String(key.path.prefix { $0 != "." }) }
     let live = Set(Settings.reference.filter { !$0.needsRestart }.map(section))

@@ -2,7 +2,7 @@
 # Shared by Tests/run and config/demo: what this machine needs, and how to get it. Sourced, never run.
 
 # The project's folder, from wherever the script was called.
-project=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+project=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
 say() { printf '%s\n' "== $*"; }
 

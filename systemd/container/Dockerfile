@@ -5,7 +5,7 @@
 FROM swift:6.3-bookworm AS build
 COPY . /src
 WORKDIR /src
-RUN bash -euo pipefail -c '. Tests/lib.sh; need_packages "${build_packages[@]}"; mkdir /out; \
+RUN bash -euo pipefail -c '. Tests/Tools/lib.sh; need_packages "${build_packages[@]}"; mkdir /out; \
     for program in holdfastd holdfast; do \
       "${release_build[@]}" --product $program; strip -o /out/$program .build/release/$program; \
     done'

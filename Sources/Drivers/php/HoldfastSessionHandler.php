@@ -14,7 +14,7 @@
  *     $sessions->devices('ann');               // the user's sessions; end('ann', $handle) ends one
  *     $sessions->logOutEverywhere('ann', session_id());
  *
- * For Laravel and Symfony see config/frameworks/laravel.md and symfony.md.
+ * For Laravel and Symfony see Sources/Documentation/frameworks/laravel.md and symfony.md.
  *
  * A session that nobody uses ends after $idleSeconds, whatever `session.gc_maxlifetime` says.
  * Requests of one session wait for each other, as with PHP's files; $isLocking = false: the last one that writes wins.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# What happens, and which alerts it gives. Tests/Alerts/run has promtool try them.
-rule_files: [../../config/prometheus-alerts.yml]
+# What happens, and which alerts it gives. Tests/Integration/Alerts/run has promtool try them.
+rule_files: [../../../config/monitoring/prometheus-alerts.yml]
 evaluation_interval: 15s
 tests:
   - name: a failover of 1.3 s, between two looks
@@ -20,7 +20,7 @@ tests:
             exp_annotations:
               summary: "web1: the master has changed, or was restarted"
               check: "holdfast failovers 1"
-              runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastfailover"
+              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastfailover"
       - eval_time: 6m
         alertname: HoldfastFlapping
         exp_alerts: []
@@ -46,7 +46,7 @@ tests:
             exp_annotations:
               summary: "web1: the master changes again and again"
               check: "holdfast failovers; the nodes' logs; down-after-milliseconds"
-              runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastflapping"
+              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastflapping"
   - name: a master that does not come back
     interval: 15s
     input_series:
@@ -63,7 +63,7 @@ tests:
             exp_annotations:
               summary: "web1: no verified master, requests wait or fail"
               check: "holdfast status, on that host and on another one"
-              runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastnomaster"
+              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastnomaster"
   - name: two of three sentinels are gone
     interval: 15s
     input_series:
@@ -82,7 +82,7 @@ tests:
             exp_annotations:
               summary: "web1: too few sentinels answer: if the master fails, nobody replaces it"
               check: "holdfast status; bring sentinels back"
-              runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastquorumlost"
+              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastquorumlost"
   - name: a host does not answer
     interval: 15s
     input_series:
@@ -98,7 +98,7 @@ tests:
             exp_annotations:
               summary: "web1: holdfastd does not answer"
               check: "systemctl status holdfastd, on that host"
-              runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastdown"
+              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastdown"
   - name: hosts follow two masters
     interval: 15s
     input_series:
@@ -119,4 +119,4 @@ tests:
             exp_annotations:
               summary: "hosts use different masters of main: writes to one of them will be lost"
               check: "holdfast status, on hosts of either side"
-              runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfasthostsdisagree"
+              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfasthostsdisagree"

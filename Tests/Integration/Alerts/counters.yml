@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Alerts on counters: extrapolation, restarts of the daemon, and events before the first scrape.
-rule_files: [../../config/prometheus-alerts.yml]
+rule_files: [../../../config/monitoring/prometheus-alerts.yml]
 evaluation_interval: 15s
 tests:
   - name: each host gets exactly its alerts

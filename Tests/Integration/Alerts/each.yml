@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# A host for each alert, on which nothing else is wrong; and hosts that are well. Tests/Alerts/run has promtool try them.
-rule_files: [../../config/prometheus-alerts.yml]
+# A host for each alert, on which nothing else is wrong; and hosts that are well. Tests/Integration/Alerts/run has promtool try them.
+rule_files: [../../../config/monitoring/prometheus-alerts.yml]
 evaluation_interval: 15s
 tests:
   - name: each alert comes, and no other one

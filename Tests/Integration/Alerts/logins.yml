@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Days of logins, and which alerts it gives. Tests/Alerts/run has promtool try them.
-rule_files: [../../config/prometheus-alerts.yml]
+# Days of logins, and which alerts it gives. Tests/Integration/Alerts/run has promtool try them.
+rule_files: [../../../config/monitoring/prometheus-alerts.yml]
 evaluation_interval: 5m
 tests:
   - name: many failed logins on the first day, as always there
@@ -31,7 +31,7 @@ tests:
             exp_annotations:
               summary: "web1: failed logins far above the usual"
               check: "holdfast sessions stats --failed DAY"
-              runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastloginspike"
+              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastloginspike"
   - name: a spike of failed logins on the tenth day
     interval: 1m
     input_series:
@@ -48,4 +48,4 @@ tests:
             exp_annotations:
               summary: "web1: failed logins far above the usual"
               check: "holdfast sessions stats --failed DAY"
-              runbook_url: "file:///usr/share/doc/holdfast/config/guide/runbook.md#holdfastloginspike"
+              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastloginspike"

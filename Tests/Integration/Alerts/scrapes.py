@@ -16,12 +16,12 @@ import tempfile
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "../Deployments"))
+sys.path.insert(0, os.path.join(HERE, "../Doctor"))
 import deployment  # noqa: E402
 import resp  # noqa: E402
 import topology  # noqa: E402
 
-RULES = os.path.join(topology.PROJECT, "config/prometheus-alerts.yml")
+RULES = os.path.join(topology.PROJECT, "config/monitoring/prometheus-alerts.yml")
 RECORDING = os.path.join(HERE, "example-scrapes.txt")
 STEP_SECONDS = 5
 DRILL_SECONDS, CRASH_SECONDS, END_SECONDS = 20, 100, 180

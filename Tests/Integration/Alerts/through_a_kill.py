@@ -150,7 +150,7 @@ class Prometheus:
         with open(path, "w", encoding="utf-8") as file:
             json.dump({  # Which is YAML, too.
                 "global": {"scrape_interval": f"{SCRAPE_SECONDS}s", "evaluation_interval": f"{SCRAPE_SECONDS}s"},
-                "rule_files": [os.path.join(CONFIG, "prometheus-alerts.yml")],
+                "rule_files": [os.path.join(CONFIG, "monitoring/prometheus-alerts.yml")],
                 "scrape_configs": [{"job_name": "holdfast", "static_configs": [{"targets": [target]}]}]}, file)
         lab.run("prometheus", program, [
             "prometheus", f"--config.file={path}", f"--storage.tsdb.path={lab.folder}/prometheus",
@@ -205,7 +205,7 @@ def overlaps(panels):
 
 
 def dashboard_problems(prometheus, seconds):
-    with open(os.path.join(CONFIG, "grafana/holdfast.json"), encoding="utf-8") as file:
+    with open(os.path.join(CONFIG, "monitoring/grafana-dashboard.json"), encoding="utf-8") as file:
         dashboard = json.load(file)
     yield from sorted(set(overlaps(dashboard["panels"])))
     queries = dashboard["annotations"]["list"] + [

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs every client against one holdfastd: a session's work each, then all of them while the master is killed, and then
-while holdfastd is restarted. Each is set as its page in config/frameworks advises.
+while holdfastd is restarted. Each is set as its page in Sources/Documentation/frameworks advises.
 
     python3 drivers.py [--plain | --table] [--quick] [NAME ...]
 
 --plain   against a Redis' own Unix socket, without the kill: shows that the tests themselves are right
---table   both, and writes what came of it into config/frameworks/TESTED.md
+--table   both, and writes what came of it into Sources/Documentation/frameworks/TESTED.md
 --quick   only a few clients from small Debian packages
 NAME      only drivers whose name contains it
 
@@ -76,13 +76,13 @@ class Driver:
 
 
 def readme(language, **environment):
-    """The guide's own example in this language (config/guide/sessions.md)."""
+    """The guide's own example in this language (Sources/Documentation/reference/session-commands.md)."""
     return Driver(f"guide's example, {language}", [sys.executable, "clients/readme.py"],
                   {"README_LANGUAGE": language, **environment}, needs_holdfastd=True)
 
 
 def shipped(name, interpreter, ending, **environment):
-    """A driver of config/frameworks/drivers."""
+    """A driver of Sources/Drivers."""
     return Driver(f"Holdfast's own, {name}", [interpreter, f"clients/holdfast_sessions.{ending}"], environment,
                   needs_holdfastd=True, restart_errors=4)
 

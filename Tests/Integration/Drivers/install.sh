@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# Installs the clients that Tests/Drivers/run tests. Sourced after Tests/lib.sh.
+# Installs the clients that Tests/Integration/Drivers/run tests. Sourced after Tests/Tools/lib.sh.
 # A client that cannot be installed is reported as skipped by its test; the others still run.
 
 cache=${project:?}/.build-drivers
@@ -113,6 +113,6 @@ install_all_clients() {
   unpack_web_servers
   unpack_redis_rack
   # Compile before any sentinel runs. If this fails, the client's test reports why.
-  bash "$project/Tests/Drivers/clients/redigo.sh" build >/dev/null 2>&1
+  bash "$project/Tests/Integration/Drivers/clients/redigo.sh" build >/dev/null 2>&1
   wait
 }

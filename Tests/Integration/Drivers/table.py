@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writes config/frameworks/TESTED.md from what the drivers did on plain Redis and through holdfastd."""
+"""Writes Sources/Documentation/frameworks/TESTED.md from what the drivers did on plain Redis and through holdfastd."""
 import os
 import platform
 import re
@@ -7,11 +7,11 @@ import subprocess
 
 import topology
 
-PATH = os.path.join(topology.PROJECT, "config", "frameworks", "TESTED.md")
+PATH = os.path.join(topology.PROJECT, "Sources", "Documentation", "frameworks", "TESTED.md")
 INTRO = """\
 # Tested clients and frameworks
 
-Made by a test run, not by hand: `Tests/Drivers/run --table` writes this page. Each client does its session work on a
+Made by a test run, not by hand: `Tests/Integration/Drivers/run --table` writes this page. Each client does its session work on a
 plain Redis' Unix socket and through Holdfast's, and then in a loop through Holdfast while the master is killed
 (`kill -9`) under the load of a dozen of them at once, and after that while Holdfast itself is restarted, as
 `systemctl restart holdfastd` does it. In the end every write that a client was told is done is looked for on the new

@@ -27,7 +27,7 @@ import resp
 
 HOST = "127.0.0.1"
 MASTER_NAME = "mymaster"
-PROJECT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+PROJECT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../.."))
 PR_SET_PDEATHSIG = 1
 _libc = ctypes.CDLL(None)
 _port_claims = []  # Open until this process ends: see Topology.free_port.

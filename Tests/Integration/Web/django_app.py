@@ -8,7 +8,7 @@ from django.core.wsgi import get_wsgi_application
 from django.http import HttpResponse
 from django.urls import path
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../config/frameworks/drivers"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../../Sources/Drivers/python"))
 settings.configure(
     ROOT_URLCONF=__name__, SECRET_KEY="for tests", ALLOWED_HOSTS=["*"], USE_TZ=True, DEBUG_PROPAGATE_EXCEPTIONS=True,
     MIDDLEWARE=["holdfast_django.SessionMiddleware"], SESSION_ENGINE="holdfast_django",

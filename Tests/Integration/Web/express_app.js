@@ -13,7 +13,7 @@ class Store extends EventEmitter {
     return request.session;
   }
 }
-const HoldfastStore = require('../../config/frameworks/drivers/holdfast-store.js')({ Store });
+const HoldfastStore = require('../../../Sources/Drivers/node/holdfast-store.js')({ Store });
 
 async function main(socket, port) {
   const client = redis.createClient({ socket: { path: socket, connectTimeout: 2000 } });

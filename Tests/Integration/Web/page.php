@@ -1,7 +1,7 @@
 <?php
 // SPDX-License-Identifier: Apache-2.0
 // A page that counts its visitor's visits, under nginx and php-fpm: /own with Holdfast's handler, /redis with phpredis'.
-require __DIR__ . '/../../config/frameworks/drivers/HoldfastSessionHandler.php';
+require __DIR__ . '/../../../Sources/Drivers/php/HoldfastSessionHandler.php';
 
 $socket = $_SERVER['WEB_SOCKET'];
 ini_set('session.use_strict_mode', '1');

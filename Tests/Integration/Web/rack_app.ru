@@ -2,7 +2,7 @@
 # frozen_string_literal: true
 
 # A page that counts its visitor's visits, with Rack under puma.
-require_relative '../../config/frameworks/drivers/holdfast_rack'
+require_relative '../../../Sources/Drivers/ruby/holdfast_rack'
 
 use HoldfastSession, socket: ENV.fetch('WEB_SOCKET')
 run(lambda do |env|

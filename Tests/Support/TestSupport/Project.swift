@@ -5,7 +5,7 @@ import Foundation
 package enum Project {
   /// Where one of them is, as `config/holdfastd.yaml`.
   package static func path(_ file: String) -> String {
-    let root = #filePath.split(separator: "/").dropLast(3).joined(separator: "/")
+    let root = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
     return "/\(root)/\(file)"
   }
 

@@ -25,7 +25,7 @@ def compare(path, observed, update):
         for line in added[:REPORTED_MAX]:
             print(f"FAIL {name}: not recorded: {line}")
         print(f"FAIL {name}: {len(added)} new line(s). If they are meant to be supported from now on, run "
-              "`Tests/Compatibility/interface --update` and commit the result.")
+              "`Tests/Integration/Compatibility/interface --update` and commit the result.")
     else:
         print(f"ok {name}: {len(recorded)} lines")
     return not missing and (update or not added)

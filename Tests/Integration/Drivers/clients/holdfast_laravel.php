@@ -1,6 +1,6 @@
 <?php
 // SPDX-License-Identifier: Apache-2.0
-// HoldfastSessionHandler of config/frameworks/drivers behind Laravel's session manager. One manager serves many pages, as
+// HoldfastSessionHandler of Sources/Drivers behind Laravel's session manager. One manager serves many pages, as
 // in a worker of Octane's.
 
 use Illuminate\Config\Repository;
@@ -8,7 +8,7 @@ use Illuminate\Container\Container;
 use Illuminate\Session\SessionManager;
 
 require __DIR__ . '/session.php';
-require __DIR__ . '/../../../config/frameworks/drivers/HoldfastSessionHandler.php';
+require __DIR__ . '/../../../../Sources/Drivers/php/HoldfastSessionHandler.php';
 foreach (['Session', 'Config', 'Container'] as $part) {
     $file = "/usr/share/php/Illuminate/$part/autoload.php";
     is_file($file) || skip('apt-get install php-illuminate-session');

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The store for Express in config/frameworks/drivers, by express-session's documented contract: neither Debian nor PyPI
+// The store for Express in Sources/Drivers, by express-session's documented contract: neither Debian nor PyPI
 // has that library.
 'use strict';
 const assert = require('node:assert');
@@ -32,7 +32,7 @@ class Store extends EventEmitter {
     return request.session;
   }
 }
-const HoldfastStore = require('../../../config/frameworks/drivers/holdfast-store.js')({ Store });
+const HoldfastStore = require('../../../../Sources/Drivers/node/holdfast-store.js')({ Store });
 
 async function connect(path, onError) {
   const client = redis.createClient({ socket: { path, connectTimeout: 2000 } });

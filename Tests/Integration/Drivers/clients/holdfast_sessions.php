@@ -1,10 +1,10 @@
 <?php
 // SPDX-License-Identifier: Apache-2.0
-// HoldfastSessionHandler of config/frameworks/drivers. Every page is a process's own: a new handler, and what the
+// HoldfastSessionHandler of Sources/Drivers. Every page is a process's own: a new handler, and what the
 // browser would send back.
 
 require __DIR__ . '/session.php';
-require __DIR__ . '/../../../config/frameworks/drivers/HoldfastSessionHandler.php';
+require __DIR__ . '/../../../../Sources/Drivers/php/HoldfastSessionHandler.php';
 if (!extension_loaded('redis')) {
     skip('apt-get install php-cli php-redis: the extension redis is not loaded');
 }

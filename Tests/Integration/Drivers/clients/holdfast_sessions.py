@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The drivers for Django and Flask in config/frameworks/drivers, through the frameworks' own test clients.
+"""The drivers for Django and Flask in Sources/Drivers, through the frameworks' own test clients.
 DRIVER_FRAMEWORK is django or flask."""
 import contextlib
 import datetime
@@ -11,7 +11,7 @@ import uuid
 
 import session as common
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../../config/frameworks/drivers"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../../../Sources/Drivers/python"))
 LOCKED = bool(os.environ.get("DRIVER_LOCKING"))
 BESIDE = 0 if LOCKED else 5  # Requests beside the login: they have read before it, and end after it.
 has_read, has_logged_in, has_written = threading.Semaphore(0), threading.Event(), threading.Event()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # frozen_string_literal: true
 
-# HoldfastSession of config/frameworks/drivers, through Rack's own mock requests.
+# HoldfastSession of Sources/Drivers, through Rack's own mock requests.
 begin
   require 'action_dispatch' # Rails' sessions are tried where it is there.
   require 'action_dispatch/middleware/flash'
@@ -10,7 +10,7 @@ rescue LoadError
 end
 begin
   require 'rack'
-  require_relative '../../../config/frameworks/drivers/holdfast_rack'
+  require_relative '../../../../Sources/Drivers/ruby/holdfast_rack'
 rescue LoadError => e
   warn "apt-get install ruby-redis ruby-rack: #{e.message}"
   exit 77

@@ -9,7 +9,7 @@ import re
 import subprocess
 import sys
 
-PROJECT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+PROJECT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../../.."))
 CALLS = {
     "php": (["php", "-r"], """
 $first = visit(null);
@@ -105,7 +105,7 @@ WANTED = '[true,true,{"visits":2},{"visits":1},null]'
 
 
 def example(language):
-    with open(os.path.join(PROJECT, "config/guide/sessions.md"), encoding="utf-8") as file:
+    with open(os.path.join(PROJECT, "Sources/Documentation/reference/session-commands.md"), encoding="utf-8") as file:
         section = file.read().split("## The same in five languages")[1].split("\n## ")[0]
     return re.search(rf"```{language}\n(.*?)```", section, re.DOTALL).group(1)
 

@@ -4,7 +4,7 @@
 set -uo pipefail
 export GO111MODULE=off GOPATH=/usr/share/gocode
 here=$(dirname "${BASH_SOURCE[0]}")
-build=$here/../../../.build-drivers/redigo
+build=$here/../../../../.build-drivers/redigo
 if [ "$1" != loop ]; then
   if ! command -v go >/dev/null || [ ! -d "$GOPATH/src/github.com/gomodule/redigo" ]; then
     echo "apt-get install gccgo-go golang-github-gomodule-redigo-dev" >&2
