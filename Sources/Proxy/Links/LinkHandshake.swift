@@ -53,6 +53,9 @@ struct LinkHandshake {
     case reset, hello, select, info, kill
   }
 
+  /// Whether a node is usable while a script keeps it from revealing its run id. That is needed
+  /// only to send `SCRIPT KILL`.
+  var acceptsBusyNode = false
   private let expectedRunID: String?
   private let predecessors: [Int64]
   /// Whether there is a given-up connection whose id is not known: it cannot be killed.
@@ -147,6 +150,7 @@ struct LinkHandshake {
     case .select:
       if Self.isFinalRefusal(text) { return .database(text) }
       return text.hasPrefix("BUSY") ? .busy : .refused(text)
+    case .info where text.hasPrefix("BUSY") && !acceptsBusyNode: return .busy
     // An ACL may forbid these; the link works without them.
     case .info: return roleFailure
     case .reset, .kill: return nil

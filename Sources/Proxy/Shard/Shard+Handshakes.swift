@@ -34,7 +34,10 @@ extension Shard {
     if link.credentials != links.rotation.latest { links.rotation.isPending = true }
     if isRequired(link) { (links.problem, links.hasConnected) = (nil, true) }
     report(link, .ready)
-    if !facts.isPredecessorVoid { giveUpUnknown(link) }
+    if !facts.isPredecessorVoid {
+      giveUpUnknown(link)
+      for client in clients.all where client.group == link.prepared { abandonRetry(of: client) }
+    }
     link.predecessors.removeAll()
     switch link.purpose {
     case .shared(let key):

@@ -60,6 +60,8 @@ extension Shard {
       expectedRunID: view.runID,
       predecessors: link.predecessors.toEnd(runID: view.runID), isReset: isReset,
       request: &link.greeting)
+    link.handshake?.acceptsBusyNode = ["SCRIPT|KILL", "FUNCTION|KILL"].contains(
+      where: configuration.opened.contains)
     link.state = .handshake
     link.progressMilliseconds = now
     outbox.queue(link)

@@ -33,6 +33,14 @@ extension Shard {
     answerError(client, due, text)
   }
 
+  /// Closes a client whose writes are about to be retried although their lost connection could not
+  /// be killed. That connection could still execute them, after the client's later writes.
+  func abandonRetry(of client: Client) {
+    guard client.mayHaveRunBefore > client.order.issued, !client.isClosed else { return }
+    meter.uncertain()
+    close(client)
+  }
+
   /// Closes a queue's worker. Workers know what to do when their connection is lost, but end at an
   /// error that they do not know.
   private func closeWorker(_ client: Client) {

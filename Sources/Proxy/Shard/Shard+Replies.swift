@@ -142,7 +142,10 @@ extension Shard {
       run.operation?.receivedLead(reply)
     case .unblock: return receiveUnblockReply(due, reply)
     case .setup: return receiveSetupReply(client, link, reply)
-    case .client, .native, .driverLock, .driverRelease, .kill, .scriptLoad, .configSet, .tracking,
+    case .kill:
+      if reply.first == UInt8(ascii: "-") { abandonRetry(of: client) }
+      acknowledge(client, due, reply, write: write)
+    case .client, .native, .driverLock, .driverRelease, .scriptLoad, .configSet, .tracking,
       .interrupt:
       acknowledge(client, due, reply, write: write)
     case .keysScan: continueKeys(client, link, reply)
