@@ -37,7 +37,9 @@ struct UserLogout: Procedure {
     let (context, user, nonce) = (context, user, nonce)
     return readEpochs(of: user) { work, _ in
       work.ask {
-        context.keeping(except.stored, of: user, $0, for: Self.epoch(after: $0, nonce))
+        let epochs = context.pendingEpochs.adjust($0, for: except.stored)
+        return context.keeping(
+          except.stored, of: user, epochs, for: Self.epoch(after: epochs, nonce))
       } then: {
         $0.kept($1)
       }
@@ -51,7 +53,8 @@ struct UserLogout: Procedure {
   }
 
   private mutating func kept(_ answer: ScriptAnswer) -> SessionStep {
-    if answer.word == .ok, let coming = answer.bytes(0), let epoch = flow.epochs.ofUser {
+    let epochs = context.pendingEpochs.adjust(flow.epochs, for: except?.stored)
+    if answer.word == .ok, let coming = answer.bytes(0), let epoch = epochs.ofUser {
       return changeEpoch(to: coming, from: epoch)
     }
     if answer.word != .moved || except?.follow(answer) != true { except = nil }

@@ -15,6 +15,10 @@ struct EverybodyLogout: ScanningProcedure {
   /// For so long a repeat is known as one. It must not take the place of a later logout's epoch.
   private static let onceMilliseconds = bytes(86_400_000)
 
+  /// Every scan also deletes the keys attached since the logout, so one that keeps failing, such as
+  /// on a key that an ACL denies, must not be repeated forever.
+  private static let retriedScansMax: Int64 = 3
+
   var flow: Flow<Self>
   var scan: Scan
   private let nonce: [UInt8]
@@ -85,7 +89,15 @@ struct EverybodyLogout: ScanningProcedure {
       UserScript.logoutAgain, [keys.globalEpoch],
       [epoch.former, epoch.current, bytes(SessionKeys.lastingMilliseconds)])
     return send([.command("EXISTS", [completionMarker]).optional, call]) { work, replies in
-      replies[0] == .integer(1) ? work.answer(hasEvicted: false) : work.scanAfterEpochSpreads()
+      replies[0] == .integer(1) ? work.answer(hasEvicted: false) : work.retryScan()
+    }
+  }
+
+  private mutating func retryScan() -> SessionStep {
+    let counter = keys.once(nonce + bytes(":scans"), beside: keys.globalEpoch)
+    return run(RedisCall(RevocationScript.count, [counter], [Self.onceMilliseconds], .aside)) {
+      ($1.integer(0) ?? 0) > Self.retriedScansMax
+        ? $0.answer(hasEvicted: false) : $0.scanAfterEpochSpreads()
     }
   }
 

@@ -54,8 +54,17 @@ package struct PendingEpochs: Sendable {
     let global = resolve(epochs.global.value ?? [], of: [])
     if !global.isEmpty { epochs.global.value = global }
     if let user = epochs.user, let stored = epochs.ofUser {
+      epochs.storedOfUser = stored
       epochs.ofUser = resolve(stored, of: user, session: session)
     }
+  }
+
+  /// Returns the epochs in force for one of several sessions that a command examines.
+  func adjust(_ epochs: Epochs, for session: [UInt8]?) -> Epochs {
+    guard let user = epochs.user, let stored = epochs.storedOfUser else { return epochs }
+    var adjusted = epochs
+    adjusted.ofUser = resolve(stored, of: user, session: session)
+    return adjusted
   }
 }
 

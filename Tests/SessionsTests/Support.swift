@@ -76,6 +76,7 @@ final class Runner {
   let isReplaying: Bool
   var isConfirming = true
   var isFenced = false
+  var pendingEpochs = PendingEpochs()
   /// Nobody else writes: a read run twice finds the same.
   var isAlone = true
   var random = SystemRandomNumberGenerator()
@@ -104,8 +105,8 @@ final class Runner {
   @discardableResult
   func run(_ arguments: [[UInt8]]) throws -> SessionReply {
     let parsed = SessionOperation.parse(
-      [bytes("session.") + arguments[0]] + arguments.dropFirst(), SessionContext(configuration),
-      random: &random)
+      [bytes("session.") + arguments[0]] + arguments.dropFirst(),
+      SessionContext(configuration, pendingEpochs: pendingEpochs), random: &random)
     switch parsed {
     case .refused(let reply): return reply
     case .operation(let operation): return try run(operation)

@@ -13,6 +13,17 @@ enum RevocationScript {
       return {'OK'}
       """)
 
+  /// Increments a counter that expires after `ARGV[1]` ms, and returns it.
+  static let count = Script(
+    "count",
+    """
+    local count = (tonumber(redis.call('GET', KEYS[1])) or 0) + 1
+    -- After a DEL, Redis allows the SET at maxmemory.
+    redis.call('DEL', KEYS[1])
+    redis.call('SET', KEYS[1], count, 'PX', ARGV[1])
+    return {'OK', count}
+    """)
+
   /// Returns a page of an attached-key index from rank `ARGV[1]` to `ARGV[2]`. A key of another
   /// type counts as empty.
   static let attached = Script(

@@ -200,6 +200,7 @@ extension Procedure {
       guard let stored = ScriptAnswer(replies[0])?.bytes(0) else { return .unexpected }
       let epoch = work.context.pendingEpochs.resolve(stored, of: user)
       (work.flow.epochs.user, work.flow.epochs.ofUser) = (user, epoch)
+      work.flow.epochs.storedOfUser = stored
       return next(&work, epoch)
     }
   }

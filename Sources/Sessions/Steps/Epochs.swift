@@ -13,6 +13,8 @@ struct Epochs: Sendable {
   /// That user's epoch; nil: not read, empty: there is none.
   var ofUser: [UInt8]?
   var global = GlobalEpoch()
+  /// The user's epoch as Redis has it, if ``PendingEpochs`` was applied to ``ofUser``.
+  var storedOfUser: [UInt8]?
 
   /// As scripts take them.
   var arguments: [[UInt8]] { [global.value ?? [], ofUser ?? []] }
@@ -71,7 +73,7 @@ extension Procedure {
   mutating func readEpochs(
     of user: [UInt8]?, along calls: [RedisCall] = [], then next: @escaping Then<[RESPValue]>
   ) -> SessionStep {
-    (flow.epochs.user, flow.epochs.ofUser) = (user, nil)
+    (flow.epochs.user, flow.epochs.ofUser, flow.epochs.storedOfUser) = (user, nil, nil)
     let (asked, reads) = (flow.nowMilliseconds, flow.epochs.calls(keys))
     let count = reads.count
     return send(reads + calls) { work, replies in

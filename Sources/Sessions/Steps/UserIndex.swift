@@ -129,7 +129,7 @@ extension Procedure {
     }
     return RedisCall(
       SessionScript.peek, [keys.session(stored)],
-      flow.epochs.arguments + [user, flag(withDetails)],
+      context.pendingEpochs.adjust(flow.epochs, for: stored).arguments + [user, flag(withDetails)],
       .read)
   }
 
