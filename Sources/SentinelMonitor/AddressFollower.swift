@@ -31,16 +31,14 @@ struct AddressFollower {
   private static let verifyMilliseconds: Int64 = 250
   /// How long a failing IP address that the name still has is preferred to the name's other ones.
   private static let graceMilliseconds: Int64 = 3000
-  /// Consecutive searches that must miss the node in use before it is given up. Going back to the
-  /// previous node takes more, because DNS caches disagree for a while after a move.
+  /// Consecutive searches that must miss the node in use before it is given up.
   private static let missesToMove = 4
-  private static let missesToReturn = 12
 
   private let address: NodeAddress
   private let configuration: MonitorConfiguration
   private let group: any EventLoopGroup
   private var current: (endpoint: SocketAddress, runID: String, move: AddressMove?)?
-  private var previousRunID: String?
+  private var returnDelay = ReturnDelay()
   private var restart = RestartCheck(runID: nil)
   /// An open connection to the master in use. It still works if new connections are rejected.
   private var kept: KeptConnection?
@@ -93,10 +91,13 @@ struct AddressFollower {
       case .other(let node):
         misses += 1
         let isMaster = node.identity.isMaster
-        let needed = node.identity.runID == previousRunID ? Self.missesToReturn : Self.missesToMove
-        if isMaster, misses >= needed { return adopt(node) }
+        if let known, returnDelay.holdsBack(node.identity.runID, at: now) {
+          Self.discard(node)
+          return known
+        }
+        if isMaster, misses >= Self.missesToMove { return adopt(node) }
         Self.discard(node)
-        guard !isMaster, known == nil || misses >= needed else { continue }
+        guard !isMaster, known == nil || misses >= Self.missesToMove else { continue }
         close()
         configuration.names.pin(address.host, to: node.endpoint)
         return node.identity
@@ -222,8 +223,9 @@ struct AddressFollower {
   private mutating func adopt(_ node: Node) -> NodeIdentity {
     var identity = node.identity
     identity.move = current?.move
+    returnDelay.foundCurrent()
     if let current, current.runID != identity.runID {
-      previousRunID = current.runID
+      returnDelay.moved(from: current.runID, at: now)
       // A restarted process has the same address and is younger than the old one's last answer.
       let isMove =
         current.endpoint != node.endpoint || isStillMaster != nil
