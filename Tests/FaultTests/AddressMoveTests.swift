@@ -103,7 +103,7 @@ struct AddressMoveTests {
     }
   }
 
-  private static func withRedis(
+  static func withRedis(
     _ host: String, _ port: Int, _ body: @Sendable (LabClient) async throws -> Void
   ) async throws {
     let (server, folder) = (try RedisServer.find(), try TestFolder())

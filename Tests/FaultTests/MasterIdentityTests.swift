@@ -5,6 +5,30 @@ import Testing
 
 @Suite("The master is a process, not an address", .faultTest)
 struct MasterIdentityTests {
+  @Test("Another Redis at the address that Sentinel reports gets no writes")
+  func anotherRedis() async throws {
+    let options = TopologyOptions {
+      $0.replicas = 0
+      $0.sentinels = 1
+      $0.quorum = 1
+      $0.downAfterMilliseconds = 120_000
+    }
+    try await Topology.with(options) { lab in
+      // Sentinel's open connections still reach the real master.
+      let port = lab.initialMaster.port
+      let master = try await LabClient.connect(.tcp("127.0.0.1", port))
+      try #require(try await master.command("CONFIG", "SET", "bind", "127.0.1.2") == .simple("OK"))
+      try await AddressMoveTests.withRedis("127.0.0.1", port) { other in
+        let arguments = ["--set", "failover.waitMilliseconds=3000"]
+        try await withDaemon(try await Daemon.start(for: lab, arguments: arguments)) { daemon in
+          let reply = try await daemon.connect().command("SET", "k", "v")
+          #expect(reply != .simple("OK"))
+          #expect(try await other.command("DBSIZE") == .integer(0))
+        }
+      }
+    }
+  }
+
   @Test("A master that restarts empty is reported as data loss", arguments: [true, false], [1, 0])
   func restart(isEmpty: Bool, sentinels: Int) async throws {
     let options = TopologyOptions {
