@@ -70,8 +70,8 @@ public final class Gateway: Sendable {
       case .inUse(let pid):
         throw ListenError(
           description: "state directory \(path) is in use by another holdfastd"
-            + "\(pid.map { " (pid \($0))" } ?? ""): stop it, or give each one its own "
-            + "(StateDirectory= of the unit, STATE_DIRECTORY elsewhere)")
+            + "\(pid.map { " (pid \($0))" } ?? ""): stop it, or give each daemon its own "
+            + "directory (StateDirectory= in the unit, or the STATE_DIRECTORY variable)")
       }
     }
   }

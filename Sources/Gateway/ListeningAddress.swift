@@ -85,14 +85,14 @@ public struct HandedOverSockets: Sendable {
       case .tcp where listener?.isAt(address) == true && tcp == nil: tcp = descriptor
       case .tcp:
         throw ListenError(
-          description: "socket activation: \(name) listens on \(address), and tcp.address "
+          description: "socket activation: \(name) listens on \(address), but tcp.address "
             + (listener.map { "is \($0.host):\($0.port)" } ?? "is not set")
-            + ": clients there would need no password. Remove that ListenStream=, or make it and "
-            + "tcp.address (with tcp.passwordFile) the same address of the loopback")
+            + ", so its clients would need no password. Remove that ListenStream=, or set "
+            + "tcp.address to the same loopback address and set tcp.passwordFile")
       case .withoutFile, .unknown:
         throw ListenError(
-          description: "socket activation: \(name) is \(address), where every local user could "
-            + "connect: give ListenStream= a path")
+          description: "socket activation: \(name) is \(address), so any local user could "
+            + "connect; set ListenStream= to a path")
       }
     }
   }

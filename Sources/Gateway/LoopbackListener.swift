@@ -8,7 +8,7 @@ enum LoopbackListener {
   static func open(_ listener: TCPListener, backlog: Int32) throws(ListenError) -> CInt {
     let name = "tcp.address \(listener.host):\(listener.port)"
     guard let address = listener.resolved else {
-      throw ListenError(description: "\(name) is no address of the loopback")
+      throw ListenError(description: "\(name) is not a loopback address; use 127.0.0.1")
     }
     func failure(_ what: String) -> ListenError {
       ListenError(description: "cannot \(what) \(name): \(String(cString: strerror(errno)))")

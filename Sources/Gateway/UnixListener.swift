@@ -49,7 +49,7 @@ public enum UnixListener {
     let room = MemoryLayout.size(ofValue: address.sun_path) - 1
     guard !path.isEmpty, path.utf8.count <= room else {
       throw ListenError(
-        description: "\(setting) \(path) must have 1 to \(room) bytes: choose a shorter path")
+        description: "\(setting) \(path) must be 1 to \(room) bytes long: choose a shorter path")
     }
     withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path.utf8) }
     return address
@@ -73,7 +73,7 @@ public enum UnixListener {
     let connected = withSocketAddress(&address) { connect(probe, $0, $1) }
     guard connected != 0, errno == ECONNREFUSED else {
       throw ListenError(
-        description: "\(setting) \(path) is in use: another process listens there, stop it first")
+        description: "\(setting) \(path) is in use by another process; stop that process first")
     }
     unlink(path)
   }
@@ -87,10 +87,10 @@ public enum UnixListener {
   private static func setGroup(_ name: String, _ path: String) throws(ListenError) {
     guard let group = groupID(of: name) else {
       throw ListenError(
-        description: "listen.group \(name) does not exist: create it, or name another")
+        description: "listen.group \(name) does not exist: create it, or choose another group")
     }
     guard chown(path, uid_t.max, group) == 0 else {
-      throw failure("give the group \(name) to", path)
+      throw failure("set group \(name) on", path)
     }
   }
 

@@ -263,7 +263,7 @@ import Testing
     let error = #expect(throws: ListenError.self) {
       try HandedOverSockets([("x.socket", nameless)], listener: nil)
     }
-    #expect(error?.description.contains("every local user could connect") == true)
+    #expect(error?.description.contains("any local user could connect") == true)
   }
 
   @Test func aSocketThatIsHandedOverIsServedWithTheTCPEntrancesRules() async throws {

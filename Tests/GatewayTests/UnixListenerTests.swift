@@ -30,7 +30,7 @@ import Testing
     let descriptor = try open()
     defer { clean(descriptor) }
     let error = #expect(throws: ListenError.self) { try open() }
-    #expect(error?.description.contains("another process listens there") == true)
+    #expect(error?.description.contains("is in use by another process") == true)
     #expect(access(path, F_OK) == 0)
   }
 
@@ -45,7 +45,7 @@ import Testing
     while let client = connectOnce() { waiting.append(client) }
     #expect(!waiting.isEmpty)
     let error = #expect(throws: ListenError.self) { try open() }
-    #expect(error?.description.contains("another process listens there") == true)
+    #expect(error?.description.contains("is in use by another process") == true)
   }
 
   /// Nil where the backlog is full.
@@ -91,7 +91,7 @@ import Testing
     let error = #expect(throws: ListenError.self) {
       try UnixListener.open(path: path, mode: 0o600, group: nil, backlog: 1)
     }
-    #expect(error?.description.contains("must have 1 to 107 bytes") == true)
+    #expect(error?.description.contains("must be 1 to 107 bytes") == true)
   }
 
   private func clean(_ descriptor: CInt) {

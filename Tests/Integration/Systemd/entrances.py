@@ -79,7 +79,7 @@ def tcp_socket(_, check):
             check("a TCP socket that no setting names serves nobody", False, "SET was answered")
         except (OSError, resp.ErrorReply):
             check("a TCP socket that no setting names serves nobody", True)
-        reason = f"{SOCKET} listens on 0.0.0.0:{TCP_PORT}, and tcp.address is not set"
+        reason = f"{SOCKET} listens on 0.0.0.0:{TCP_PORT}, but tcp.address is not set"
         wait_until("the reason in the journal",
                    lambda: reason in output("journalctl", "-q", "--no-pager", "-u", SERVICE, check=False))
         check("and it is said why", True)
