@@ -77,7 +77,7 @@ public struct GatewayConfiguration: Sendable {
   public var stateDirectory: String?
   /// Answers operators' commands.
   public var console: @Sendable (ConsoleAsk) async -> ConsoleAnswer = { _ in
-    ConsoleAnswer(.error("ERR this daemon has no console"))
+    ConsoleAnswer(.error("ERR administrative commands are not available on this daemon"))
   }
   /// Called with what belongs in the log. Must not block.
   public var note: @Sendable (GatewayNote) -> Void = { _ in }

@@ -280,7 +280,7 @@ final class ShardLoop: ReactorWork {
   private func endInner(_ id: ClientID) {
     guard let promise = inner.end(id) else { return }
     closeInner(id)
-    promise.succeed(.error("ERR the daemon is stopping, or has too many clients"))
+    promise.succeed(.error("ERR holdfastd is shutting down or has too many clients"))
   }
 
   private func closeInner(_ id: ClientID) {

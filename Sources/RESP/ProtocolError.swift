@@ -26,9 +26,9 @@ public struct ProtocolError: Error, Equatable, Sendable {
   static var bulkEnd: ProtocolError { ProtocolError("expected CRLF after bulk") }
   static var inlineTooBig: ProtocolError { ProtocolError("too big inline request") }
   static var inlineQuotes: ProtocolError { ProtocolError("unbalanced quotes in request") }
-  static var requestTooBig: ProtocolError { ProtocolError("too big request") }
-  static var replyTooBig: ProtocolError { ProtocolError("too big reply") }
-  static var lineTooBig: ProtocolError { ProtocolError("too big line") }
+  static var requestTooBig: ProtocolError { ProtocolError("request too large") }
+  static var replyTooBig: ProtocolError { ProtocolError("reply too large") }
+  static var lineTooBig: ProtocolError { ProtocolError("line too long") }
   static var lineEnd: ProtocolError { ProtocolError("expected LF after CR") }
   static var streamed: ProtocolError { ProtocolError("streamed replies are not supported") }
   static var integer: ProtocolError { ProtocolError("invalid integer") }
@@ -36,7 +36,7 @@ public struct ProtocolError: Error, Equatable, Sendable {
   static var boolean: ProtocolError { ProtocolError("invalid boolean") }
   static var null: ProtocolError { ProtocolError("invalid null") }
   static var verbatim: ProtocolError { ProtocolError("invalid verbatim string") }
-  static var depth: ProtocolError { ProtocolError("too deeply nested reply") }
+  static var depth: ProtocolError { ProtocolError("reply nested too deeply") }
 
   /// The byte as a log may show it.
   private static func printable(_ byte: UInt8) -> String {

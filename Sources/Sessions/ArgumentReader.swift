@@ -30,10 +30,10 @@ struct ArgumentReader {
     self.clientDatabase = clientDatabase
     self.arguments = arguments
     guard arguments.count >= command.arity.lowerBound else {
-      throw Refusal("ERR too few arguments: \(command.name) \(command.usage)")
+      throw Refusal("ERR too few arguments; usage: \(command.name) \(command.usage)")
     }
     guard arguments.count <= command.arity.upperBound else {
-      throw Refusal("ERR too many arguments: \(command.name) \(command.usage)")
+      throw Refusal("ERR too many arguments; usage: \(command.name) \(command.usage)")
     }
   }
 
@@ -62,14 +62,16 @@ struct ArgumentReader {
   mutating func option() throws(Refusal) -> String? {
     guard position < arguments.count else { return nil }
     let word = Self.word(arguments[position])
-    guard given.insert(word).inserted else { throw failure("an option is given twice") }
+    guard given.insert(word).inserted else {
+      throw failure("argument \(position) repeats an earlier option")
+    }
     position += 1
     return word
   }
 
   /// The option just read is none of these.
   func unknown(_ allowed: String) -> Refusal {
-    failure("argument \(position - 1) is no option here; allowed: \(allowed)")
+    failure("argument \(position - 1) is not a valid option; allowed: \(allowed)")
   }
 
   /// The value behind an option.
@@ -87,7 +89,7 @@ struct ArgumentReader {
       let number = Int64(String(decoding: text, as: UTF8.self)), range.contains(number)
     else {
       throw failure(
-        "\(option) takes a whole number of \(unit), \(range.lowerBound) to \(range.upperBound)")
+        "\(option) must be an integer from \(range.lowerBound) to \(range.upperBound) (\(unit))")
     }
     return number
   }
@@ -99,14 +101,14 @@ struct ArgumentReader {
 
   /// The keys a second behind `RATE`.
   mutating func rate() throws(Refusal) -> Int64 {
-    try number(of: "RATE", in: 1...1_000_000, unit: "keys a second")
+    try number(of: "RATE", in: 1...1_000_000, unit: "keys per second")
   }
 
   /// What is behind `META`.
   mutating func meta(_ configuration: SessionConfiguration) throws(Refusal) -> [UInt8] {
     let meta = try value(of: "META")
     guard (1...configuration.metaBytesMax).contains(meta.count) else {
-      throw failure("META has 1 to \(configuration.metaBytesMax) bytes")
+      throw failure("META must be 1 to \(configuration.metaBytesMax) bytes long")
     }
     return meta
   }
@@ -125,10 +127,10 @@ struct ArgumentReader {
     guard position < arguments.count else { throw failure("USER needs a value") }
     let user = next()
     guard (1...configuration.userBytesMax).contains(user.count) else {
-      throw failure("a user's name has 1 to \(configuration.userBytesMax) bytes")
+      throw failure("the user ID must be 1 to \(configuration.userBytesMax) bytes long")
     }
     guard !user.elementsEqual(SessionCommand.everybody.utf8) else {
-      throw failure("\(SessionCommand.everybody) is no user's name: it means all users")
+      throw failure("\(SessionCommand.everybody) is not a valid user ID because it means all users")
     }
     return user
   }
@@ -136,7 +138,7 @@ struct ArgumentReader {
   /// The address behind `IP`.
   mutating func address() throws(Refusal) -> Address {
     guard let address = Address(try value(of: "IP")) else {
-      throw failure("IP takes an IPv4 or IPv6 address")
+      throw failure("IP must be an IPv4 or IPv6 address")
     }
     return address
   }
@@ -144,7 +146,7 @@ struct ArgumentReader {
   /// A network and, if it follows, the mode.
   mutating func binding() throws(Refusal) -> Binding {
     guard let network = Network(try value(of: "BIND")) else {
-      throw failure("BIND takes an IPv4 or IPv6 address, or a network as address/length")
+      throw failure("BIND must be an IPv4 or IPv6 address, or a network in CIDR notation")
     }
     let mode = keyword(["ENFORCE", "REPORT"]).flatMap { Binding.Mode(rawValue: $0) }
     return Binding(network: network, mode: mode ?? .enforce)
@@ -153,7 +155,7 @@ struct ArgumentReader {
   /// Nothing may be left.
   func finish() throws(Refusal) {
     guard position >= arguments.count else {
-      throw failure("argument \(position) is one too many; usage: \(command.name) \(command.usage)")
+      throw failure("unexpected argument \(position); usage: \(command.name) \(command.usage)")
     }
   }
 

@@ -7,7 +7,9 @@ extension SessionContext {
     let isNone = reader.keyword(["NONE"]) != nil
     let binding = isNone ? nil : try reader.binding()
     if !isNone { try reader.finish() }
-    if isNone, try reader.option() != nil { throw reader.failure("NONE takes no mode") }
+    if isNone, try reader.option() != nil {
+      throw reader.failure("NONE cannot be combined with ENFORCE or REPORT")
+    }
     guard let target else { return Settled(reply: .noSession) }
     return SessionBind(target, self, binding)
   }

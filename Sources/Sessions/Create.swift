@@ -15,7 +15,7 @@ extension SessionContext {
       if option == "ID" {
         id = SessionID(try reader.value(of: option))
         guard id != nil else {
-          throw reader.failure("ID has 16 to 256 letters, digits and signs of ASCII")
+          throw reader.failure("ID must be 16 to 256 printable ASCII characters without spaces")
         }
       } else if try !options.read(option, &reader, configuration) {
         throw reader.unknown(LoginOptions.names + ", ID")
@@ -258,5 +258,5 @@ struct SessionCreate: Procedure {
 
 extension SessionStep {
   fileprivate static let idTaken = SessionStep.reply(
-    .error("\(ErrorWord.idTaken) the id is or was another session's; make a new one"))
+    .error("\(ErrorWord.idTaken) this ID is in use or was used recently; generate a new one"))
 }

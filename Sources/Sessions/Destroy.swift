@@ -25,8 +25,8 @@ enum Confirmation {
   /// There is no master for the next step of a logout: "nothing was executed" would be untrue.
   static let interrupted = SessionStep.reply(
     .error(
-      "\(ErrorWord.uncertain) the master was lost in the middle of it: some sessions have ended, others "
-        + "perhaps not; log out again"))
+      "\(ErrorWord.uncertain) the master was lost during the logout, so some sessions may still be "
+        + "active; run the command again"))
 }
 
 extension SessionContext {

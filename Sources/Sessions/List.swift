@@ -12,7 +12,7 @@ extension SessionContext {
         let cursor = try reader.value(of: option)
         if cursor == bytes(0) { continue }
         guard let position = SessionList.Position(cursor: cursor) else {
-          throw reader.failure("CURSOR takes 0 or what the last SESSION.LIST answered")
+          throw reader.failure("CURSOR must be 0 or a cursor returned by SESSION.LIST")
         }
         first = position
       case "COUNT": count = try reader.number(of: option, in: 1...1000, unit: "sessions")

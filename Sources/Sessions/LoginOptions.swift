@@ -30,7 +30,7 @@ struct LoginOptions {
     case "LIMIT":
       limit = try reader.number(of: option, in: 1...10_000, unit: "sessions")
       guard let word = reader.keyword(["EVICT", "REJECT"]) else {
-        throw reader.failure("LIMIT n is followed by EVICT or REJECT")
+        throw reader.failure("LIMIT n must be followed by EVICT or REJECT")
       }
       isRejecting = word == "REJECT"
     default: return false
@@ -41,7 +41,7 @@ struct LoginOptions {
   /// All are read.
   func validate(_ reader: ArgumentReader) throws(Refusal) {
     guard limit == 0 || !user.isEmpty else {
-      throw reader.failure("LIMIT counts a user's sessions: give USER as well")
+      throw reader.failure("LIMIT requires USER")
     }
   }
 
@@ -60,5 +60,5 @@ struct LoginOptions {
   }
 
   static let limitReached = SessionReply.error(
-    "\(ErrorWord.sessionLimit) the user has as many sessions as LIMIT allows; end one first")
+    "\(ErrorWord.sessionLimit) the user has reached the session limit; end another session first")
 }

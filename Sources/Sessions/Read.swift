@@ -78,13 +78,13 @@ enum SessionEnd: String {
 
   private var text: String {
     switch self {
-    case .destroyed: "it was ended"
-    case .killed: "it was ended from another device"
-    case .logout, .denied: "its user logged out everywhere"
+    case .destroyed: "the session was destroyed"
+    case .killed: "the session was revoked"
+    case .logout, .denied: "the user logged out everywhere"
     case .evicted: "the user logged in on too many devices"
-    case .regenerated: "it has another id since a login"
-    case .expired: "it was as old as a session may be"
-    case .unknown: "it was not used for too long, was as old as a session may be, or never was"
+    case .regenerated: "the session has a new ID"
+    case .expired: "the session reached its maximum lifetime"
+    case .unknown: "the session has expired or never existed"
     }
   }
 
@@ -97,7 +97,8 @@ extension SessionReply {
   static func bindingMismatch(hasAddress: Bool) -> SessionReply {
     let text =
       hasAddress
-      ? "the session is bound to other addresses" : "the session is bound to addresses: give IP"
+      ? "the session is bound to a different address or network"
+      : "the session is bound to an address or network; pass the client's address with IP"
     return .error("\(ErrorWord.bindingMismatch) \(text)")
   }
 }
@@ -367,17 +368,18 @@ struct SessionRead: Procedure {
       return reply(.bulk(try plain.unpacked(atMost: context.configuration.dataBytesMax)))
     } catch .tooBig {
       return .error(
-        "\(ErrorWord.tooBig) the session's data are larger than the \(context.configuration.dataBytesMax) bytes "
-          + "that are allowed (sessions.dataBytes)")
+        "\(ErrorWord.tooBig) the stored session data exceeds sessions.dataBytes "
+          + "(\(context.configuration.dataBytesMax) bytes); raise the limit or destroy the session")
     } catch .keyMissing {
       if context.configuration.encryptionKeys.isUnescaped(stored) {
         return reply(.bulk(stored.bytes))
       }
       return .error(
-        "ERR the session's data are encrypted by a key that sessions.encryptionKeyFiles does not name"
+        "ERR the session data is encrypted with an unknown key; add the key to "
+          + "sessions.encryptionKeyFiles"
       )
     } catch {
-      return .error("ERR the session's data in Redis are damaged; destroy the session")
+      return .error("ERR the session data in Redis is corrupt; destroy the session")
     }
   }
 

@@ -16,7 +16,7 @@ extension SessionContext {
       case "GRACE": grace = try reader.number(of: option, in: 0...3_600_000, unit: "milliseconds")
       case "LOGIN": isLogin = true
       case "DATA", "CLEAR":
-        guard data == nil else { throw reader.failure("give DATA or CLEAR, not both") }
+        guard data == nil else { throw reader.failure("DATA and CLEAR cannot be combined") }
         data = option == "DATA" ? try reader.value(of: option) : []
       default:
         if try condition.read(option, &reader) { continue }
@@ -26,7 +26,7 @@ extension SessionContext {
       }
     }
     try options.validate(reader)
-    guard !isLogin || !options.user.isEmpty else { throw reader.failure("LOGIN needs USER") }
+    guard !isLogin || !options.user.isEmpty else { throw reader.failure("LOGIN requires USER") }
     if let data, let tooBig = tooBig(data) { throw tooBig }
     guard let target else { return Settled(reply: .noSession) }
     let new = SessionID(random: &random)

@@ -86,7 +86,7 @@ struct Scan: Sendable {
     for command: String, isEnough: Bool = false, nowMilliseconds now: Int64
   ) -> SessionStep? {
     guard restarts <= Self.restartsMax else {
-      return .reply(.error("ERR \(command): the master changes too often; try again later"))
+      return .reply(.error("ERR \(command): the master changed too many times; try again later"))
     }
     // Where it has to begin again there is nowhere to go on later.
     let mayPause = !isStale && cursor != bytes(0)

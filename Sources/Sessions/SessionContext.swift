@@ -73,7 +73,7 @@ public final class SessionContext: Sendable {
     case .sweep: return try sweep(&reader)
     case .help: return try help(&reader)
     case .lock, .extend, .unlock:
-      throw reader.failure("is answered elsewhere, by the queue of locks")
+      throw reader.failure("lock commands must be sent to the lock queue")
     }
   }
 
@@ -90,7 +90,8 @@ public final class SessionContext: Sendable {
     data.count <= configuration.dataBytesMax
       ? nil
       : Refusal(
-        "\(ErrorWord.tooBig) the data have \(data.count) bytes; at most \(configuration.dataBytesMax) are kept (sessions.dataBytes)"
+        "\(ErrorWord.tooBig) the session data is \(data.count) bytes, which exceeds "
+          + "sessions.dataBytes (\(configuration.dataBytesMax) bytes); nothing was written"
       )
   }
 
@@ -99,7 +100,9 @@ public final class SessionContext: Sendable {
     let all = SessionCommand.all
     guard !name.isEmpty else { return Settled(reply: .text(all.map(\.help).joined())) }
     let prefixed = SessionCommand.named(name) ?? .named(Array("SESSION.".utf8) + name)
-    guard let prefixed else { throw reader.failure("there is no such command") }
+    guard let prefixed else {
+      throw reader.failure("unknown command; omit the argument to list all commands")
+    }
     return Settled(reply: .text(prefixed.help))
   }
 }

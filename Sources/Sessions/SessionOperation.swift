@@ -45,7 +45,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     clientDatabase: Int64? = nil, random: inout some RandomNumberGenerator
   ) -> Parsed {
     guard let name = arguments.argument(0), let command = SessionCommand.named(name) else {
-      return .refused(.error("ERR unknown SESSION command; SESSION.HELP lists them"))
+      return .refused(.error("ERR unknown SESSION command; see SESSION.HELP"))
     }
     return parse(command, arguments, context, clientDatabase: clientDatabase, random: &random)
   }
@@ -303,5 +303,5 @@ public struct PendingDenial: Sendable, Hashable {
 
 extension SessionReply {
   static let noSession = SessionReply.error(
-    "\(ErrorWord.noSession) there is no such session; begin a new one")
+    "\(ErrorWord.noSession) there is no such session; create a new one")
 }

@@ -72,13 +72,15 @@ extension SessionWork {
 
 extension SessionStep {
   static let unexpected = SessionStep.reply(
-    .error("ERR the session command got an answer it does not know"))
+    .error("ERR Redis sent an unexpected reply to a session command"))
   /// There is no master for the next step: "nothing was executed" would be untrue.
   static let interrupted = SessionStep.reply(
-    .error("\(ErrorWord.uncertain) the master was lost in the middle of the command; send it again")
+    .error(
+      "\(ErrorWord.uncertain) the master was lost during this command, so it may have been partly "
+        + "executed; run it again")
   )
   static let contended = SessionStep.reply(
-    .error("ERR others have changed the same sessions too often meanwhile; try again"))
+    .error("ERR too many concurrent changes to the same sessions; try again"))
 }
 
 /// Yes or no, as scripts take it.
@@ -112,7 +114,7 @@ struct SessionTarget: Sendable, Equatable {
   static let hopsMax = 1000
 
   static let tooManyHops =
-    "ERR the session was regenerated more than \(hopsMax) times; use its current id"
+    "ERR the session was regenerated more than \(hopsMax) times; use its current ID"
 
   /// The reply if following failed at ``hopsMax``. The session may still be live then.
   var limitError: SessionStep? { hops < Self.hopsMax ? nil : .reply(.error(Self.tooManyHops)) }

@@ -7,7 +7,7 @@ extension SessionContext {
   ) throws(Refusal) -> any SessionWork {
     let user = try reader.user(configuration)
     guard let outcome = reader.keyword(["OK", "FAIL"]) else {
-      throw reader.failure("a login ends with OK or FAIL")
+      throw reader.failure("the login result must be OK or FAIL")
     }
     var address: Address?
     while let option = try reader.option() {
@@ -32,7 +32,7 @@ extension SessionContext {
     case "USER":
       return UserCount(self, user: try reader.user(configuration))
     default:
-      throw reader.failure("takes LOGINS from to, FAILURES day, ACTIVE, DURATION, or USER uid")
+      throw reader.failure("expected LOGINS from to, FAILURES day, ACTIVE, DURATION, or USER uid")
     }
   }
 
@@ -41,7 +41,8 @@ extension SessionContext {
       last.number - first.number < Day.rangeMax
     else {
       throw reader.failure(
-        "LOGINS takes two days as YYYY-MM-DD, the earlier one first, at most \(Day.rangeMax) days")
+        "LOGINS requires a start and an end date (YYYY-MM-DD) spanning at most \(Day.rangeMax) days"
+      )
     }
     let days = (first.number...last.number).map { Day(number: $0).text }
     let fields = ["total:ok", "total:fail", "users"].map { bytes($0) }
@@ -61,7 +62,7 @@ extension SessionContext {
 extension SessionContext {
   fileprivate func failures(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
     guard let day = Day(reader.next()) else {
-      throw reader.failure("FAILURES takes a day as YYYY-MM-DD")
+      throw reader.failure("FAILURES requires a date (YYYY-MM-DD)")
     }
     var count: Int64 = 10
     while let option = try reader.option() {
@@ -227,13 +228,13 @@ struct SessionDurations: ScanningProcedure {
   mutating func finish() -> SessionStep {
     let sorted = durations.sorted()
     let mean = sorted.isEmpty ? 0 : sorted.reduce(0) { $0.addingClamped($1) } / Int64(sorted.count)
-    let extent = scan.isDone ? "all sessions that a scan met" : "a part of the sessions"
+    let extent = scan.isDone ? "all sessions found by a scan" : "some of the sessions"
     return .reply(
       .map([
         ("count", .integer(Int64(sorted.count))), ("mean", .integer(mean)),
         ("p50", .integer(Self.percentile(50, of: sorted))),
         ("p95", .integer(Self.percentile(95, of: sorted))),
-        ("sample", .text("a sample: \(extent), in ms")),
+        ("sample", .text("durations in ms, sampled from \(extent)")),
       ]))
   }
 

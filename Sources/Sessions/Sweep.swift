@@ -13,28 +13,30 @@ extension SessionContext {
     while let option = try reader.option() {
       switch option {
       case "DRYRUN", "REMOVE", "REKEY":
-        guard task == nil else { throw reader.failure("give one of DRYRUN, REMOVE and REKEY") }
+        guard task == nil else {
+          throw reader.failure("DRYRUN, REMOVE and REKEY cannot be combined")
+        }
         task = option
         if option == "REKEY" { try checkKeys(isPlain: reader.keyword(["PLAIN"]) != nil, reader) }
       case "PATTERN":
         let given = try reader.value(of: option)
         guard (1...1024).contains(given.count) else {
-          throw reader.failure("PATTERN has 1 to 1024 bytes")
+          throw reader.failure("PATTERN must be 1 to 1024 bytes long")
         }
         pattern = given
       case "RATE": rate = try reader.rate()
       case "FOR": seconds = try reader.seconds(of: option)
       case "DB":
-        database = try reader.number(of: option, in: 0...Int64(Int32.max), unit: "a database")
+        database = try reader.number(of: option, in: 0...Int64(Int32.max), unit: "database number")
       case "CURSOR":
         cursor = try reader.value(of: option)
         guard (1...20).contains(cursor.count), cursor.allSatisfy({ (0x30...0x39).contains($0) })
-        else { throw reader.failure("CURSOR takes what the command answered") }
+        else { throw reader.failure("CURSOR must be a cursor returned by SESSION.SWEEP") }
       default: throw reader.unknown("DRYRUN, REMOVE, REKEY, DB, PATTERN, RATE, FOR, CURSOR")
       }
     }
     guard database == nil || pattern != nil else {
-      throw reader.failure("DB needs PATTERN: Holdfast's own sessions are in one database")
+      throw reader.failure("DB requires PATTERN, because native sessions are all in one database")
     }
     let scan = Scan(
       pattern: pattern ?? Scan.sessions(keys), in: database, keysPerSecond: rate, from: cursor,
@@ -42,7 +44,8 @@ extension SessionContext {
     switch task {
     case "REKEY":
       guard pattern == nil else {
-        throw reader.failure("REKEY is about sessions, and takes no PATTERN")
+        throw reader.failure(
+          "REKEY applies only to native sessions and cannot be used with PATTERN")
       }
       return SessionRekey(self, scan: scan)
     case "DRYRUN": return SessionSweep(self, mode: .dryRun, scan: scan)
@@ -58,8 +61,10 @@ extension SessionContext {
     guard configuration.encryptionKeys.isWriting == isPlain else { return }
     throw reader.failure(
       isPlain
-        ? "PLAIN writes data unencrypted, and a key of sessions.encryptionKeyFiles writes now"
-        : "no key of sessions.encryptionKeyFiles writes now; REKEY PLAIN writes data unencrypted")
+        ? "PLAIN would store data unencrypted, but encryption is on; omit PLAIN, or put plain "
+          + "first in sessions.encryptionKeyFiles"
+        : "encryption is off; put a key first in sessions.encryptionKeyFiles, or use REKEY PLAIN "
+          + "to store data unencrypted")
   }
 }
 

@@ -71,7 +71,8 @@ struct LayoutUpgrade: ScanningProcedure {
   }
 
   private static let unconfirmed = SessionReply.error(
-    "\(ErrorWord.unreplicated) no replica has confirmed the moved keys; sessions work; run it again"
+    "\(ErrorWord.unreplicated) no replica has confirmed the moved keys; sessions still work; "
+      + "run the command again"
   )
 
   private func setting(_ layout: KeyLayout) -> RedisCall {

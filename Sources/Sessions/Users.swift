@@ -57,11 +57,13 @@ extension SessionContext {
 
   /// A framework's own session key in the client's database, as an entry of a user's index.
   func attachable(_ key: [UInt8], _ reader: ArgumentReader) throws(Refusal) -> [UInt8] {
-    guard (1...1024).contains(key.count) else { throw reader.failure("a key has 1 to 1024 bytes") }
+    guard (1...1024).contains(key.count) else {
+      throw reader.failure("the key must be 1 to 1024 bytes long")
+    }
     // A logout deletes what is attached: not what Holdfast itself lives on.
     let database = reader.clientDatabase ?? configuration.database
     if database == configuration.database && keys.isOwn(key) {
-      throw reader.failure("this is a key of Holdfast's own; its sessions are indexed by USER")
+      throw reader.failure("this key belongs to Holdfast; use USER to assign a native session")
     }
     return bytes("k\(database):") + key
   }

@@ -43,11 +43,11 @@ struct WriteCondition {
   ) throws(Refusal) -> Bool {
     switch option {
     case "VERSION":
-      version = try reader.number(of: option, in: 1...Self.versionMax, unit: "a version")
+      version = try reader.number(of: option, in: 1...Self.versionMax, unit: "version number")
     case "TOKEN":
       token = try reader.value(of: option)
       guard (1...256).contains(token.count) else {
-        throw reader.failure("TOKEN takes what SESSION.LOCK answered")
+        throw reader.failure("TOKEN must be a token returned by SESSION.LOCK")
       }
     default: return false
     }
@@ -58,7 +58,8 @@ struct WriteCondition {
 extension SessionReply {
   /// Another write has come first.
   static func conflict(_ version: Int64) -> SessionReply {
-    .error("\(ErrorWord.conflict) \(version) is the version now; read it and try again")
+    .error(
+      "\(ErrorWord.conflict) \(version) is the current version; read the session and try again")
   }
 
   static let lockLost = SessionReply.error(

@@ -135,7 +135,7 @@ struct AccessControlTests {
           Issue.record("\(words): \(reply)")
           continue
         }
-        #expect(text.hasPrefix("DENIED") && text.contains("sentinels' own"))
+        #expect(text.hasPrefix("DENIED") && text.contains("reserved for Sentinel"))
       }
       #expect(try await client.command("MULTI") == .simple("OK"))
       let queued = try await client.command("EVAL", publish, "0", Self.hello, Self.forged)

@@ -97,7 +97,7 @@ struct ConsoleTests {
     try await withFixed { _, daemon in
       let reply = try await daemon.connect().command("FLUSHDB")
       guard case .error(let text) = reply else { throw LabError.failed("\(reply)") }
-      #expect(text.hasPrefix("DENIED") && text.contains("commands.open"))
+      #expect(text.hasPrefix("DENIED") && text.contains("commands.allow"))
     }
   }
 

@@ -32,7 +32,7 @@ struct AccessTests {
     let reply = try #require(rig.send(client, command).first)
     #expect(reply.hasPrefix("-DENIED") != isAllowed, "\(reply)")
     if !isAllowed {
-      #expect(reply.contains("\"uid=33\" of access.rules"))
+      #expect(reply.contains("\"uid=33\" in access.rules"))
       #expect(rig.shard.statistics.denied == 1 && rig.shardNotes.count == 1)
     }
     #expect(rig.send(rig.connect(Self.other), "SET a 1").first == "+OK", "no rule names it")

@@ -82,7 +82,7 @@ import Testing
     #expect(!slow.isClosed && rig.shard.budget.inputBytes > 100_000)
     rig.advance(2_000)
     #expect(slow.isClosed)
-    #expect(slow.replies().first?.hasPrefix("-ERR the request was not finished") == true)
+    #expect(slow.replies().first?.hasPrefix("-ERR the request was not received") == true)
     #expect(!typing.isClosed, "it holds next to nothing")
     #expect(rig.shard.budget.inputBytes < 100)
   }
@@ -175,7 +175,7 @@ import Testing
     rig.push(honest, "SET a 1", "GET a")
     rig.advance(2_000)
     #expect(
-      greedy.replies().first?.hasPrefix("-UNCERTAIN the master's connection broke again and again")
+      greedy.replies().first?.hasPrefix("-UNCERTAIN the connection to the master broke repeatedly")
         == true)
     #expect(honest.replies() == ["+OK", "1"])
     #expect(master.log.filter { $0 == "GET poison" }.count == 4)

@@ -56,7 +56,7 @@ import Testing
     rig.pump()
     for client in clients {
       let reply = client.replies().first ?? ""
-      #expect(reply.hasPrefix("-NOMASTER the daemon stops"), "\(reply)")
+      #expect(reply.hasPrefix("-NOMASTER holdfastd is shutting down"), "\(reply)")
     }
   }
 

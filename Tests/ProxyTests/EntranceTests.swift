@@ -179,8 +179,8 @@ import Testing
     ("CLUSTER", "-ERR wrong number of arguments for 'cluster' command"),
     (
       "SHUTDOWN",
-      "-DENIED SHUTDOWN is refused: stop Redis through its service manager; the setting "
-        + "commands.open opens it"
+      "-DENIED SHUTDOWN is not allowed: it stops the master; use the service manager to stop "
+        + "Redis; to allow it, add SHUTDOWN to commands.allow"
     ),
     ("SWAPDB 1", "-ERR wrong number of arguments for 'swapdb' command"),
     (

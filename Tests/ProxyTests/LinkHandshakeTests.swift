@@ -60,7 +60,7 @@ import Testing
   @Test func readyOnceAllIsAnswered() {
     var (handshake, _) = begin()
     #expect(plain.map { handshake.receive($0) } == [.more, .ready(facts)])
-    #expect(handshake.receive(.simple("OK")) == .failed(.refused("a reply that nobody asked for")))
+    #expect(handshake.receive(.simple("OK")) == .failed(.refused("Redis sent an unexpected reply")))
   }
 
   @Test func predecessorsAreEndedOnlyOnceTheProcessIsKnown() {

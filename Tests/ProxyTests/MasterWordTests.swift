@@ -215,7 +215,7 @@ struct InfoTests {
     let rig = Rig.serving(master)
     master.info = String(repeating: "errorstat_X:count=1\r\n", count: 60_000)
     let client = rig.connect()
-    #expect(rig.send(client, "INFO")[0].hasPrefix("-DENIED Redis' answer to INFO is longer"))
+    #expect(rig.send(client, "INFO")[0].hasPrefix("-DENIED Redis' reply to INFO exceeds"))
     #expect(rig.send(client, "GET a") == ["nil"])
   }
 

@@ -19,7 +19,7 @@ struct OwnChannelTests {
     let rig = Rig.serving(master) { $0.opened = ["FUNCTION|RESTORE"] }
     let client = rig.connect()
     let refusal = rig.send(client, command).first ?? ""
-    #expect(refusal.hasPrefix("-DENIED") && refusal.contains("sentinels' own"), "\(refusal)")
+    #expect(refusal.hasPrefix("-DENIED") && refusal.contains("reserved for Sentinel"), "\(refusal)")
     #expect(rig.send(client, "MULTI", command).last == refusal)
     #expect(rig.send(client, "EXEC").first?.hasPrefix("-EXECABORT") == true)
     #expect(rig.send(client, "WATCH a", command).last == refusal, "on a connection of its own")

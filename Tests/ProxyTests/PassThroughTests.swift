@@ -174,15 +174,15 @@ import Testing
       ("HELLO 3 WHAT", "-ERR Syntax error in HELLO option 'WHAT'"),
       ("AUTH a b", "-WRONGPASS"),
       ("AUTH x", "-ERR AUTH <password> called without any password"),
-      ("FLUSHALL", "-DENIED FLUSHALL is refused:"),
-      ("CONFIG SET a b", "-DENIED CONFIG SET is refused:"),
-      ("CLIENT KILL ID 1", "-DENIED CLIENT KILL is refused:"),
-      ("CLIENT PAUSE 1", "-DENIED CLIENT PAUSE is refused:"),
-      ("PSYNC a b", "-DENIED PSYNC is refused:"),
+      ("FLUSHALL", "-DENIED FLUSHALL is not allowed:"),
+      ("CONFIG SET a b", "-DENIED CONFIG SET is not allowed:"),
+      ("CLIENT KILL ID 1", "-DENIED CLIENT KILL is not allowed:"),
+      ("CLIENT PAUSE 1", "-DENIED CLIENT PAUSE is not allowed:"),
+      ("PSYNC a b", "-DENIED PSYNC is not allowed:"),
       ("WAIT x 1", "-ERR value is not an integer"),
       ("WAITAOF 1 1 1", "-DENIED WAITAOF"),
       ("HOLDFAST.DURABILITY MAYBE", "-ERR syntax"),
-      ("PUBLISH __sentinel__:hello x", "-DENIED PUBLISH is refused:"),
+      ("PUBLISH __sentinel__:hello x", "-DENIED PUBLISH is not allowed:"),
     ]
     for (command, start) in cases {
       let replies = rig.send(client, command)

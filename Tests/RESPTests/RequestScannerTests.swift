@@ -91,7 +91,7 @@ import Testing
     ("*1\r\n$\r\n", "invalid bulk length"), ("*1\r\n$-1\r\n", "invalid bulk length"),
     ("*1\r\n$x", "invalid bulk length"), ("*1\r\n$536870913\r\n", "invalid bulk length"),
     ("*1\r\n$18446744073709551616\r\n", "invalid bulk length"),
-    ("*1\r\n$536870912\r\n", "too big request"),
+    ("*1\r\n$536870912\r\n", "request too large"),
     ("*1\r\n$1\r\nab\r\n", "expected CRLF after bulk"),
     ("*1\r\n$1\r\na\rb", "expected CRLF after bulk"),
     ("get \"a\r\n", "unbalanced quotes in request"), ("get 'a\r\n", "unbalanced quotes in request"),
@@ -116,7 +116,7 @@ import Testing
     let small = ScanLimits(frameBytesMax: 23)
     #expect(
       failure("*2\r\n$4\r\nabcd\r\n$4\r\nabcd\r\n", limits: small)
-        == "Protocol error: too big request")
+        == "Protocol error: request too large")
   }
 
   @Test func extremeLimitsDoNotOverflow() {
@@ -124,7 +124,7 @@ import Testing
       bulkBytesMax: .max, elementsMax: .max, frameBytesMax: .max, lineBytesMax: .max)
     #expect(failure("*9223372036854775807\r\n", limits: all) != nil)
     #expect(failure("*1\r\n$9223372036854775807\r\n", limits: all) != nil)
-    #expect(failure("*1\r\n$4294967295\r\n", limits: all) == "Protocol error: too big request")
+    #expect(failure("*1\r\n$4294967295\r\n", limits: all) == "Protocol error: request too large")
     let none = ScanLimits(
       bulkBytesMax: .min, elementsMax: .min, frameBytesMax: .min, lineBytesMax: .min)
     #expect(failure("*1\r\n", limits: none) != nil)

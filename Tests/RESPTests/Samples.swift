@@ -115,7 +115,7 @@ enum Samples {
     Malformed(stream: "=3\r\n", reason: "invalid verbatim string"),
     Malformed(stream: "=5\r\ntxt;a\r\n", reason: "invalid verbatim string"),
     Malformed(stream: "+a\rb", reason: "expected LF after CR"),
-    Malformed(stream: "+" + String(repeating: "a", count: 65_537), reason: "too big line"),
+    Malformed(stream: "+" + String(repeating: "a", count: 65_537), reason: "line too long"),
   ]
 
   static let requests: [String] = [

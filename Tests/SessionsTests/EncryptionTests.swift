@@ -87,7 +87,7 @@ import Testing
 
       runner.configuration.encryptionKeys = EncryptionKeys([old])
       #expect(try rekey() == [21, 0, 21], "the odd one, and all that the other key has written")
-      #expect("\(try runner.run("SWEEP", "REKEY", "PLAIN"))".contains("a key"), "it writes")
+      #expect("\(try runner.run("SWEEP", "REKEY", "PLAIN"))".contains("omit PLAIN"), "it writes")
       runner.configuration.encryptionKeys = EncryptionKeys([new], isWriting: false)
       #expect("\(try runner.run("SWEEP", "REKEY"))".contains("REKEY PLAIN"), "not unasked")
       #expect(try rekey("PLAIN")[1] == 20)
@@ -133,7 +133,7 @@ import Testing
       #expect(try runner.run([bytes("GET"), successor])["data"] == .text(secret))
       runner.configuration.encryptionKeys = EncryptionKeys()
       let refused = try runner.run([bytes("GET"), successor])
-      #expect("\(refused)".contains("sessions.encryptionKeyFiles does not name"))
+      #expect("\(refused)".contains("add the key to sessions.encryptionKeyFiles"))
       try runner.run([bytes("DESTROY"), successor])
     }
   }

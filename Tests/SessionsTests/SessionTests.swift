@@ -47,11 +47,15 @@ import Testing
 
       // What is no usual session is the script's to judge.
       try runner.run([bytes("BIND"), id, bytes("10.0.0.0/8")])
-      #expect(try get() == .error("BINDMISMATCH the session is bound to addresses: give IP"))
+      #expect(
+        try get()
+          == .error(
+            "BINDMISMATCH the session is bound to an address or network; pass the client's address with IP"
+          ))
       try runner.run([bytes("BIND"), id, bytes("NONE")])
       #expect(try get()["data"] == .text("data"))
       try rig.connect().run("LOGOUTALL", "u1")
-      #expect(try get() == .error("NOSESSION logout: its user logged out everywhere"))
+      #expect(try get() == .error("NOSESSION logout: the user logged out everywhere"))
       #expect(try runner.run([bytes("GET"), id]) == .value(.null))
     }
   }
@@ -155,7 +159,7 @@ import Testing
       #expect(try runner.run("SET", id, "3", "VERSION", "2") == .value(.integer(3)))
       #expect(
         try runner.run("SET", id, "4", "version", "2")
-          == .error("CONFLICT 3 is the version now; read it and try again"))
+          == .error("CONFLICT 3 is the current version; read the session and try again"))
       // The same data only touch.
       #expect(try runner.run("SET", id, "3", "VERSION", "3") == .value(.integer(3)))
       #expect(try runner.run("GET", id)["data"] == .text("3"))
@@ -337,7 +341,7 @@ import Testing
       _ = try runner.redis(bytes("HSET"), key, bytes("size"), bytes("3000"))
       #expect(
         try runner.run([bytes("GET"), id])
-          == .error("ERR the session's data in Redis are damaged; destroy the session"))
+          == .error("ERR the session data in Redis is corrupt; destroy the session"))
       _ = try runner.redis(bytes("HSET"), key, bytes("size"), bytes("999999999999"))
       #expect(try runner.run([bytes("GET"), id]).word == "TOOBIG")
     }

@@ -193,7 +193,7 @@ import Testing
       #expect(stats["mean"] == .integer(10_500))
       #expect(stats["p50"] == .integer(10_000))
       #expect(stats["p95"] == .integer(19_000))
-      #expect(stats["sample"].text?.hasPrefix("a sample") == true)
+      #expect(stats["sample"].text?.hasPrefix("durations in ms, sampled") == true)
     }
   }
 
@@ -349,7 +349,8 @@ import Testing
       if case .pause = step { step = operation.resumed(nowMilliseconds: 0) }
     }
     #expect(
-      step == .reply(.error("ERR SESSION.STATS: the master changes too often; try again later")))
+      step
+        == .reply(.error("ERR SESSION.STATS: the master changed too many times; try again later")))
   }
 
   /// Apps can write to the same keys: what they damage is no session, and nobody else's command

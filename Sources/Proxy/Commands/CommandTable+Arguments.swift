@@ -143,7 +143,7 @@ extension CommandTable {
       return .pinnedOnly(.trackingOff)
     case .tracking where arguments.redirects:
       return .forbidden(
-        reason: "connections to Redis are not the client's; HELLO 3 gets invalidations in place")
+        reason: "REDIRECT cannot work through a proxy; use HELLO 3 to receive invalidations")
     case .alone where arguments.count > 1, .plainList where arguments.count > 2:
       return .pass
     // The one setting that some apps need when they start.

@@ -52,13 +52,13 @@ extension CommandTable {
         .state("TRACKINGINFO", 2, .pinnedOnly(.trackingInfo)),
         .local("LIST", -2, .clientList),
         .forbidden(
-          "IMPORT-SOURCE", 3, because: "connections to Redis are shared; import at Redis itself"),
+          "IMPORT-SOURCE", 3, because: "connections to Redis are shared; run it on Redis directly"),
         .forbidden(
-          "KILL", -3, because: "connections to Redis are shared; end your own with QUIT"),
+          "KILL", -3, because: "connections to Redis are shared; use QUIT to close your own"),
         .forbidden(
-          "PAUSE", -3, because: "it would stop every client; only an operator may, at Redis itself"),
+          "PAUSE", -3, because: "it would pause every client; run it on Redis directly"),
         .forbidden(
-          "UNBLOCK", -3, because: "connections to Redis are not the client's; use a timeout instead"
+          "UNBLOCK", -3, because: "client IDs differ from those in Redis; use a timeout instead"
         ),
       ]),
   ]
@@ -111,12 +111,13 @@ extension CommandTable {
         // The reply is the script's digest, whether it was there or not. Not replicated.
         CommandRow(name: "LOAD", arity: 3, replay: .absolute, route: .pass, rule: .script),
         .forbidden(
-          "DEBUG", -3, because: "it would stop a shared connection; debug at Redis itself"),
+          "DEBUG", -3, because: "it would block a shared connection; run it on Redis directly"),
         .refused(
-          "FLUSH", -2, .settling, because: "load new scripts with SCRIPT LOAD; old ones do no harm"),
+          "FLUSH", -2, .settling,
+          because: "all clients share the script cache; use SCRIPT LOAD to add new scripts"),
         .refused(
           "KILL", 2, by: .interrupt,
-          because: "it may be another client's script; an operator can at Redis itself"),
+          because: "the script may belong to another client; run it on Redis directly"),
       ]),
     .container(
       "FUNCTION", -2, unknown: .local(.unknownSubcommand),
@@ -128,16 +129,16 @@ extension CommandTable {
         .write("LOAD", -3, .once, by: .functionLoad),
         .refused(
           "DELETE", 3, isWrite: true,
-          because: "all clients share it; FUNCTION LOAD REPLACE changes it"),
+          because: "all clients share the library; use FUNCTION LOAD REPLACE to update it"),
         .refused(
           "FLUSH", -2, .settling, isWrite: true,
-          because: "all clients share them; FUNCTION LOAD REPLACE changes one library"),
+          because: "all clients share the libraries; use FUNCTION LOAD REPLACE to update one"),
         .refused(
           "KILL", 2, by: .interrupt,
-          because: "it may be another client's; an operator can at Redis itself"),
+          because: "the function may belong to another client; run it on Redis directly"),
         .refused(
           "RESTORE", -3, isWrite: true, by: .script,
-          because: "all clients share them; FUNCTION LOAD REPLACE changes one library"),
+          because: "all clients share the libraries; use FUNCTION LOAD REPLACE to update one"),
       ]),
   ]
 }

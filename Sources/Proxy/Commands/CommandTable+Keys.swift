@@ -46,7 +46,7 @@ extension CommandTable {
     .write("MOVE", 3, .once, .one),
     .refused(
       "MIGRATE", -6, isWrite: true, keys: KeyPositions(first: 3, last: 3, step: 1), by: .migrate,
-      because: "it blocks the master; copy keys with DUMP and RESTORE"),
+      because: "it blocks the master; use DUMP and RESTORE to copy keys"),
 
     // Answered by the daemon: on a shared link it would wait for others' writes.
     .local("WAIT", 3, .wait),

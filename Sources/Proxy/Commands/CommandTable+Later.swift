@@ -26,7 +26,8 @@ extension CommandTable {
     .blocking("BLMOVEM", -6, .two),
     .blocking("BZMOVE", -5, .two),
     .forbidden(
-      "XIDMPRECORD", 5, isWrite: true, keys: .one, because: "it is for replicas; use XADD"),
+      "XIDMPRECORD", 5, isWrite: true, keys: .one,
+      because: "it is internal to replication; use XADD"),
     .container(
       "BLESS", -2, unknown: .local(.unknownSubcommand),
       [

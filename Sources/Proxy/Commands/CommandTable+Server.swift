@@ -29,11 +29,15 @@ extension CommandTable {
         CommandRow(
           name: "GET", arity: -3, replay: .read, route: .local(.configGet), rule: .configGet),
         .read("HELP", 2),
-        .refused("RESETSTAT", 2, because: "compare two readings of INFO instead"),
-        .refused("REWRITE", 2, because: "change redis.conf at Redis itself"),
+        .refused(
+          "RESETSTAT", 2,
+          because: "it resets statistics for all clients; compare two INFO replies instead"),
+        .refused(
+          "REWRITE", 2, because: "it changes only the current master; edit redis.conf on every node"
+        ),
         .refused(
           "SET", -4, .settling, by: .configSet,
-          because: "change redis.conf at Redis itself, on every node"),
+          because: "it changes only the current master; edit redis.conf on every node"),
       ]),
 
     // GETUSER, LIST, USERS and LOG show names and password digests that Redis keeps for others.
@@ -45,14 +49,23 @@ extension CommandTable {
         .read("GENPASS", -2),
         .read("HELP", 2),
         .read("WHOAMI", 2),
-        .refused("DELUSER", -3, because: "manage users at Redis itself, on every node"),
-        .refused("GETUSER", 3, .read, because: "use ACL WHOAMI and ACL DRYRUN"),
-        .refused("LIST", 2, .read, because: "use ACL WHOAMI and ACL DRYRUN"),
-        .refused("LOAD", 2, because: "manage users at Redis itself, on every node"),
-        .refused("LOG", -2, because: "read it at Redis itself"),
-        .refused("SAVE", 2, because: "manage users at Redis itself, on every node"),
-        .refused("SETUSER", -3, because: "manage users at Redis itself, on every node"),
-        .refused("USERS", 2, .read, because: "use ACL WHOAMI and ACL DRYRUN"),
+        .refused(
+          "DELUSER", -3,
+          because: "ACLs are not replicated; manage users directly on every Redis node"),
+        .refused(
+          "GETUSER", 3, .read, because: "it reveals Redis users; use ACL WHOAMI or ACL DRYRUN"),
+        .refused("LIST", 2, .read, because: "it reveals Redis users; use ACL WHOAMI or ACL DRYRUN"),
+        .refused(
+          "LOAD", 2, because: "ACLs are not replicated; manage users directly on every Redis node"),
+        .refused(
+          "LOG", -2, because: "it reveals other clients' activity; run it on Redis directly"),
+        .refused(
+          "SAVE", 2, because: "ACLs are not replicated; manage users directly on every Redis node"),
+        .refused(
+          "SETUSER", -3,
+          because: "ACLs are not replicated; manage users directly on every Redis node"),
+        .refused(
+          "USERS", 2, .read, because: "it reveals Redis users; use ACL WHOAMI or ACL DRYRUN"),
       ]),
 
     .container(
@@ -65,7 +78,7 @@ extension CommandTable {
         .read("HISTORY", 3),
         .read("LATEST", 2),
         .refused(
-          "RESET", -2, because: "the operator may need what it deletes; read LATENCY LATEST"),
+          "RESET", -2, because: "it deletes diagnostic data; use LATENCY LATEST to read it"),
       ]),
     .container(
       "MEMORY", -2, unknown: .local(.unknownSubcommand),
@@ -83,7 +96,7 @@ extension CommandTable {
         .read("GET", -2),
         .read("HELP", 2),
         .read("LEN", 2),
-        .refused("RESET", 2, because: "the operator may need what it deletes; read SLOWLOG GET"),
+        .refused("RESET", 2, because: "it deletes diagnostic data; use SLOWLOG GET to read it"),
       ]),
     .container(
       "COMMANDLOG", -2, unknown: .local(.unknownSubcommand),
@@ -91,18 +104,19 @@ extension CommandTable {
         .read("GET", 4),
         .read("HELP", 2),
         .read("LEN", 3),
-        .refused("RESET", 3, because: "the operator may need what it deletes; read COMMANDLOG GET"),
+        .refused("RESET", 3, because: "it deletes diagnostic data; use COMMANDLOG GET to read it"),
       ]),
     .container(
       "HOTKEYS", -2, unknown: .local(.unknownSubcommand),
       [
         .read("HELP", 2),
-        .refused("GET", 2, .read, because: "it shows every client's keys; use it at Redis itself"),
         .refused(
-          "RESET", 2, because: "the operator may need what it deletes; use it at Redis itself"),
+          "GET", 2, .read, because: "it reveals every client's keys; run it on Redis directly"),
         .refused(
-          "START", -2, because: "there is one for all; only an operator may, at Redis itself"),
-        .refused("STOP", 2, because: "there is one for all; only an operator may, at Redis itself"),
+          "RESET", 2, because: "it deletes diagnostic data; run it on Redis directly"),
+        .refused(
+          "START", -2, because: "it affects the whole server; run it on Redis directly"),
+        .refused("STOP", 2, because: "it affects the whole server; run it on Redis directly"),
       ]),
     .container(
       "BACKUP", -2, unknown: .local(.unknownSubcommand),
@@ -110,49 +124,65 @@ extension CommandTable {
         .read("HELP", 2),
         .read("LIST", 2),
         .read("STATUS", 2),
-        .refused("ABORT", 2, because: "backups are the operator's; make them at Redis itself"),
-        .refused("CLEANUP", 2, because: "backups are the operator's; make them at Redis itself"),
-        .refused("SEAL", 2, because: "backups are the operator's; make them at Redis itself"),
-        .refused("START", 2, because: "backups are the operator's; make them at Redis itself"),
+        .refused("ABORT", 2, because: "it affects the whole server; run it on Redis directly"),
+        .refused("CLEANUP", 2, because: "it affects the whole server; run it on Redis directly"),
+        .refused("SEAL", 2, because: "it affects the whole server; run it on Redis directly"),
+        .refused("START", 2, because: "it affects the whole server; run it on Redis directly"),
       ]),
     .container(
       "MODULE", -2, unknown: .local(.unknownSubcommand),
       [
         .read("HELP", 2),
         .read("LIST", 2),
-        .refused("LOAD", -3, because: "load modules in redis.conf, on every node"),
-        .refused("LOADEX", -3, because: "load modules in redis.conf, on every node"),
-        .refused("UNLOAD", 3, because: "load modules in redis.conf, on every node"),
+        .refused(
+          "LOAD", -3,
+          because:
+            "it changes only the current master; configure modules in redis.conf on every node"),
+        .refused(
+          "LOADEX", -3,
+          because:
+            "it changes only the current master; configure modules in redis.conf on every node"),
+        .refused(
+          "UNLOAD", 3,
+          because:
+            "it changes only the current master; configure modules in redis.conf on every node"),
       ]),
 
     .refused(
       "FLUSHALL", -1, .settling, isWrite: true,
-      because: "it deletes every session; delete your own keys with SCAN and UNLINK"),
+      because: "it can delete every session; use SCAN and UNLINK to delete your own keys"),
     .refused(
       "FLUSHDB", -1, .settling, isWrite: true,
-      because: "it deletes every session; delete your own keys with SCAN and UNLINK"),
+      because: "it can delete every session; use SCAN and UNLINK to delete your own keys"),
     .refused(
       "SWAPDB", 3, isWrite: true,
-      because: "other clients use both databases; choose one with SELECT"),
-    .refused("DEBUG", -2, because: "use OBJECT and MEMORY USAGE to look at a key"),
+      because: "it swaps the databases for every client; use SELECT instead"),
     .refused(
-      "MONITOR", 1, by: .monitor, because: "it shows every client's data; read SLOWLOG GET instead"),
-    .refused("BGREWRITEAOF", 1, because: "Redis does it by its own settings; see redis.conf"),
-    .refused("BGSAVE", -1, because: "Redis does it by its own settings; see redis.conf"),
+      "DEBUG", -2,
+      because: "it can block or crash Redis; use OBJECT or MEMORY USAGE to inspect a key"),
     .refused(
-      "SAVE", 1, because: "it blocks the master; Redis saves by its own settings, see redis.conf"),
-    .refused("SHUTDOWN", -1, by: .interrupt, because: "stop Redis through its service manager"),
+      "MONITOR", 1, by: .monitor, because: "it reveals every client's data; use SLOWLOG GET instead"
+    ),
+    .refused(
+      "BGREWRITEAOF", 1, because: "it forks the master; configure persistence in redis.conf"),
+    .refused("BGSAVE", -1, because: "it forks the master; configure persistence in redis.conf"),
+    .refused(
+      "SAVE", 1, because: "it blocks the master; configure persistence in redis.conf"),
+    .refused(
+      "SHUTDOWN", -1, by: .interrupt,
+      because: "it stops the master; use the service manager to stop Redis"),
   ]
 
   static let replicationRows: [CommandRow] = [
-    .refused("FAILOVER", -1, because: "ask a sentinel: SENTINEL FAILOVER"),
-    .refused("REPLICAOF", 3, because: "sentinels decide who is master; ask one: SENTINEL FAILOVER"),
-    .refused("SLAVEOF", 3, because: "sentinels decide who is master; ask one: SENTINEL FAILOVER"),
+    .refused("FAILOVER", -1, because: "Sentinel chooses the master; use holdfast switchover"),
+    .refused("REPLICAOF", 3, because: "Sentinel chooses the master; use holdfast switchover"),
+    .refused("SLAVEOF", 3, because: "Sentinel chooses the master; use holdfast switchover"),
     .forbidden(
-      "PSYNC", -3, because: "it makes the connection a replica's; replicate from Redis itself"),
-    .forbidden("REPLCONF", -1, because: "it is for replicas; replicate from Redis itself"),
+      "PSYNC", -3, because: "it starts replication; connect replicas to Redis directly"),
     .forbidden(
-      "SYNC", 1, because: "it makes the connection a replica's; replicate from Redis itself"),
+      "REPLCONF", -1, because: "it is internal to replication; connect replicas to Redis directly"),
+    .forbidden(
+      "SYNC", 1, because: "it starts replication; connect replicas to Redis directly"),
   ]
 
   static let clusterRows: [CommandRow] = [
@@ -161,10 +191,13 @@ extension CommandTable {
     .local("ASKING", 1, .noCluster),
     CommandRow(
       name: "CLUSTERSCAN", arity: -2, replay: .read, route: .local(.noCluster), keys: .one),
-    .forbidden("SFLUSH", -3, isWrite: true, because: "it is for clusters; delete keys by name"),
-    .forbidden("TRIMSLOTS", -5, isWrite: true, because: "it is for clusters; delete keys by name"),
     .forbidden(
-      "RESTORE-ASKING", -4, isWrite: true, keys: .one, because: "it is for clusters; use RESTORE"),
+      "SFLUSH", -3, isWrite: true, because: "it requires Redis Cluster; delete keys by name"),
+    .forbidden(
+      "TRIMSLOTS", -5, isWrite: true, because: "it requires Redis Cluster; delete keys by name"),
+    .forbidden(
+      "RESTORE-ASKING", -4, isWrite: true, keys: .one,
+      because: "it requires Redis Cluster; use RESTORE"),
     .container(
       "CLUSTER", -2, unknown: .local(.unknownSubcommand),
       [

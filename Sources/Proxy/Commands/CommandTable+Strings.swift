@@ -55,7 +55,8 @@ extension CommandTable {
     // May write, but only a count that it has worked out.
     .write("PFCOUNT", -2, .read, .all),
     .refused(
-      "PFDEBUG", -3, isWrite: true, keys: .afterSubcommand, because: "it is for Redis' own tests"),
-    .refused("PFSELFTEST", 1, because: "it is for Redis' own tests"),
+      "PFDEBUG", -3, isWrite: true, keys: .afterSubcommand,
+      because: "it is meant only for testing Redis"),
+    .refused("PFSELFTEST", 1, because: "it is meant only for testing Redis"),
   ]
 }

@@ -1,10 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// The errors of Holdfast's own: a stable first word, then what happened and what to do.
+/// Holdfast's own errors: a stable code, the problem, whether the command ran, and the fix.
 enum ErrorReply {
   static func noMaster(_ reason: String) -> String {
-    "\(ErrorWord.noMaster) \(reason); nothing was executed"
+    withoutInnerPeriods("\(ErrorWord.noMaster) \(reason); nothing was executed")
+  }
+
+  /// Drops the period of a quoted Redis error when other punctuation follows it.
+  private static func withoutInnerPeriods(_ text: String) -> String {
+    var bytes: [UInt8] = []
+    for byte in text.utf8 {
+      if bytes.last == UInt8(ascii: "."), ";,)".utf8.contains(byte) { bytes.removeLast() }
+      bytes.append(byte)
+    }
+    return String(decoding: bytes, as: UTF8.self)
   }
 
   static let uncertain =
@@ -12,16 +22,17 @@ enum ErrorReply {
     + "it may or may not have been executed"
 
   static let breaksConnection =
-    "\(ErrorWord.uncertain) the master's connection broke again and again where this command's reply was due; it may or may not have been "
-    + "executed, and is not sent again"
+    "\(ErrorWord.uncertain) the connection to the master broke repeatedly while waiting for this "
+    + "command's reply; it may or may not have been executed and will not be retried"
 
   static func unfinished(milliseconds: Int64) -> String {
-    "ERR the request was not finished within \(milliseconds) ms; nothing of it was executed"
+    "ERR the request was not received completely within \(milliseconds) ms; it was not executed"
   }
 
   static func replyTooLarge(bytesMax: Int) -> String {
-    "\(ErrorWord.tooBig) \(ErrorWord.executedPrefix), and its reply is larger than the \(bytesMax) bytes that a client may hold "
-      + "(limits.outputBytesPerClient), or than there is room for: ask for less at a time"
+    "\(ErrorWord.tooBig) \(ErrorWord.executedPrefix), but its reply exceeds "
+      + "limits.outputBytesPerClient (\(bytesMax) bytes) or the available buffer space; "
+      + "request less data at a time"
   }
 
   static func argumentTooLarge(_ byteCount: Int, _ setting: String, _ bytesMax: Int) -> String {
@@ -30,37 +41,38 @@ enum ErrorReply {
   }
 
   static func heldTooLong(_ milliseconds: Int64) -> String {
-    "\(ErrorWord.uncertain) the master executed this while it was being replaced, and no other had it within "
-      + "\(milliseconds) ms; it may be lost"
+    "\(ErrorWord.uncertain) the master executed this command during a failover, but the write was "
+      + "not confirmed on a new master within \(milliseconds) ms; it may be lost"
   }
 
   static func unreplicated(_ count: Int) -> String {
-    "\(ErrorWord.unreplicated) the master has executed this, \(count) replicas are known to have it; "
-      + "it may be lost in a failover"
+    "\(ErrorWord.unreplicated) the master executed this command, but too few replicas confirmed "
+      + "it in time (\(count) confirmed); it may be lost in a failover"
   }
 
   static let overtaken =
-    "\(ErrorWord.noMaster) the master could not execute this command, and executed a later one of this "
-    + "connection; nothing was executed"
+    "\(ErrorWord.noMaster) the master rejected this command, and retrying it would reorder it "
+    + "with a later write on this connection; nothing was executed"
 
   static let overloaded =
-    "\(ErrorWord.overloaded) too many commands are waiting for the master; nothing was executed, try again later"
+    "\(ErrorWord.overloaded) too many commands are waiting for the master (limits.inFlightTotal, "
+    + "limits.inFlightBytesTotal); nothing was executed; try again later"
 
   static let largeRead =
-    "\(ErrorWord.overloaded) this read has a very large reply and is asked for too often (limits.largeReadBytesPerSecond); "
-    + "nothing was executed, ask for less at a time"
+    "\(ErrorWord.overloaded) this read returns a very large reply and is repeated too often "
+    + "(limits.largeReadBytesPerSecond); nothing was executed; request less data at a time"
 
   static let unfinishedTooLarge =
-    "\(ErrorWord.overloaded) unfinished requests take all the room that there is (limits.inFlightBytesTotal), and this one takes most; "
-    + "nothing of it was executed"
+    "\(ErrorWord.overloaded) partial requests exceed limits.inFlightBytesTotal, and this is the "
+    + "largest; it was not executed; send smaller requests or raise the limit"
 
   static let noLease =
-    "\(ErrorWord.overloaded) no connection is free for a command that needs one of its own "
-    + "(pool.leasedPerShard); nothing was executed"
+    "\(ErrorWord.overloaded) this command needs a dedicated connection to Redis and none is "
+    + "available; nothing was executed; try again later or raise pool.leasedPerShard"
 
   static let tooManyDatabases =
-    "\(ErrorWord.overloaded) connections are open for as many databases as may be used at a time; nothing was "
-    + "executed, try again later"
+    "\(ErrorWord.overloaded) too many databases are in use at the same time; nothing was "
+    + "executed; try again later or use fewer databases"
 
   static let transactionLost =
     "EXECABORT Transaction discarded because the connection to the master was lost before EXEC; "
@@ -70,30 +82,32 @@ enum ErrorReply {
     "EXECABORT Transaction discarded because of previous errors."
 
   static let afterRejectedMulti =
-    "this command belongs to a transaction whose MULTI was rejected; nothing was executed, send DISCARD"
+    "this command belongs to a transaction whose MULTI was rejected; nothing was executed; "
+    + "send DISCARD"
 
   static let afterRejectedSelect =
-    "this connection's last SELECT was rejected; nothing was executed, send SELECT again"
+    "this connection's last SELECT was rejected; nothing was executed; send SELECT again"
   static let afterRejectedWatch =
-    "this connection's last WATCH was rejected; nothing was executed, reconnect and try again"
+    "this connection's last WATCH was rejected; nothing was executed; reconnect and try again"
 
-  static let ambiguousName = "ERR unknown command: there is a zero byte in its name"
+  static let ambiguousName = "ERR unknown command: the name contains a NUL byte"
 
   static func refused(_ name: String, _ alternative: StaticString) -> String {
-    "\(ErrorWord.denied) \(name) is refused: \(alternative); the setting commands.open opens it"
+    let entry = name.split(separator: " ").joined(separator: "|")
+    return "\(forbidden(name, alternative)); to allow it, add \(entry) to commands.allow"
   }
 
   static let keyspaceEventsRefused =
-    "\(ErrorWord.denied) CONFIG SET notify-keyspace-events is refused: set it in redis.conf on every node; the "
-    + "setting commands.keyspaceEvents opens it, and tells it to each new master"
+    "\(ErrorWord.denied) CONFIG SET notify-keyspace-events is not allowed: set it in redis.conf on "
+    + "every node, or enable commands.keyspaceEvents, which also applies it to each new master"
 
   static func forbidden(_ name: String, _ reason: StaticString) -> String {
-    "\(ErrorWord.denied) \(name) is refused: \(reason)"
+    "\(ErrorWord.denied) \(name) is not allowed: \(reason)"
   }
 
   static func answerTooLarge(_ name: String) -> String {
-    "\(ErrorWord.denied) Redis' answer to \(name) is longer than \(MasterAnswers.bytesMax) bytes, or not understood: "
-      + "ask for fewer sections or names"
+    "\(ErrorWord.denied) Redis' reply to \(name) exceeds \(MasterAnswers.bytesMax) bytes or could "
+      + "not be parsed; request fewer sections or parameters"
   }
 
   static let noAuthentication = "NOAUTH Authentication required."
@@ -140,8 +154,8 @@ enum ErrorReply {
         byte == UInt8(ascii: ".") || UInt8(ascii: "A")...UInt8(ascii: "Z") ~= byte & 0xDF
       }
     let name = isName ? " '\(String(decoding: bytes, as: UTF8.self).uppercased())'" : ""
-    return "ERR unknown command\(name); SESSION.HELP lists the commands for sessions, "
-      + "holdfast(1) those for operators"
+    return "ERR unknown command\(name); see SESSION.HELP for session commands "
+      + "and HOLDFAST.HELP for administrative commands"
   }
 
   static func arity(_ name: String) -> String {

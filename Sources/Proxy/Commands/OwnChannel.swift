@@ -19,8 +19,8 @@ enum OwnChannel: CaseIterable {
   var refusal: Route {
     switch self {
     case .sentinels:
-      .forbidden(reason: "this channel is the sentinels' own; publish on another one")
-    case .gaps: .forbidden(reason: "this channel is the daemon's own; publish on another one")
+      .forbidden(reason: "this channel is reserved for Sentinel; use another channel")
+    case .gaps: .forbidden(reason: "this channel is reserved for Holdfast; use another channel")
     }
   }
 
@@ -28,8 +28,9 @@ enum OwnChannel: CaseIterable {
   var scriptRefusal: Route {
     switch self {
     case .sentinels:
-      .forbidden(reason: "__sentinel__:hello is the sentinels' own channel, for scripts too")
-    case .gaps: .forbidden(reason: "__holdfast__:gap is the daemon's own channel, for scripts too")
+      .forbidden(reason: "scripts must not use __sentinel__:hello, which is reserved for Sentinel")
+    case .gaps:
+      .forbidden(reason: "scripts must not use __holdfast__:gap, which is reserved for Holdfast")
     }
   }
 

@@ -34,10 +34,10 @@ struct LinkHandshake {
     var text: String {
       switch self {
       case .authentication(let text), .database(let text), .refused(let text): text
-      case .notMaster(let role): "its ROLE is \(role)"
-      case .runIDChanged: "it is another process now"
-      case .loading: "it loads its data"
-      case .busy: "it is busy, or has no connection left"
+      case .notMaster(let role): "the node's role is \(role)"
+      case .runIDChanged: "the address now belongs to a different Redis process"
+      case .loading: "Redis is loading its data"
+      case .busy: "Redis is busy or has reached maxclients"
       }
     }
   }
@@ -99,7 +99,7 @@ struct LinkHandshake {
 
   /// Takes the next reply.
   mutating func receive(_ reply: RESPValue) -> Outcome {
-    guard next < steps.count else { return .failed(.refused("a reply that nobody asked for")) }
+    guard next < steps.count else { return .failed(.refused("Redis sent an unexpected reply")) }
     let step = steps[next]
     next += 1
     if let failure = failure(of: step, reply) { return .failed(failure) }

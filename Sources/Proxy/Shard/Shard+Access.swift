@@ -80,11 +80,11 @@ extension Shard {
       return noteAccessRefused(client, rule, "\(name) in database \(client.database)")
     }
     guard rule.databases.isEmpty || reachesOnly(rule.databases, name, arguments) else {
-      return noteAccessRefused(client, rule, "\(name) of another database")
+      return noteAccessRefused(client, rule, "\(name) on another database")
     }
     guard rule.keyPrefixes.isEmpty || areKeysAllowed(rule, index, arguments, isNamed: isNamed)
     else {
-      return noteAccessRefused(client, rule, index == nil ? name : "\(name) of that key")
+      return noteAccessRefused(client, rule, index == nil ? name : "\(name) on that key")
     }
     return nil
   }
@@ -184,7 +184,7 @@ extension Shard {
         rule: rule.text, uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0, what: what),
       about: rule.text)
     return
-      "\(ErrorWord.denied) \(what): the rule \"\(rule.text)\" of access.rules does not allow it"
+      "\(ErrorWord.denied) \(what): not allowed by the rule \"\(rule.text)\" in access.rules"
   }
 
   /// Whether a client may administer. The kernel is asked for its groups only where they decide.
@@ -204,7 +204,8 @@ extension Shard {
         what: "administration"), about: "access.adminGroup")
     reply(client) {
       $0.writeError(
-        "\(ErrorWord.denied) this is for root, the daemon's own user and the group of access.adminGroup"
+        "\(ErrorWord.denied) this command is restricted to root, the user that runs holdfastd, "
+          + "and members of access.adminGroup"
       )
     }
     return false

@@ -40,7 +40,7 @@ extension Shard {
     }
     guard doubt.isStandstill, news.isServing else { return news }
     var view = news
-    view.state = .waiting(reason: "this process stood still, the master is looked at again")
+    view.state = .waiting(reason: "holdfastd was stalled and is re-verifying the master")
     return view
   }
 

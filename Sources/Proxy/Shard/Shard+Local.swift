@@ -39,7 +39,8 @@ extension Shard {
     case .waitAOF:
       reply(client) {
         $0.writeError(
-          "\(ErrorWord.denied) WAITAOF is not answered: use WAIT or HOLDFAST.DURABILITY REPLICATED")
+          "\(ErrorWord.denied) WAITAOF is not supported; use WAIT or HOLDFAST.DURABILITY REPLICATED"
+        )
       }
     case .holdfastLocks:
       return mayAdminister(client, arguments) ? takeLock(client, arguments) : .done
@@ -311,7 +312,7 @@ extension Shard {
   func refusesNames(_ client: Client, _ arguments: RequestArguments) -> Bool {
     guard arguments.count - 1 > Self.namesMax else { return false }
     reply(client) {
-      $0.writeError("ERR at most \(Self.namesMax) names at a time; send the rest later")
+      $0.writeError("ERR too many names; send at most \(Self.namesMax) per command")
     }
     return true
   }

@@ -81,7 +81,7 @@ extension Shard {
   func continueNative(_ client: Client, _ position: UInt64, _ reply: UnsafeRawBufferPointer) {
     let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
     continueNative(
-      client, position, value ?? .error("ERR Redis gave an answer that is not understood"))
+      client, position, value ?? .error("ERR Redis sent a reply that could not be parsed"))
   }
 
   func continueNative(_ client: Client, _ position: UInt64, _ value: RESPValue) {
@@ -297,7 +297,8 @@ extension Shard {
   }
 
   private func endScan(_ client: Client, _ position: UInt64, _ run: NativeRun) {
-    finishNative(client, position, run, .error("ERR the daemon is stopping; ask again"))
+    finishNative(
+      client, position, run, .error("ERR holdfastd is shutting down; run the command again"))
   }
 
   // MARK: Ends of sessions that no replica has confirmed

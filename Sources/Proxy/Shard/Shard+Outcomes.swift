@@ -198,7 +198,7 @@ extension Shard {
       let keys = parts[1].elements
     else {
       if case .error(let text)? = value { return endKeys(client, error: text) }
-      return endKeys(client, error: "ERR SCAN gave an answer that is not understood")
+      return endKeys(client, error: "ERR KEYS failed: Redis sent an unexpected reply to SCAN")
     }
     for case .bulk(let key) in keys { scan.add(key) }
     client.keysScan = scan
@@ -206,7 +206,8 @@ extension Shard {
       return endKeys(
         client,
         error:
-          "\(ErrorWord.denied) KEYS found more than \(configuration.keysMax) keys (commands.keysMax): use SCAN"
+          "\(ErrorWord.denied) KEYS found more than \(configuration.keysMax) keys; use SCAN or raise "
+          + "commands.keysMax"
       )
     }
     if cursor == "0" {

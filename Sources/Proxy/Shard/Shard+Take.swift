@@ -270,7 +270,7 @@ extension Shard {
   ) -> Taken {
     guard !isHTTP(arguments) else {
       reply(client) {
-        $0.writeError("\(ErrorWord.denied) this is a Redis socket, and that was HTTP")
+        $0.writeError("\(ErrorWord.denied) received an HTTP request, but this is a Redis socket")
       }
       finish(client)
       return .done

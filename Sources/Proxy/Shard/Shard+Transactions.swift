@@ -77,7 +77,8 @@ extension Shard {
   }
 
   private func refusalInTransaction(_ index: CommandIndex) -> String {
-    "\(ErrorWord.denied) \(reader.displayName(index)) is refused inside MULTI: send it before or after"
+    "\(ErrorWord.denied) \(reader.displayName(index)) is not allowed inside MULTI; "
+      + "send it outside the transaction"
   }
 
   /// As Redis does: a transaction with a refused command executes nothing.

@@ -27,7 +27,7 @@ extension Shard {
     guard view.isServing, let fence = view.fence else { return awaitMaster(client) }
     guard !client.isFailingFast else {
       return rejectNoMaster(
-        client, "writes wait, for \(configuration.waitMilliseconds) ms now: \(fence.reason)")
+        client, "writes have been paused for \(configuration.waitMilliseconds) ms: \(fence.reason)")
     }
     return .wait(.fence)
   }
@@ -126,7 +126,7 @@ extension Shard {
     switch view.state {
     case .waiting(let reason) where waiting.isDraining,
       .hopeless(let reason) where waiting.isDraining:
-      "the daemon stops, and there is no verified master: \(reason)"
+      "holdfastd is shutting down and has no verified master: \(reason)"
     case .waiting(let reason), .hopeless(let reason):
       "no verified master within \(configuration.waitMilliseconds) ms: \(reason)"
     case .serving:

@@ -30,7 +30,7 @@ enum LockRequest: Equatable {
     _ sessions: SessionConfiguration
   ) throws(Refusal) -> LockRequest? {
     guard let command = arguments.argument(0).flatMap({ SessionCommand.named($0) }) else {
-      throw Refusal("ERR unknown SESSION command; SESSION.HELP lists them")
+      throw Refusal("ERR unknown SESSION command; see SESSION.HELP")
     }
     var reader = try ArgumentReader(command, arguments)
     let id = SessionID(reader.next())
@@ -49,7 +49,7 @@ enum LockRequest: Equatable {
     case .create, .get, .set, .touch, .regenerate, .destroy, .bind, .list, .kill, .logoutAll,
       .attach, .import,
       .login, .stats, .sweep, .help:
-      throw reader.failure("is no command about locks")
+      throw reader.failure("not a lock command")
     }
     try reader.finish()
     return name == nil ? nil : request
@@ -72,7 +72,7 @@ enum LockRequest: Equatable {
         take.retries = try reader.number(of: option, in: 0...1_000_000, unit: "attempts")
       case "SCOPE":
         guard let scope = reader.keyword(["PROCESS", "CONNECTION"]) else {
-          throw reader.failure("SCOPE takes PROCESS or CONNECTION")
+          throw reader.failure("SCOPE must be PROCESS or CONNECTION")
         }
         take.isConnectionScope = scope == "CONNECTION"
       default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE")
@@ -84,7 +84,7 @@ enum LockRequest: Equatable {
   private static func token(_ reader: inout ArgumentReader) throws(Refusal) -> [UInt8] {
     let token = reader.next()
     guard (1...256).contains(token.count) else {
-      throw reader.failure("the token is what SESSION.LOCK answered")
+      throw reader.failure("the token must be one returned by SESSION.LOCK")
     }
     return token
   }

@@ -196,7 +196,7 @@ extension LockTable {
     if case .error(let said) = reply {
       text = SessionOperation.withoutScript(said)
     } else {
-      text = "ERR Redis gave an answer that is not understood"
+      text = "ERR Redis sent an unexpected reply to a lock command"
     }
     entry.pauseMilliseconds = now + configuration.backoffMilliseconds
     switch attempt.task {

@@ -78,7 +78,8 @@ extension LockTable {
     else {
       return answer(
         client,
-        .error("\(ErrorWord.overloaded) too many locks or waiters; free some, or raise the limit"))
+        .error(
+          "\(ErrorWord.overloaded) too many locks or waiters; release locks or try again later"))
     }
     if wanted.waitMilliseconds > 0,
       let left = ownLock(entry, client, until: now + wanted.waitMilliseconds, now)
@@ -87,8 +88,8 @@ extension LockTable {
       return answer(
         client,
         .error(
-          "\(ErrorWord.lockBusy) this connection holds the lock itself for \(left) ms more, and cannot "
-            + "free it while it waits"))
+          "\(ErrorWord.lockBusy) this connection already holds the lock for another \(left) ms; "
+            + "release it before locking again"))
     }
     let waiter = Waiter(
       client: client, owner: owner, secret: Hexadecimal.random(bytes: 16, &random),

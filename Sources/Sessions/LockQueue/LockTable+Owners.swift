@@ -126,7 +126,9 @@ extension LockTable {
   private mutating func tell(_ waiter: Waiter, _ owner: LockOwner) {
     switch owner {
     case .process:
-      answer(waiter.client, .error("\(ErrorWord.lockBusy) the process that waited for it is gone"))
+      answer(
+        waiter.client,
+        .error("\(ErrorWord.lockBusy) the process that requested the lock has exited"))
     case .connection, .nobody: break
     }
   }

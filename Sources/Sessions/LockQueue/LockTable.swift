@@ -295,13 +295,13 @@ public struct LockTable: Sendable {
   private func refusal(_ entry: Entry, _ now: Int64) -> SessionReply {
     guard isVerified else {
       return .error(
-        "\(ErrorWord.noMaster) no lock is given while the master is not verified; try again")
+        "\(ErrorWord.noMaster) locks cannot be granted without a verified master; try again later")
     }
     let until = entry.heldUntilMilliseconds ?? now
     let left =
       isStopping
-      ? "and the daemon stops, so that nobody can wait for it here"
-      : until > now ? "for \(until - now) ms more, unless it is freed" : "by another"
+      ? "and holdfastd is shutting down; try again later"
+      : until > now ? "for another \(until - now) ms unless it is released" : "by another client"
     return .error("\(ErrorWord.lockBusy) the lock is held \(left)")
   }
 

@@ -39,8 +39,8 @@ enum KeyScript {
     Fragment.select + """
       local size = call('STRLEN', key)
       if size > tonumber(ARGV[2]) then
-        return redis.error_reply('TOOBIG the key has ' .. size .. ' bytes; at most ' .. ARGV[2]
-          .. ' are kept (sessions.dataBytes)')
+        return redis.error_reply('TOOBIG the value of the key is ' .. size
+          .. ' bytes, which exceeds sessions.dataBytes (' .. ARGV[2] .. ' bytes)')
       end
       local value = call('GET', key)
       return value and {'OK', value, call('PTTL', key)} or {'NONE'}

@@ -75,7 +75,9 @@ enum LayoutScript {
   static let move = Script(
     "move",
     "local wanted = KEYS[1]\n" + transition + """
-      if KEYS[1] ~= wanted then return redis.error_reply('ERR Redis does not rename a key') end
+      if KEYS[1] ~= wanted then
+        return redis.error_reply('ERR Redis refused to rename a key; check that RENAME is allowed')
+      end
       return {'OK', moved}
       """)
 }

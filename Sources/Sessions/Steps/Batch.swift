@@ -39,7 +39,7 @@ struct Batch: Sendable {
 
   mutating func receiveLead(_ reply: UnsafeRawBufferPointer) {
     let value = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?.value
-    leadReplies.append(value ?? .error("ERR not understood"))
+    leadReplies.append(value ?? .error("ERR Redis sent a reply that could not be parsed"))
   }
 
   /// Takes the reply to the last call under way.

@@ -106,7 +106,7 @@ extension Procedure {
   private mutating func beginAgain() -> SessionStep {
     guard flow.restarts < Scan.restartsMax else {
       return interrupted(by: .noMaster)
-        ?? .reply(.error("ERR the master changes too often; try again later"))
+        ?? .reply(.error("ERR the master changed too many times; try again later"))
     }
     // A refusal stays one: only what it leaves behind was being cleared away.
     if let outcome = flow.outcome, case .error = outcome { return .reply(outcome) }

@@ -15,7 +15,9 @@ import Testing
     rig.now += 100
     rig.send(2, lock)
     #expect(
-      rig.answers[2] == [.error("LOCKBUSY the lock is held for 400 ms more, unless it is freed")])
+      rig.answers[2] == [
+        .error("LOCKBUSY the lock is held for another 400 ms unless it is released")
+      ])
     rig.now += 400
     rig.send(2, lock)
     #expect(rig.holds(2), "its time is over")
@@ -113,8 +115,8 @@ import Testing
     #expect(
       rig.answers[1]?.last
         == .error(
-          "LOCKBUSY this connection holds the lock itself for 9000 ms more, and cannot free it while it "
-            + "waits"))
+          "LOCKBUSY this connection already holds the lock for another 9000 ms; release it before "
+            + "locking again"))
     rig.send(1, lock + " WAIT 10000")
     #expect(rig.answers[1]?.count == 2, "the lock's time is over before the wait is")
     rig.advance(9010)
