@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The first words of the daemon's own errors. README's table says of each when it comes, and what
-/// an app does.
+/// The codes of the daemon's own errors. reference/errors.md in the manual explains each one, and
+/// what an app should do about it.
 public enum ErrorWord: String, CaseIterable, Sendable, CustomStringConvertible {
   /// No verified master within the wait.
   case noMaster = "NOMASTER"

@@ -1,26 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-import Foundation
 import TestSupport
 import Testing
 
 @testable import RESP
 
-/// README's table tells apps what to do with each error.
 @Suite struct ErrorWords {
-  @Test func standInTheREADMEWithWhetherTheyWereExecuted() throws {
-    let text = try Project.text("README.md")
-    for word in ErrorWord.allCases {
-      let row = text.split(separator: "\n").first {
-        $0.hasPrefix("| `\(word)`") || $0.hasPrefix("| `\(word) ")
-      }
-      let cells = try #require(row, "\(word) is missing").split(separator: "|")
-      let executed = cells[2].trimmingCharacters(in: .whitespaces)
-      #expect(executed.hasPrefix(word.wasExecuted.rawValue), "\(word): \(executed)")
+  @Test("The error reference lists every code and whether the command was executed")
+  func referenceIsCurrent() throws {
+    let rows = ErrorWord.allCases.map { code in
+      let executed = code.wasExecuted.rawValue + (code == .tooBig ? " (see below)" : "")
+      return "| `\(code)` | \(code.meaning) | \(executed) | \(code.advice) |"
     }
+    let head = ["| Code | Meaning | Executed? | What the app should do |", "|---|---|---|---|"]
+    let section = GeneratedSection("error codes", of: "reference/errors.md")
+    #expect(try section.matches((head + rows).joined(separator: "\n")))
   }
 
   @Test func areReadFromTexts() {
-    #expect(ErrorWord(of: "CONFLICT 7 is the version now") == .conflict)
+    #expect(ErrorWord(of: "CONFLICT 7 is the current version") == .conflict)
     #expect(ErrorWord(of: "NOMASTER") == .noMaster)
     #expect(ErrorWord(of: "ERR NOMASTER") == nil && ErrorWord(of: "") == nil)
   }
