@@ -45,21 +45,21 @@ package struct Console: Sendable {
 
   /// The lines of `HOLDFAST.HELP`, in the form of Redis' `CLIENT HELP`.
   static let help = [
-    "HOLDFAST.PING -- READY or WAITING; HOLDFAST.STATUS has the reason.",
-    "HOLDFAST.STATUS -- the master and how it is known, who waits, sentinels, replicas, links.",
-    "HOLDFAST.TOP -- requests by class and command, latencies, processes.",
-    "HOLDFAST.FAILOVERS [count] -- the last failovers and outages, the newest first.",
-    "HOLDFAST.EVENTS [SINCE id] [COUNT n] -- what happened, the newest last.",
-    "HOLDFAST.WATCH [OFF] -- pushes events from now on (HELLO 3).",
-    "HOLDFAST.DOCTOR [STOP ms] [ALLOW network ...] -- what in the deployment to change, and why.",
-    "HOLDFAST.LOCKS -- who holds locks or waits for them.",
-    "HOLDFAST.CLIENTS -- connected processes.",
-    "HOLDFAST.CONFIG -- each setting with its value and where that comes from.",
-    "HOLDFAST.RELOAD -- reads the settings again.",
-    "HOLDFAST.METRICS -- figures as Prometheus reads them.",
-    "HOLDFAST.DRILL PLANNED -- begins a real failover.",
-    "HOLDFAST.DURABILITY [mode] -- what this connection's writes wait for.",
-    "HOLDFAST.HELP -- this list.",
+    "HOLDFAST.PING -- Return READY or WAITING; HOLDFAST.STATUS gives the reason.",
+    "HOLDFAST.STATUS -- Show the master, sentinels, replicas, connections and waiting requests.",
+    "HOLDFAST.TOP -- Show request counts and latencies by class, command and process.",
+    "HOLDFAST.FAILOVERS [count] -- List recent failovers and outages, newest first.",
+    "HOLDFAST.EVENTS [SINCE id] [COUNT n] -- List recent events, oldest first.",
+    "HOLDFAST.WATCH [OFF] -- Start or stop receiving events as push messages (requires HELLO 3).",
+    "HOLDFAST.DOCTOR [STOP ms] [ALLOW network ...] -- Check the deployment for problems.",
+    "HOLDFAST.LOCKS -- List lock holders and waiters.",
+    "HOLDFAST.CLIENTS -- List connected processes.",
+    "HOLDFAST.CONFIG -- Show each setting with its value and source.",
+    "HOLDFAST.RELOAD -- Reload the configuration.",
+    "HOLDFAST.METRICS -- Return metrics in the Prometheus text format.",
+    "HOLDFAST.DRILL PLANNED -- Start a real, planned failover.",
+    "HOLDFAST.DURABILITY [mode] -- Show or set this connection's durability: ASYNC or REPLICATED.",
+    "HOLDFAST.HELP -- Show this help.",
   ]
 
   private func snapshot(_ reply: (Snapshot) -> RESPValue) async -> RESPValue {
