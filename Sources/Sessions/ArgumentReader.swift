@@ -135,6 +135,14 @@ struct ArgumentReader {
     return user
   }
 
+  /// The value of `ID`: a session id that the application generated.
+  mutating func givenID() throws(Refusal) -> SessionID {
+    guard let id = SessionID(try value(of: "ID")) else {
+      throw failure("ID must be 16 to 256 printable ASCII characters without spaces")
+    }
+    return id
+  }
+
   /// The address behind `IP`.
   mutating func address() throws(Refusal) -> Address {
     guard let address = Address(try value(of: "IP")) else {

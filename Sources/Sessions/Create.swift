@@ -11,25 +11,40 @@ extension SessionContext {
     if !isImport, let tooBig = tooBig(first) { throw tooBig }
     var options = LoginOptions()
     var id: SessionID?
+    var replacement: [UInt8]?
+    var (isLogin, checksLogouts) = (false, false)
     while let option = try reader.option() {
-      if option == "ID" {
-        id = SessionID(try reader.value(of: option))
-        guard id != nil else {
-          throw reader.failure("ID must be 16 to 256 printable ASCII characters without spaces")
+      switch option {
+      case "ID": id = try reader.givenID()
+      case "LOGIN" where !isImport: isLogin = true
+      case "DATA" where isImport: replacement = try reader.value(of: option)
+      case "IFNOTREVOKED" where isImport: checksLogouts = true
+      default:
+        guard try options.read(option, &reader, configuration) else {
+          throw reader.unknown(
+            LoginOptions.names + (isImport ? ", ID, DATA, IFNOTREVOKED" : ", ID, LOGIN"))
         }
-      } else if try !options.read(option, &reader, configuration) {
-        throw reader.unknown(LoginOptions.names + ", ID")
       }
     }
     try options.validate(reader)
+    guard !isLogin || !options.user.isEmpty else { throw reader.failure("LOGIN requires USER") }
+    if let replacement, let tooBig = tooBig(replacement) { throw tooBig }
     let target = SessionTarget(id ?? SessionID(random: &random), configuration.idStorage)
+    // Compressing large data here would stall the worker's other clients.
+    let stored = replacement.map {
+      reader.stored(
+        $0, of: target.stored, configuration, isCompressed: $0.count < Self.packingBytesMin)
+    }
     let source: SessionCreate.Source =
       isImport
-      ? .key(IndexEntry(member: try attachable(first, reader)))
+      ? .key(
+        IndexEntry(member: try attachable(first, reader)), replacement: stored,
+        checksLogouts: checksLogouts)
       : .data(reader.stored(first, of: target.stored, configuration))
     let needsNonce = !options.user.isEmpty || id != nil
     return SessionCreate(
-      self, target, source, options, nonce: needsNonce ? nonce(&random) : [], isGiven: id != nil)
+      self, target, source, options, nonce: needsNonce ? nonce(&random) : [], isGiven: id != nil,
+      isLogin: isLogin)
   }
 }
 
@@ -38,8 +53,9 @@ struct SessionCreate: Procedure {
   /// Where the data come from.
   enum Source {
     case data(StoredData)
-    /// A framework's own session key, which is gone afterwards.
-    case key(IndexEntry)
+    /// A framework's own session key, which is gone afterwards. `replacement` is stored instead
+    /// of its value, and `checksLogouts` is the option `IFNOTREVOKED`.
+    case key(IndexEntry, replacement: StoredData?, checksLogouts: Bool)
   }
 
   /// A shorter life is counted by Redis itself: a call may be sent again for minutes.
@@ -51,7 +67,10 @@ struct SessionCreate: Procedure {
   private let nonce: [UInt8]
   /// Whether the app has made the id.
   private let isGiven: Bool
+  let isLogin: Bool
   private let imported: IndexEntry?
+  private var replacement: StoredData?
+  private var checksLogouts = false
   /// Nil: still to be read from the key.
   private var data: StoredData?
   private var idleMilliseconds: Int64
@@ -66,16 +85,19 @@ struct SessionCreate: Procedure {
 
   init(
     _ context: SessionContext, _ new: SessionTarget, _ source: Source, _ options: LoginOptions,
-    nonce: [UInt8], isGiven: Bool
+    nonce: [UInt8], isGiven: Bool, isLogin: Bool
   ) {
     flow = Flow(context)
     self.new = new
     self.options = options
     self.nonce = nonce
     self.isGiven = isGiven
+    self.isLogin = isLogin
     switch source {
     case .data(let stored): (data, imported) = (stored, nil)
-    case .key(let entry): (data, imported) = (nil, entry)
+    case .key(let entry, let replacement, let checksLogouts):
+      (data, imported) = (nil, entry)
+      (self.replacement, self.checksLogouts) = (replacement, checksLogouts)
     }
     idleMilliseconds = (options.idleSeconds ?? context.configuration.idleSeconds) * 1000
     lifeMilliseconds = (options.absoluteSeconds ?? context.configuration.absoluteSeconds) * 1000
@@ -102,9 +124,11 @@ struct SessionCreate: Procedure {
     guard options.user.isEmpty else {
       return ensureEpoch(
         of: options.user, candidate: nonce, lifeMilliseconds: lifeMilliseconds, isUrgent: false
-      ) { work, _ in work.send(work.reserving) { work, _ in work.create(data) } }
+      ) { work, _ in
+        work.unlessRevoked { $0.send($0.reserving) { work, _ in work.create(data) } }
+      }
     }
-    return visit(data) ?? knowEpochs(of: nil) { $0.create(data) }
+    return visit(data) ?? knowEpochs(of: nil) { $0.unlessRevoked { $0.create(data) } }
   }
 
   /// The client knows a given id even if this command is interrupted, so the id is indexed first.
@@ -178,11 +202,20 @@ struct SessionCreate: Procedure {
     let enrolment = options.enrolment(of: new.stored, absoluteMilliseconds, nonce: nonce)
     guard options.isRejecting, !isTaken else {
       return take {
-        $0.enrol(enrolment.admitted, behind: activation) { work, _ in .reply(work.result) }
+        $0.enrol(enrolment.admitted, behind: activation) { work, _ in work.finish() }
       }
     }
     return enrol(enrolment, behind: activation) { work, isAdmitted in
-      isAdmitted ? work.take { .reply($0.result) } : work.discard(LoginOptions.limitReached)
+      isAdmitted ? work.take { $0.finish() } : work.discard(LoginOptions.limitReached)
+    }
+  }
+
+  /// The session exists, so the client gets its id even if the login cannot be counted.
+  private mutating func finish() -> SessionStep {
+    guard isLogin else { return .reply(result) }
+    flow.outcome = result
+    return countLogin(Login(user: options.user, isGood: true, nonce: nonce)) { work, _ in
+      .reply(work.result)
     }
   }
 
@@ -211,22 +244,53 @@ struct SessionCreate: Procedure {
 
   private mutating func fetch() -> SessionStep {
     guard let (database, key) = imported?.attached else { return .unexpected }
+    if let replacement {
+      return send([RedisCall(KeyScript.lifetime, [key], [database], .read)]) { work, replies in
+        guard let ttl = replies[0].clampedInteger else { return .unexpected }
+        return ttl == -2 ? work.keyIsMissing() : work.fetched(replacement, ttl: ttl)
+      }
+    }
     let call = RedisCall(
       KeyScript.fetch, [key], [database, bytes(context.configuration.dataBytesMax)], .read)
     return run(call) { work, answer in
-      if let value = answer.bytes(0) { return work.fetched(value, ttl: answer.integer(1) ?? 0) }
-      guard work.isGiven else { return .reply(.noKey) }
-      // Another request may have imported it a moment ago.
-      return work.send([.command("EXISTS", movable: [work.keys.session(work.new.stored)])]) {
-        $1 == [.integer(1)] ? .idTaken : .reply(.noKey)
-      }
+      guard let value = answer.bytes(0) else { return work.keyIsMissing() }
+      let stored = work.context.configuration.encryptionKeys.seal(
+        StoredData(bytes: value, expandedBytes: nil), of: work.new.stored)
+      return work.fetched(stored, ttl: answer.integer(1) ?? 0)
+    }
+  }
+
+  private mutating func keyIsMissing() -> SessionStep {
+    guard isGiven else { return .reply(.noKey) }
+    // Another request may have imported it a moment ago.
+    return send([.command("EXISTS", movable: [keys.session(new.stored)])]) {
+      $1 == [.integer(1)] ? .idTaken : .reply(.noKey)
+    }
+  }
+
+  /// Checks the logout markers for `IFNOTREVOKED`. This must follow the read of the epochs: a
+  /// logout that the check misses then replaces an epoch of the new session, and so revokes it.
+  private mutating func unlessRevoked(then next: @escaping Next) -> SessionStep {
+    guard checksLogouts else { return next(&self) }
+    if context.pendingEpochs.hasLogout(of: options.user) { return refuseRevoked() }
+    let users: [[UInt8]] = options.user.isEmpty ? [[]] : [options.user, []]
+    return send(users.map { .command("EXISTS", [keys.logoutMarker(ofUser: $0)]) }) { work, found in
+      found.allSatisfy { $0 == .integer(0) } ? next(&work) : work.refuseRevoked()
+    }
+  }
+
+  private mutating func refuseRevoked() -> SessionStep {
+    guard let imported, let (database, key) = imported.attached else { return .unexpected }
+    // If an attempt on a previous master created the session, the logout has revoked it.
+    (isMade, isTaken) = (false, false)
+    return send(context.marking([imported])) { work, _ in
+      work.send([RedisCall(KeyScript.erase, [key], [database])]) { _, _ in .reply(.noKey) }
     }
   }
 
   /// It lives on for at least as long as it would have, but for what was said of it here.
-  private mutating func fetched(_ value: [UInt8], ttl: Int64) -> SessionStep {
-    data = context.configuration.encryptionKeys.seal(
-      StoredData(bytes: value, expandedBytes: nil), of: new.stored)
+  private mutating func fetched(_ value: StoredData, ttl: Int64) -> SessionStep {
+    data = value
     if options.idleSeconds == nil {
       idleMilliseconds = max(idleMilliseconds, min(ttl, SessionKeys.lastingMilliseconds))
     }
@@ -257,6 +321,6 @@ struct SessionCreate: Procedure {
 }
 
 extension SessionStep {
-  fileprivate static let idTaken = SessionStep.reply(
+  static let idTaken = SessionStep.reply(
     .error("\(ErrorWord.idTaken) this ID is in use or was used recently; generate a new one"))
 }

@@ -103,9 +103,11 @@ struct DenialRetry: Procedure {
 
   mutating func begin() -> SessionStep {
     guard let epoch = denial.epoch, !epoch.current.isEmpty else { return tell(from: 0) }
-    guard !epoch.former.isEmpty else { return tell(from: 0) }
-    let key = keys.epoch(ofUser: epoch.user)
-    return requireEpoch(notIn: earlierEpochs, at: key) { $0.repeatLogout(key, epoch) }
+    return restoreMarker(of: epoch) { work in
+      guard !epoch.former.isEmpty else { return work.tell(from: 0) }
+      let key = work.keys.epoch(ofUser: epoch.user)
+      return work.requireEpoch(notIn: work.earlierEpochs, at: key) { $0.repeatLogout(key, epoch) }
+    }
   }
 
   private mutating func repeatLogout(_ key: [UInt8], _ epoch: PendingDenial.Epoch) -> SessionStep {
@@ -150,8 +152,9 @@ struct DenialRetry: Procedure {
       keys.attached(toUser: user), keys.index(ofUser: user), keys.formerIndex(ofUser: user),
     ]
     // A new epoch has already revoked the native sessions.
+    let hasNewEpoch = denial.epoch.map { !$0.former.isEmpty } ?? false
     let scans = indexes.compactMap { $0 }.map {
-      IndexScan($0, includesSessions: denial.epoch == nil)
+      IndexScan($0, includesSessions: !hasNewEpoch)
     }
     return revoke(Set(denial.handlesAlone), of: user, in: scans[...])
   }

@@ -67,6 +67,12 @@ public struct SessionKeys: Sendable, Equatable {
   func aboutAttached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":about") }
   /// The epoch of all users; there is none before the first `SESSION.LOGOUTALL *`.
   public var globalEpoch: [UInt8] { key("sessions:epoch", []) }
+  /// Exists for 30 days after a `SESSION.LOGOUTALL` of this user, or of all users if `user` is
+  /// empty. It is in the hash slot of the matching epoch, and has one name in both key formats.
+  func logoutMarker(ofUser user: [UInt8]) -> [UInt8] {
+    guard user.isEmpty else { return key("user:{", user, "}:revoked") }
+    return key("sessions:{", Array(Self.hashTag(of: globalEpoch)), "}:revoked")
+  }
   /// See ``KeyLayout``.
   var layout: [UInt8] { key("sessions:layout", []) }
   /// Living sessions: a sorted set of stored ids by expiry.

@@ -66,7 +66,11 @@ struct UserLogout: Procedure {
   private mutating func changeEpoch(to epoch: [UInt8], from expected: [UInt8] = []) -> SessionStep {
     let index = keys.index(ofUser: user)
     let call = RedisCall(
-      UserScript.logoutAll, [index, keys.epoch(ofUser: user), keys.once(nonce, beside: index)],
+      UserScript.logoutAll,
+      [
+        index, keys.epoch(ofUser: user), keys.once(nonce, beside: index),
+        keys.logoutMarker(ofUser: user),
+      ],
       [epoch, expected, context.tombstone, except?.member ?? []])
     return run(call) { work, answer in
       if answer.word == .ok { return work.changedEpoch(answer) }
@@ -79,8 +83,8 @@ struct UserLogout: Procedure {
     let (former, current) = (answer.bytes(0) ?? [], answer.bytes(1) ?? [])
     let epoch = PendingDenial.Epoch(
       user: user, former: former, current: current, spared: except?.stored ?? [])
-    denial = PendingDenial(
-      members: [], epoch: former.isEmpty ? nil : epoch, hasPlainIDs: context.storesPlainIDs)
+    // Even without a former epoch, the logout marker must survive a failover.
+    denial = PendingDenial(members: [], epoch: epoch, hasPlainIDs: context.storesPlainIDs)
     let page = IndexEntry.all(in: answer[2]).filter { $0.member != except?.member }
     left = max(0, (answer.integer(3) ?? 0) - Int64(page.count))
     let ending = Ending(
@@ -138,7 +142,6 @@ struct UserLogout: Procedure {
 
   private mutating func deny() {
     denial?.members = flow.ended.all
-    if denial?.epoch == nil { denial?.user = user }
     if let denial, denial.isRetryable { pendingDenials = [denial] }
   }
 }

@@ -61,7 +61,11 @@ struct EverybodyLogout: ScanningProcedure {
 
   mutating func begin() -> SessionStep {
     if let retried {
-      return requireEpoch(notIn: earlierEpochs, at: keys.globalEpoch) { $0.retry(retried) }
+      return restoreMarker(of: retried) { work in
+        work.requireEpoch(notIn: work.earlierEpochs, at: work.keys.globalEpoch) {
+          $0.retry(retried)
+        }
+      }
     }
     let counting = RedisCall(StatisticsScript.active, [keys.active], [], .read).optional
     // The layout may still have to be read from the sessions that live.
@@ -73,7 +77,10 @@ struct EverybodyLogout: ScanningProcedure {
 
   private mutating func changeEpoch() -> SessionStep {
     let call = RedisCall(
-      UserScript.logoutEverybody, [keys.globalEpoch, keys.once(nonce, beside: keys.globalEpoch)],
+      UserScript.logoutEverybody,
+      [
+        keys.globalEpoch, keys.once(nonce, beside: keys.globalEpoch), keys.logoutMarker(ofUser: []),
+      ],
       [nonce, Self.onceMilliseconds])
     return run(call) { work, answer in
       let epoch = PendingDenial.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)

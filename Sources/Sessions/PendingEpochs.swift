@@ -6,19 +6,32 @@ import RESP
 package struct PendingEpochs: Sendable {
   /// By user and old epoch. The global epoch has an empty user.
   private var changes: [[[UInt8]]: PendingDenial.Epoch] = [:]
+  /// Logouts of users who had no epoch. They change no epoch, but they do refuse imports.
+  private var withoutEpoch: Set<PendingDenial.Epoch> = []
 
   package init() {}
 
   var isEmpty: Bool { changes.isEmpty }
 
   package mutating func add(_ change: PendingDenial.Epoch) {
-    guard !change.current.isEmpty, change.user.isEmpty || !change.former.isEmpty else { return }
-    changes[[change.user, change.former]] = change
+    guard !change.current.isEmpty else { return }
+    if change.user.isEmpty || !change.former.isEmpty {
+      changes[[change.user, change.former]] = change
+    } else {
+      withoutEpoch.insert(change)
+    }
   }
 
   package mutating func remove(_ change: PendingDenial.Epoch) {
     let key = [change.user, change.former]
     if changes[key]?.current == change.current { changes[key] = nil }
+    withoutEpoch.remove(change)
+  }
+
+  /// Whether a logout of this user, or of all users, is pending.
+  func hasLogout(of user: [UInt8]) -> Bool {
+    changes.values.contains { $0.user.isEmpty || $0.user == user }
+      || withoutEpoch.contains { $0.user == user }
   }
 
   /// Returns the epoch that is in force when Redis has `stored`.
@@ -69,6 +82,21 @@ package struct PendingEpochs: Sendable {
 }
 
 extension Procedure {
+  /// Writes a pending logout's marker again. This precedes the epoch change, so an import either
+  /// sees the marker or creates its session in the epoch that is about to be replaced.
+  mutating func restoreMarker(of logout: PendingDenial.Epoch, then next: @escaping Next)
+    -> SessionStep
+  {
+    let user = logout.user
+    let call = RedisCall(
+      UserScript.markAgain,
+      [
+        user.isEmpty ? keys.globalEpoch : keys.epoch(ofUser: user), keys.logoutMarker(ofUser: user),
+      ],
+      [!user.isEmpty && logout.former.isEmpty ? logout.current : []])
+    return run(call) { work, _ in next(&work) }
+  }
+
   /// Continues unless Redis still has one of the `earlier` epochs. A retry that overtook an earlier
   /// logout's retry would change nothing, so it fails and runs again later.
   mutating func requireEpoch(

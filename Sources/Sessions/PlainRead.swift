@@ -19,6 +19,8 @@ struct PlainRead: Sendable {
   /// Whether the expiry slides once it is time to.
   let slides: Bool
   let slidingPercent: Int64
+  /// The `SLIDE` option, which can make the expiry slide earlier than `slidingPercent` does.
+  private let intervalMilliseconds: Int64?
   /// Whose session it was when it was last read here; nil: nobody's, or unknown.
   let expectedUser: [UInt8]?
   /// As it was known before, or as it is read along.
@@ -80,14 +82,20 @@ struct PlainRead: Sendable {
   }
 
   init(
-    slides: Bool, slidingPercent: Int64, known: SessionHint?, globalEpoch: GlobalEpoch,
-    nowMilliseconds: Int64
+    slides: Bool, slidingPercent: Int64, intervalMilliseconds: Int64? = nil, known: SessionHint?,
+    globalEpoch: GlobalEpoch, nowMilliseconds: Int64
   ) {
     self.slides = slides
     self.slidingPercent = slidingPercent
     expectedUser = known?.user
-    expectedEnd =
-      nowMilliseconds < known?.content?.slidesMilliseconds ?? .min ? known?.content?.end : nil
+    self.intervalMilliseconds = intervalMilliseconds
+    var due = known?.content?.slidesMilliseconds ?? .min
+    if let intervalMilliseconds, let idle = known?.content?.idleMilliseconds {
+      // The cached time of the last slide is approximate, so the exact times are read a bit early.
+      let lastSlide = due.addingClamped(-(idle * slidingPercent / 100))
+      due = min(due, lastSlide.addingClamped(intervalMilliseconds - Self.endsTogetherMilliseconds))
+    }
+    expectedEnd = nowMilliseconds < due ? known?.content?.end : nil
     self.globalEpoch = globalEpoch
     asksGlobalEpoch = !globalEpoch.isFresh(at: nowMilliseconds)
     comparesGlobalEpoch = globalEpoch.value != nil
@@ -251,6 +259,7 @@ struct PlainRead: Sendable {
       return !isBrief && abs(end - (expectedEnd?.milliseconds ?? 0)) > Self.endsTogetherMilliseconds
     }
     let unseen = times.unseenMilliseconds(ttl: ttl)
+    if slides, let intervalMilliseconds, max(0, unseen) >= intervalMilliseconds { return true }
     // A second below zero is the rounding of clocks; more is damage, and the script's to judge.
     return unseen <= -1000 || slides && unseen >= times.slidingMilliseconds(slidingPercent)
   }

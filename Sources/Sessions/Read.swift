@@ -8,21 +8,29 @@ extension SessionContext {
     var slides = true
     var isFull = false
     var asksWhy = false
+    var interval: Int64?
     while let option = try reader.option() {
       switch option {
       case "IP": address = try reader.address()
       case "NOTOUCH": slides = false
       case "FULL": isFull = true
       case "REASON": asksWhy = true
-      default: throw reader.unknown("IP, NOTOUCH, FULL, REASON")
+      case "SLIDE":
+        interval =
+          try reader.number(of: option, in: 0...ArgumentReader.secondsMax, unit: "seconds") * 1000
+      default: throw reader.unknown("IP, NOTOUCH, FULL, REASON, SLIDE")
       }
+    }
+    guard slides || interval == nil else {
+      throw reader.failure("SLIDE and NOTOUCH cannot be combined")
     }
     guard let target else {
       return Settled(reply: asksWhy ? SessionEnd.unknown.reply : .value(.null))
     }
     let answer: SessionRead.Answer =
       isFull || asksWhy ? .details(isFull: isFull, asksWhy: asksWhy) : .data
-    return SessionRead(target, self, address, slides: slides, answer)
+    return SessionRead(
+      target, self, address, slides: slides, intervalMilliseconds: interval, answer)
   }
 
   func touch(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
@@ -50,14 +58,15 @@ extension SessionContext {
   /// - Parameter isSliding: Whether the expiry may slide. A read must not wait while writes are
   ///   fenced; the next one slides. No reader waits for replicas to have the new expiry.
   func reading(
-    _ extent: Extent, of stored: [UInt8], _ epochs: Epochs, from address: Address?, isSliding: Bool
+    _ extent: Extent, of stored: [UInt8], _ epochs: Epochs, from address: Address?, isSliding: Bool,
+    intervalMilliseconds: Int64? = nil
   ) -> RedisCall {
     RedisCall(
       SessionScript.get, [keys.session(stored)],
       epochs.arguments + [
         address?.hexadecimal ?? [], flag(isSliding), slidingPercent,
         address.map { bytes($0.text) } ?? [], bytes(extent.rawValue),
-      ], isSliding ? .aside : .read)
+      ] + (intervalMilliseconds.map { [bytes($0)] } ?? []), isSliding ? .aside : .read)
   }
 
   fileprivate func changing(
@@ -110,6 +119,8 @@ struct SessionRead: Procedure {
   private(set) var notes: [SessionNote] = []
   private let address: Address?
   private let slides: Bool
+  /// The `SLIDE` option: the expiry slides once the last slide is this old.
+  private let intervalMilliseconds: Int64?
   private let wanted: Answer
   private var isFenced = false
   /// Its session has ended, whatever this master says.
@@ -150,12 +161,13 @@ struct SessionRead: Procedure {
 
   init(
     _ target: SessionTarget, _ context: SessionContext, _ address: Address?, slides: Bool,
-    _ wanted: Answer
+    intervalMilliseconds: Int64? = nil, _ wanted: Answer
   ) {
     flow = Flow(context, beginsAgain: wanted.changesDeadline)
     followed = target
     self.address = address
     self.slides = slides
+    self.intervalMilliseconds = intervalMilliseconds
     self.wanted = wanted
   }
 
@@ -185,7 +197,8 @@ struct SessionRead: Procedure {
   private mutating func readPlainly(_ now: Int64) -> SessionStep {
     let read = PlainRead(
       slides: slides && !isFenced, slidingPercent: context.configuration.slidingPercent,
-      known: known, globalEpoch: flow.epochs.global, nowMilliseconds: now)
+      intervalMilliseconds: intervalMilliseconds, known: known, globalEpoch: flow.epochs.global,
+      nowMilliseconds: now)
     plain = read
     stage = .plain
     return .call(read.call(followed.stored, keys))
@@ -283,13 +296,19 @@ struct SessionRead: Procedure {
   private mutating func askScript() -> SessionStep {
     let (context, stored, address) = (context, followed.stored, address)
     let isSliding = slides && !isFenced
-    return ask { [wanted, slides] epochs in
+    return ask { [wanted, slides, interval = intervalMilliseconds] epochs in
       switch wanted {
       case .ttl(let changes?): context.changing(stored, epochs, from: address, changes)
       // TOUCH is there to slide.
       case .ttl: context.reading(.ttl, of: stored, epochs, from: address, isSliding: slides)
-      case .data: context.reading(.data, of: stored, epochs, from: address, isSliding: isSliding)
-      case .details: context.reading(.full, of: stored, epochs, from: address, isSliding: isSliding)
+      case .data:
+        context.reading(
+          .data, of: stored, epochs, from: address, isSliding: isSliding,
+          intervalMilliseconds: interval)
+      case .details:
+        context.reading(
+          .full, of: stored, epochs, from: address, isSliding: isSliding,
+          intervalMilliseconds: interval)
       }
     } then: {
       $0.scriptAnswered($1)

@@ -11,9 +11,11 @@ extension SessionContext {
     var condition = WriteCondition()
     var isLogin = false
     var data: [UInt8]?
+    var id: SessionID?
     while let option = try reader.option() {
       switch option {
       case "GRACE": grace = try reader.number(of: option, in: 0...3_600_000, unit: "milliseconds")
+      case "ID": id = try reader.givenID()
       case "LOGIN": isLogin = true
       case "DATA", "CLEAR":
         guard data == nil else { throw reader.failure("DATA and CLEAR cannot be combined") }
@@ -21,7 +23,8 @@ extension SessionContext {
       default:
         if try condition.read(option, &reader) { continue }
         guard try options.read(option, &reader, configuration) else {
-          throw reader.unknown("GRACE, LOGIN, DATA, CLEAR, VERSION, TOKEN, " + LoginOptions.names)
+          throw reader.unknown(
+            "GRACE, LOGIN, DATA, CLEAR, VERSION, TOKEN, ID, " + LoginOptions.names)
         }
       }
     }
@@ -29,7 +32,10 @@ extension SessionContext {
     guard !isLogin || !options.user.isEmpty else { throw reader.failure("LOGIN requires USER") }
     if let data, let tooBig = tooBig(data) { throw tooBig }
     guard let target else { return Settled(reply: .noSession) }
-    let new = SessionID(random: &random)
+    let new = id ?? SessionID(random: &random)
+    let given = id.map {
+      GivenID($0, replacing: target.id, user: options.user, data: data, run: nonce(&random))
+    }
     // A login's data are small: compressing large ones here would hold up others.
     let stored = data.map {
       reader.stored(
@@ -41,9 +47,10 @@ extension SessionContext {
       graceMilliseconds: grace ?? (options.user.isEmpty ? configuration.graceMilliseconds : 0),
       // One nonce is enough: the plaintext never changes, and each old id has its own key.
       sealNonce: (0..<12).map { _ in UInt8.random(in: 0...255, using: &random) },
-      nonce: nonce(&random), epoch: nonce(&random), loginNonce: isLogin ? nonce(&random) : nil)
+      nonce: given?.fingerprint ?? nonce(&random), epoch: nonce(&random),
+      loginNonce: isLogin ? given?.fingerprint ?? nonce(&random) : nil)
     return SessionRegenerate(
-      target, self, new: SessionTarget(new, configuration.idStorage), request)
+      target, self, new: SessionTarget(new, configuration.idStorage), request, given: given)
   }
 }
 
@@ -74,6 +81,10 @@ struct SessionRegenerate: Procedure {
   private var followed: SessionTarget
   private var new: SessionTarget
   private let request: Request
+  /// Nil if the new id is random.
+  private var given: GivenID?
+  /// This host has a pending revocation of the old id.
+  private var isRevoked = false
   private var tries = 0
   /// The copy that was written last, which is to go unless it wins.
   private var copy: SessionCopy?
@@ -85,7 +96,11 @@ struct SessionRegenerate: Procedure {
   private var isEnrolled = false
   private(set) var pendingDenials: [PendingDenial] = []
 
-  init(_ target: SessionTarget, _ context: SessionContext, new: SessionTarget, _ request: Request) {
+  init(
+    _ target: SessionTarget, _ context: SessionContext, new: SessionTarget, _ request: Request,
+    given: GivenID?
+  ) {
+    self.given = given
     flow = Flow(context)
     followed = target
     self.new = new
@@ -100,13 +115,20 @@ struct SessionRegenerate: Procedure {
     guard !isEnrolled, let copy, let enrolment = enrolment(of: copy) else { return nil }
     return RegenerationRemainder(
       flow: Flow(context), former: followed.stored, new: new.stored, enrolment: enrolment.replacing,
-      hasWon: hasWon)
+      hasWon: hasWon, given: given)
+  }
+
+  /// The pending revocation may come from an earlier run of this command, which Redis can tell.
+  mutating func asksWhyDenied() -> Bool {
+    isRevoked = given != nil && copy == nil
+    return isRevoked
   }
 
   mutating func begin() -> SessionStep {
     if isFollowing { return askForSuccessor() }
     // Another master may have the end of the old id, and not the copy.
     if isCommitting, let copy { return prepare(copy) }
+    (isCommitting, hasWon) = (false, false)
     return readSession(heldUntil: nil)
   }
 
@@ -121,12 +143,16 @@ struct SessionRegenerate: Procedure {
       ] + (heldUntil.map { [$0] } ?? [])
     return ask {
       RedisCall(RegenerationScript.read, names, $0.arguments + arguments, freezes ? .aside : .read)
-    } then: {
-      $0.read($1, hasCheckedFormerLock: heldUntil != nil)
+    } then: { work, answer in
+      guard work.given != nil, answer.word == .none || answer.word == .moved else {
+        return work.read(answer, hasCheckedFormerLock: heldUntil != nil)
+      }
+      return work.unlessRepeated { $0.read(answer, hasCheckedFormerLock: heldUntil != nil) }
     }
   }
 
   private mutating func read(_ answer: ScriptAnswer, hasCheckedFormerLock: Bool) -> SessionStep {
+    if isRevoked { return giveUp(.reply(.noSession)) }
     switch answer.word {
     case .ok: return SessionCopy(answer, request).map { prepare($0) } ?? .unexpected
     case .none: return giveUp(.reply(.noSession))
@@ -135,10 +161,10 @@ struct SessionRegenerate: Procedure {
         return giveUp(followed.limitError ?? .reply(.noSession))
       }
       // A login is more than a new id: it happens to the successor, and ends its id at once. So do
-      // new data, and what they depend on.
-      guard request.options.user.isEmpty, request.data == nil, request.condition.isEmpty else {
-        return begin()
-      }
+      // new data, what they depend on, and a given id.
+      guard request.options.user.isEmpty, request.data == nil, request.condition.isEmpty,
+        given == nil
+      else { return begin() }
       isFollowing = true
       return discardCopy { $0.askForSuccessor() }
     case .mismatch: return giveUp(.reply(.bindingMismatch(hasAddress: true)))
@@ -164,13 +190,37 @@ struct SessionRegenerate: Procedure {
   /// A limit that refuses must be asked before the old id ends.
   private mutating func write(_ copy: SessionCopy) -> SessionStep {
     self.copy = copy
-    return run(copy.writing(new.stored, keys, mayBeKnown: isCommitting)) { work, _ in
-      guard work.request.options.isRejecting, !work.isCommitting,
-        let enrolment = work.enrolment(of: copy)
-      else { return work.commit(copy) }
-      return work.enrol(enrolment) { work, isAdmitted in
-        isAdmitted ? work.commit(copy) : work.giveUp(.reply(LoginOptions.limitReached))
-      }
+    return send(reserving(copy)) { work, _ in
+      let claim = work.given?.nextClaim()
+      let call = copy.writing(
+        work.new.stored, work.keys, mayBeKnown: work.isCommitting, claim: claim)
+      return work.run(call) { $0.wrote(copy, $1) }
+    }
+  }
+
+  /// The client knows a given id even if this command is interrupted, so the id is indexed first.
+  /// With `REJECT` it is not, because an existing entry counts as admitted.
+  private func reserving(_ copy: SessionCopy) -> [RedisCall] {
+    guard given != nil, let user = copy.user, !request.options.isRejecting else { return [] }
+    let life = bytes(copy.absoluteMilliseconds - copy.nowMilliseconds)
+    return [context.reserving(new.stored, of: user, lifeMilliseconds: life).optional]
+  }
+
+  private mutating func wrote(_ copy: SessionCopy, _ answer: ScriptAnswer) -> SessionStep {
+    given?.stamp = answer.bytes(0) ?? []
+    if answer.word == .taken {
+      (self.copy, isCommitting, hasWon) = (nil, false, false)
+      return giveUp(.idTaken)
+    }
+    guard answer.word == .ok else {
+      tries += 1
+      return begin()
+    }
+    guard request.options.isRejecting, !isCommitting, let enrolment = enrolment(of: copy) else {
+      return commit(copy)
+    }
+    return enrol(enrolment) { work, isAdmitted in
+      isAdmitted ? work.commit(copy) : work.giveUp(.reply(LoginOptions.limitReached))
     }
   }
 
@@ -188,15 +238,39 @@ struct SessionRegenerate: Procedure {
       ])
     return run(call) { work, answer in
       work.hasWon = answer.word == .ok
-      if work.hasWon {
-        let renaming = copy.keptUser.map {
-          [work.context.renaming(work.followed.stored, to: work.new.stored, of: $0)]
-        }
-        return work.send(renaming ?? []) { work, _ in work.announce(copy) }
-      }
+      if work.hasWon { return work.rename(for: copy.keptUser) { $0.announce(copy) } }
       work.isCommitting = false
       work.tries += 1
       return work.begin()
+    }
+  }
+
+  private mutating func rename(for user: [UInt8]?, then next: @escaping Next) -> SessionStep {
+    let calls = user.map { [context.renaming(followed.stored, to: new.stored, of: $0)] }
+    return send(calls ?? []) { work, _ in next(&work) }
+  }
+
+  /// Continues with `next` unless an earlier run of this command retired the old id. That run may
+  /// have been interrupted, so the steps after its commit are repeated.
+  private mutating func unlessRepeated(then next: @escaping Next) -> SessionStep {
+    let fields = ["nonce", "next", "grace"].map { bytes($0) }
+    return send([.command("HMGET", movable: [keys.session(followed.stored)], fields)]) {
+      work, replies in
+      guard let found = replies[0].elements, found.count == 3, found[0].bulk == work.request.nonce
+      else { return next(&work) }
+      // The copy is the live session now, and must not be cleaned up.
+      work.copy = nil
+      let names = [work.keys.session(work.new.stored), work.keys.lock(work.new.stored)]
+      return work.ask {
+        RedisCall(RegenerationScript.read, names, $0.arguments + [[], [], [], flag(false)], .read)
+      } then: { work, answer in
+        if answer.word == .none { return .reply(.noSession) }
+        (work.isCommitting, work.hasWon) = (true, true)
+        work.copy = SessionCopy(answer, work.request)
+        work.copy?.graceMilliseconds = found[2].clampedInteger ?? 0
+        guard let copy = work.copy else { return work.finish() }
+        return work.rename(for: found[1] == .null ? nil : copy.user) { $0.announce(copy) }
+      }
     }
   }
 
@@ -237,7 +311,7 @@ struct SessionRegenerate: Procedure {
 
   private mutating func discardCopy(then next: @escaping Next) -> SessionStep {
     guard let user = copy.take().map(\.user) else { return next(&self) }
-    return send(context.discarding(new.stored, of: user)) { work, _ in next(&work) }
+    return removeCopy(new.stored, of: user, given: given, then: next)
   }
 
   /// It may have been ended since, or have got another id in turn.
@@ -291,44 +365,5 @@ struct SessionRegenerate: Procedure {
         .init("state", Confirmation.value(isConfirmed)), .init("handle", .text(new.handle)),
         .init("evicted", .array(flow.ended.handles)),
       ]))
-  }
-}
-
-extension Enrolment {
-  /// The same once the former id has ended.
-  fileprivate var replacing: Enrolment {
-    var enrolment = admitted
-    enrolment.isReplacing = true
-    return enrolment
-  }
-}
-
-/// The steps that a regeneration had no master for. A session that no index has is not among its
-/// user's devices, and a copy that nobody knows must not take one of the user's places.
-private struct RegenerationRemainder: Procedure {
-  var flow: Flow<Self>
-  let former: [UInt8]
-  let new: [UInt8]
-  let enrolment: Enrolment
-  let hasWon: Bool
-
-  mutating func begin() -> SessionStep {
-    guard !hasWon else { return finish() }
-    let fields = [bytes("nonce"), bytes("version")]
-    return send([.command("HMGET", movable: [keys.session(former)], fields)]) { work, replies in
-      let found = (replies[0].elements ?? []).map(\.bulk)
-      // Where nothing is left of the former id, the copy may be in use.
-      if found.first == work.enrolment.nonce || found.allSatisfy({ $0 == nil }) {
-        return work.finish()
-      }
-      return work.reply(
-        .value(.null), after: work.context.discarding(work.new, of: work.enrolment.user))
-    }
-  }
-
-  private mutating func finish() -> SessionStep {
-    send([context.renaming(former, to: new, of: enrolment.user)]) { work, _ in
-      work.enrol(work.enrolment) { _, _ in .reply(.value(.null)) }
-    }
   }
 }

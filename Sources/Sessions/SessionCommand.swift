@@ -1,36 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What is known of a native command without running it.
+/// The static description of a session command.
 public final class SessionCommand: Sendable {
-  /// Which command it is; in the order of the help.
+  /// The commands, in the order of `SESSION.HELP`.
   public enum Kind: UInt8, Sendable, CaseIterable {
     case create, get, set, touch, regenerate, destroy, bind
     case list, kill, logoutAll, attach, `import`, login, stats, sweep
     case lock, extend, unlock, help
   }
 
-  /// Which one it is.
+  /// The command that this value describes.
   public let kind: Kind
   /// Its name in upper case.
   public let name: String
   /// Its arguments, as `SESSION.HELP` shows them.
   public let usage: String
-  /// What it does and answers.
+  /// Its effect, reply and errors, as `SESSION.HELP` shows them.
   public let summary: String
-  /// The least and the most arguments, its name counted.
+  /// The allowed number of arguments, including the command name.
   public let arity: ClosedRange<Int>
   /// Whether it may write.
   public let isWrite: Bool
 
-  /// Where a framework's key stands among the arguments that it deletes, or has deleted later; nil:
-  /// it names none.
+  /// The argument index of the framework key that the command deletes, or attaches for a later
+  /// logout to delete. Nil if the command takes no such key.
   public var keyPlace: Int? { kind == .attach ? 2 : kind == .import ? 1 : nil }
   /// Whether that key's data can be read afterwards.
   public var revealsKey: Bool { kind == .import }
 
-  /// Whether its own answer is the right one where no replica has it in time: a new id, without
-  /// which the session would be lost, or that the end of a session is `pending`.
+  /// Whether the command sends its normal reply even if no replica confirms the write in time. That
+  /// reply has a new id, without which the session would be lost, or reports a `pending`
+  /// revocation.
   public var answersUnconfirmed: Bool {
     switch kind {
     case .create, .import, .regenerate, .destroy, .kill, .logoutAll: true
@@ -72,99 +73,112 @@ public final class SessionCommand: Sendable {
     "[USER uid] [IDLE s] [ABSOLUTE s] [IP addr] [BIND ip|cidr [ENFORCE|REPORT]] [META json] "
     + "[LIMIT n EVICT|REJECT]"
 
-  /// All native commands, in the order of the help.
+  /// All session commands, in the order of `SESSION.HELP`.
   public static let all = [
     SessionCommand(
-      .create,
-      "data [ID id] " + createOptions, 2...20, writes: true,
-      "Makes a session. Answers id, version, handles of the sessions evicted for it, its own handle. "
-        + "ID is one that the app made, of 16 to 256 letters, digits and signs that nobody can guess. "
-        + "LIMIT is how many sessions the user may have. Errors: SESSIONLIMIT, IDTAKEN, TOOBIG."),
+      .create, "data [ID id] [LOGIN] " + createOptions, 2...21, writes: true,
+      "Creates a session. Returns its id, its version, the handles of evicted sessions and "
+        + "its own handle. ID supplies an unguessable id of 16 to 256 printable ASCII "
+        + "characters. LOGIN counts a login of USER. LIMIT caps the user's sessions. Errors: "
+        + "SESSIONLIMIT, IDTAKEN, TOOBIG."),
     SessionCommand(
-      .get, "id [IP addr] [NOTOUCH] [FULL] [REASON]", 2...7, writes: true,
-      "Answers data, version, user, ttl in ms, and the new id where the session was regenerated; "
-        + "nil if there is none. Slides the idle time unless NOTOUCH. Where a binding that only reports "
-        + "does not fit, one field more: mismatch, 1. FULL adds created, seen, absolute and "
-        + "authenticated (times in ms), ip, meta, handle. REASON answers NOSESSION and why instead of "
-        + "nil. Errors: BINDMISMATCH."),
+      .get, "id [IP addr] [NOTOUCH] [SLIDE s] [FULL] [REASON]", 2...9, writes: true,
+      "Returns the data, version, user, TTL in ms and, if the session was regenerated, its "
+        + "new id. Returns nil if there is no session, or NOSESSION and the cause with REASON. "
+        + "Extends the idle timeout unless NOTOUCH is given; SLIDE forces that if the last "
+        + "extension is at least s seconds old. FULL adds created, seen, absolute and "
+        + "authenticated (Unix times in ms), ip, meta and handle. If a REPORT binding does not "
+        + "match, the reply ends with mismatch = 1. Errors: BINDMISMATCH."),
     SessionCommand(
-      .set, "id data [VERSION v] [TOKEN t] [KEEPTTL]", 3...8, writes: true,
-      "Writes the data of a session that lives and answers their version: if it still has VERSION, "
-        + "and if TOKEN still holds its lock. Data that did not change only touch. Errors: "
-        + "NOSESSION, CONFLICT, LOCKLOST, TOOBIG."),
+      .set, "id data [VERSION v] [MERGE base] [TOKEN t] [KEEPTTL]", 3...10, writes: true,
+      "Replaces the data of a live session and returns its version. VERSION requires that "
+        + "version, and TOKEN requires the lock. With MERGE, a version conflict is resolved by "
+        + "applying the top-level differences between the JSON objects base and data to the "
+        + "stored data. Unchanged data keeps its version. Extends the idle timeout unless "
+        + "KEEPTTL is given. Errors: NOSESSION, CONFLICT, LOCKLOST, TOOBIG."),
     SessionCommand(
       .touch, "id [IP addr] [IDLE s] [ABSOLUTE s] [META json]", 2...10, writes: true,
-      "Slides the idle time, and changes what is given: ABSOLUTE counts from now. Answers the ttl in "
-        + "ms; nil if there is no session. Errors: BINDMISMATCH."),
+      "Extends the idle timeout and applies the given options. ABSOLUTE counts from now. "
+        + "Returns the TTL in ms, or nil if there is no session. Errors: BINDMISMATCH."),
     SessionCommand(
       .regenerate,
-      "id [VERSION v] [TOKEN t] [GRACE ms] [USER uid] [LOGIN] [DATA data|CLEAR] [IDLE s] [ABSOLUTE s] [IP addr] "
-        + "[BIND ip|cidr [ENFORCE|REPORT]] [META json] [LIMIT n EVICT|REJECT]",
-      2...27, writes: true,
-      "Gives the session a new id, and a login all that it needs in the same step. Answers the id, "
-        + "whether this call won (1/0), confirmed or pending, the handle, handles of the sessions "
-        + "evicted for it. LOGIN counts a login of USER. The old id leads to the new one for GRACE, "
-        + "never where USER changes. VERSION and TOKEN as with SET. Errors: NOSESSION, SESSIONLIMIT, "
+      "id [ID id] [VERSION v] [TOKEN t] [GRACE ms] [USER uid] [LOGIN] [DATA data|CLEAR] [IDLE s] "
+        + "[ABSOLUTE s] [IP addr] [BIND ip|cidr [ENFORCE|REPORT]] [META json] "
+        + "[LIMIT n EVICT|REJECT]", 2...29, writes: true,
+      "Gives the session a new id and applies the given options in the same step. Returns "
+        + "the new id, whether this call made the change (1 or 0), confirmed or pending, the new "
+        + "handle and the handles of evicted sessions. ID supplies the new id. LOGIN counts a "
+        + "login of USER. The old id keeps working for GRACE ms, unless the user changes. "
+        + "VERSION and TOKEN work as in SESSION.SET. Errors: NOSESSION, IDTAKEN, SESSIONLIMIT, "
         + "CONFLICT, LOCKLOST, BINDMISMATCH, TOOBIG."),
     SessionCommand(
       .destroy, "id", 2...2, writes: true,
-      "Ends a session. Answers how many it ended, confirmed or pending."),
+      "Revokes a session. Returns the number revoked, and confirmed or pending."),
     SessionCommand(
       .bind, "id ip|cidr|NONE [ENFORCE|REPORT]", 3...4, writes: true,
-      "Binds a session to addresses, or unbinds it. Errors: NOSESSION."),
+      "Binds a session to an address or network. NONE removes the binding. Errors: "
+        + "NOSESSION."),
     SessionCommand(
       .list, "uid [CURSOR c] [COUNT n]", 2...6, writes: false,
-      "Answers a cursor (0 at the end) and at most n of the user's sessions: handle, created, seen, "
-        + "ttl, ip, meta; times in ms. An attached key has no seen."),
+      "Returns a cursor (0 on the last page) and up to n of the user's sessions, each with "
+        + "handle, created, seen, ttl, ip and meta. Times are in ms. For an attached key, seen "
+        + "is nil."),
     SessionCommand(
       .kill, "uid handle", 3...3, writes: true,
-      "Ends one session of a user by its handle. Answers count, confirmed or pending."),
+      "Revokes one of a user's sessions by its handle. Returns the number revoked, and "
+        + "confirmed or pending."),
     SessionCommand(
       .logoutAll, "uid [EXCEPT id|KEY key] | *", 2...5, writes: true,
-      "Ends all sessions of a user, but for one, or for one attached key; or those of all users, as "
-        + "after a leak of cookies (for administrators). Answers count, confirmed or pending."),
+      "Revokes all of a user's sessions. EXCEPT keeps one session or attached key. With *, "
+        + "revokes the sessions of all users (administrators only). Returns the number revoked, "
+        + "and confirmed or pending."),
     SessionCommand(
       .attach, "uid key [IP addr] [META json]", 3...7, writes: true,
-      "Counts a framework's own session key among the user's sessions, for LIST, KILL and LOGOUTALL, "
-        + "for as long as it is there. Errors: NOKEY."),
+      "Adds a framework's own session key to the user's sessions, so that SESSION.LIST, "
+        + "SESSION.KILL and SESSION.LOGOUTALL include it while it exists. Errors: NOKEY."),
     SessionCommand(
-      .import, "key [ID id] " + createOptions, 2...20, writes: true,
-      "Makes a session of a framework's own session key, with its data, for at least its time to "
-        + "live, and deletes the key. Answers as CREATE. Errors: NOKEY, SESSIONLIMIT, IDTAKEN, TOOBIG."
-    ),
+      .import, "key [ID id] [DATA data] [IFNOTREVOKED] " + createOptions, 2...23, writes: true,
+      "Converts a framework's own session key into a session and deletes the key. By "
+        + "default, the session lasts at least as long as the key would have. DATA is stored "
+        + "instead of the key's value. With IFNOTREVOKED, if SESSION.LOGOUTALL ran for USER or "
+        + "for all users in the last 30 days, the key is deleted and the reply is NOKEY. Returns "
+        + "the same fields as SESSION.CREATE. Errors: NOKEY, SESSIONLIMIT, IDTAKEN, TOOBIG."),
     SessionCommand(
       .login, "uid OK|FAIL [IP addr]", 3...5, writes: true,
-      "Counts a login, and a failed one by its address too. Answers the user's logins of the day: ok, "
-        + "fail."),
+      "Counts a successful or failed login. Failures are also counted by address. Returns "
+        + "the user's counts for today: ok and fail."),
     SessionCommand(
-      .stats,
-      "LOGINS from to | FAILURES day [COUNT n] | ACTIVE | DURATION | USER uid", 2...5,
+      .stats, "LOGINS from to | FAILURES day [COUNT n] | ACTIVE | DURATION | USER uid", 2...5,
       writes: false,
-      "Answers statistics. Days are YYYY-MM-DD, in UTC. FAILURES has the users and the addresses with "
-        + "most failed logins (at most so many, where very many fail); DURATION is a sample."),
+      "Returns statistics. Days are YYYY-MM-DD in UTC. FAILURES lists the users and "
+        + "addresses with the most failed logins; if very many fail, its counts are upper "
+        + "bounds. DURATION is based on a sample."),
     SessionCommand(
       .sweep,
       "[DRYRUN|REMOVE|REKEY [PLAIN]|UPGRADE] [PATTERN p [DB n]] [RATE keys/s] [FOR s] [CURSOR c]",
-      1...12,
-      writes: true,
-      "Looks for session keys without TTL; gives them the idle time, or removes or only counts them. "
-        + "PATTERN replaces the sessions' own, and DB is where those keys are. Answers scanned, without TTL, changed, examples, cursor. "
-        + "REKEY writes data anew that the present encryption key has not written, PLAIN unencrypted. "
-        + "UPGRADE gives the keys of earlier versions their present names, once no such daemon runs. "
-        + "After FOR it ends, and CURSOR goes on there (0: it was everywhere; after a failover begin "
-        + "anew)."),
+      1...12, writes: true,
+      "Finds session keys without a TTL and gives them the idle timeout. REMOVE deletes them "
+        + "instead, and DRYRUN only counts them. PATTERN and DB select a framework's own keys. "
+        + "Returns the numbers of keys scanned, found without a TTL and changed, some examples, "
+        + "and a cursor. REKEY re-encrypts data with the current key, or decrypts it with PLAIN. "
+        + "UPGRADE converts keys to the current format; run it only after upgrading every "
+        + "daemon. FOR limits the run time, and CURSOR resumes a scan. Cursor 0 means that the "
+        + "scan is complete. After a failover, start again without CURSOR."),
     SessionCommand(
       .lock, "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION]", 2...10, writes: true,
-      "Locks a session. Answers token and fencing number. Errors: LOCKBUSY, NOMASTER."),
+      "Locks a session. Returns a token and a fencing number. Errors: LOCKBUSY, NOMASTER."),
     SessionCommand(
-      .extend, "id token ms", 4...4, writes: true, "Holds a lock for longer. Answers 1 or 0."),
+      .extend, "id token ms", 4...4, writes: true,
+      "Sets the TTL of a lock. Returns 1, or 0 if the token does not hold the lock."),
     SessionCommand(
-      .unlock, "id token", 3...3, writes: true, "Frees a lock. Answers 1 or 0."),
+      .unlock, "id token", 3...3, writes: true,
+      "Releases a lock. Returns 1, or 0 if the token does not hold the lock."),
     SessionCommand(
-      .help, "[command]", 1...2, writes: false, "Shows this text, or one command's part of it."),
+      .help, "[command]", 1...2, writes: false,
+      "Describes all session commands, or the given one."),
   ]
 
-  /// What stands for all users.
+  /// The argument that selects all users.
   public static let everybody = "*"
 
   /// Usage and summary.

@@ -13,7 +13,7 @@ struct SessionCopy: Sendable {
   let absoluteMilliseconds: Int64
   let expiryMilliseconds: Int64
   /// For how long the old id leads to the new one.
-  let graceMilliseconds: Int64
+  var graceMilliseconds: Int64
   /// The lock's value, and when it ends; empty: there is none.
   private let lock: [UInt8]
   private let lockMilliseconds: Int64
@@ -66,10 +66,15 @@ struct SessionCopy: Sendable {
   }
 
   /// - Parameter mayBeKnown: Whether clients may have written to it already: then it stays.
-  func writing(_ stored: [UInt8], _ keys: SessionKeys, mayBeKnown: Bool) -> RedisCall {
-    RedisCall(
-      RegenerationScript.copy, [keys.session(stored), keys.lock(stored)],
-      [flag(mayBeKnown), bytes(expiryMilliseconds), lock, bytes(lockMilliseconds)]
-        + fields.sorted { $0.key < $1.key }.flatMap { [bytes($0), $1] }, .aside)
+  /// - Parameter claim: ``GivenID/nextClaim()`` if the application chose the id.
+  func writing(_ stored: [UInt8], _ keys: SessionKeys, mayBeKnown: Bool, claim: [[UInt8]]?)
+    -> RedisCall
+  {
+    var arguments = claim ?? []
+    arguments += [flag(mayBeKnown), bytes(expiryMilliseconds), lock, bytes(lockMilliseconds)]
+    arguments += fields.sorted { $0.key < $1.key }.flatMap { [bytes($0), $1] }
+    return RedisCall(
+      claim == nil ? RegenerationScript.copy : RegenerationScript.claim,
+      [keys.session(stored), keys.lock(stored)], arguments, .aside)
   }
 }

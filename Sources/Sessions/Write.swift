@@ -10,18 +10,25 @@ extension SessionContext {
     if let tooBig = tooBig(data) { throw tooBig }
     var condition = WriteCondition()
     var keepsTTL = false
+    var base: [UInt8]?
     while let option = try reader.option() {
       if option == "KEEPTTL" {
         keepsTTL = true
+      } else if option == "MERGE" {
+        base = try reader.value(of: option)
       } else if try !condition.read(option, &reader) {
-        throw reader.unknown("VERSION, TOKEN, KEEPTTL")
+        throw reader.unknown("VERSION, TOKEN, KEEPTTL, MERGE")
       }
     }
+    guard base == nil || condition.version != nil else {
+      throw reader.failure("MERGE requires VERSION")
+    }
     guard let target else { return Settled(reply: .noSession) }
+    let stored = reader.stored(data, of: target.stored, configuration)
     return SessionSet(
-      target, self, nonce: SessionSet.nonce(&random),
-      reader.stored(data, of: target.stored, configuration),
-      version: condition.version, token: condition.token, slides: !keepsTTL)
+      target, self, nonce: SessionSet.nonce(&random), stored,
+      version: condition.version, token: condition.token, slides: !keepsTTL,
+      merge: base.map { SessionMerge(base: $0, data: data, stored: stored) })
   }
 }
 
@@ -95,14 +102,15 @@ struct SessionSet: Procedure {
   var flow: Flow<Self>
   private var followed: SessionTarget
   private let nonce: [UInt8]
-  private let data: StoredData
+  private var data: StoredData
   /// Made once: it takes a look at each byte.
-  private let digest: UInt64
+  private var digest: UInt64
   /// Nil: any.
-  private let version: Int64?
+  private var version: Int64?
   /// The lock that must be held; empty: none.
   private let token: [UInt8]
   private let slides: Bool
+  private var merge: SessionMerge?
   private var stage = Stage.script
   private var known: SessionHint?
   private var beganMilliseconds: Int64 = 0
@@ -116,7 +124,7 @@ struct SessionSet: Procedure {
 
   init(
     _ target: SessionTarget, _ context: SessionContext, nonce: [UInt8], _ data: StoredData,
-    version: Int64?, token: [UInt8], slides: Bool
+    version: Int64?, token: [UInt8], slides: Bool, merge: SessionMerge? = nil
   ) {
     followed = target
     flow = Flow(context, beginsAgain: false)
@@ -126,6 +134,7 @@ struct SessionSet: Procedure {
     self.version = version
     self.token = token
     self.slides = slides
+    self.merge = merge
   }
 
   var target: SessionTarget? { followed }
@@ -309,13 +318,44 @@ struct SessionSet: Procedure {
       (mayHaveWritten, baseVersion) = (false, version)
       return followed.follow(answer) ? begin() : followed.limitError ?? .reply(.noSession)
     case .more: return .reply(.writeUncertain)
-    case .conflict: return .reply(.conflict(answer.integer(0) ?? 0))
+    case .conflict:
+      guard let merge, !merge.isExhausted else { return .reply(.conflict(answer.integer(0) ?? 0)) }
+      // The script has ruled out that an earlier attempt was written.
+      mayHaveWritten = false
+      guard let backoff = merge.backoffMilliseconds(nonce: nonce) else { return readForMerge() }
+      return pause(milliseconds: backoff) { $0.readForMerge() }
     case .lockLost where hasCheckedFormerLock: return .reply(.lockLost)
     case .lockLost:
       return checkFormerLock(answer, token: token) { work, expiry in
         expiry == nil ? .reply(.lockLost) : work.write(heldUntil: expiry)
       }
     case .mismatch, .limit, .taken, .epoch, .wait: return .unexpected
+    }
+  }
+
+  private mutating func readForMerge() -> SessionStep {
+    let key = keys.session(followed.stored)
+    return ask {
+      RedisCall(SessionScript.current, [key], $0.arguments, .read)
+    } then: {
+      $0.writeMerged(into: $1)
+    }
+  }
+
+  private mutating func writeMerged(into answer: ScriptAnswer) -> SessionStep {
+    if answer.word == .moved {
+      return followed.follow(answer) ? readForMerge() : followed.limitError ?? .reply(.noSession)
+    }
+    guard answer.word == .ok, let current = answer.integer(0) else { return .reply(.noSession) }
+    let found = StoredData(
+      bytes: answer.bytes(1) ?? [], expandedBytes: answer.integer(2).map { Int($0) })
+    let (session, context) = (followed.stored, context)
+    switch merge?.apply(to: found, of: session, context) {
+    case .write(let merged):
+      (data, digest, version, baseVersion) = (merged, merged.digest, current, current)
+      return write(heldUntil: nil)
+    case .refused(let refusal): return .reply(.error(refusal.text))
+    case .unmergeable, nil: return .reply(.conflict(current))
     }
   }
 

@@ -38,6 +38,8 @@ enum ScriptReplies {
       StatisticsScript.login, StatisticsScript.active, StatisticsScript.activate,
       LayoutScript.command, LayoutScript.move, LockScript.change, LockScript.extend,
       LockScript.release, LegacyScript.scan, LegacyScript.mirror, LegacyScript.lockExpiry,
+      SessionScript.current, RegenerationScript.claim, RegenerationScript.release,
+      UserScript.markAgain,
     ].flatMap { [$0, $0.inTransition] }.compactMap { $0 }.map { ($0.digest, $0) })
 
   /// As the scripts are loaded, so they are named.
@@ -45,7 +47,8 @@ enum ScriptReplies {
     uniqueKeysWithValues: scripts.values.map { ($0.source, $0.digest) })
 
   /// Each form: a word, then `i` an integer, `s` a text, `n` nothing, `I` several integers, `E`
-  /// entries of an index, `M` the sealed successor. Without a word: the reply of a plain command.
+  /// entries of an index, `J` a JSON object, `M` the sealed successor. Without a word: the reply of
+  /// a plain command.
   private static let forms: [String: [String]] = [
     "create": ["OK i i i", "OK i i i", "OK", "TAKEN"],
     "change": ["OK i i s i I", "NONE", "MISMATCH", "M", "WAIT", "EPOCH s"],
@@ -61,6 +64,9 @@ enum ScriptReplies {
       "OK i s E i i i i s i", "OK i s E i i i i n i", "NONE", "M", "CONFLICT i", "LOCKLOST s",
       "EPOCH s",
     ],
+    "current": ["OK i s n", "OK i J n", "OK i s i", "NONE", "M", "EPOCH s"],
+    "claimid": ["OK s", "OK s", "CONFLICT s", "TAKEN"],
+    "releaseid": ["OK", "TAKEN"],
     "scanindex": ["OK E 0", "OK n 0", "OK E s"],
     "lockexpiry": ["OK i", "NONE"],
     "commit": ["OK", "OK", "CONFLICT"],
@@ -136,6 +142,7 @@ enum ScriptReplies {
     switch kind {
     case "i": return [.integer(random.integer(odd: odd))]
     case "s": return [.bulk(random.chance(odd) ? random.oddText() : Array("text".utf8))]
+    case "J": return [.text(#"{"a":[1],"b":"text"}"#)]
     case "n": return [.null]
     case "I":
       return [.array((0..<random.number(0...3)).map { _ in .integer(random.integer(odd: odd)) })]

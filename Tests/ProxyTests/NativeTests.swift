@@ -285,6 +285,12 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test(arguments: ["", " LOGIN"]) func createCountsALoginOnlyIfAsked(option: String) {
+    let rig = Rig.serving(Self.master([.array([.text("OK"), .integer(1), .integer(0)])]))
+    rig.send(rig.connect(), "SESSION.CREATE x USER u" + option)
+    #expect(rig.shard.traffic.logins.good == (option.isEmpty ? 0 : 1))
+  }
+
   @Test func aLoginThatWaitsIsCountedOnce() {
     let rig = Rig.serving(Self.master([.array([.text("OK"), .integer(1), .integer(0)])]))
     let client = rig.connect()

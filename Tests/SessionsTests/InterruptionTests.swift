@@ -16,8 +16,11 @@ import Testing
   private struct Killed: Error {}
 
   /// The user `U` has the sessions `A` (the oldest) and `B`. `V` is a visitor's session, `N` an
-  /// unused id, and `RAW` a framework's key. The model maps each of them to its data.
-  private static let initial = ["A": "a", "B": "b", "V": "v", "N": "", "RAW": "raw"]
+  /// unused id, `RAW` a framework's key, and `J` a JSON session at version 2. The model maps each
+  /// of them to its data.
+  private static let initial = [
+    "A": "a", "B": "b", "V": "v", "N": "", "RAW": "raw", "J": #"{"a":1}"#,
+  ]
 
   /// Each command with the entries of the model that it changes. Empty means gone.
   static let commands: [(String, [String: String])] = [
@@ -28,6 +31,10 @@ import Testing
     ("REGENERATE V USER U LOGIN LIMIT 2 EVICT", ["A": "", "V": ""]), ("DESTROY A", ["A": ""]),
     ("KILL U HANDLE", ["A": ""]), ("LOGOUTALL U", ["A": "", "B": ""]),
     ("LOGOUTALL U EXCEPT B", ["A": ""]), ("ATTACH U RAW", [:]), ("LOGIN U FAIL", [:]),
+    (#"SET J {"b":1} VERSION 1 MERGE {}"#, ["J": #"{"a":1,"b":1}"#]), ("GET A SLIDE 0", [:]),
+    ("CREATE n USER U LOGIN ID N", ["N": "n"]), ("REGENERATE A ID N GRACE 0", ["A": "", "N": "a"]),
+    ("REGENERATE V ID N USER U LOGIN LIMIT 2 EVICT", ["A": "", "V": "", "N": "v"]),
+    ("IMPORT RAW USER U ID N DATA x IFNOTREVOKED", ["N": "x", "RAW": ""]),
   ]
 
   @Test(arguments: commands)
@@ -116,10 +123,12 @@ import Testing
       bytes("HINCRBY"), runner.sessionKey(oldest.id), bytes("created"), bytes(-1000))
     let raw = runner.configuration.prefix + "framework:" + user
     _ = try runner.redis(bytes("SETEX"), bytes(raw), bytes(600), bytes("raw"))
+    let json = text(try runner.create("{}"))
+    try runner.run("SET", json, #"{"a":1}"#)
     return [
       "U": user, "A": text(try oldest.id), "HANDLE": oldest["handle"].text ?? "", "RAW": raw,
       "B": text(try runner.create("b", "USER", user)), "V": text(try runner.create("v")),
-      "N": "given-id-" + user,
+      "N": "given-id-" + user, "J": json,
     ]
   }
 

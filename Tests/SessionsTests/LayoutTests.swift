@@ -42,6 +42,9 @@ import Testing
     "session:{h}", "lock:session:{h}", "user:{u}:sessions", "user:{u}:epoch", "sessions:active",
   ]
 
+  /// It has the same name in both key formats.
+  private static let logoutMarker = "user:{u}:revoked"
+
   @Test func aRedisWithoutSessionsGetsBraces() async throws {
     try await withSessions { rig, runner in
       try Self.set(nil, runner)
@@ -61,11 +64,11 @@ import Testing
       let new = text(try host.run("REGENERATE", id).id)
       _ = try host.create("c", "USER", "u")
       #expect(try host.run("LOGOUTALL", "u", "EXCEPT", new)["count"] == .integer(1))
-      #expect(try Self.names(host) == Self.former)
+      #expect(try Self.names(host) == Self.former.union([Self.logoutMarker]))
       #expect(try host.run("STATS", "ACTIVE")["layout"] == .text("former"))
 
       #expect(try host.run("SWEEP", "UPGRADE")["moved"] == .integer(7))
-      #expect(try Self.names(host) == Self.braced)
+      #expect(try Self.names(host) == Self.braced.union([Self.logoutMarker]))
       #expect(try host.run("STATS", "ACTIVE")["layout"] == .text("braces"))
       #expect(try host.run("SET", id, "d", "TOKEN", "ab:1") == .value(.integer(3)))
       #expect(try host.run("LIST", "u").rows.count == 1)
@@ -101,7 +104,8 @@ import Testing
       try other.run("SWEEP", "UPGRADE")
       #expect(try other.run("GET", id).word == "answer")
       #expect(try other.run("LIST", "u").rows.count == 1)
-      #expect(try Self.names(host) == Self.braced)
+      let markers = line.hasPrefix("LOGOUTALL") ? [Self.logoutMarker] : []
+      #expect(try Self.names(host) == Self.braced.union(markers))
     }
   }
 

@@ -169,6 +169,20 @@ import Testing
       #expect(try why(ids[3]) == "logout")
     }
   }
+
+  @Test(arguments: [false, true]) func createCountsALogin(isReplaying: Bool) async throws {
+    try await withSessions(replaying: isReplaying) { _, runner in
+      try runner.run("CREATE", "a", "USER", "u")
+      #expect(runner.last?.isLogin == false)
+      let words = try ["3", "3", "3"].map {
+        try runner.run("CREATE", "a", "USER", "u", "LOGIN", "LIMIT", $0, "REJECT").word
+      }
+      #expect(words == ["answer", "answer", "SESSIONLIMIT"])
+      try runner.run("CREATE", "a", "LOGIN", "USER", "u")
+      #expect(runner.last?.isLogin == true)
+      #expect(try runner.run("STATS", "USER", "u")["logins_ok_today"] == .integer(3))
+    }
+  }
 }
 
 extension SessionReply {

@@ -8,6 +8,8 @@ import Testing
 
 @Suite struct ParsingTests {
   private static let id = String(repeating: "a1", count: 32)
+  private static let everyLoginOption =
+    "USER u IDLE 1 ABSOLUTE 1 IP ::1 BIND ::1 REPORT META {} LIMIT 1 EVICT"
 
   private func parse(_ line: String) -> SessionReply? {
     var random = SeededGenerator(seed: 7)
@@ -41,11 +43,19 @@ import Testing
     "SESSION.STATS USER u", "SESSION.STATS LOGINS 2026-02-28 2026-03-01", "SESSION.SWEEP",
     "SESSION.STATS FAILURES 2026-03-01 COUNT 3", "SESSION.SWEEP REKEY PLAIN FOR 3 CURSOR 17",
     "SESSION.SWEEP RATE 1 DRYRUN PATTERN *", "SESSION.HELP", "SESSION.HELP session.get",
-    "SESSION.HELP Lock",
+    "SESSION.HELP Lock", "SESSION.SET ID x VERSION 1 MERGE '' TOKEN t KEEPTTL",
+    "SESSION.GET ID IP ::1 SLIDE 0 FULL REASON",
+    "SESSION.CREATE x id ID LOGIN " + everyLoginOption,
+    "SESSION.IMPORT key id ID DATA x IFNOTREVOKED " + everyLoginOption,
+    "SESSION.REGENERATE ID id ID VERSION 1 TOKEN t GRACE 0 LOGIN DATA x " + everyLoginOption,
   ])
   func accepted(line: String) { #expect(parse(line) == nil) }
 
   @Test(arguments: [
+    ("SESSION.SET ID x MERGE SECRET", "requires VERSION"), ("SESSION.GET ID SLIDE -1", "SLIDE"),
+    ("SESSION.GET ID SLIDE 1 NOTOUCH", "cannot be combined"),
+    ("SESSION.CREATE x LOGIN", "requires USER"), ("SESSION.CREATE x DATA SECRET", "ID, LOGIN"),
+    ("SESSION.IMPORT key LOGIN", "IFNOTREVOKED"), ("SESSION.REGENERATE ID id SECRET", "16 to 256"),
     ("SESSION.NOSUCH x", "unknown SESSION command"), ("SESSION.CREATE", "too few arguments"),
     ("SESSION.DESTROY ID x", "too many arguments"), ("SESSION.CREATE x SECRET 1", "allowed: USER"),
     ("SESSION.CREATE x USER", "USER needs a value"), ("SESSION.CREATE x USER ''", "1 to 256 bytes"),

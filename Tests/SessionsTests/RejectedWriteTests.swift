@@ -10,16 +10,18 @@ import Testing
   private static let reads = [
     "GET A", "GET A FULL", "GET A NOTOUCH", "GET OLD", "SET A a", "SET A a VERSION 1", "LIST U",
     "STATS USER U", "STATS ACTIVE", "STATS DURATION", "STATS LOGINS 2026-01-01 2026-01-02",
-    "STATS FAILURES 2026-01-01", "SWEEP DRYRUN",
+    "STATS FAILURES 2026-01-01", "SWEEP DRYRUN", "GET A SLIDE 1", "SET A a VERSION 9 MERGE a",
   ]
   /// Writes that logged-in users need, which must pass at `maxmemory`.
   private static let essential = [
     "TOUCH A", "TOUCH A IDLE 7200", "TOUCH A ABSOLUTE 90000", "REGENERATE A", "DESTROY A",
     "KILL U HANDLE", "LOGOUTALL U", "LOGOUTALL U EXCEPT A", "LOCK A", "LOCK unknown-session-id",
+    "REGENERATE A ID a-given-session-id",
   ]
   private static let writes = [
     "CREATE x", "CREATE x USER U", "CREATE x USER U ID a-given-session-id", "SET A x",
     "BIND A ::1", "TOUCH A META x", "LOGIN U OK", "ATTACH U RAW", "IMPORT RAW",
+    "SET A x VERSION 9 MERGE a", "CREATE x USER U LOGIN", "IMPORT RAW USER U DATA x IFNOTREVOKED",
   ]
 
   @Test(arguments: ["OOM", "NOREPLICAS", "READONLY"])

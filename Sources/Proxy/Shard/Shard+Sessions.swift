@@ -112,7 +112,7 @@ extension Shard {
   ) {
     let kind = operation.command.kind
     if kind == .login { meter.loggedIn(isGood: arguments.matches(2, "OK")) }
-    if kind == .regenerate, operation.isLogin { meter.loggedIn(isGood: true) }
+    if kind == .regenerate || kind == .create, operation.isLogin { meter.loggedIn(isGood: true) }
     if kind == .logoutAll, isAboutEverybody(arguments) {
       note(
         .everybodyLoggedOut(uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0),

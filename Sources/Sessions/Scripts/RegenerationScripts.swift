@@ -58,6 +58,44 @@ enum RegenerationScript {
     return {'OK'}
     """)
 
+  /// ``copy`` for an id that the application chose. `ARGV` begins with ``GivenID/nextClaim()``.
+  /// Returns `TAKEN` if the id is or was another session's. Otherwise returns the copy's stamp,
+  /// after `CONFLICT` if another run of the command has changed the copy.
+  static let claim = Script(
+    movable: "claimid",
+    "local call, key = redis.call, KEYS[1]\n" + stamp + """
+      local made, draft, expected, mayBeKnown, expiry, lock, lockLeft = unpack(ARGV, 1, 7)
+      if call('EXISTS', key) == 1 then
+        local was = call('HMGET', key, 'made', 'draft', 'gone')
+        if was[1] ~= made then return {'TAKEN'} end
+        if mayBeKnown == '1' or was[2] == draft then return {'OK', stamp()} end
+        if was[3] then return {'TAKEN'} end
+        if stamp() ~= expected then return {'CONFLICT', stamp()} end
+        call('DEL', KEYS[2])
+      elseif (call('GET', KEYS[2]) or ''):match('^moved') then
+        return {'TAKEN'}
+      end
+      -- After a DEL, Redis allows the rest at maxmemory.
+      call('DEL', key)
+      call('HSET', key, 'made', made, 'draft', draft, unpack(ARGV, 8))
+      -- A host may have cached an expired session with this id: see the script `write`.
+      call('HSET', key, 'version', string.format('00%.0f', call('HGET', key, 'version')))
+      call('PEXPIREAT', key, expiry)
+      if lock ~= '' then call('SET', KEYS[2], lock, 'PX', lockLeft) end
+      return {'OK', stamp()}
+      """)
+
+  /// Deletes a copy and its lock if the run `ARGV[1]` was the last to ``claim`` it. Returns `TAKEN`
+  /// if the key holds anything else.
+  static let release = Script(
+    movable: "releaseid",
+    """
+    local call, key = redis.call, KEYS[1]
+    local writer = (call('HGET', key, 'draft') or ''):match('^%x+')
+    if writer == ARGV[1] then call('DEL', key, KEYS[2]) end
+    return {call('EXISTS', key) == 0 and 'OK' or 'TAKEN'}
+    """)
+
   /// Ends the old id if the copy is still true; the first one wins, and the tombstone keeps the
   /// winner's nonce. The old lock leads to the new one for as long as anyone may use it.
   ///

@@ -50,11 +50,13 @@ enum SessionScript {
 
   /// The binding is checked before anything is touched, in the same step. What ``PlainRead`` finds
   /// out needs no script. `ARGV`: the address in hex, whether the expiry may slide, after how many
-  /// percent, the address as text, and how much is wanted: `ttl`, `data` or `full`.
+  /// percent, the address as text, and how much is wanted: `ttl`, `data` or `full`. An optional
+  /// last argument is the interval of `SLIDE` in ms.
   static let get = Script(
     movable: "get",
     Fragment.load + Fragment.touch + Fragment.bound + Fragment.living + """
-      local address, slides, percent, ip, wanted = unpack(ARGV, 3)
+      local address, slides, percent, ip, wanted, interval = unpack(ARGV, 3)
+      if interval and now - s.seen >= tonumber(interval) then percent = 0 end
       local fits = bound(s, address) and 1 or 0
       if fits == 0 and s.mode == 'ENFORCE' then return {'MISMATCH'} end
       local ttl = slides == '1' and touch(s, tonumber(percent), ip, wanted ~= 'ttl')
@@ -67,6 +69,13 @@ enum SessionScript {
       return {'OK', ttl, fits, d[1], d[2], tonumber(s.version), s.user, tonumber(s.created),
         tonumber(s.seen), tonumber(s.absolute), tonumber(d[3] or '') or false, d[4], d[5], slid}
       """)
+
+  /// Returns the version, the data and its uncompressed size for a merge. Like a write, it ignores
+  /// the session's binding.
+  static let current = Script(
+    movable: "current",
+    Fragment.load + Fragment.living
+      + "return {'OK', tonumber(s.version), unpack(call('HMGET', key, 'data', 'size'))}")
 
   /// New lifetimes and `META`; an empty argument changes nothing. Answers the ttl, whether the
   /// address fits, the user and the absolute deadline.

@@ -124,14 +124,17 @@ enum UserScript {
     return {'OK', {}, cursor}
     """)
 
+  /// Writes the logout marker, which `SESSION.IMPORT IFNOTREVOKED` checks.
+  private static let setMarker = "call('SET', marker, '1', 'PX', '\(30 * 86_400_000)')"
+
   /// The new epoch ends all sessions, also those that the index may have missed. `KEYS`: the index,
-  /// the epoch, the answer for a second run. `ARGV`: the new epoch, the one that must still be
-  /// there or nothing, how long the answer is kept, an entry that does not count. Answers both
-  /// epochs, the first entries, and how many there are.
+  /// the epoch, the answer for a second run, the logout marker. `ARGV`: the new epoch, the one that
+  /// must still be there or nothing, how long the answer is kept, an entry that does not count.
+  /// Answers both epochs, the first entries, and how many there are.
   static let logoutAll = Script(
     movable: "logoutall",
     """
-    local call, index, epoch, once = redis.call, unpack(KEYS)
+    local call, index, epoch, once, marker = redis.call, unpack(KEYS)
     local done = call('GET', once)
     if done then return cmsgpack.unpack(done) end
     local former = call('GET', epoch) or ''
@@ -143,24 +146,41 @@ enum UserScript {
     call('DEL', once)
     -- Without an epoch no session of this user is accepted anyway.
     if former ~= '' then call('SET', epoch, ARGV[1], 'KEEPTTL') end
+    \(setMarker)
     call('SET', once, cmsgpack.pack(result), 'PX', ARGV[3])
     return result
     """)
 
-  /// The new epoch of all users. `KEYS`: that, and the answer for a second run. `ARGV`: the epoch,
-  /// and how long the answer is kept. Answers the former epoch.
+  /// The new epoch of all users. `KEYS`: that, the answer for a second run, and the logout marker.
+  /// `ARGV`: the epoch, and how long the answer is kept. Answers the former epoch.
   static let logoutEverybody = Script(
     "logouteverybody",
     """
-    local call, epoch, once = redis.call, unpack(KEYS)
+    local call, epoch, once, marker = redis.call, unpack(KEYS)
     local former = call('GET', once)
     if former then return {'OK', former} end
     former = call('GET', epoch) or ''
     -- First what a Redis allows whose memory is full: behind it, everything is.
     call('DEL', once)
     call('SET', epoch, ARGV[1], 'PX', \(SessionKeys.lastingMilliseconds))
+    \(setMarker)
     call('SET', once, former, 'PX', ARGV[2])
     return {'OK', former}
+    """)
+
+  /// Writes the marker `KEYS[2]` of a pending logout, which a failover may have lost. `ARGV[1]` is
+  /// an unused epoch if the user had no epoch at the logout. If the marker was lost, that epoch
+  /// replaces `KEYS[1]`, to revoke the sessions that were imported in the meantime.
+  static let markAgain = Script(
+    movable: "markagain",
+    """
+    local call, epoch, marker = redis.call, unpack(KEYS)
+    -- After a DEL, Redis allows the rest at maxmemory.
+    if call('DEL', marker) == 0 and ARGV[1] ~= '' then
+      call('SET', epoch, ARGV[1], 'XX', 'KEEPTTL')
+    end
+    \(setMarker)
+    return {'OK'}
     """)
 
   /// A logout once more, at a master that may not have heard of it: the epoch `ARGV[1]` becomes

@@ -130,7 +130,9 @@ extension SimulationRandom {
     switch name {
     case "data", "json":
       return chance(10)
-        ? [UInt8](repeating: 0x7A, count: pick([1024, 20_000, 65_536])) : Array("data".utf8)
+        ? [UInt8](repeating: 0x7A, count: pick([1024, 20_000, 65_536]))
+        : Array(pick(["data", "{\"c\":1}"]).utf8)
+    case "base": return Array(pick(["data", "{}", "{\"a\":[1]}", "{\"a\":"]).utf8)
     case "uid": return Array(pick(["u1", "u2", "u:3"]).utf8)
     case "id": return Array(pick(FuzzSessions.ids).utf8)
     case "addr", "ip": return Array(pick(["10.0.0.1", "fe80::1", "::ffff:1.2.3.4", "1.2.3"]).utf8)

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The `MERGE` option of `SESSION.SET`: computes the data to write after a version conflict.
+///
+/// The merge runs in the daemon because Redis cannot read compressed or encrypted data.
+struct SessionMerge: Sendable {
+  enum Outcome {
+    case write(StoredData)
+    case unmergeable
+    case refused(Refusal)
+  }
+
+  /// An attempt fails only if another write succeeded, so this many concurrent merges all succeed.
+  static let attemptsMax = 512
+  private static let attemptsPerPause = 8
+
+  private let base: [UInt8]
+  private let data: [UInt8]
+  /// `data` as the first attempt would have stored it.
+  private let original: StoredData
+  /// Computed at the first conflict, so that a write without a conflict parses nothing.
+  private var changes: JSONChanges?
+  private var attempts = 0
+
+  init(base: [UInt8], data: [UInt8], stored: StoredData) {
+    self.base = base
+    self.data = data
+    original = stored
+  }
+
+  var isExhausted: Bool { attempts >= Self.attemptsMax }
+
+  /// The backoff before the next attempt, if one is due. The write's nonce provides the jitter.
+  func backoffMilliseconds(nonce: [UInt8]) -> Int64? {
+    let (pauses, rest) = attempts.quotientAndRemainder(dividingBy: Self.attemptsPerPause)
+    return pauses > 0 && rest == 0 ? 1 + Int64(nonce[pauses % nonce.count] % 32) : nil
+  }
+
+  /// Applies the caller's changes to `found`, the current data of the session with this stored id.
+  mutating func apply(to found: StoredData, of session: [UInt8], _ context: SessionContext)
+    -> Outcome
+  {
+    attempts += 1
+    let configuration = context.configuration
+    let bytesMax = configuration.dataBytesMax
+    // SESSION.GET reports why data is unreadable.
+    guard let current = try? configuration.encryptionKeys.open(found).unpacked(atMost: bytesMax)
+    else { return .unmergeable }
+    if current == base { return .write(data == base ? found : original) }
+    if changes == nil, base.count <= bytesMax { changes = JSONChanges(from: base, to: data) }
+    guard let merged = changes?.applied(to: current) else { return .unmergeable }
+    // Identical bytes leave the version unchanged, whichever key or compression level wrote them.
+    if merged == current { return .write(found) }
+    if let refusal = context.tooBig(merged) { return .refused(refusal) }
+    // Compressing a large result here would stall the worker's other clients.
+    let isSmall = merged.count < SessionContext.packingBytesMin
+    let compressed = StoredData(
+      packing: merged, from: isSmall ? configuration.compressionBytesMin : .max,
+      level: configuration.compressionLevel)
+    return .write(configuration.encryptionKeys.seal(compressed, of: session))
+  }
+}
