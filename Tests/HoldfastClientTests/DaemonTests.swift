@@ -370,7 +370,7 @@ struct DaemonTests {
   @Test("The README's example is this code, and counts")
   func readme() async throws {
     let text = try Project.text("Sources/Documentation/reference/session-commands.md")
-    let section = try #require(text.components(separatedBy: "## The same in five languages").last)
+    let section = try #require(text.components(separatedBy: "## Client examples").last)
     let parts = section.components(separatedBy: "```swift\n")
     let example = try #require(parts.count > 1 ? parts[1].components(separatedBy: "```")[0] : nil)
     let own = try Project.text("Tests/HoldfastClientTests/ReadmeExample.swift")

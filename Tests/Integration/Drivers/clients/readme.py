@@ -10,13 +10,59 @@ import subprocess
 import sys
 
 PROJECT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../../.."))
+# Defines visit(id) and stored(id) in terms of the example's update function.
+HELPERS = {
+    "php": """
+function visit($id) { return update($id, fn ($data) => ['visits' => ($data['visits'] ?? 0) + 1]); }
+function stored($id) { update($id, function ($data) use (&$seen) { return $seen = $data; }); return $seen; }
+""",
+    "js": """
+const visit = (id) => update(id, (data) => ({ visits: (data.visits ?? 0) + 1 }));
+async function stored(id) { let seen; await update(id, (data) => seen = data); return seen; }
+""",
+    "python": """
+def visit(id):
+    return update(id, lambda data: {"visits": data.get("visits", 0) + 1})
+def stored(id):
+    seen = {}
+    update(id, lambda data: seen.update(data) or data)
+    return seen
+""",
+    "ruby": """
+def visit(id) = update(id) { |data| { "visits" => data.fetch("visits", 0) + 1 } }
+def stored(id) = {}.tap { |seen| update(id) { |data| seen.update(data) } }
+""",
+}
+# Switches the example's client to the protocol that is not its default. Debian's node-redis and redis-rb speak only
+# RESP2, so their array replies are converted to the maps that later versions return. phpredis has no RESP3.
+OTHER_PROTOCOL = {
+    "js": """
+const send = client.sendCommand.bind(client);
+client.sendCommand = async (args) => {
+  const reply = await send(args);
+  return Array.isArray(reply) ? Object.fromEntries(reply.map((value, index) => [`field${index}`, value])) : reply;
+};
+""",
+    "python": """
+if int(redis.__version__.split(".")[0]) >= 5:
+    protocol = 2 if isinstance(client.execute_command("SESSION.DESTROY", "none"), dict) else 3
+    path = client.connection_pool.connection_kwargs["path"]
+    client = redis.Redis(unix_socket_path=path, decode_responses=True, protocol=protocol)
+""",
+    "ruby": """
+def REDIS.call(*arguments)
+  reply = super
+  reply.is_a?(Array) ? reply.each_with_index.to_h { |value, index| ["field#{index}", value] } : reply
+end
+""",
+}
 CALLS = {
     "php": (["php", "-r"], """
 $first = visit(null);
 $again = visit($first);
 $stranger = visit(str_repeat('ab', 32));
-echo json_encode([$first === $again, $stranger !== str_repeat('ab', 32), (new Session($first))->data(),
-  (new Session($stranger))->data(), (new Session(null))->save()]);
+echo json_encode([$first === $again, $stranger !== str_repeat('ab', 32), stored($first),
+  stored($stranger), update(null, fn ($data) => $data)]);
 """),
     "js": (["node", "-e"], """
 (async () => {
@@ -24,8 +70,8 @@ echo json_encode([$first === $again, $stranger !== str_repeat('ab', 32), (new Se
   const first = await visit();
   const again = await visit(first);
   const stranger = await visit('ab'.repeat(32));
-  console.log(JSON.stringify([first === again, stranger !== 'ab'.repeat(32), await new Session(first).data(),
-    await new Session(stranger).data(), await new Session().save() ?? null]));
+  console.log(JSON.stringify([first === again, stranger !== 'ab'.repeat(32), await stored(first),
+    await stored(stranger), await update(null, (data) => data)]));
   await client.quit();
 })();
 """),
@@ -33,15 +79,15 @@ echo json_encode([$first === $again, $stranger !== str_repeat('ab', 32), (new Se
 first = visit(None)
 again = visit(first)
 stranger = visit("ab" * 32)
-print(json.dumps([first == again, stranger != "ab" * 32, Session(first).data, Session(stranger).data,
-                  Session().save()], separators=(",", ":")))
+print(json.dumps([first == again, stranger != "ab" * 32, stored(first), stored(stranger),
+                  update(None, lambda data: data)], separators=(",", ":")))
 """),
     "ruby": (["ruby", "-e"], """
 first = visit(nil)
 again = visit(first)
 stranger = visit("ab" * 32)
-puts JSON.generate([first == again, stranger != "ab" * 32, Session.new(first).data, Session.new(stranger).data,
-                    Session.new.save])
+puts JSON.generate([first == again, stranger != "ab" * 32, stored(first), stored(stranger),
+                    update(nil) { |data| data }])
 """),
 }
 # Until the file STOP is there; each visit counts, and none may be lost.
@@ -51,7 +97,7 @@ for ($id = null, $count = 0; !file_exists('STOP'); $count++, usleep(3000), clear
   try { $id = visit($id); fwrite(STDOUT, "rounds 1\n"); }
   catch (Throwable $error) { fwrite(STDOUT, 'error ' . $error->getMessage() . "\n"); usleep(50000); $count--; }
 }
-$found = (new Session($id))->data()['visits'];
+$found = stored($id)['visits'];
 if ($found !== $count) fwrite(STDOUT, "error $found visits and not $count\n");
 """,
     "js": """
@@ -63,7 +109,7 @@ if ($found !== $count) fwrite(STDOUT, "error $found visits and not $count\n");
     catch (error) { console.log(`error ${error.message}`); await new Promise((done) => setTimeout(done, 50)); }
     await new Promise((done) => setTimeout(done, 3));
   }
-  const { visits } = await new Session(id).data();
+  const { visits } = await stored(id);
   if (visits !== count) console.log(`error ${visits} visits and not ${count}`);
   await client.quit();
 })();
@@ -80,8 +126,8 @@ while not os.path.exists("STOP"):
         print("error", error, flush=True)
         time.sleep(0.05)
     time.sleep(0.003)
-if Session(id).data["visits"] != count:
-    print("error", Session(id).data, "and not", count)
+if stored(id)["visits"] != count:
+    print("error", stored(id), "and not", count)
 """,
     "ruby": """
 $stdout.sync = true
@@ -97,7 +143,7 @@ until File.exist?("STOP")
   end
   sleep 0.003
 end
-found = Session.new(id).data["visits"]
+found = stored(id)["visits"]
 puts "error #{found} visits and not #{count}" if found != count
 """,
 }
@@ -106,7 +152,7 @@ WANTED = '[true,true,{"visits":2},{"visits":1},null]'
 
 def example(language):
     with open(os.path.join(PROJECT, "Sources/Documentation/reference/session-commands.md"), encoding="utf-8") as file:
-        section = file.read().split("## The same in five languages")[1].split("\n## ")[0]
+        section = file.read().split("## Client examples")[1].split("\n## ")[0]
     return re.search(rf"```{language}\n(.*?)```", section, re.DOTALL).group(1)
 
 
@@ -114,13 +160,13 @@ def main():
     _, mode, socket, _ = sys.argv[:4]
     language = os.environ["README_LANGUAGE"]
     command, calls = CALLS[language]
-    program = example(language).replace("/run/holdfast/holdfast.sock", socket)
+    program = example(language).replace("/run/holdfast/holdfast.sock", socket) + HELPERS[language]
     if mode == "loop":
         os.execvp(command[0], [*command, program + LOOPS[language].replace("STOP", sys.argv[4])])
-    program += calls
-    done = subprocess.run([*command, program], capture_output=True, text=True, check=False)
-    if done.returncode != 0 or done.stdout.strip() != WANTED:
-        sys.exit(f"Error: {done.stdout.strip()} is not {WANTED}: {done.stderr.strip()[-500:]}")
+    for setup in sorted({"", OTHER_PROTOCOL.get(language, "")}):
+        done = subprocess.run([*command, program + setup + calls], capture_output=True, text=True, check=False)
+        if done.returncode != 0 or done.stdout.strip() != WANTED:
+            sys.exit(f"Error: {done.stdout.strip()} is not {WANTED}: {done.stderr.strip()[-500:]}")
 
 
 if __name__ == "__main__":
