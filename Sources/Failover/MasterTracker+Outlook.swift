@@ -53,20 +53,20 @@ extension MasterTracker {
   var awaited: String? {
     guard !view.isServing else { return nil }
     let reachable = ownSentinels.filter(\.isReachable)
-    let old = generation.map { "\($0.address) to be usable again, or " } ?? ""
-    guard !reachable.isEmpty else { return "\(old)a sentinel that can be asked" }
+    let old = generation.map { "\($0.address) to recover, or " } ?? ""
+    guard !reachable.isEmpty else { return "\(old)a sentinel to become reachable" }
     if let named = candidate?.claim.address, named != generation?.address {
-      return "\(named), which the sentinels name, to be usable"
+      return "the new master \(named) to become usable"
     }
     let opinions = reachable.compactMap(\.opinion)
     guard !opinions.isEmpty else {
-      return "a sentinel that knows a master named '\(configuration.masterName)'"
+      return "a sentinel that monitors a master named '\(configuration.masterName)'"
     }
     if view.isHopeless { return old + "a failover to become possible" }
     // A sentinel that waits for votes may never get them.
     let leader = reachable.first { $0.opinion == .leads && $0.word?.failoverState != "wait_start" }
     if let leader {
-      return "sentinel \(leader.address), which leads a failover, to promote a replica"
+      return "sentinel \(leader.address), the failover leader, to promote a replica"
     }
     return old + awaitedOfSentinels(opinions)
   }
@@ -75,19 +75,22 @@ extension MasterTracker {
     let needed = sentinelsNeeded(votes)
     let deciding = opinions.count { $0 != .tilted }
     if deciding < needed, deciding < opinions.count {
-      return "the sentinels, which decide nothing while in TILT (30 s)"
+      return "the sentinels to leave TILT mode (30 s)"
     }
     if opinions.contains(.quorumDown) || opinions.contains(.leads) {
       return "the sentinels to elect a leader"
     }
     let missing = opinions.count { $0 == .down }
-    if missing >= needed { return "the sentinels to agree that it is down" }
-    if missing > 0 { return "more sentinels to take it for down (\(missing) of \(needed) do)" }
+    if missing >= needed { return "the sentinels to agree that the master is down" }
+    if missing > 0 {
+      return "more sentinels to mark the master as down (\(missing) of \(needed) so far)"
+    }
     if opinions.contains(.silent) {
       let patience = Self.usual(votes.values.map(\.downAfterMilliseconds)) ?? 0
-      return "the sentinels to take it for down (after \(patience) ms without an answer)"
+      return "the sentinels to mark the master as down (after \(patience) ms without a reply)"
     }
-    return "the sentinels to miss it, too: they see it up, and do not replace it"
+    return
+      "the sentinels to lose contact too (they can still reach the master, so they will not fail over)"
   }
 
   /// Why nobody would replace the master if it failed now; nil: somebody would, for all that is

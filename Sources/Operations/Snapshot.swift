@@ -7,46 +7,46 @@ import Sessions
 import Settings
 import Systemd
 
-/// The state of the daemon at one moment. The status screen, `top` and the metrics are made of it.
+/// The state of the daemon at one moment. `status`, `top` and the metrics are built from it.
 struct Snapshot: Sendable {
   var version = ""
   var uptimeSeconds: Int64 = 0
-  /// The time by the clock that dates fences.
+  /// The current time on the monitor's clock.
   var nowMilliseconds: Int64 = 0
   var settings = Settings()
   var monitor = TrackerStatus()
   var counts = ShardStatistics()
-  /// What the master refuses at present, with its reason; nil where nothing is known to be refused.
+  /// The error with which the master is currently rejecting commands, if any.
   var trouble: MasterTrouble? {
     counts.trouble.flatMap { $0.lasts(atMilliseconds: nowMilliseconds) ? $0 : nil }
   }
-  /// Nil: not known.
+  /// Nil if unknown.
   var traffic: Traffic?
   var links: [UpstreamView] = []
   var failovers = FailoverReports()
   var locks = LockStatistics()
-  /// Databases that the settings name and Redis refuses, with its reason.
+  /// Configured databases that Redis rejects, with its error.
   var refusedDatabases: [(number: Int, reason: String)] = []
-  /// Clients at the TLS entrance that did not agree on TLS, since the start.
+  /// Failed handshakes on the TLS listener since startup.
   var unfinishedHandshakes = 0
   var troubles: [Troubles.Trouble] = []
   /// Events by kind.
   var eventCounts: [Event: UInt64] = [:]
-  /// Log events lost because too many waited.
+  /// Log events lost because the queue was full.
   var droppedEvents = 0
-  /// Log events left out because there were too many of their kind.
+  /// Log events suppressed by rate limiting.
   var leftOutEvents = 0
-  /// Living sessions of all hosts; nil: not known.
+  /// Live sessions on all hosts, or nil if unknown.
   var activeSessions: Int64?
-  /// Sessions of the user who has most, where they are very many; nil: not known.
+  /// The largest session count of any user, or nil if it is unknown or unremarkable.
   var largestUserSessions: Int64?
-  /// Session keys without a time to live; nil: not looked for yet.
+  /// Session keys without a TTL, or nil before the first scan.
   var keysWithoutTTL: Int64?
-  /// Whether the settings were taken when they were read last.
+  /// Whether the last reload succeeded.
   var areSettingsTaken: Bool { !troubles.contains { $0.part == Reloader.part } }
 
-  /// How far a replica is behind; nil: not known. Sentinels tell offsets only every ten seconds. So
-  /// one that follows is compared with the furthest replica, and one that does not with the master.
+  /// A replica's lag, or nil if unknown. Sentinels refresh offsets only every ten seconds, so a
+  /// connected replica is compared with the most advanced one, and only others with the master.
   func behindBytes(_ replica: ReplicaRecord) -> Int64? {
     guard replica.offset > 0 else { return nil }
     let furthest = monitor.replicas.map(\.offset).max() ?? 0

@@ -74,8 +74,8 @@ package struct StatusService: Service {
 
   private func statusLine(_ waiting: inout Int, _ rounds: inout Int) async -> String {
     var status = daemon.monitor.status
-    // Many clients wait only while there is no master. The few that wait for a connection are
-    // counted less often, so that idle shards are not woken each time.
+    // Counting wakes every worker, so it is done on every round only while requests are likely
+    // to be waiting.
     let isLikely =
       !status.view.isServing || status.view.fence != nil || waiting > 0
       || daemon.gateway.areLinksFailing || !daemon.refusedDatabases.isEmpty
@@ -97,17 +97,18 @@ package struct StatusService: Service {
     let master = status.view.address.map { "\($0)" } ?? "none"
     let sentinels =
       isFixed
-      ? "no sentinels" : "sentinels \(status.sentinelsReachable) of \(status.sentinelsKnown)"
+      ? "no Sentinel"
+      : "\(status.sentinelsReachable) of \(status.sentinelsKnown) sentinels reachable"
     let head =
       switch status.view.state {
       case .serving(let isProvisional):
-        "master \(master)\(isProvisional ? " (provisional)" : "")"
-          + (status.view.fence.map { ", writes wait (\($0.reason))" } ?? "")
-      case .waiting(let reason): "waiting for a master (\(reason)), last \(master)"
-      case .hopeless(let reason): "no master (\(reason)), last \(master)"
+        "master \(master)\(isProvisional ? " (not confirmed yet)" : "")"
+          + (status.view.fence.map { ", writes paused (\($0.reason))" } ?? "")
+      case .waiting(let reason): "waiting for a master (\(reason)), last master \(master)"
+      case .hopeless(let reason): "no master (\(reason)), last master \(master)"
       }
-    let refused = refusedDatabases.map { ", database \($0) refused" }.joined()
-    return "\(head), generation \(status.view.generation), \(sentinels), "
+    let refused = refusedDatabases.map { ", database \($0) rejected" }.joined()
+    return "\(head), \(sentinels), "
       + "\(counted(waiting, "request")) waiting\(refused)"
   }
 }

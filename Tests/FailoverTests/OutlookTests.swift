@@ -43,21 +43,21 @@ import Testing
     }
     driver.nodes[Driver.a] = .dead
     driver.report(.closed)
-    awaits("they see it up", "nobody has missed it")
+    awaits("can still reach the master", "nobody has missed it")
     for number in 1...3 { driver.poll(number, names: Driver.a, flags: .disconnected) }
-    awaits("take it for down (after", "it is silent")
+    awaits("as down (after", "it is silent")
     driver.poll(1, names: Driver.a, flags: .subjectivelyDown)
-    awaits("(1 of 2 do)", "one sentinel is not enough")
+    awaits("(1 of 2 so far)", "one sentinel is not enough")
     driver.poll(3, names: Driver.a, flags: .subjectivelyDown)
-    awaits("to agree that it is down", "enough miss it, and have not asked each other yet")
+    awaits("to agree that the master is down", "enough miss it, and have not asked each other yet")
     driver.poll(2, names: Driver.a, flags: [.subjectivelyDown, .objectivelyDown])
     awaits("elect a leader", "a quorum agrees")
     driver.poll(2, names: Driver.a, flags: .failoverInProgress, state: "wait_start")
     awaits("elect a leader", "one has only asked for votes")
     driver.poll(2, names: Driver.a, flags: .failoverInProgress, state: "select_slave")
-    awaits("sentinel sentinel-2:26379, which leads", "one leads")
+    awaits("sentinel sentinel-2:26379, the failover leader", "one leads")
     for number in 1...3 { driver.lose(number) }
-    awaits("a sentinel that can be asked", "nobody answers")
+    awaits("a sentinel to become reachable", "nobody answers")
   }
 
   @Test func itSaysWhenRequestsBeginToFail() throws {

@@ -134,14 +134,15 @@ struct StatusTests {
     }
     #expect(
       line(.serving(isProvisional: true))
-        == "master 10.0.0.1:6379 (provisional), generation 3, sentinels 2 of 3, "
-        + "4 requests waiting, database 7 refused")
-    #expect(line(.hopeless(reason: "why")).hasPrefix("no master (why), last 10.0.0.1:6379, "))
+        == "master 10.0.0.1:6379 (not confirmed yet), 2 of 3 sentinels reachable, "
+        + "4 requests waiting, database 7 rejected")
+    #expect(
+      line(.hopeless(reason: "why")).hasPrefix("no master (why), last master 10.0.0.1:6379, "))
     #expect(line(.waiting(reason: "why")).hasPrefix("waiting for a master (why), last "))
-    #expect(line(.serving(isProvisional: false), isFixed: true).contains(", no sentinels, "))
+    #expect(line(.serving(isProvisional: false), isFixed: true).contains(", no Sentinel, "))
     let fence = Fence(number: 1, reason: "a failover", sinceMilliseconds: 0)
     #expect(
       line(.serving(isProvisional: false), fence: fence)
-        .hasPrefix("master 10.0.0.1:6379, writes wait (a failover), generation 3, "))
+        .hasPrefix("master 10.0.0.1:6379, writes paused (a failover), 2 of 3 "))
   }
 }

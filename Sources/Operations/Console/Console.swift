@@ -8,12 +8,11 @@ import Settings
 import Synchronization
 import Systemd
 
-/// Answers operators. Every answer is made of names and values, which the command line draws.
+/// Handles the administrative commands. Replies are maps, which `holdfast` formats.
 package struct Console: Sendable {
   let daemon: RunningDaemon
   let reloader: Reloader
 
-  /// A console of this daemon.
   package init(daemon: RunningDaemon, reloader: Reloader) {
     self.daemon = daemon
     self.reloader = reloader
@@ -39,27 +38,27 @@ package struct Console: Sendable {
     case "HOLDFAST.METRICS":
       return ConsoleAnswer(await snapshot { .verbatim("txt", Array($0.metrics.utf8)) })
     case "HOLDFAST.CLIENTS": return ConsoleAnswer(await clients())
-    default: return ConsoleAnswer(.error("ERR this daemon does not know that command"))
+    default: return ConsoleAnswer(.error("ERR unknown command; HOLDFAST.HELP lists the commands"))
     }
   }
 
   /// The lines of `HOLDFAST.HELP`, in the form of Redis' `CLIENT HELP`.
   static let help = [
-    "HOLDFAST.PING -- Return READY or WAITING; HOLDFAST.STATUS gives the reason.",
-    "HOLDFAST.STATUS -- Show the master, sentinels, replicas, connections and waiting requests.",
-    "HOLDFAST.TOP -- Show request counts and latencies by class, command and process.",
-    "HOLDFAST.FAILOVERS [count] -- List recent failovers and outages, newest first.",
-    "HOLDFAST.EVENTS [SINCE id] [COUNT n] -- List recent events, oldest first.",
-    "HOLDFAST.WATCH [OFF] -- Start or stop receiving events as push messages (requires HELLO 3).",
-    "HOLDFAST.DOCTOR [STOP ms] [ALLOW network ...] -- Check the deployment for problems.",
-    "HOLDFAST.LOCKS -- List lock holders and waiters.",
-    "HOLDFAST.CLIENTS -- List connected processes.",
-    "HOLDFAST.CONFIG -- Show each setting with its value and source.",
+    "HOLDFAST.PING -- Return READY or WAITING. HOLDFAST.STATUS has the reason.",
+    "HOLDFAST.STATUS -- Return the state of the master, sentinels, replicas and connections.",
+    "HOLDFAST.TOP -- Return request counts, latencies and connected processes.",
+    "HOLDFAST.FAILOVERS [count] -- Return recent failovers and outages, newest first.",
+    "HOLDFAST.EVENTS [SINCE id] [COUNT n] -- Return recent events, oldest first.",
+    "HOLDFAST.WATCH [OFF] -- Push new events to this connection. Requires HELLO 3.",
+    "HOLDFAST.DOCTOR [STOP ms] [ALLOW network ...] -- Check the deployment and recommend fixes.",
+    "HOLDFAST.LOCKS -- Return the locks that this host holds or waits for.",
+    "HOLDFAST.CLIENTS -- Return the connected processes.",
+    "HOLDFAST.CONFIG -- Return every setting with its value and source.",
     "HOLDFAST.RELOAD -- Reload the configuration.",
-    "HOLDFAST.METRICS -- Return metrics in the Prometheus text format.",
-    "HOLDFAST.DRILL PLANNED -- Start a real, planned failover.",
-    "HOLDFAST.DURABILITY [mode] -- Show or set this connection's durability: ASYNC or REPLICATED.",
-    "HOLDFAST.HELP -- Show this help.",
+    "HOLDFAST.METRICS -- Return the metrics in the Prometheus text format.",
+    "HOLDFAST.DRILL PLANNED -- Start a real switchover.",
+    "HOLDFAST.DURABILITY [mode] -- Get or set the durability of this connection's writes.",
+    "HOLDFAST.HELP -- Print this help.",
   ]
 
   private func snapshot(_ reply: (Snapshot) -> RESPValue) async -> RESPValue {
@@ -90,7 +89,7 @@ package struct Console: Sendable {
   /// `HOLDFAST.WATCH [OFF]`.
   private func watch(_ words: [String], _ version: RESPVersion) -> ConsoleAnswer {
     guard version == .three else {
-      return ConsoleAnswer(.error("ERR HOLDFAST.WATCH pushes events, which needs HELLO 3"))
+      return ConsoleAnswer(.error("ERR HOLDFAST.WATCH requires RESP3; send HELLO 3 first"))
     }
     switch words.map({ $0.uppercased() }) {
     case []: return ConsoleAnswer(.simple("OK"), isWatching: true)
@@ -101,7 +100,7 @@ package struct Console: Sendable {
 
   // MARK: Clients
 
-  /// Connections, summed up by process.
+  /// Connection totals for each process.
   func clients() async -> RESPValue {
     guard let all = try? await daemon.gateway.connections() else { return Self.stopping }
     let byProcess = Dictionary(grouping: all) { $0.peer?.pid ?? 0 }
@@ -125,20 +124,19 @@ package struct Console: Sendable {
 }
 
 /// Stands in for the console while the daemon starts: the console needs a running gateway, and the
-/// gateway needs a console to ask.
+/// gateway needs a console.
 package final class ConsolePlace: Sendable {
   private let console = Mutex<Console?>(nil)
 
-  /// There is no console yet.
   package init() {}
 
-  /// From here on this console answers.
+  /// Routes all later commands to this console.
   package func fill(_ console: Console) { self.console.withLock { $0 = console } }
 
   /// The console's answer, or an error that says that the daemon is starting.
   package func answer(_ ask: ConsoleAsk) async -> ConsoleAnswer {
     guard let console = console.withLock({ $0 }) else {
-      return ConsoleAnswer(.error("ERR the daemon is starting: ask again"))
+      return ConsoleAnswer(.error("ERR the daemon is starting; try again"))
     }
     return await console.answer(ask)
   }

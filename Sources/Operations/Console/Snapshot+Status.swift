@@ -10,7 +10,7 @@ import Settings
 import Systemd
 
 extension Snapshot {
-  /// The answer of `HOLDFAST.STATUS`, which the status screen is drawn from.
+  /// The reply to `HOLDFAST.STATUS`.
   var status: RESPValue {
     .fields(
       [
@@ -33,7 +33,7 @@ extension Snapshot {
       ])
   }
 
-  /// The master, how it is known, and what requests go through. `status` and `top` begin with it.
+  /// The fields about the master and waiting requests, which `status` and `top` share.
   var master: [(String, RESPValue)] {
     let view = monitor.view
     let (state, reason) =
@@ -61,7 +61,7 @@ extension Snapshot {
     return facts + waits
   }
 
-  /// The time since then.
+  /// Milliseconds elapsed since the given time.
   private func age(_ milliseconds: Int64?) -> RESPValue {
     milliseconds.map { .integer(max(0, nowMilliseconds - $0)) } ?? .null
   }
@@ -125,7 +125,7 @@ extension Snapshot {
       ("commands", counts.commands), ("resent", counts.resent), ("uncertain", counts.uncertain),
       ("nomaster", counts.noMaster), ("overloaded", counts.overloaded),
       ("unreplicated", counts.unreplicated), ("closed-blocked", counts.closedBlocked),
-      // By a rule, or because nobody may: both are answered so.
+      // Access rules and unsupported commands both produce DENIED.
       ("denied", counts.denied + counts.refusedCommands),
       ("refused-clients", counts.refusedClients),
       ("longest-wait-ms", UInt64(max(0, counts.longestWaitMilliseconds))),

@@ -121,7 +121,7 @@ def activation(lab):
     check("a member of holdfast-clients gets PONG from a service that was not started",
           as_user(MEMBER, clients, lambda: call("PING")) == b"PONG")
     wait_until("an active service", lambda: state() == ("active", "running"))
-    status = wait_for_status("sentinels 0 of 3")
+    status = wait_for_status("0 of 3 sentinels")
     check("it is active while no sentinel answers, and says so", state()[0] == "active", status)
 
     lab.start()
@@ -131,9 +131,9 @@ def activation(lab):
 
 
 def readiness(lab):
-    status = wait_for_status(f"master {HOST}:{lab.master_port()}, generation ", "sentinels 3 of 3")
-    check(f"STATUS= names master, generation and sentinels: {status}",
-          re.search(r"master \S+, generation \d+, sentinels 3 of 3", status), status)
+    status = wait_for_status(f"master {HOST}:{lab.master_port()}, ", "3 of 3 sentinels")
+    check(f"STATUS= names master and sentinels: {status}",
+          re.search(r"master \S+, 3 of 3 sentinels reachable", status), status)
     check("the unit is Type=notify", show("Type") == "notify")
     systemctl("stop", SERVICE)
     with DropIn("UnsetEnvironment=NOTIFY_SOCKET"):
@@ -151,8 +151,8 @@ def readiness(lab):
 def switched(lab, how, act):
     """A master switch, seen from the journal."""
     old = lab.master_port()
-    status = wait_for_status(f"master {HOST}:{old}", "sentinels 3 of 3")
-    generation = int(re.search(r"generation (\d+)", status)[1])
+    wait_for_status(f"master {HOST}:{old}", "3 of 3 sentinels")
+    generation = int(re.search(rb"holdfast_generation:(\d+)", call("INFO", "holdfast"))[1])
     act(old)
     new, epoch = lab.wait_for_master_after(old)
     entry = wait_for_entry(SWITCHED, f"HOLDFAST_MASTER={HOST}:{new}")
