@@ -138,10 +138,19 @@ let package = Package(
       ] + nio,
       swiftSettings: strict),
 
-    .systemLibrary(name: "CArgp"),
+    // `holdfast init`: checks a deployment and writes a configuration file for it.
+    .target(
+      name: "Setup",
+      dependencies: [
+        "Failover", "Gateway", "Proxy", "RESP", "SentinelMonitor", "Settings", "Wording", nioTLS,
+      ],
+      swiftSettings: strict),
     .executableTarget(
       name: "holdfast",
-      dependencies: ["CArgp", "Clocks", "Failover", "RESP", "RESPBlockingClient", "Wording"],
+      dependencies: [
+        "Clocks", "Failover", "RESP", "RESPBlockingClient", "Setup", "Wording",
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+      ],
       swiftSettings: strict),
 
     // For apps in Swift.
@@ -182,7 +191,8 @@ let package = Package(
     .executableTarget(
       name: "holdfast-lab",
       dependencies: [
-        "RESP", "RedisLab", .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        "RESP", "RedisLab", "Wording",
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),
 
@@ -249,7 +259,11 @@ let package = Package(
     .testTarget(
       name: "DoctorTests", dependencies: ["Doctor", "TestSupport"], swiftSettings: strict),
     .testTarget(
-      name: "OperatorTests", dependencies: ["holdfast", "RESP", "TestSupport", "Wording"],
+      name: "OperatorTests",
+      dependencies: [
+        "Failover", "holdfast", "RESP", "Settings", "Setup", "TestSupport", "Wording",
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+      ],
       swiftSettings: strict),
     .testTarget(
       name: "FaultTests",

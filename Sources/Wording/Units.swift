@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// `1 day 3 h`, `4 min 2 s`, `0.25 s`.
+/// Formats a duration, such as `1 d 3 h`, `4 min 2 s` or `250 ms`.
 public func duration(milliseconds: Int64) -> String {
   let seconds = milliseconds / 1000
   switch seconds {
@@ -31,14 +31,16 @@ public func size(bytes: Int64) -> String {
   return "\(bytes) B"
 }
 
-/// A moment by the clock.
+/// A wall-clock time, formatted for display.
 public struct ClockTime: Sendable {
   /// `2026-01-31`.
   public let day: String
   /// `12:00:00.000`.
   public let time: String
+  /// The time zone's abbreviation, such as `UTC` or `CET`.
+  package let zone: String
 
-  /// In this host's time, or in UTC, which all hosts share.
+  /// Uses the host's time zone, unless `isUTC` is set.
   /// - Parameter milliseconds: Since 1970.
   public init(milliseconds: Int64, isUTC: Bool = false) {
     var seconds = time_t(milliseconds / 1000)
@@ -48,6 +50,7 @@ public struct ClockTime: Sendable {
       let digits = "\(number)"
       return String(repeating: "0", count: max(0, width - digits.count)) + digits
     }
+    zone = isUTC ? "UTC" : parts.tm_zone.map { String(cString: $0) } ?? "local"
     day = "\(parts.tm_year + 1900)-\(padded(parts.tm_mon + 1))-\(padded(parts.tm_mday))"
     time =
       "\(padded(parts.tm_hour)):\(padded(parts.tm_min)):\(padded(parts.tm_sec))."

@@ -1,36 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
+import Clocks
 import Glibc
 import RESP
 import RESPBlockingClient
 
 /// A blocking connection to the daemon, in RESP3.
 final class DaemonConnection {
-  /// Why the daemon cannot be asked, and what to do.
-  struct Failure: Error, CustomStringConvertible {
-    let description: String
-  }
-
   private static let limits = ScanLimits(bulkBytesMax: 256 << 20)
+  private static let progressMilliseconds = 200
 
   private let path: String
   private let timeoutMilliseconds: Int
   private let connection: BlockingConnection
+  private let progress: Progress?
   private var pushes: [[RESPValue]] = []
 
-  /// Connects. `password` is needed where the daemon asks its clients for one
-  /// (`listen.passwordFile`).
-  init(path: String, password: String?, timeoutSeconds: Int) throws(Failure) {
+  /// Connects and authenticates. `progress` is refreshed while a command waits for its reply.
+  init(
+    path: String, password: String?, timeoutSeconds: Int, progress: Progress? = nil
+  ) throws(Failure) {
+    self.progress = progress
     self.path = path
     timeoutMilliseconds = timeoutSeconds * 1000
     var address = sockaddr_un()
     address.sun_family = sa_family_t(AF_UNIX)
     let room = MemoryLayout.size(ofValue: address.sun_path) - 1
     guard !path.isEmpty, path.utf8.count <= room else {
-      throw Failure(description: "\(path): a socket's path has 1 to \(room) bytes")
+      throw .unreachable("The socket path '\(path)' must be 1 to \(room) bytes long.")
     }
     withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path.utf8) }
     let descriptor = Glibc.socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-    // Where the daemon is just being started, connecting takes a moment.
+    // Connecting blocks while the backlog of a starting daemon is full.
     var time = timeval(tv_sec: timeoutSeconds, tv_usec: 0)
     setsockopt(
       descriptor, SOL_SOCKET, SO_SNDTIMEO, &time, socklen_t(MemoryLayout<timeval>.size))
@@ -41,40 +41,40 @@ final class DaemonConnection {
     }
     let reason = errno
     connection = BlockingConnection(descriptor: descriptor, limits: Self.limits)
-    guard code == 0 else { throw Failure(description: Self.advice(path, reason)) }
+    guard code == 0 else { throw .unreachable(Self.advice(path, reason)) }
     let credentials = password.map { ["AUTH", "default", $0] } ?? []
     let hello = try command(["HELLO", "3"] + credentials + ["SETNAME", "holdfast-cli"])
-    // Operators are answered without the password too.
+    // Administrative commands work without the password.
     if case .error(let text) = hello, password != nil || !text.hasPrefix("NOAUTH") {
       let reason = password == nil ? text : Redaction.daemonLoginError(text)
       let hint = text.hasPrefix("WRONGPASS") ? " Use the password in listen.passwordFile." : ""
-      throw Failure(description: reason + hint)
+      throw .unreachable(reason + hint)
     }
   }
 
   private static func advice(_ path: String, _ code: Int32) -> String {
-    let reason = String(cString: strerror(code))
     switch code {
     case ENOENT:
-      return "\(path): no such socket: is holdfastd.socket started (systemctl start "
-        + "holdfastd.socket), or is it elsewhere (--socket)?"
+      "The socket \(path) does not exist. Start the daemon with 'systemctl start "
+        + "holdfastd.socket', or name another socket with --socket."
     case EACCES:
-      return "\(path): permission denied: members of the socket's group may connect "
-        + "(usually holdfast-clients), root may"
+      "Permission denied for the socket \(path). Use sudo, or join the socket's group "
+        + "(usually holdfast-clients)."
     case ECONNREFUSED:
-      return "\(path): nobody listens: systemctl status holdfastd.socket holdfastd.service"
-    default: return "\(path): \(reason)"
+      "No daemon is listening on \(path). "
+        + "Check 'systemctl status holdfastd.socket holdfastd.service'."
+    default: "Cannot connect to \(path): \(String(cString: strerror(code)))."
     }
   }
 
-  /// Sends a command and waits for its reply; pushes that come first are kept.
+  /// Sends a command and returns its reply, which may be an error. Earlier pushes are queued.
   func command(_ words: [String]) throws(Failure) -> RESPValue {
     var request: [UInt8] = []
     request.writeCommand(words)
     do throws(BlockingConnection.Failure) {
       try connection.send(request, timeoutMilliseconds: timeoutMilliseconds)
       while true {
-        let value = try connection.receive(timeoutMilliseconds: timeoutMilliseconds)
+        let value = try receive()
         guard case .push(let elements) = value else { return value }
         pushes.append(elements)
       }
@@ -83,7 +83,22 @@ final class DaemonConnection {
     }
   }
 
-  /// Waits for the next push; nil when none comes in time.
+  private func receive() throws(BlockingConnection.Failure) -> RESPValue {
+    guard let progress else {
+      return try connection.receive(timeoutMilliseconds: timeoutMilliseconds)
+    }
+    let deadline = HostClock.uptimeMilliseconds + Int64(timeoutMilliseconds)
+    while true {
+      progress.refresh()
+      do {
+        return try connection.receive(timeoutMilliseconds: Self.progressMilliseconds)
+      } catch {
+        guard case .timedOut = error, HostClock.uptimeMilliseconds < deadline else { throw error }
+      }
+    }
+  }
+
+  /// Waits for the next push. Returns nil after the timeout.
   func nextPush() throws(Failure) -> [RESPValue]? {
     if !pushes.isEmpty { return pushes.removeFirst() }
     do throws(BlockingConnection.Failure) {
@@ -100,13 +115,51 @@ final class DaemonConnection {
   private func failure(_ failure: BlockingConnection.Failure) -> Failure {
     switch failure {
     case .timedOut:
-      // A new installation has no settings yet, so that the daemon cannot start.
-      Failure(
-        description: "\(path): no answer in time: does the daemon start? "
-          + "See holdfast config check, and journalctl -u holdfastd")
-    case .closed: Failure(description: "\(path): the daemon closed the connection")
+      // systemd accepts connections even if the daemon cannot start, as on a new installation.
+      .unreachable(
+        "The daemon at \(path) did not reply within \(timeoutMilliseconds / 1000) s. It may be "
+          + "failing to start: check 'holdfast config check' and 'journalctl -u holdfastd'.")
+    case .closed: .unreachable("The daemon at \(path) closed the connection.")
     case .malformed(let error):
-      Failure(description: "\(path): that is no Redis protocol: \(error)")
+      .unreachable("The server at \(path) does not speak the Redis protocol: \(error).")
     }
+  }
+}
+
+extension DaemonConnection {
+  private static let upgradeAdvice =
+    "The running daemon is older than this command and does not support the request. "
+    + "Upgrade holdfastd if necessary, then run 'systemctl restart holdfastd'."
+
+  /// Sends a command and returns its reply. Throws if the reply is an error.
+  func ask(_ words: [String]) throws(Failure) -> RESPValue {
+    let reply = try command(words)
+    guard case .error(let text) = reply else { return reply }
+    if text.hasPrefix("NOAUTH") {
+      throw Failure("\(text) Pass the socket's password with --password-file.")
+    }
+    // This error is not quoted: Redis repeats the arguments, which may include a session id.
+    if Self.isUnknownCommand(text) {
+      throw Failure(
+        "\(words.first ?? "") is not available at \(path). If that socket belongs to holdfastd, "
+          + "the daemon is older than this command: upgrade and restart it.")
+    }
+    let isSessionSyntax = text.hasPrefix("ERR") && words.first?.hasPrefix("SESSION.") == true
+    throw Failure(isSessionSyntax && isFirstRelease ? "\(Self.upgradeAdvice) (\(text))" : text)
+  }
+
+  /// Throws if the daemon is release 1d1f191, for requests that it would silently misread.
+  func rejectFirstRelease() throws(Failure) {
+    if isFirstRelease { throw Failure(Self.upgradeAdvice) }
+  }
+
+  /// Release 1d1f191 has the same version number as its successor, but no `HOLDFAST.HELP`.
+  private var isFirstRelease: Bool {
+    guard case .error(let text)? = try? command(["HOLDFAST.HELP"]) else { return false }
+    return Self.isUnknownCommand(text)
+  }
+
+  private static func isUnknownCommand(_ error: String) -> Bool {
+    error.hasPrefix("ERR unknown command") || error.hasPrefix("ERR this daemon does not know")
   }
 }

@@ -3,16 +3,17 @@ import RedisLab
 import TestSupport
 import Testing
 
-/// What ends `holdfast` before it asks a daemon. The unit tests have all that leaves it running.
+/// Help, usage errors and completions of the real executable.
 @Suite(.faultTest) struct CommandLineHelpTests {
   @Test(
     arguments: [
-      ("", 0, "Sessions:"), ("--socket /s --version", 0, "holdfast 0."),
-      ("help top", 0, "--interval=SECONDS"),
-      ("sessions", 0, "logout"), ("sessions list -h", 0, "holdfast sessions list [OPTION...] USER"),
-      ("events --count", 64, "'--count' requires an argument"), ("status -x", 64, "invalid option"),
-      ("status --json=1", 64, "doesn't allow an argument"), ("statsu", 64, "did you mean"),
-      ("--complete config", 0, "check\tChecks a file"),
+      ("", 0, "SESSION SUBCOMMANDS:"), ("--socket /s --version", 0, "holdfast 0."),
+      ("version", 0, "holdfast 0."), ("help top", 0, "--interval <seconds>"),
+      ("sessions help list", 0, "holdfast sessions list <user>"), ("sessions", 0, "logout"),
+      ("sessions list -h", 0, "holdfast sessions list <user>"), ("top -?", 0, "--once"),
+      ("top --usage", 0, "--once"), ("events --count", 64, "Missing value for '--count"),
+      ("status -x", 64, "Unknown option '-x'"), ("status --json=1", 64, "does not take any value"),
+      ("statsu", 64, "Did you mean"), ("--complete config", 0, "check\tValidate"),
     ] as [(String, Int32, String)])
   func helpAndMistakes(line: String, status: Int32, text: String) async throws {
     try await withFolder { folder in
@@ -22,26 +23,35 @@ import Testing
     }
   }
 
-  /// As bash calls the script at a tab. `compopt` is how the script asks for files.
+  @Test func theCompletionScriptDefaultsToTheLoginShell() async throws {
+    let run = try await runProgram(
+      try Program.find("holdfast"), ["--generate-completion-script"], in: TestFolder(),
+      environment: ["SHELL": "/usr/bin/zsh"])
+    #expect(run.status == .exited(0) && run.output.hasPrefix("#compdef holdfast"))
+  }
+
+  /// Calls the script as bash does for a tab. `@` stands for a directory with one file, `marker`.
   @Test(
     arguments: [
       ("holdfast stat", "status"), ("holdfast sessions l", "list logout"),
-      ("holdfast --socket /s config ", "check show"), ("holdfast status --j", "--json"),
-      ("holdfast --socket ", "files"), ("holdfast status --password-file=/e", "files"),
-      ("holdfast config check ", "files"),
+      ("holdfast --socket /s config c", "check"), ("holdfast status --j", "--json"),
+      ("holdfast --socket @/m", "@/marker"), ("holdfast status --password-file @/m", "@/marker"),
+      ("holdfast config check @/m", "@/marker"), ("holdfast sw", "switchover"),
     ])
   func bashCompletes(line: String, offers: String) async throws {
     let script = """
-      compopt() { printf files; }
-      eval "$1"
-      COMP_LINE=$2 COMP_POINT=${#2} _holdfast "$0"
+      source "$0"
+      COMP_LINE=$1 COMP_POINT=${#1}
+      read -ra COMP_WORDS <<<"$1"
+      COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+      _holdfast holdfast "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"
       echo "${COMPREPLY[*]}"
       """
-    let completion = try Project.text("systemd/completions/holdfast.bash")
-    try await withFolder { folder in
-      let words = ["-c", script, try Program.find("holdfast"), completion, line]
-      let run = try await runProgram("/bin/bash", words, in: folder)
-      #expect(run.output == offers + "\n", "\(run)")
-    }
+    let folder = try TestFolder()
+    try folder.write("marker", "")
+    let completion = Project.path("systemd/completions/holdfast.bash")
+    let words = ["-c", script, completion, line.replacing("@", with: folder.path)]
+    let run = try await runProgram("/bin/bash", words, in: folder)
+    #expect(run.output == offers.replacing("@", with: folder.path) + "\n", "\(run)")
   }
 }

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
 import Testing
 
 @testable import holdfast
 
-/// argp changes the environment, and keeps what it has read of it: one test at a time.
-@Suite(.serialized) struct CommandLineTests {
-  private func parse(_ line: String) throws -> any Command {
+struct CommandLineTests {
+  func parse(_ line: String) throws -> any ParsableCommand {
     try Invocation(line.split(separator: " ").map(String.init)).parse()
+  }
+
+  /// The usage error that a command line causes, or nil if it is valid.
+  func usageError(_ line: String) -> String? {
+    do { _ = try parse(line) } catch { return Invocation.usageMessage(for: error) }
+    return nil
   }
 
   @Test func optionsAndArgumentsAreReadInAnyOrder() throws {
@@ -36,38 +42,54 @@ import Testing
     #expect(logout.user == name && !logout.everybody)
   }
 
-  @Test(arguments: [
-    ("statsu", "there is no command 'statsu'; did you mean 'holdfast status'?"),
-    ("sessions lst --help", "there is no command 'lst'; did you mean 'holdfast sessions list'?"),
-    ("config 0123456789abcdef", "there is no such command; there are check, show"),
-    ("status --jsn", "there is no option '--jsn'; did you mean 'holdfast status --json'?"),
-    (
-      "sessions logout --every",
-      "there is no option '--every'; did you mean 'holdfast sessions logout --everybody'?"
-    ),
-    ("sessions show 0123456789abcdef", "too many arguments"),
-    ("sessions list", "USER is missing"), ("--socket status", "COMMAND is missing"),
-    (
-      "sessions sweep --pattern --remove",
-      "--pattern needs a value; write one that begins with - as --pattern=VALUE"
-    ),
-    (
-      "sessions logout --socket -- --every",
-      "--socket needs a value; write one that begins with - as --socket=VALUE"
-    ),
-    ("sessions logout *", "* is no user: for all users give --everybody"),
-    ("events --count many", "--count must be a whole number"),
-    ("failovers 1.5", "COUNT must be a whole number"),
-    ("top --interval nan", "--interval must be from 0.1 to 3600 seconds"),
-    ("drill", "give --planned or --report"),
-  ]) func aWrongLineIsToldWhy(line: String, text: String) {
-    #expect(throws: UsageError(text)) { try parse(line) }
+  @Test func anEmptyValueDoesNotConsumeTheNextArgument() throws {
+    let list = try #require(parse("sessions list --socket= ann") as? Sessions.List)
+    #expect(list.common.socket == "" && list.user == "ann")
   }
 
-  @Test func shellsAreToldWhatMayFollow() {
-    #expect(Invocation(["config"]).offers.map(\.word) == ["check", "show", "--help"])
+  @Test(arguments: ["switchover --yes", "failover --yes", "--yes --socket /s failover"])
+  func failoverIsAnAliasOfSwitchover(line: String) throws {
+    #expect(try #require(parse(line) as? Switchover).yes)
+  }
+
+  @Test(arguments: ["version", "config check /f", "init a:1"])
+  func everyCommandAcceptsAnAliasThatNamesTheSocket(line: String) {
+    #expect(usageError("--socket /s \(line)") == nil)
+  }
+
+  @Test(arguments: [
+    ("statsu", "Unknown command 'statsu'. Did you mean 'holdfast status'?"),
+    ("sessions lst --help", "Unknown command 'lst'. Did you mean 'holdfast sessions list'?"),
+    ("config 0123456789abcdef", "Unknown command. Choose one of: check, show."),
+    ("status --jsn", "Unknown option '--jsn'. Did you mean '--json'?"),
+    ("sessions logout ann --every", "Unknown option '--every'"),
+    ("sessions logout --every", "Specify either a user or --everybody."),
+    ("sessions show 0123456789abcdef", "Too many arguments."),
+    ("sessions show 0123456789abcdef 0123456789abcdef", "Too many arguments."),
+    ("sessions list", "Missing expected argument '<user>'"),
+    ("--socket status", "Missing command."), ("--socket /s sessions", "Missing command."),
+    ("sessions sweep --pattern --remove", "Missing value for '--pattern <pattern>'"),
+    ("sessions logout --socket -- --every", "Missing value for '--socket <path>'"),
+    ("sessions logout *", "'*' is not a user name. To log out all users, use --everybody."),
+    ("events --count many", "The value 'many' is invalid for '--count <count>'"),
+    ("failovers 1.5", "The value '1.5' is invalid for '<count>'"),
+    ("top --interval nan", "--interval must be between 0.1 and 3600 seconds."),
+    ("drill", "Specify either --planned or --report."),
+    ("init", "Specify the sentinels' addresses"), ("init a --redis b", "Specify the sentinels'"),
+    ("init a --password-file /p", "Use --redis-password-file or --sentinel-password-file"),
+    ("init a --redis-username ann", "--redis-username requires --redis-password-file."),
+    ("init a --tls-cert-file /c", "--tls-cert-file requires --tls-key-file."),
+  ]) func aUsageErrorExplainsItself(line: String, text: String) throws {
+    let message = try #require(usageError(line))
+    #expect(message.hasPrefix(text))
+    #expect(!message.contains("0123456789abcdef"), "it may be a session id")
+  }
+
+  @Test func savedCompletionScriptsStillGetCandidates() {
     #expect(
-      Invocation(["sessions", "list", "alice"]).offers.map(\.word)
-        == ["--socket", "--password-file", "--json", "--help"])
+      Invocation(["config"]).completions.map(\.word) == ["check", "show", "--version", "--help"])
+    #expect(
+      Invocation(["sessions", "list", "alice"]).completions.map(\.word)
+        == ["--json", "--socket", "--password-file", "--version", "--help"])
   }
 }

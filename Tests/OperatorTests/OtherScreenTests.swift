@@ -35,7 +35,7 @@ struct OtherScreenTests {
         ]))
     }
     let text = TopScreen().text(answer(3000, 700), after: answer(1000, 200))
-    #expect(text.hasPrefix("SERVING\nmaster a:1, generation -\n"), "\(text)")
+    #expect(text.hasPrefix("SERVING\nMaster a:1, "), "\(text)")
     #expect(text.contains("read   250.0       -       70"), "\(text)")
     #expect(text.contains("GET      250.0       700"), "\(text)")
   }
@@ -46,16 +46,16 @@ struct OtherScreenTests {
     arguments: [
       (
         "waiting", [("wait-limit-ms", 15_000), ("oldest-wait-ms", 2000), ("fails-in-ms", 13_000)],
-        "WAITING since 2.0 s for a master: refused\n"
-          + "requests 3 wait, the longest for 2.0 s; the next fails with NOMASTER in 13.0 s\nlast master"
+        "WAITING for a master (2.0 s so far): refused\n"
+          + "Requests: 3 waiting, the oldest for 2.0 s; it fails with NOMASTER in 13.0 s\nLast master"
       ),
       (
         "no-master", [],
-        "NO MASTER since 2.0 s: refused\nrequests fail at once with NOMASTER\nlast master"
-      ), ("serving", [], "SERVING\nmaster"),
+        "NO MASTER (2.0 s so far): refused\nRequests: fail immediately with NOMASTER\nLast master"
+      ), ("serving", [], "SERVING\nMaster"),
       (
         "serving", [("unanswered-ms", 2300)],
-        "SERVING, but Redis has not answered for 2.3 s\nmaster"
+        "SERVING, but Redis has not replied for 2.3 s\nMaster"
       ),
     ] as [(String, [(String, Int64)], String)]) func topBeginsWithWhatRequestsGoThrough(
       state: String, times: [(String, Int64)], begin: String
@@ -69,31 +69,42 @@ struct OtherScreenTests {
             ("master", .text("a:1")), ("generation", .integer(2)), ("clients", .integer(4)),
             ("in-flight", .integer(0)), ("waiting", .integer(3)),
           ] + times.map { ($0.0, .integer($0.1)) })))
-    #expect(head == "\(begin) a:1, generation 2\n4 clients, 0 in flight, 3 waiting\n\n")
+    #expect(head == "\(begin) a:1, 4 clients, 0 in flight, 3 waiting\n\n")
   }
 
-  @Test func figuresAreAnOutline() {
-    let day = RESPValue.fields([("day", .text("2026-01-31")), ("logins", .integer(4))])
-    let figures = RESPValue.fields([
-      ("active", .fields([("count", .integer(7))])), ("days", .array([day])), ("keys", .array([])),
-      ("user", .text("a\u{1B}[2J")),
+  @Test func statisticsHaveLabelsAndUnits() {
+    func text(_ replies: [(String, RESPValue)]) -> String {
+      Sessions.Stats.text(Fields(.fields(replies)))
+    }
+    let overview = text([
+      ("active", .fields([("active", .integer(7))])),
+      ("duration", .fields([("count", .integer(7)), ("p50", .integer(65_000))])),
     ])
-    let text = Drawing.outline(figures)
-    #expect(text.hasPrefix("active:\n  count: 7\ndays:\n  day 2026-01-31 logins 4\nkeys: none\n"))
-    #expect(!text.contains("\u{1B}"))
+    #expect(overview.hasPrefix("Active sessions   7\n") && overview.contains("  1 min 5 s\n"))
+    let day = RESPValue.fields([("ok", .integer(4)), ("fail", .integer(1)), ("users", .integer(2))])
+    #expect(
+      text([("logins", .fields([("2026-01-31", day)]))])
+        == "DAY (UTC)   LOGINS  FAILED LOGINS  USERS\n2026-01-31  4       1              2\n")
+    let users = RESPValue.fields([("a\u{1B}[2J", .integer(3))])
+    #expect(
+      text([("failures", .fields([("users", users)]))]) == "USER   FAILED LOGINS\na [2J  3\n")
+    #expect(text([("failures", .fields([]))]) == "No failed logins on that day.\n")
   }
 
   @Test func anEndClaimsNoReplicaAndNoSessionThatWasNotThere() {
-    #expect(Sessions.text(ended: 0, isConfirmed: true) == "no session was found\n")
+    #expect(Sessions.text(revoked: 0, isConfirmed: true) == "No session found.\n")
     #expect(
-      Sessions.text(ended: 2, isConfirmed: true) == "2 ended; a failover does not undo that\n")
-    #expect(Sessions.text(ended: 2, isConfirmed: false).hasSuffix("by a replica yet\n"))
+      Sessions.text(revoked: 2, isConfirmed: true)
+        == "Revoked 2 sessions. The revocation will survive a failover.\n")
+    #expect(
+      Sessions.text(revoked: 2, isConfirmed: false).hasSuffix("not confirmed the revocation yet.\n")
+    )
   }
 
   @Test func topShowsAFence() {
     let head = TopScreen().head(
       ScreenTests.status([("fence", .text("a failover")), ("fenced-ms", .integer(400))]))
-    #expect(head.hasPrefix("SERVING, writes wait\nwrites wait since 400 ms: a failover\nmaster "))
+    #expect(head.hasPrefix("SERVING, but writes are paused (400 ms so far): a failover\nWrites: "))
   }
 
   @Test func json() {
@@ -121,8 +132,8 @@ struct OtherScreenTests {
       Fields(.fields([("event", .text(name))]))
     }
     let text = Events.nothing(among: events)
-    #expect(text == "none of 3 events; their kinds are master-switched, started\n")
-    #expect(Events.nothing(among: []) == "no event since then\n")
+    #expect(text == "No matching events. The recorded kinds are: master-switched, started.\n")
+    #expect(Events.nothing(among: []) == "No events.\n")
   }
 
   @Test func settingsAreShownWithWhatTheyWillBe() {
@@ -136,12 +147,13 @@ struct OtherScreenTests {
     ])
     #expect(
       Config.Show.table(answer, isChangedOnly: false)
-        == "key  value  from\nc    1      default\nd    1      default; 2 after a "
-        + "restart\nadvanced:\na    1      default\nb    1      /f:3\n")
+        == "SETTING  VALUE  SOURCE\nc        1      default\n"
+        + "d        1      default; changes to 2 after a restart\n"
+        + "Advanced settings:\na        1      default\nb        1      /f:3\n")
     #expect(
       Config.Show.table(answer)
-        == "key  value  from\nd    1      default; 2 after a restart\nadvanced:\n"
-        + "b    1      /f:3\n")
+        == "SETTING  VALUE  SOURCE\nd        1      default; changes to 2 after a restart\n"
+        + "Advanced settings:\nb        1      /f:3\n")
   }
 
   @Test func findings() {
@@ -152,8 +164,10 @@ struct OtherScreenTests {
           ("advice", .text("do this")), ("code", .text("bad-thing")),
         ]))
     ])
-    #expect(text == "CRITICAL  a:1: bad\n          do this  [bad-thing]\n")
-    #expect(FindingList().text([]) == "nothing to change was found\n")
+    #expect(
+      text == "CRITICAL  a:1: bad\n          do this [bad-thing]\n\n"
+        + "1 critical problem, 0 warnings, 0 suggestions.\n")
+    #expect(FindingList().text([]) == "No problems found.\n")
   }
 
   @Test(arguments: [

@@ -22,7 +22,9 @@ struct ScreenEscapingTests {
     ]
     return [
       StatusScreen().text(ScreenTests.status(pairs + lists)), EventLine().text(Fields(row)),
-      FindingList().text([Fields(row)]), Timeline().text(Fields(row)), Drawing.outline(row),
+      FindingList().text([Fields(row)]), Timeline().text(Fields(row)),
+      Sessions.Stats.text(Fields(.fields([("logins", .fields([(text, row)]))]))),
+      Sessions.Sweep.text(Fields(.fields([("examples", .array([.text(text)]))]))),
       Config.Show.table(.array([row])),
     ]
   }

@@ -40,10 +40,11 @@ struct ScreenTests {
   @Test func statusSaysWhatIs() {
     let text = StatusScreen().text(Self.status())
     for part in [
-      "SERVING\n", "10.0.0.1:6379, generation 3", "'main' by epoch 9", "up 1 d 2 h",
-      "2 of 3 answer", "10.0.0.2:26379  connection refused\n",
-      "10.0.0.3:26379  10.0.0.1:6379  9      down     fedc\n", "none: a failover is impossible",
-      "Failovers and outages: none", "verified at the node",
+      "SERVING\n", "10.0.0.1:6379 ('main', epoch 9)", "up 1 d 2 h",
+      "2 of 3 reachable", "10.0.0.2:26379  connection refused\n",
+      "10.0.0.3:26379  10.0.0.1:6379    9      down (s_down)  fedc\n",
+      "none, so a failover is impossible",
+      "Failovers and outages: none",
     ] {
       #expect(text.contains(part), "\(part)")
     }
@@ -52,7 +53,7 @@ struct ScreenTests {
 
   @Test(arguments: [
     ("waiting", "WAITING for a master: the reason"), ("no-master", "NO MASTER: the reason"),
-    ("provisional", "SERVING, provisional"),
+    ("provisional", "SERVING, but most sentinels have not confirmed"),
   ]) func statusNamesTheTrouble(state: String, words: String) {
     let status = Self.status([("state", .text(state)), ("reason", .text("the reason"))])
     #expect(StatusScreen().text(status).contains(words))
@@ -74,42 +75,46 @@ struct ScreenTests {
         ("oldest-wait-ms", .integer(14_000)),
         ("fails-in-ms", .integer(1000)), ("awaited", .text("a leader")),
       ])
-    #expect(early.hasPrefix("WAITING since 12.0 s for a master: x\n"))
+    #expect(early.hasPrefix("WAITING for a master (12.0 s so far): x\n"))
     #expect(
-      early.contains("2 wait, the longest for 14.0 s; the next fails with NOMASTER in 1.0 s\n"))
-    #expect(early.contains("  waits for   a leader\n"))
-    #expect(early.contains("last master 10.0.0.1:6379") && !early.contains("verified"))
+      early.contains("2 waiting, the oldest for 14.0 s; it fails with NOMASTER in 1.0 s\n"))
+    #expect(early.contains("Waiting for   a leader\n"))
+    #expect(early.contains("Last master   10.0.0.1:6379") && !early.contains("verified"))
     let frozen = text("waiting", [("in-flight", .integer(2))])
-    #expect(frozen.contains("requests    2 sent and not answered, none waits now; each may"))
+    #expect(frozen.contains("Requests      2 sent without a reply yet, none waiting; a new one"))
     let outage = RESPValue.fields([("outcome", .text("underway")), ("nomaster", .integer(3))])
     let late = text("waiting", [("failovers", .array([outage]))])
     #expect(
-      late.contains("none waits now; each may wait 15.0 s") && late.contains("; 3 have failed\n"))
+      late.contains("none waiting; a new one waits up to 15.0 s")
+        && late.contains("; 3 failed so far\n"))
     let none = text("no-master", [("state-ms", .integer(70_000)), ("master", .null)])
-    #expect(none.contains("NO MASTER since 1 min 10 s: x") && none.contains("fail at once"))
-    #expect(none.contains("'main': none was used yet"))
+    #expect(none.contains("NO MASTER (1 min 10 s so far): x") && none.contains("fail immediately"))
+    #expect(none.contains("none found yet for 'main'"))
   }
 
   /// A master may be verified, and no request get through.
   @Test func theFirstLineIsTrueOfAMasterThatRefusesOrIsSilent() {
     let full = Self.status([("refuses", .text("OOM no")), ("refuses-ms", .integer(5000))])
     #expect(
-      StatusScreen().text(full).hasPrefix("SERVING, but Redis refuses since 5.0 s: OOM no\n"))
-    #expect(StatusScreen().line(full).hasPrefix("SERVING, but Redis refuses since 5.0 s: OOM no;"))
-    #expect(!StatusScreen.isWell(full))
+      StatusScreen().text(full).hasPrefix(
+        "SERVING, but Redis is rejecting commands (5.0 s so far): OOM no\n"))
+    #expect(
+      StatusScreen().line(full).hasPrefix(
+        "SERVING, but Redis is rejecting commands (5.0 s so far): OOM no;"))
+    #expect(!StatusScreen.isHealthy(full))
     let silent = StatusScreen().text(Self.status([("unanswered-ms", .integer(2300))]))
-    #expect(silent.hasPrefix("SERVING, but Redis has not answered for 2.3 s\n"))
+    #expect(silent.hasPrefix("SERVING, but Redis has not replied for 2.3 s\n"))
     let quick = StatusScreen().text(Self.status([("unanswered-ms", .integer(20))]))
     #expect(quick.hasPrefix("SERVING\n"))
     let fenced = StatusScreen().text(Self.status([("fence", .text("a failover"))]))
-    #expect(fenced.hasPrefix("SERVING, writes wait\n"))
+    #expect(fenced.hasPrefix("SERVING, but writes are paused: a failover\n"))
   }
 
   @Test func aMasterIsVerifiedAtSomeMoment() {
     let text = StatusScreen().text(
       Self.status([("verified-ms", .integer(1200)), ("master-ms", .integer(65_000))]))
-    #expect(text.contains("generation 3, used for 1 min 5 s; "))
-    #expect(text.contains("verified at the node 1.2 s ago\n"))
+    #expect(text.contains("in use for 1 min 5 s, "))
+    #expect(text.contains("last verified 1.2 s ago\n"))
   }
 
   /// Its report counts what is over.
@@ -125,13 +130,14 @@ struct ScreenTests {
         ("oldest-wait-ms", .integer(9000)),
       ]))
     #expect(
-      text.split(separator: "\n").last?.hasSuffix("underway  3       9.0 s    0") == true, "\(text)"
+      text.split(separator: "\n").last?.hasSuffix("underway  3       9.0 s     0") == true,
+      "\(text)"
     )
   }
 
   @Test func statusShowsAFence() {
     let status = Self.status([("fence", .text("a leader")), ("fenced-ms", .integer(1500))])
-    #expect(StatusScreen().text(status).contains("FENCED      writes wait since 1.5 s: a leader"))
+    #expect(StatusScreen().text(status).contains("writes are paused (1.5 s so far): a leader"))
   }
 
   @Test func underAFenceStatusSaysWhenWritesBeginToFail() {
@@ -139,7 +145,7 @@ struct ScreenTests {
       ("fence", .text("a leader")), ("waiting", .integer(4)), ("oldest-wait-ms", .integer(2000)),
       ("fails-in-ms", .integer(13_000)),
     ])
-    #expect(StatusScreen().text(status).contains("the next fails with NOMASTER in 13"))
+    #expect(StatusScreen().text(status).contains("it fails with NOMASTER in 13"))
   }
 
   @Test func statusShowsWhatDoesNotWorkAsItWasSet() {
@@ -147,7 +153,7 @@ struct ScreenTests {
       .text("metrics.listen: the port is taken\u{1B}[2J"), .text("b"),
     ])
     let text = StatusScreen().text(Self.status([("troubles", troubles)]))
-    #expect(text.contains("  TROUBLE     metrics.listen: the port is taken [2J\n  TROUBLE     b\n"))
+    #expect(text.contains("PROBLEM       metrics.listen: the port is taken [2J\nPROBLEM       b\n"))
   }
 
   @Test func whatOthersSentCannotSteerTheTerminal() {
@@ -168,15 +174,15 @@ struct ScreenTests {
         ("nomaster", .integer(0)), ("possibly-lost-writes", .integer(0)),
       ]))
     let lines = Timeline().text(failover).split(separator: "\n")
-    #expect(lines[0] == "Failover 2, crash: a:1 to b:2, switched")
+    #expect(lines[0] == "Failover #2 (crash) from a:1 to b:2: switched")
     let bars = lines.filter { $0.contains("●") }
     #expect(bars.count == 5, "four steps and the first sign")
-    #expect(bars.contains { $0.contains("200 ms") && $0.contains("told to replace it") })
+    #expect(bars.contains { $0.contains("200 ms") && $0.contains("requests a fast failover") })
     let places = bars.map {
       $0.distance(from: $0.startIndex, to: $0.firstIndex(of: "●") ?? $0.endIndex)
     }
     #expect(places == places.sorted() && Set(places).count == 5)
-    #expect(lines.last?.contains("5 requests waited (p50 1, p99 2, longest 3 ms)") == true)
+    #expect(lines.contains("  Requests    5 waited (p50 1 ms, p99 2 ms, max 3 ms), 4 retried"))
   }
 
   @Test func whatIsLostIsNeverNothingWhereNobodyKnows() {
@@ -187,15 +193,15 @@ struct ScreenTests {
       let text = StatusScreen().text(Self.status([("failovers", .array([failover]))]))
       return text.split(separator: " ").last.map { $0.trimmingPrefix("\n") }.map(String.init) ?? ""
     }
-    #expect(row("broken") == "all\n" && row("unknown") == "?\n" && row("behind") == "some\n")
-    #expect(row("continued") == "0\n" && row("unfenced") == "?\n")
-    #expect(row("of a later daemon") == "?\n")
+    #expect(row("broken") == "all\n" && row("unknown") == "unknown\n" && row("behind") == "some\n")
+    #expect(row("continued") == "0\n" && row("unfenced") == "unknown\n")
+    #expect(row("of a later daemon") == "unknown\n")
     #expect(row("continued", kind: "crash") == "known\n", "replicas may have lacked the last ones")
   }
 
   @Test(arguments: ["continued", "behind", "unfenced", "broken", "unknown", "restarted"])
   func onlyAContinuedHistoryIsPaintedAsGood(_ history: String) {
-    let timeline = Timeline(drawing: Drawing(isColoured: true))
+    let timeline = Timeline(drawing: Drawing(isColored: true))
     let text = timeline.text(Fields(.fields([("history", .text(history))])))
     #expect(text.contains("\u{1B}[\(Tone.good.rawValue)m") == (history == "continued"))
   }
@@ -233,13 +239,13 @@ struct ScreenTests {
   @Test func theLineForPromptsTellsOfAStranger() {
     let stranger = RESPValue.fields([("address", .text("x:1")), ("stranger", .boolean(true))])
     let line = StatusScreen().line(Self.status([("sentinels", .array([stranger]))]))
-    #expect(line.hasSuffix("2 of 3 sentinels answer; x:1 watches another deployment\n"))
+    #expect(line.hasSuffix("2 of 3 sentinels reachable; x:1 monitors another deployment\n"))
   }
 
   /// Until a sentinel names the promoted node, the epoch at hand is the former master's.
   @Test func aProvisionalMasterIsNamedByNoEpoch() {
     let text = StatusScreen().text(Self.status([("state", .text("provisional"))]))
-    #expect(text.contains("'main', not confirmed yet") && !text.contains("by epoch"))
+    #expect(text.contains("'main', not confirmed yet") && !text.contains("epoch 9"))
   }
 
   @Test func oneIsNoPlural() {
@@ -249,24 +255,27 @@ struct ScreenTests {
         ("state", .text("waiting")), ("waiting", one), ("fails-in-ms", one), ("in-flight", one),
         ("counters", .fields([("commands", one), ("refused-clients", one)])),
       ]))
-    for part in ["1 waits, ", "1 request in flight", "1 command, ", "1 client refused"] {
+    for part in ["1 waiting, ", "1 request in flight", "1 command, ", "1 client rejected"] {
       #expect(text.contains(part), "\(part)")
     }
   }
 
   @Test func lostWritesSayWhyTheirKeysAreNotWhole() {
     let failover = Fields(.fields([("possibly-lost", .array([.text("INCR *")]))]))
-    #expect(Timeline().text(failover).contains("    INCR *\n    (* stands for the rest of a key"))
+    #expect(
+      Timeline().text(failover).contains("    INCR *\n              (* hides the rest of a key"))
   }
 
   @Test func nobodyIsThereToReplaceTheMaster() {
     let alone = Self.status([("risk", .text("no replica can be promoted"))])
-    #expect(!StatusScreen.isWell(alone) && StatusScreen.isWell(Self.status()))
-    #expect(StatusScreen().text(alone).contains("AT RISK     no replica can be promoted; nobody"))
+    #expect(!StatusScreen.isHealthy(alone) && StatusScreen.isHealthy(Self.status()))
+    #expect(
+      StatusScreen().text(alone).contains(
+        "AT RISK       automatic failover may not be possible: no replica can be promoted"))
     #expect(StatusScreen().line(alone).hasPrefix("SERVING, AT RISK: no replica can be promoted; "))
   }
 
-  @Test(arguments: [(true, "promoted\n"), (false, "promoted, 1 of them not linked to the master")])
+  @Test(arguments: [(true, "promoted\n"), (false, "promoted (1 not replicating)")])
   func aReplicaThatGetsNoWritesIsToldOf(isLinked: Bool, words: String) {
     let replica = RESPValue.fields([("promotable", .boolean(true)), ("linked", .boolean(isLinked))])
     let text = StatusScreen().text(Self.status([("replicas", .array([replica]))]))
@@ -275,10 +284,10 @@ struct ScreenTests {
 
   @Test func aLineForPrompts() {
     let text = StatusScreen().line(Self.status())
-    #expect(text == "SERVING; master 10.0.0.1:6379, 0 waiting, 2 of 3 sentinels answer\n")
+    #expect(text == "SERVING; master 10.0.0.1:6379, 0 waiting, 2 of 3 sentinels reachable\n")
     #expect(
       StatusScreen().line(Self.status([("fence", .text("x")), ("fenced-ms", .integer(400))]))
-        .hasPrefix("SERVING, writes wait since 400 ms: x; master"))
+        .hasPrefix("SERVING, but writes are paused (400 ms so far): x; master"))
     let alone = Self.status([
       ("mode", .text("fixed")), ("state", .text("waiting")), ("reason", .text("refused")),
       ("master", .null),
@@ -299,9 +308,11 @@ struct ScreenTests {
             ] + changes)))
     }
     #expect(
-      lines([("duration-ms", .integer(12_300))]).hasPrefix("Outage 2 of a:1: back after 12.3 s\n"))
-    #expect(lines([]).hasPrefix("Outage 2 of a:1: goes on\n"))
-    #expect(lines([]).contains("; connection refused\n") && lines([]).contains("5 requests waited"))
+      lines([("duration-ms", .integer(12_300))]).hasPrefix("Outage #2 of a:1: ended after 12.3 s\n")
+    )
+    #expect(lines([]).hasPrefix("Outage #2 of a:1: ongoing\n"))
+    #expect(
+      lines([]).contains("Evidence    connection refused\n") && lines([]).contains("5 waited"))
   }
 
   @Test func aRestartIsNoFailoverToItself() {
@@ -312,7 +323,7 @@ struct ScreenTests {
           ("new", .text("a:1")), ("outcome", .text("switched")), ("evidence", .text("new run_id")),
           ("cut-over-ms", .integer(31_254)), ("loss", .text("the rest is lost")),
         ])))
-    #expect(text.hasPrefix("Restart 3 of a:1: used again after 31.2 s\n"))
+    #expect(text.hasPrefix("Restart #3 of a:1: serving again after 31.2 s\n"))
     #expect(!text.contains("replica") && text.contains("the rest is lost"))
   }
 
@@ -322,14 +333,15 @@ struct ScreenTests {
       ("outcome", .text("aborted")), ("evidence", .text("sentinel b:2 gave it up: no-good-slave")),
     ])
     let text = Timeline().text(Fields(aborted))
-    #expect(text.hasPrefix("Failover 3, planned: a:1, aborted\n") && text.contains("no-good-slave"))
+    #expect(
+      text.hasPrefix("Failover #3 (planned) from a:1: aborted\n") && text.contains("no-good-slave"))
     #expect(!PlannedFailover.isDone(aborted), "whoever asked for it must hear that")
   }
 
   @Test func replicasThatNobodyNamesAreUnknown() {
     for change in [("sentinels", RESPValue.array([])), ("replicas", .null)] {
       let text = StatusScreen().text(Self.status([change]))
-      #expect(text.contains("Replicas: unknown") && !text.contains("none: a failover"))
+      #expect(text.contains("Replicas: unknown") && !text.contains("none, so a failover"))
     }
   }
 }

@@ -1,12 +1,563 @@
 #compdef holdfast
 # SPDX-License-Identifier: Apache-2.0
-# Completion for zsh. The program says what may follow; where a path belongs, files are offered.
-local -a offers
-if compset -P '--(socket|password-file)=' || [[ $words[CURRENT-1] == --(socket|password-file) ]] ||
-  [[ $words[CURRENT-2,CURRENT-1] == 'config check' && $PREFIX != -* ]]; then
-  _files
-  return
+
+__holdfast_complete() {
+    local -ar non_empty_completions=("${@:#(|:*)}")
+    local -ar empty_completions=("${(M)@:#(|:*)}")
+    _describe -V '' non_empty_completions -- empty_completions -P $'\'\''
+}
+
+__holdfast_custom_complete() {
+    local -a completions
+    completions=("${(@f)"$("${command_name}" "${@}" "${command_line[@]}")"}")
+    if [[ "${#completions[@]}" -gt 1 ]]; then
+        __holdfast_complete "${completions[@]:0:-1}"
+    fi
+}
+
+__holdfast_cursor_index_in_current_word() {
+    if [[ -z "${QIPREFIX}${IPREFIX}${PREFIX}" ]]; then
+        printf 0
+    else
+        printf %s "${#${(z)LBUFFER}[-1]}"
+    fi
+}
+
+_holdfast() {
+    emulate -RL zsh -G
+    setopt extendedglob nullglob numericglobsort
+    unsetopt aliases banghist
+
+    local -xr SAP_SHELL=zsh
+    local -x SAP_SHELL_VERSION
+    SAP_SHELL_VERSION="$(builtin emulate zsh -c 'printf %s "${ZSH_VERSION}"')"
+    local -r SAP_SHELL_VERSION
+
+    local context state state_descr line
+    local -A opt_args
+
+    local -r command_name="${words[1]}"
+    local -ar command_line=("${words[@]}")
+    local -ir current_word_index="$((CURRENT - 1))"
+
+    local -i ret=1
+    local -ar arg_specs=(
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+        '(-): :->command'
+        '(-)*:: :->arg'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+    case "${state}" in
+    command)
+        local -ar subcommands=(
+            'init:Write a configuration file for your Redis deployment.'
+            'config:Check a configuration file or show active settings.'
+            'reload:Reload the configuration and show what changed.'
+            'doctor:Check the deployment and recommend fixes.'
+            'version:Print the version of this command.'
+            'status:Show the master, sentinels, replicas and traffic.'
+            'top:Show live request rates, latencies and clients.'
+            'events:Show the daemon'\''s recent events, oldest first.'
+            'failovers:Show timelines of recent failovers and outages.'
+            'clients:List the processes connected to the daemon.'
+            'ping:Check that the daemon is ready, for health checks.'
+            'report:Print diagnostics for a bug report, without secrets.'
+            'switchover:Promote a replica to master, for all hosts.'
+            'drill:Run a real switchover and measure its impact.'
+            'maintenance:Suspend fast failover while you restart Redis.'
+            'sessions:Inspect, revoke and maintain sessions.'
+            'locks:List the locks that this host holds or waits for.'
+            'help:Show subcommand help information.'
+        )
+        _describe -V subcommand subcommands && ret=0
+        ;;
+    arg)
+        case "${words[1]}" in
+        init|config|reload|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|sessions|locks|help)
+            "_holdfast_${words[1]}" && ret=0
+            ;;
+        esac
+        ;;
+    esac
+
+    return "${ret}"
+}
+
+_holdfast_init() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '*:address:'
+        '*--sentinels[Comma-separated sentinels, instead of <address>.]:list:'
+        '--redis[A single Redis, instead of <address>.]:address:'
+        '--master[The master'\''s name, if the sentinels monitor several.]:name:'
+        '--output[The file to write.]:path:_files'
+        '--listen[The socket for apps, if you run the daemon without systemd.]:path:_files'
+        '--force[Replace an existing configuration. A backup is kept.]'
+        '--redis-password-file[A file with Redis'\'' password.]:path:_files'
+        '--redis-username[The ACL user for Redis.]:name:'
+        '--sentinel-password-file[A file with the sentinels'\'' password.]:path:_files'
+        '--sentinel-username[The ACL user for the sentinels.]:name:'
+        '--tls[Use TLS for the sentinels and Redis. Implied by rediss\:// and the options below.]'
+        '--tls-ca-file[The CA certificates to trust. (default\: the system'\''s)]:path:_files'
+        '--tls-cert-file[The client certificate.]:path:_files'
+        '--tls-key-file[The client certificate'\''s key.]:path:_files'
+        '--tls-server-name[The name in the servers'\'' certificates.]:name:'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_config() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+        '(-): :->command'
+        '(-)*:: :->arg'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+    case "${state}" in
+    command)
+        local -ar subcommands=(
+            'check:Validate a configuration file.'
+            'show:Show the daemon'\''s active settings and their sources.'
+        )
+        _describe -V subcommand subcommands && ret=0
+        ;;
+    arg)
+        case "${words[1]}" in
+        check|show)
+            "_holdfast_config_${words[1]}" && ret=0
+            ;;
+        esac
+        ;;
+    esac
+
+    return "${ret}"
+}
+
+_holdfast_config_check() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':file:_files'
+        '--all[Also list the settings that have their default value.]'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_config_show() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--changed[Omit the settings that have their default value.]'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_reload() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_doctor() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_version() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_status() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--brief[Print a one-line summary.]'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_top() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--once[Print one screen and exit.]'
+        '--interval[The time between updates.]:seconds:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_events() {
+    local -i ret=1
+    local -ar ___priority=('emerg' 'alert' 'crit' 'err' 'warning' 'notice' 'info' 'debug')
+    local -ar arg_specs=(
+        '--follow[Keep printing new events until interrupted.]'
+        '--since[Show only events after this event number.]:number:'
+        '--count[Show at most this many of the newest events.]:count:'
+        '--kind[Show only events of this kind, such as master-switched.]:kind:'
+        '--priority[Show only events at least this severe\: notice, warning, err or crit.]:priority:{__holdfast_complete "${___priority[@]}"}'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_failovers() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':count:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_clients() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_ping() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--live[Exit with 0 whenever the daemon replies, even without a master.]'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_report() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_switchover() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--force[Switch even if a replica is lagging, which can lose writes.]'
+        '--yes[Do not ask for confirmation.]'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_drill() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--planned[Start a switchover.]'
+        '--report[Only show the report of the last failover.]'
+        '--yes[Do not ask for confirmation.]'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_maintenance() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':duration:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_sessions() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+        '(-): :->command'
+        '(-)*:: :->arg'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+    case "${state}" in
+    command)
+        local -ar subcommands=(
+            'list:List a user'\''s sessions.'
+            'show:Show the session whose id is on standard input.'
+            'kill:Revoke one session.'
+            'logout:Revoke all sessions of one user, or of all users.'
+            'stats:Show session and login statistics.'
+            'sweep:Find session keys that never expire.'
+            'rekey:Re-encrypt session data with the current key.'
+            'upgrade:Migrate session keys to the current key format.'
+        )
+        _describe -V subcommand subcommands && ret=0
+        ;;
+    arg)
+        case "${words[1]}" in
+        list|show|kill|logout|stats|sweep|rekey|upgrade)
+            "_holdfast_sessions_${words[1]}" && ret=0
+            ;;
+        esac
+        ;;
+    esac
+
+    return "${ret}"
+}
+
+_holdfast_sessions_list() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':user:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_sessions_show() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--data[Also print the session'\''s data.]'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_sessions_kill() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':user:'
+        ':handle:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_sessions_logout() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':user:'
+        '--everybody[Log out all users, for example after cookies have leaked.]'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_sessions_stats() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--from[Count logins per day, starting on this day.]:day:'
+        '--to[The last day to count. (default\: --from)]:day:'
+        '--failed[List the users and addresses with the most failed logins on this day.]:day:'
+        '--user[Show the statistics of one user.]:user:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_sessions_sweep() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--repair[Set their TTL to the session idle timeout.]'
+        '--remove[Delete them.]'
+        '--pattern[Scan the keys that match this pattern, such as a framework'\''s own sessions.]:pattern:'
+        '--database[The database for --pattern. (default\: the sessions'\'' database)]:number:'
+        '--rate[Scan at most this many keys per second.]:keys:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_sessions_rekey() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--plain[Decrypt the data instead. Turn off encryption on every host first.]'
+        '--rate[Scan at most this many keys per second.]:keys:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_sessions_upgrade() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--yes[Confirm that no host runs an earlier release.]'
+        '--rate[Scan at most this many keys per second.]:keys:'
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_locks() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--json[Print JSON instead of text.]'
+        '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
+        '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_help() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '*:subcommands:'
+        '--version[Show the version.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+if [[ "${funcstack[1]}" = _holdfast ]]; then
+    _holdfast "${@}"
+else
+    compdef _holdfast holdfast
 fi
-offers=(${(f)"$(${~words[1]} --complete "${(@)words[2,CURRENT-1]}" 2>/dev/null | tr '\t' :)"})
-[[ $PREFIX == -* ]] || offers=(${offers:#-*})
-_describe holdfast offers

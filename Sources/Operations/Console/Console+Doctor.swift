@@ -9,11 +9,10 @@ import Sessions
 import Settings
 import Systemd
 
-// `HOLDFAST.DOCTOR` and `HOLDFAST.DRILL`: what the deployment is like, and a rehearsal.
+// `HOLDFAST.DOCTOR` and `HOLDFAST.DRILL`.
 extension Console {
-  /// `HOLDFAST.DOCTOR [STOP milliseconds] [ALLOW network ...]`. The caller says what the daemon
-  /// cannot see from inside of its unit: how long it may take to stop, and the networks that it may
-  /// talk to.
+  /// `HOLDFAST.DOCTOR [STOP milliseconds] [ALLOW network ...]`. The caller supplies the unit's
+  /// stop timeout and allowed networks, which the daemon cannot see from inside its sandbox.
   func doctor(_ words: [String]) async -> RESPValue {
     var facts = await daemon.monitor.examine()
     facts.look(at: daemon.live.current)
@@ -44,7 +43,7 @@ extension Console {
     let clients = (try? await daemon.gateway.connections()) ?? []
     facts.unseenClients = clients.count { $0.peer?.pid == 0 }
     facts.areReplicasKnown = daemon.monitor.status.areReplicasKnown
-    // The last row is no finding: it says what was asked.
+    // The last row is not a finding: it lists what was inspected.
     let scope = RESPValue.fields([
       ("severity", .text("ok")), ("code", .text("asked")), ("subject", .text("")),
       ("title", .text(Doctor.scope(facts))), ("advice", .text("")), ("exit-code", .integer(0)),
@@ -52,7 +51,7 @@ extension Console {
     return .array(Doctor.examine(facts).map(Self.row) + [scope])
   }
 
-  /// What `SESSION.STATS ACTIVE` tells; nothing where Redis cannot be asked.
+  /// The reply to `SESSION.STATS ACTIVE`, or nothing if there is no master.
   private func sessionFigures() async -> [String: RESPValue] {
     guard case .serving = daemon.monitor.status.view.state else { return [:] }
     return (try? await daemon.gateway.ask(["SESSION.STATS", "ACTIVE"]))?.dictionary ?? [:]
@@ -76,7 +75,7 @@ extension Console {
     ])
   }
 
-  /// `HOLDFAST.DRILL PLANNED`: commands a failover.
+  /// `HOLDFAST.DRILL PLANNED`: starts a switchover.
   func drill(_ words: [String], askedBy asker: String) async -> RESPValue {
     guard words.map({ $0.uppercased() }) == ["PLANNED"] else {
       return .error("ERR syntax: HOLDFAST.DRILL PLANNED")
@@ -91,7 +90,7 @@ extension Console {
           fields: [("HOLDFAST_SENTINEL", "\(sentinel)"), ("HOLDFAST_ASKED_BY", asker)]))
       return .simple("OK")
     case .failure(let refusal):
-      return .error("ERR no sentinel began a failover: \(refusal.reason)")
+      return .error("ERR no sentinel started a failover: \(refusal.reason)")
     }
   }
 }

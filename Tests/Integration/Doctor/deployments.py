@@ -19,11 +19,11 @@ from faults import FAULTS, Fault
 
 # With time to notice, on a busy machine too.
 PATIENCE_SECONDS = 30
-FINDING = re.compile(r"^(CRITICAL|WARNING) +(.+)\n +.+\[([a-z-]+)\]$", re.M)
+FINDING = re.compile(r"^(CRITICAL|WARNING) +(.+) \[([a-z-]+)\]$", re.M)
 # A deployment mostly waits for its sentinels.
 JOBS = min(3 * len(os.sched_getaffinity(0)), 12)
 CASE_SECONDS = 300
-CASES = {fault.name: fault for fault in (Fault("a good deployment", (), "nothing to change"), *FAULTS)}
+CASES = {fault.name: fault for fault in (Fault("a good deployment", (), "No problems found"), *FAULTS)}
 # For --quick: one fault each in security, Sentinel's settings, Redis' settings, replication and liveness.
 QUICK = ("a good deployment", "no password, open to the network", "quorum 1", "Redis that evicts sessions",
          "a wrong masterauth on a replica", "a dead sentinel")
@@ -108,7 +108,8 @@ def doctor(bad):
     # It stands beside the daemon.
     command = [topology.holdfastd_program().removesuffix("d"), "doctor", "--socket", bad.socket]
     done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    return done.returncode, done.stdout + done.stderr
+    # Findings are wrapped; this puts each on one line.
+    return done.returncode, done.stdout.replace("\n" + " " * 10, " ") + done.stderr
 
 
 def what_is_wrong(fault, status, text):

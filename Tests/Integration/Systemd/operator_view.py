@@ -42,7 +42,7 @@ def access(lab, check):
     clients, admins = (grp.getgrnam(name).gr_gid for name in ("holdfast-clients", "holdfast-admin"))
     code, text = holdfast("status")
     check("holdfast status, as root: exit 0 and the master on the screen",
-          code == 0 and f"{HOST}:{lab.master_port()}" in text and "3 of 3 answer" in text, f"{code} {text}")
+          code == 0 and f"{HOST}:{lab.master_port()}" in text and "3 of 3 reachable" in text, f"{code} {text}")
     code, text = holdfast("status", user=60001, groups=[clients])
     check("holdfast status, as a mere client: refused, with the reason", code == 1 and "access.adminGroup" in text, text)
     code, text = holdfast("status", user=60001, groups=[clients, admins])
@@ -218,20 +218,20 @@ def doctor(_, check):
                                                   "sentinel-unreachable"}, text)
     check("its exit status is the gravest finding's", code == max(finding["exit-code"] for finding in findings), code)
     code, text = holdfast("doctor")
-    check("doctor in words", "CONFIG SET repl-backlog-size 64mb" in text, text)
+    check("doctor in words", "CONFIG SET repl-backlog-size 64mb" in " ".join(text.split()), text)
 
 
 def drill(lab, check):
     wait_until("sentinels that are done", lambda: lab.about_master()[b"flags"] == b"master")
     old = lab.master_port()
     code, text = holdfast("drill", "--planned", stdin="n\n")
-    check("a drill asks first", code == 1 and "Go on?" in text and lab.master_port() == old, text)
-    check("and ignores the dead replica, which cannot be promoted", "Not every replica" not in text, text)
+    check("a drill asks first", code == 1 and "Continue?" in text and lab.master_port() == old, text)
+    check("and ignores the dead replica, which cannot be promoted", "did not reach every" not in text, text)
 
     def rehearsed():
         code, text = holdfast("drill", "--planned", "--yes")
         # Sentinel refuses a failover soon after another one.
-        return None if "no sentinel began" in text else (code, text)
+        return None if "no sentinel started" in text else (code, text)
     code, text = wait_until("a drill that is allowed", rehearsed, 60)
     check("a drill: no request fails, no acknowledged write is missing",
           code == 0 and "0 failed, 0 acknowledged writes missing" in text and "planned" in text, text)
@@ -255,9 +255,9 @@ def terminal(_, check):
     # Every command, as the installed program names them to shells.
     paths = [[]]
     for path in paths:
-        command = " ".join(["holdfast", *path])
+        command = " ".join(["holdfast", *(["switchover"] if path == ["failover"] else path)])
         code, text = holdfast(*path, "--help")
-        check(f"{command} --help teaches", code == 0 and f"Usage: {command}" in text, text)
+        check(f"{command} --help teaches", code == 0 and f"USAGE: {command}" in text, text)
         offers = [line.split("\t")[0] for line in holdfast("--complete", *path)[1].splitlines()]
         paths += [[*path, word] for word in offers if not word.startswith("-")]
     check("shells are told of commands below commands", ["sessions", "list"] in paths, paths)

@@ -37,7 +37,13 @@ def _options(help_text):
 def _subcommands(lab, words):
     name = " ".join(["holdfast", *words])
     yield name
-    yield from (f"{name} {option}" for option in _options(lab.run("holdfast", *words, "--help").stdout))
+    help_text = lab.run("holdfast", *words, "--help").stdout
+    yield from (f"{name} {option}" for option in _options(help_text))
+    # The help does not list these spellings of --help, so they are run.
+    for option in ("--usage", "-?"):
+        result = lab.run("holdfast", *words, option)
+        if result.returncode == 0 and result.stdout == help_text:
+            yield f"{name} {option}"
     for offer in lab.run("holdfast", "--complete", *words).stdout.splitlines():
         if not offer.startswith("-"):
             yield from _subcommands(lab, [*words, offer.split("\t")[0]])

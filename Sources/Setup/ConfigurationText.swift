@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Settings
+
+/// Renders the configuration file. It contains only the settings that the deployment requires.
+struct ConfigurationText {
+  let request: SetupRequest
+  let target: Target
+
+  var yaml: String {
+    let addresses = target.addresses.map { Draft.scalar($0.description) }
+    var sentinel: [String] = []
+    var redis: [String] = []
+    if target.role == .sentinel {
+      sentinel = ["addresses:"] + addresses.map { "  - \($0)" }
+      sentinel += Self.lines([("master", target.master)]) + connection(.sentinel)
+    } else {
+      redis = ["address: \(addresses[0])"]
+    }
+    if target.database != 0 { redis.append("database: \(target.database)") }
+    let lines =
+      ["# Written by 'holdfast init'. For all settings, see 'man holdfastd.yaml'."]
+      + Self.section("sentinel", sentinel) + Self.section("redis", redis + connection(.redis))
+      + Self.section("listen", Self.lines([("path", request.listen.map(absolutePath))]))
+    return lines.map { "\($0)\n" }.joined()
+  }
+
+  private func connection(_ role: SetupRequest.Role) -> [String] {
+    let login = request.login(role)
+    var lines = Self.lines([("username", login.username)])
+    lines +=
+      request.usesCredential(role)
+      ? ["# The password is the systemd credential \(role.rawValue)-password."]
+      : Self.lines([("passwordFile", login.passwordFile)])
+    guard target.usesTLS else { return lines }
+    let tls = Self.lines([
+      ("caFile", request.tls.caFile), ("certificateFile", request.tls.certificateFile),
+      ("keyFile", request.tls.keyFile), ("serverName", request.tls.serverName),
+    ])
+    return lines + Self.section("tls", ["enabled: true"] + tls)
+  }
+
+  private static func lines(_ pairs: [(String, String?)]) -> [String] {
+    pairs.compactMap { key, value in value.map { "\(key): \(Draft.scalar($0))" } }
+  }
+
+  private static func section(_ name: String, _ lines: [String]) -> [String] {
+    lines.isEmpty ? [] : ["\(name):"] + lines.map { "  \($0)" }
+  }
+}

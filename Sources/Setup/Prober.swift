@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import NIOSSL
+import RESP
+import SentinelMonitor
+import Settings
+
+/// Queries the servers of one role, and turns failures into advice about the command's options.
+struct Prober: Sendable {
+  private let role: SetupRequest.Role
+  private let probe: ServerProbe
+  private let hasPassword: Bool
+  private let usesTLS: Bool
+
+  init(_ role: SetupRequest.Role, login: SetupRequest.Login, tls: TLS?) throws(SetupError) {
+    var credentials: Credentials?
+    if let file = login.passwordFile {
+      do throws(SecretFileError) {
+        credentials = Credentials(username: login.username, password: try SecretFile(file).read())
+      } catch {
+        throw SetupError("Cannot use --\(role.rawValue)-password-file \(error).")
+      }
+    }
+    self.role = role
+    probe = ServerProbe(credentials: credentials, tls: tls)
+    hasPassword = credentials != nil
+    usesTLS = tls != nil
+  }
+
+  /// Returns the server's `HELLO` fields, and its replies to the commands.
+  func ask(
+    _ commands: [[String]] = [], at address: NodeAddress
+  ) async throws(SetupError) -> (hello: [String: RESPValue], replies: [RESPValue]) {
+    let replies: [RESPValue]
+    do throws(ServerProbe.Failure) {
+      replies = try await probe.ask([["HELLO", "2"]] + commands, at: address)
+    } catch {
+      throw SetupError("\(address): \(advice(error.cause))")
+    }
+    if case .error(let text)? = replies.first { throw SetupError("\(address): \(advice(text))") }
+    return (replies.first?.dictionary ?? [:], Array(replies.dropFirst()))
+  }
+
+  private var passwordOption: String { "--\(role.rawValue)-password-file" }
+
+  private func advice(_ failure: ProbeFailure) -> String {
+    switch failure {
+    case .refused: return "connection refused. Check the address, and that the server is running."
+    case .tls(let reason):
+      return "TLS failed (\(reason)). Check --tls-ca-file, --tls-server-name and, if the server "
+        + "requires a client certificate, --tls-cert-file."
+    case .authentication(let text): return advice(text)
+    case .timedOut, .unreachable, .malformed:
+      let tls = usesTLS ? "whether the server uses TLS" : "whether the server needs --tls"
+      return "\(failure.reason). Check the address, the firewall, and \(tls)."
+    case .busy: return "\(failure.reason)."
+    }
+  }
+
+  /// Advice for an error reply to `AUTH` or `HELLO`.
+  private func advice(_ reply: String) -> String {
+    if reply.hasPrefix("DENIED") {
+      return "the server is in protected mode. Give it a password, then pass \(passwordOption)."
+    }
+    if reply.hasPrefix("ERR unknown command") {
+      return "the server does not support HELLO. Holdfast needs Redis 6.2 or later."
+    }
+    guard reply.hasPrefix("NOAUTH") || reply.hasPrefix("WRONGPASS") else { return reply }
+    return hasPassword
+      ? "the password was rejected. Check \(passwordOption) and --\(role.rawValue)-username."
+      : "the server requires a password. Put it in a file and pass \(passwordOption)."
+  }
+}
+
+extension SetupRequest.TLSOptions {
+  /// A client that verifies the certificate chain and the name, as the daemon does by default.
+  func client() throws(SetupError) -> TLS {
+    var configuration = TLSConfiguration.makeClientConfiguration()
+    configuration.minimumTLSVersion = .tlsv12
+    if let caFile {
+      let (file, roots) = try Self.read(caFile, "--tls-ca-file", NIOSSLCertificate.fromPEMBytes)
+      configuration.trustRoots = file.hasTrustAttributes ? .file(caFile) : .certificates(roots)
+    }
+    if let certificateFile, let keyFile {
+      configuration.certificateChain = try Self.read(
+        certificateFile, "--tls-cert-file", NIOSSLCertificate.fromPEMBytes
+      ).items.map { .certificate($0) }
+      configuration.privateKey = try Self.read(keyFile, "--tls-key-file") {
+        [try NIOSSLPrivateKey(bytes: $0, format: .pem)]
+      }.items.first.map { .privateKey($0) }
+    }
+    guard let context = try? NIOSSLContext(configuration: configuration) else {
+      throw SetupError("The key in --tls-key-file does not match --tls-cert-file.")
+    }
+    return TLS(context: { context }, serverName: serverName)
+  }
+
+  private static func read<Item>(
+    _ path: String, _ option: String, _ parse: ([UInt8]) throws -> [Item]
+  ) throws(SetupError) -> (file: PEMFile, items: [Item]) {
+    let file: PEMFile
+    do throws(Files.Failure) {
+      file = try PEMFile(path)
+    } catch {
+      throw SetupError("Cannot use \(option) \(path): \(error.reason).")
+    }
+    guard let items = try? parse(file.bytes), !items.isEmpty else {
+      throw SetupError("Cannot use \(option) \(path): \(file.diagnosis).")
+    }
+    return (file, items)
+  }
+}

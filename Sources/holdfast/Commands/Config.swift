@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import Glibc
+import RESP
+import Setup
+import Wording
+
+struct Config: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    abstract: "Check a configuration file or show active settings.",
+    subcommands: [Check.self, Show.self])
+
+  struct Check: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Validate a configuration file.",
+      discussion: """
+        Runs the daemon's startup checks without affecting the running daemon, and reports each \
+        problem with its line and key. You need read access to the password and certificate files \
+        that the configuration names. Exits with 78 if the configuration is invalid.
+        """)
+
+    @Argument(help: "The configuration file.", completion: .file())
+    var file = SetupRequest.defaultOutput
+    @Flag(help: "Also list the settings that have their default value.") var all = false
+
+    func run() throws {
+      let result = try Subprocess.run([Self.daemon, "--check-config", "--config=\(file)"])
+      put(all ? result.output : Self.withoutDefaults(result.output))
+      if result.status != 0 { throw ExitCode(result.status) }
+    }
+
+    /// Keeps the settings that were set, under their current names, and the verdict.
+    static func withoutDefaults(_ listing: String) -> String {
+      let lines = listing.split(separator: "\n")
+      let end = lines.firstIndex(of: "# older names") ?? lines.endIndex
+      let kept =
+        lines[..<end].filter { !$0.hasSuffix("  # default") }
+        + lines[end...].filter { $0.hasPrefix("warning: ") || !$0.contains("  # ") }
+      return kept.filter { !$0.hasPrefix("#") }.map { "\($0)\n" }.joined()
+    }
+
+    /// The daemon next to this executable, or else the one in `PATH`.
+    private static var daemon: String {
+      var path = [UInt8](repeating: 0, count: Int(PATH_MAX))
+      let count = readlink("/proc/self/exe", &path, path.count - 1)
+      let sibling = String(decoding: path.prefix(max(0, count)), as: UTF8.self) + "d"
+      return count > 0 && access(sibling, X_OK) == 0 ? sibling : "holdfastd"
+    }
+  }
+
+  struct Show: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Show the daemon's active settings and their sources.",
+      discussion: "Secrets are never shown, only the names of the files that contain them.")
+
+    @Flag(help: "Omit the settings that have their default value.") var changed = false
+    @OptionGroup var format: JSONFlag
+    @OptionGroup var common: Common
+
+    func run() throws {
+      let reply = try common.ask(["HOLDFAST.CONFIG"])
+      if format.json { return put(reply.json() + "\n") }
+      put(Self.table(reply, isChangedOnly: changed, drawing: .forOutput))
+    }
+
+    static func table(
+      _ reply: RESPValue, isChangedOnly: Bool = true, drawing: Drawing = Drawing()
+    ) -> String {
+      let lines = (reply.elements ?? []).map { Fields($0) }.filter { line in
+        let isChanged = line.text("source") != "default" || !line.isNull("next-after")
+        return line.isNull("renamed-to") && (isChanged || !isChangedOnly)
+      }
+      guard !lines.isEmpty else { return "All settings have their default value.\n" }
+      func rows(_ isAdvanced: Bool) -> [[String]] {
+        lines.filter { $0.isTrue("advanced") == isAdvanced }.map { line in
+          let next =
+            line.isNull("next-after")
+            ? "" : "; changes to \(line.text("next")) after a \(line.text("next-after"))"
+          return [line.text("key"), line.text("value"), line.text("source") + next]
+        }
+      }
+      let advanced = rows(true)
+      let heading: [[String]] = advanced.isEmpty ? [] : [["Advanced settings:"]]
+      return drawing.table(
+        [["SETTING", "VALUE", "SOURCE"]] + rows(false) + heading + advanced,
+        widthMax: isChangedOnly ? .max : 20)
+    }
+  }
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import RESP
+import Wording
+
+struct Doctor: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    abstract: "Check the deployment and recommend fixes.",
+    discussion: """
+      The daemon inspects every sentinel and Redis node with its own credentials, and reports any \
+      check that it lacks permission for.
+
+      Exits with 0 if there is at most advice, 1 for warnings, and 2 for critical findings.
+      """)
+
+  @OptionGroup var format: JSONFlag
+  @OptionGroup var common: Common
+
+  func run() throws {
+    let networks = Self.allowedNetworks()
+    let words =
+      ["HOLDFAST.DOCTOR"] + (Self.stopMilliseconds().map { ["STOP", "\($0)"] } ?? [])
+      + (networks.isEmpty ? [] : ["ALLOW"] + networks)
+    let answer = try format.withProgress("Inspecting the sentinels and Redis nodes") {
+      try common.ask(words, timeoutSeconds: 20, progress: $0)
+    }
+    var drawing = Drawing.forOutput
+    drawing.columns = min(drawing.columns ?? 80, 100)
+    let findings = (answer.elements ?? []).map { Fields($0) }
+    format.print(answer, or: FindingList(drawing: drawing).text(findings))
+    let codes = (answer.elements ?? []).map { Fields($0).number("exit-code") }
+    if let worst = codes.max(), worst > 0 { throw ExitCode(Int32(clamping: worst)) }
+  }
+
+  /// The unit's `TimeoutStopSec`, or nil if there is no limit or no unit.
+  private static func stopMilliseconds() -> Int64? {
+    // `busctl` prints `t 20000000`, in microseconds; `systemctl show` would print `20s`.
+    let answer = Subprocess.shell(
+      "busctl get-property org.freedesktop.systemd1 "
+        + "/org/freedesktop/systemd1/unit/holdfastd_2eservice org.freedesktop.systemd1.Service "
+        + "TimeoutStopUSec 2>/dev/null")
+    return answer.split { $0 == " " || $0.isNewline }.last.flatMap { Int64($0) }.map { $0 / 1000 }
+  }
+
+  /// The unit's `IPAddressAllow` list. Empty if the unit filters no addresses or does not exist.
+  private static func allowedNetworks() -> [String] {
+    func property(_ name: String) -> [String] {
+      Subprocess.shell("systemctl show --value -p \(name) holdfastd.service 2>/dev/null")
+        .split { $0 == " " || $0.isNewline }.map(String.init)
+    }
+    return property("IPAddressDeny").isEmpty ? [] : property("IPAddressAllow")
+  }
+}
+
+/// Formats doctor's findings, which arrive sorted by severity.
+struct FindingList {
+  var drawing = Drawing()
+
+  private static let tones: [String: Tone] = ["critical": .bad, "warning": .warning, "ok": .good]
+
+  func text(_ rows: [Fields]) -> String {
+    // The row with the code `asked` is not a finding: it lists what was inspected.
+    let scope = rows.last { $0.text("code") == "asked" }
+      .map { drawing.line($0.text("title"), indent: 0) }
+    let findings = rows.filter { $0.text("code") != "asked" }
+    return findings.map(paragraph).joined() + summary(findings) + (scope ?? "")
+  }
+
+  private func paragraph(_ finding: Fields) -> String {
+    let severity = finding.text("severity")
+    let label = drawing.paint(drawing.padded(severity.uppercased(), 8), Self.tones[severity])
+    let indent = String(repeating: " ", count: 10)
+    return drawing.line(
+      "\(label)  \(finding.text("subject")): \(finding.text("title"))", indent: 10)
+      + drawing.line(
+        indent + finding.text("advice") + " " + drawing.paint("[\(finding.text("code"))]", .dim),
+        indent: 10) + "\n"
+  }
+
+  private func summary(_ findings: [Fields]) -> String {
+    let severities = findings.map { $0.text("severity") }.filter { $0 != "ok" }
+    guard !severities.isEmpty else { return drawing.paint("No problems found.", .good) + "\n" }
+    let critical = severities.count { $0 == "critical" }
+    let warnings = severities.count { $0 == "warning" }
+    return "\(counted(critical, "critical problem")), \(counted(warnings, "warning")), "
+      + "\(counted(severities.count - critical - warnings, "suggestion")).\n"
+  }
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import Setup
+import Wording
+
+struct Init: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    abstract: "Write a configuration file for your Redis deployment.",
+    usage: "holdfast init <address> ... [<options>]",
+    discussion: """
+      Asks the sentinels for the master's name, checks the connections, and writes a short \
+      configuration. Passwords stay in their files; the configuration only names them.
+
+        holdfast init 10.0.0.1:26379 10.0.0.2:26379 10.0.0.3:26379
+        holdfast init redis+sentinel://10.0.0.1,10.0.0.2,10.0.0.3/mymaster
+        holdfast init redis://10.0.0.1:6379
+
+      To try Holdfast without root, add '--output holdfastd.yaml --listen /tmp/holdfast.sock'. \
+      Exits with 1, and writes nothing, if a check fails.
+      """)
+
+  struct Logins: ParsableArguments {
+    @Option(
+      help: ArgumentHelp("A file with Redis' password.", valueName: "path"), completion: .file())
+    var redisPasswordFile: String?
+    @Option(help: ArgumentHelp("The ACL user for Redis.", valueName: "name"))
+    var redisUsername: String?
+    @Option(
+      help: ArgumentHelp("A file with the sentinels' password.", valueName: "path"),
+      completion: .file())
+    var sentinelPasswordFile: String?
+    @Option(help: ArgumentHelp("The ACL user for the sentinels.", valueName: "name"))
+    var sentinelUsername: String?
+  }
+
+  struct Encryption: ParsableArguments {
+    @Flag(help: "Use TLS for the sentinels and Redis. Implied by rediss:// and the options below.")
+    var tls = false
+    @Option(
+      help: ArgumentHelp(
+        "The CA certificates to trust. (default: the system's)", valueName: "path"),
+      completion: .file())
+    var tlsCaFile: String?
+    @Option(help: ArgumentHelp("The client certificate.", valueName: "path"), completion: .file())
+    var tlsCertFile: String?
+    @Option(
+      help: ArgumentHelp("The client certificate's key.", valueName: "path"), completion: .file())
+    var tlsKeyFile: String?
+    @Option(help: ArgumentHelp("The name in the servers' certificates.", valueName: "name"))
+    var tlsServerName: String?
+  }
+
+  @Argument(
+    help: ArgumentHelp(
+      "The sentinels as host:port, a URL, or the address of a single Redis.", valueName: "address"))
+  var addresses: [String] = []
+  @Option(help: ArgumentHelp("Comma-separated sentinels, instead of <address>.", valueName: "list"))
+  var sentinels: [String] = []
+  @Option(help: ArgumentHelp("A single Redis, instead of <address>.", valueName: "address"))
+  var redis: String?
+  @Option(
+    help: ArgumentHelp("The master's name, if the sentinels monitor several.", valueName: "name"))
+  var master: String?
+  @Option(help: ArgumentHelp("The file to write.", valueName: "path"), completion: .file())
+  var output = SetupRequest.defaultOutput
+  @Option(
+    help: ArgumentHelp(
+      "The socket for apps, if you run the daemon without systemd.", valueName: "path"),
+    completion: .file())
+  var listen: String?
+  @Flag(help: "Replace an existing configuration. A backup is kept.") var force = false
+  @OptionGroup(title: "Authentication") var logins: Logins
+  @OptionGroup(title: "TLS") var encryption: Encryption
+  @OptionGroup(visibility: .private) var common: Common
+
+  func validate() throws {
+    guard [!addresses.isEmpty, !sentinels.isEmpty, redis != nil].count(where: { $0 }) == 1 else {
+      throw ValidationError(
+        "Specify the sentinels' addresses, a URL, --sentinels or --redis (exactly one of these).")
+    }
+    guard common.passwordFile == nil else {
+      throw ValidationError("Use --redis-password-file or --sentinel-password-file with init.")
+    }
+    let dependencies = [
+      ("--redis-username", logins.redisUsername, "--redis-password-file", logins.redisPasswordFile),
+      (
+        "--sentinel-username", logins.sentinelUsername, "--sentinel-password-file",
+        logins.sentinelPasswordFile
+      ),
+      ("--tls-cert-file", encryption.tlsCertFile, "--tls-key-file", encryption.tlsKeyFile),
+      ("--tls-key-file", encryption.tlsKeyFile, "--tls-cert-file", encryption.tlsCertFile),
+    ]
+    for (option, value, required, other) in dependencies where value != nil && other == nil {
+      throw ValidationError("\(option) requires \(required).")
+    }
+    guard !output.isEmpty, listen?.isEmpty != true else {
+      throw ValidationError("--output and --listen must not be empty.")
+    }
+  }
+
+  var request: SetupRequest {
+    var request = SetupRequest(addresses: addresses + sentinels + (redis.map { [$0] } ?? []))
+    request.role = redis != nil ? .redis : sentinels.isEmpty ? nil : .sentinel
+    request.master = master
+    request.sentinel = .init(
+      username: logins.sentinelUsername, passwordFile: logins.sentinelPasswordFile)
+    request.redis = .init(username: logins.redisUsername, passwordFile: logins.redisPasswordFile)
+    request.tls = .init(
+      isEnabled: encryption.tls, caFile: encryption.tlsCaFile,
+      certificateFile: encryption.tlsCertFile, keyFile: encryption.tlsKeyFile,
+      serverName: encryption.tlsServerName)
+    request.output = output
+    request.listen = listen
+    request.replacesConfiguration = force
+    return request
+  }
+
+  func run() async throws {
+    let result: SetupResult
+    do throws(SetupError) {
+      result = try await request.run { show(clean($0) + "\n") }
+    } catch {
+      throw Failure(error.description)
+    }
+    show(clean("Wrote \(result.path).") + "\n")
+    if let backup = result.backup { show(clean("The previous file is now \(backup).") + "\n") }
+    for warning in result.warnings { warn("warning: \(clean(warning))") }
+    put("\nNext steps:\n" + Self.nextSteps(file: result.path, listen: listen.map(absolutePath)))
+  }
+
+  static func nextSteps(file: String, listen: String?) -> String {
+    let instance = instanceName(of: file)
+    let socket = listen ?? instance.map { "/run/holdfast/\($0).sock" } ?? Common.defaultSocket
+    var start: [String] = []
+    var check = ["holdfast status", "holdfast doctor"]
+    if listen != nil {
+      start = ["holdfastd --config \(shellQuoted(file)) &"]
+      check.insert("export HOLDFAST_SOCKET=\(shellQuoted(socket))", at: 0)
+    } else {
+      if instance == nil, file != SetupRequest.defaultOutput {
+        start = ["sudo cp -i \(shellQuoted(file)) \(SetupRequest.defaultOutput)"]
+      }
+      let unit = "holdfastd" + (instance.map { "@\($0)" } ?? "")
+      start += ["sudo systemctl enable --now \(unit).socket", "sudo systemctl restart \(unit)"]
+      check = check.map { "sudo \($0)" + (instance == nil ? "" : " --socket \(socket)") }
+    }
+    let access = listen == nil ? ["sudo usermod -aG holdfast-clients APP_USER"] : []
+    let steps = [
+      ("Start the daemon:", start), ("Check the deployment:", check),
+      ("Point your app at this socket (see guides/connect.md in the manual):", [clean(socket)]),
+      ("Give the app's user access to the socket, then restart the app:", access),
+    ].filter { !$0.1.isEmpty }
+    return steps.enumerated().map { index, step in
+      "  \(index + 1). \(step.0)\n" + step.1.map { "       \($0)\n" }.joined()
+    }.joined()
+  }
+
+  /// `shop` for `/etc/holdfast/shop.yaml`, which the unit `holdfastd@shop` reads.
+  private static func instanceName(of file: String) -> String? {
+    let (prefix, suffix) = ("/etc/holdfast/", ".yaml")
+    guard file != SetupRequest.defaultOutput, file.hasPrefix(prefix), file.hasSuffix(suffix) else {
+      return nil
+    }
+    let name = String(file.dropFirst(prefix.count).dropLast(suffix.count))
+    return shellQuoted(name) == name && !name.contains("/") ? name : nil
+  }
+}

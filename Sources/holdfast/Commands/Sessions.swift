@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import Glibc
+import RESP
+import Wording
+
+struct Sessions: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    abstract: "Inspect, revoke and maintain sessions.",
+    discussion: """
+      A session id is a secret, so it is read from standard input: other users of the host can see \
+      command lines. A handle identifies one of a user's sessions and is not secret.
+
+        holdfast sessions list alice
+        holdfast sessions kill alice <handle>
+        holdfast sessions logout alice
+        holdfast sessions show < id-file
+      """,
+    subcommands: [
+      List.self, Show.self, Kill.self, Logout.self, Stats.self, Sweep.self, Rekey.self,
+      Upgrade.self,
+    ])
+
+  struct List: ParsableCommand {
+    static let configuration = CommandConfiguration(abstract: "List a user's sessions.")
+
+    @Argument(help: "The user name.") var user: String
+    @OptionGroup var format: JSONFlag
+    @OptionGroup var common: Common
+
+    func run() throws {
+      let connection = try common.connect(timeoutSeconds: Common.redisSeconds)
+      var rows: [RESPValue] = []
+      var cursor = "0"
+      repeat {
+        let page = Fields(
+          try connection.ask(["SESSION.LIST", user, "CURSOR", cursor, "COUNT", "100"]))
+        rows += page["rows"].elements ?? []
+        cursor = page.text("cursor")
+      } while cursor != "0" && rows.count < 100_000
+      format.print(.array(rows), or: Self.text(rows.map { Fields($0) }, drawing: .forOutput))
+    }
+
+    /// A table, or one block for each session if the table is too wide for the terminal.
+    static func text(_ sessions: [Fields], drawing: Drawing) -> String {
+      guard !sessions.isEmpty else { return "This user has no sessions.\n" }
+      let labels = ["Handle", "Created", "Last seen", "Expires in", "IP", "Metadata"]
+      let rows = [labels.map { $0.uppercased() }] + sessions.map(cells)
+      let width = Drawing().table(rows).split(separator: "\n").map(\.count).max() ?? 0
+      guard width > drawing.columns ?? .max else { return drawing.table(rows) }
+      return rows.dropFirst().map { drawing.fields(Array(zip(labels, $0))) }.joined(separator: "\n")
+    }
+
+    /// An attached key has no `seen` time, and may have no `created` time.
+    static func cells(_ row: Fields) -> [String] {
+      let times = ["created", "seen"].map { row.isNull($0) ? "-" : timestamp(row.number($0)) }
+      return [row.text("handle")] + times + [row.duration("ttl"), row.text("ip"), row.text("meta")]
+    }
+  }
+
+  struct Show: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Show the session whose id is on standard input.",
+      discussion: "Does not extend the session's lifetime. Exits with 1 if it does not exist.")
+
+    @Flag(help: "Also print the session's data.") var data = false
+    @OptionGroup var format: JSONFlag
+    @OptionGroup var common: Common
+
+    func run() throws {
+      let reply = try common.ask(
+        ["SESSION.GET", try readID(), "NOTOUCH"], timeoutSeconds: Common.redisSeconds)
+      guard reply != .null else {
+        throw Failure("No such session. It may have expired or been revoked.")
+      }
+      let session = Fields(reply)
+      let bytes: [UInt8]
+      if case .bulk(let content) = session["data"] { bytes = content } else { bytes = [] }
+      if format.json {
+        let shown = ["version", "user", "ttl"].map { ($0, session[$0]) }
+        let rest = data ? [("data", session["data"])] : [("bytes", RESPValue.count(bytes.count))]
+        return put(RESPValue.fields(shown + rest).json() + "\n")
+      }
+      put(
+        Drawing().fields([
+          ("User", session.text("user")), ("Version", session.text("version")),
+          ("Expires in", session.duration("ttl")), ("Data", size(bytes: Int64(bytes.count))),
+        ]))
+      if data { put(clean(String(decoding: bytes, as: UTF8.self)) + "\n") }
+    }
+  }
+
+  struct Kill: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Revoke one session.",
+      discussion: """
+        Specify a user and a handle, or pass the session id on standard input. Exits with 1 if the \
+        session does not exist.
+        """)
+
+    @Argument(help: "The user name.") var user: String?
+    @Argument(help: "The handle that 'holdfast sessions list' shows.") var handle: String?
+    @OptionGroup var format: JSONFlag
+    @OptionGroup var common: Common
+
+    func run() throws {
+      let words: [String]
+      if let user, let handle {
+        words = ["SESSION.KILL", user, handle]
+      } else if user == nil {
+        words = ["SESSION.DESTROY", try readID()]
+      } else {
+        throw ValidationError(
+          "Specify both a user and a handle, or pass the session id on standard input.")
+      }
+      try printRevoked(try common.ask(words, timeoutSeconds: Common.redisSeconds), format)
+    }
+  }
+
+  struct Logout: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Revoke all sessions of one user, or of all users.",
+      discussion: """
+        Exits with 0 if at least one session was revoked, even if no replica has confirmed it yet. \
+        Exits with 1 if there was no session to revoke, or if the command failed.
+        """)
+
+    @Argument(help: "The user name.") var user: String?
+    @Flag(help: "Log out all users, for example after cookies have leaked.") var everybody = false
+    @OptionGroup var format: JSONFlag
+    @OptionGroup var common: Common
+
+    func validate() throws {
+      if everybody == (user != nil) {
+        throw ValidationError("Specify either a user or --everybody.")
+      }
+      // The daemon reads this name as all users, and a script may pass on untrusted input.
+      if user == "*" {
+        throw ValidationError("'*' is not a user name. To log out all users, use --everybody.")
+      }
+    }
+
+    func run() throws {
+      if let user {
+        let reply = try common.ask(
+          ["SESSION.LOGOUTALL", user], timeoutSeconds: Common.redisSeconds)
+        return try printRevoked(reply, format)
+      }
+      let reply = try format.withProgress("Logging out all users") { progress in
+        let connection = try common.connect(timeoutSeconds: 600, progress: progress)
+        // That release would log out a user named `*` and report that nobody was logged in.
+        try connection.rejectFirstRelease()
+        return try connection.ask(["SESSION.LOGOUTALL", "*"])
+      }
+      try printRevoked(reply, format)
+    }
+  }
+
+  /// A confirmed revocation does not imply a replica: the master may have none.
+  static func text(revoked count: Int64, isConfirmed: Bool) -> String {
+    let result = count == 0 ? "No session found." : "Revoked \(counted(count, "session"))."
+    guard isConfirmed else {
+      return "\(result) The replicas have not confirmed the revocation yet.\n"
+    }
+    return count == 0 ? "\(result)\n" : "\(result) The revocation will survive a failover.\n"
+  }
+}
+
+/// Reads a session id from standard input, without echoing it on a terminal.
+private func readID() throws -> String {
+  var former = termios()
+  let isTerminal = isatty(STDIN_FILENO) == 1 && tcgetattr(STDIN_FILENO, &former) == 0
+  if isTerminal {
+    writeAll("Session id: ", to: STDERR_FILENO)
+    var silent = former
+    silent.c_lflag &= ~tcflag_t(ECHO)
+    tcsetattr(STDIN_FILENO, TCSANOW, &silent)
+  }
+  defer {
+    if isTerminal {
+      tcsetattr(STDIN_FILENO, TCSANOW, &former)
+      writeAll("\n", to: STDERR_FILENO)
+    }
+  }
+  guard let line = readLine(), !line.isEmpty else {
+    throw ValidationError("Expected a session id on standard input.")
+  }
+  return line
+}
+
+private func printRevoked(_ reply: RESPValue, _ format: JSONFlag) throws {
+  let count = Fields(reply).number("count")
+  let isConfirmed = Fields(reply).text("state") == "confirmed"
+  format.print(
+    .fields([("ended", RESPValue.integer(count)), ("confirmed", .boolean(isConfirmed))]),
+    or: Sessions.text(revoked: count, isConfirmed: isConfirmed))
+  if count == 0 { throw ExitCode.failure }
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import Clocks
+import Failover
+import Glibc
+import RESP
+import Wording
+
+struct Switchover: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    abstract: "Promote a replica to master, for all hosts.",
+    discussion: """
+      Checks that a majority of the sentinels is reachable and that no promotable replica is \
+      lagging, asks for confirmation, and starts a Sentinel failover. Requests on every host wait \
+      briefly. To measure the impact, use 'holdfast drill' instead.
+
+      Exits with 1 if the master did not change or writes may be lost.
+      """, aliases: ["failover"])
+
+  @Flag(help: "Switch even if a replica is lagging, which can lose writes.") var force = false
+  @Flag(help: "Do not ask for confirmation.") var yes = false
+  @OptionGroup var format: JSONFlag
+  @OptionGroup var common: Common
+
+  func validate() throws { try format.rejectPrompt(isNeeded: !yes) }
+
+  func run() throws {
+    let failover = PlannedFailover(try common.connect(timeoutSeconds: 60))
+    let master = try failover.settledMaster()
+    if let lag = try PlannedFailover.replicaLag(common, format), !force {
+      throw Failure("\(lag) Nothing was changed. Use --force to switch anyway.")
+    }
+    if !yes { try PlannedFailover.confirm(master) }
+    let last = try format.withProgress("Starting the switchover") { progress in
+      try failover.start(progress) { usleep(20_000) }
+    }
+    format.print(failover: last)
+    if !PlannedFailover.isDone(last) { throw ExitCode.failure }
+  }
+}
+
+/// The steps that `switchover` and `drill` share.
+struct PlannedFailover {
+  private static let secondsMax: Int64 = 60
+
+  private static let behind =
+    "A test write did not reach every promotable replica within 2 s. Promoting a lagging replica "
+    + "loses writes."
+
+  /// Whether another node has become the master and no write is known to be lost.
+  static func isDone(_ failover: RESPValue) -> Bool {
+    let report = Fields(failover)
+    return report.text("outcome") == "switched" && report.text("history") == "continued"
+      && report.number("possibly-lost-writes") == 0
+  }
+
+  /// Returns nil if a majority of the sentinels is reachable. `SENTINEL FAILOVER` holds no
+  /// election, so an unreachable majority could be promoting a different replica.
+  static func whyTooFewSentinels(_ status: Fields) -> String? {
+    let answering = status.number("sentinels-reachable")
+    let known = status.number("sentinels-known")
+    guard answering > 0 else { return "No sentinel is reachable, so a switchover is impossible." }
+    return 2 * answering > known
+      ? nil : "Only \(answering) of \(known) sentinels can be reached. Restore a majority first."
+  }
+
+  private let connection: DaemonConnection
+
+  init(_ connection: DaemonConnection) { self.connection = connection }
+
+  /// The master's address. Throws if a switchover is not possible now.
+  func settledMaster() throws -> String {
+    let status = Fields(try connection.ask(["HOLDFAST.STATUS"]))
+    guard status.text("state") == "serving" else {
+      throw Failure("There is no confirmed master to switch from. Check 'holdfast status'.")
+    }
+    guard status.isNull("fence") else {
+      throw Failure("A failover is already in progress: \(status.text("fence")).")
+    }
+    guard status.text("mode") != "fixed" else {
+      throw Failure(
+        "A switchover needs Sentinel, but this daemon uses a single Redis (redis.address).")
+    }
+    if let reason = Self.whyTooFewSentinels(status) { throw Failure(reason) }
+    return status.text("master")
+  }
+
+  /// Describes the promotable replicas that lack a write made now; nil if all have it. A replica
+  /// reports `connected` up to a second before the master streams to it, so only a write can tell.
+  static func replicaLag(_ common: Common, _ format: JSONFlag) throws -> String? {
+    try format.withProgress("Checking replication lag") {
+      try replicaLag(on: try common.connect(timeoutSeconds: 60, progress: $0))
+    }
+  }
+
+  private static func replicaLag(on connection: DaemonConnection) throws -> String? {
+    _ = try connection.ask([
+      "HOLDFAST.DURABILITY", "REPLICATED", "REPLICAS", "ALL", "TIMEOUT", "2000",
+    ])
+    let write = ["SET", DrillLoad.key, "0", "PX", "60000"]
+    let answer = try? connection.command(write)
+    if case .error(let text) = answer, text.hasPrefix("OOM ") || text.hasPrefix("MISCONF ") {
+      throw Failure("Cannot check replication lag, because Redis is rejecting writes: \(text)")
+    }
+    guard case .error(let text) = answer else { return answer == .simple("OK") ? nil : behind }
+    let missing = ReplicaRoster.Missing.all(in: text)
+    // Any other error, such as `NOREPLICAS`, leaves open whether the replicas have the write.
+    guard !missing.isEmpty else { return "\(behind) The write failed with: \(clean(text))" }
+    let replicas = try connection.ask(["HOLDFAST.STATUS"]).dictionary?["replicas"]?.elements ?? []
+    let unpromotable = replicas.compactMap(\.dictionary).filter {
+      $0["promotable"] == .boolean(false) || $0["promotable"] == .integer(0)
+    }.compactMap { $0["address"]?.text }
+    let blocking = missing.filter { !$0.isDown && !unpromotable.contains($0.name) }.map(\.name)
+    return blocking.isEmpty ? nil : "\(behind) Lagging: \(clean(blocking.joined(separator: ", ")))."
+  }
+
+  static func confirm(_ master: String) throws {
+    put("A replica will replace the master \(master) for all hosts.\nContinue? [y/N] ")
+    guard let answer = readLine(), ["y", "yes"].contains(answer.lowercased()) else {
+      throw Failure("Canceled. Nothing was changed.")
+    }
+  }
+
+  /// Starts the failover and returns its final report. Calls `wait` between polls.
+  func start(_ progress: Progress?, _ wait: () throws -> Void) throws -> RESPValue {
+    let before = number(try latest())
+    _ = try connection.ask(["HOLDFAST.DRILL", "PLANNED"])
+    let end = HostClock.uptimeMilliseconds + Self.secondsMax * 1000
+    while HostClock.uptimeMilliseconds < end {
+      try wait()
+      let last = try latest()
+      if number(last) > before, last.map({ Fields($0).text("outcome") }) != "underway" { break }
+      let isPromoted =
+        number(last) > before && last.map { Fields($0).isNull("cut-over-ms") } == false
+      progress?.step =
+        isPromoted
+        ? "Waiting for the sentinels to confirm the new master"
+        : "Waiting for Sentinel to promote a replica"
+      progress?.refresh()
+    }
+    return try self.last(after: before)
+  }
+
+  /// The report of the last failover. Throws unless its number is greater than `earlier`.
+  func last(after earlier: Int64) throws -> RESPValue {
+    guard let last = try latest(), number(last) > earlier else {
+      throw Failure("The daemon has not seen a failover. Check 'holdfast events'.")
+    }
+    return last
+  }
+
+  private func latest() throws -> RESPValue? {
+    try connection.ask(["HOLDFAST.FAILOVERS", "1"]).elements?.first
+  }
+
+  private func number(_ failover: RESPValue?) -> Int64 {
+    failover.map { Fields($0).number("number") } ?? 0
+  }
+}
+
+extension JSONFlag {
+  /// Throws if a confirmation prompt would corrupt the JSON output.
+  func rejectPrompt(isNeeded: Bool) throws {
+    if json, isNeeded { throw ValidationError("--json cannot ask for confirmation. Add --yes.") }
+  }
+
+  func print(failover: RESPValue) {
+    print(failover, or: Timeline(drawing: .forOutput).text(Fields(failover)))
+  }
+}

@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import Wording
+
+/// Formats the reply to `HOLDFAST.STATUS`.
+struct StatusScreen {
+  var drawing = Drawing()
+
+  func text(_ status: Fields) -> String {
+    [head(status), sentinels(status), replicas(status), traffic(status), failovers(status)]
+      .filter { !$0.isEmpty }.joined(separator: "\n")
+  }
+
+  /// The one-line summary: state, master, waiting requests and reachable sentinels.
+  func line(_ status: Fields) -> String {
+    let (word, tone) = state(status)
+    let isServing = Self.isServing(status)
+    let risk = isServing && !status.isNull("risk") ? ", AT RISK: \(status.text("risk"))" : ""
+    let master =
+      status.isNull("master")
+      ? "no master yet" : "\(isServing ? "" : "last ")master \(status.text("master"))"
+    let sentinels =
+      status.text("mode") == "fixed"
+      ? "no Sentinel"
+      : "\(status.text("sentinels-reachable")) of \(status.text("sentinels-known")) sentinels reachable"
+    let foreign = status.list("sentinels").filter { $0.isTrue("stranger") }
+      .map { "; \($0.text("address")) monitors another deployment" }.joined()
+    return drawing.paint(word + risk, risk.isEmpty ? tone : .bad)
+      + "; \(master), \(status.text("waiting")) waiting, \(sentinels)\(foreign)\n"
+  }
+
+  static func isServing(_ status: Fields) -> Bool {
+    ["serving", "provisional"].contains(status.text("state"))
+  }
+
+  /// Whether requests are being served and the master could be replaced if it failed.
+  static func isHealthy(_ status: Fields) -> Bool {
+    isServing(status) && ["fence", "refuses", "risk"].allSatisfy { status.isNull($0) }
+      && status.list("refused-databases").isEmpty
+  }
+
+  /// Whether requests get through and, if they do not, why and for how long.
+  func state(_ status: Fields) -> (String, Tone) {
+    func cause(_ reason: String, _ age: String) -> String {
+      (status.isNull(age) ? "" : " (\(status.duration(age)) so far)") + ": \(status.text(reason))"
+    }
+    if status.text("state") == "waiting" {
+      return ("WAITING for a master" + cause("reason", "state-ms"), .warning)
+    }
+    guard Self.isServing(status) else { return ("NO MASTER" + cause("reason", "state-ms"), .bad) }
+    if !status.isNull("refuses") {
+      return ("SERVING, but Redis is rejecting commands" + cause("refuses", "refuses-ms"), .bad)
+    }
+    if !status.isNull("fence") {
+      return ("SERVING, but writes are paused" + cause("fence", "fenced-ms"), .warning)
+    }
+    if status.isRedisSilent {
+      return (
+        "SERVING, but Redis has not replied for \(status.duration("unanswered-ms"))", .warning
+      )
+    }
+    return status.text("state") == "serving"
+      ? ("SERVING", .good)
+      : ("SERVING, but most sentinels have not confirmed the new master yet", .warning)
+  }
+
+  /// How long requests have been waiting, and when they start to fail. Nil if none has to wait.
+  func waits(_ status: Fields) -> String? {
+    if Self.isServing(status) {
+      guard !status.isNull("fence") else { return nil }
+    } else if status.text("state") != "waiting" {
+      return "fail immediately with NOMASTER"
+    }
+    let underway = status.list("failovers").first { $0.text("outcome") == "underway" }
+    let failed = underway?.number("nomaster") ?? 0
+    let past = failed > 0 ? "; \(failed) failed so far" : ""
+    guard status.number("waiting") > 0, !status.isNull("fails-in-ms") else {
+      // Requests sent before the master failed are later retried or answered with UNCERTAIN.
+      let sent = status.number("in-flight")
+      return (sent > 0 ? "\(sent) sent without a reply yet, " : "")
+        + "none waiting; a new one waits up to \(status.duration("wait-limit-ms")), "
+        + "then fails with NOMASTER\(past)"
+    }
+    return
+      "\(status.text("waiting")) waiting, the oldest for \(status.duration("oldest-wait-ms")); "
+      + "it fails with NOMASTER in \(status.duration("fails-in-ms"))\(past)"
+  }
+
+  private func head(_ status: Fields) -> String {
+    let (word, tone) = state(status)
+    let isServing = Self.isServing(status)
+    var text = drawing.paint(word, tone) + "\n"
+    if let waits = waits(status) { text += drawing.field(isServing ? "Writes" : "Requests", waits) }
+    if !status.isNull("awaited") { text += drawing.field("Waiting for", status.text("awaited")) }
+    text += master(status)
+    if isServing, !status.isNull("risk") {
+      text += drawing.field(
+        "AT RISK", "automatic failover may not be possible: \(status.text("risk"))", .bad)
+    }
+    if status.isTrue("maintenance") {
+      text += drawing.field("MAINTENANCE", "fast failover is suspended", .warning)
+    }
+    for problem in status["troubles"].elements ?? [] {
+      text += drawing.field("PROBLEM", clean(problem.text ?? ""), .warning)
+    }
+    for database in status.list("refused-databases") {
+      text += drawing.field(
+        "PROBLEM",
+        "Redis rejects database \(database.text("database")): \(database.text("reason"))", .bad)
+    }
+    let uptime = duration(milliseconds: status.number("uptime-seconds") * 1000)
+    return text
+      + drawing.field(
+        "Daemon", "holdfastd \(status.text("version")), pid \(status.text("pid")), up \(uptime)")
+  }
+
+  private func master(_ status: Fields) -> String {
+    let isFixed = status.text("mode") == "fixed"
+    let name = isFixed ? "redis.address" : "'\(status.text("master-name"))'"
+    guard !status.isNull("master") else {
+      return drawing.field("Master", "none found yet for \(name)")
+    }
+    // Until a sentinel reports the promoted node, the epoch is still the previous master's.
+    let epoch =
+      status.text("state") == "provisional" ? "not confirmed yet" : "epoch \(status.text("epoch"))"
+    let master =
+      drawing.paint(status.text("master"), .strong)
+      + (isFixed ? " (\(name), no Sentinel)" : " (\(name), \(epoch))")
+    guard Self.isServing(status) else { return drawing.field("Last master", master) }
+    var ages: [String] = []
+    if !status.isNull("master-ms") { ages.append("in use for \(status.duration("master-ms"))") }
+    if !status.isNull("verified-ms") {
+      ages.append("last verified \(status.duration("verified-ms")) ago")
+    }
+    return drawing.field("Master", master)
+      + (ages.isEmpty ? "" : drawing.field("", ages.joined(separator: ", ")))
+  }
+
+  /// Display names for the values of `sees-it`, which are part of the JSON interface.
+  private static let masterStates = [
+    "silent, not down yet": "not replying", "down": "down (s_down)",
+    "down for a quorum": "down (o_down)", "leads a failover": "failing over",
+    "nothing, in TILT": "unknown (TILT)",
+  ]
+
+  private func sentinels(_ status: Fields) -> String {
+    let sentinels = status.list("sentinels")
+    guard !sentinels.isEmpty else { return "" }
+    let reachable = status.number("sentinels-reachable")
+    let known = status.number("sentinels-known")
+    let tone: Tone = reachable == known ? .good : reachable * 2 > known ? .warning : .bad
+    let rows = sentinels.map { row -> [String] in
+      guard row.isNull("failure") else { return [row.text("address"), row.text("failure")] }
+      let state = Self.masterStates[row.text("sees-it")] ?? row.text("sees-it")
+      return [
+        row.text("address"), row.text("master"), row.text("epoch"),
+        row.isTrue("stranger") ? "another deployment" : state, String(row.text("id").prefix(8)),
+      ]
+    }
+    let heading = ["ADDRESS", "REPORTED MASTER", "EPOCH", "MASTER STATE", "ID"]
+    return "Sentinels: \(drawing.paint("\(reachable) of \(known) reachable", tone))\n"
+      + drawing.table([heading] + rows, indent: "  ")
+  }
+
+  private func replicas(_ status: Fields) -> String {
+    guard status.text("mode") != "fixed" else { return "" }
+    let replicas = status.list("replicas")
+    guard !replicas.isEmpty else {
+      let isUnknown =
+        status.isNull("replicas") || status.list("sentinels").allSatisfy { !$0.isNull("failure") }
+      return isUnknown
+        ? drawing.paint("Replicas: unknown, because no sentinel has reported them", .warning) + "\n"
+        : drawing.paint("Replicas: none, so a failover is impossible", .bad) + "\n"
+    }
+    let usable = replicas.count { $0.isTrue("promotable") }
+    // Sentinel may promote a replica that is not receiving writes.
+    let detached = replicas.count { $0.isTrue("promotable") && !$0.isTrue("linked") }
+    let tone: Tone = usable == 0 ? .bad : usable - detached < replicas.count ? .warning : .good
+    let summary =
+      "\(usable) of \(replicas.count) can be promoted"
+      + (detached > 0 ? " (\(detached) not replicating)" : "")
+    let rows = replicas.map { row -> [String] in
+      [
+        row.text("address"), row.text("promotable"), row.text("linked"),
+        row.isNull("behind-bytes") ? "unknown" : size(bytes: row.number("behind-bytes")),
+        row.text("priority"),
+      ]
+    }
+    let heading = ["ADDRESS", "PROMOTABLE", "REPLICATING", "LAG", "PRIORITY"]
+    return "Replicas: \(drawing.paint(summary, tone))\n"
+      + drawing.table([heading] + rows, indent: "  ")
+  }
+
+  private func traffic(_ status: Fields) -> String {
+    let counters = Fields(status["counters"])
+    let connections = status.list("links")
+    let ready = connections.count { $0.text("state") == "ready" }
+    let waiting = status.number("waiting")
+    var errors = OwnErrors.counts(counters)
+    if counters.number("refused-clients") > 0 {
+      errors.append("\(counters.counted("refused-clients", "client")) rejected by a limit")
+    }
+    var text = drawing.field(
+      "Clients",
+      "\(status.text("clients")) connected, \(status.counted("in-flight", "request")) in flight, "
+        + drawing.paint("\(waiting) waiting", waiting > 0 ? .warning : nil))
+    text += drawing.field("Pool", "\(ready) of \(connections.count) connections to Redis ready")
+    text += drawing.field(
+      "Since start",
+      "\(counters.counted("commands", "command")), \(counters.text("resent")) retried, "
+        + "longest wait \(counters.duration("longest-wait-ms"))")
+    text += drawing.field("Errors", errors.isEmpty ? "none" : errors.joined(separator: ", "))
+    text += locks(Fields(status["locks"]))
+    if status.number("events-dropped") > 0 {
+      text += drawing.field("Log", "\(status.counted("events-dropped", "event")) dropped", .warning)
+    }
+    return text
+  }
+
+  private func locks(_ locks: Fields) -> String {
+    let counts = [
+      ("granted", "granted"), ("handed-over", "passed to a waiter"), ("busy", "refused as busy"),
+      ("nomaster", "failed with NOMASTER"), ("freed-by-death", "released after the holder exited"),
+    ].filter { locks.number($0.0) > 0 }.map { "\(locks.text($0.0)) \($0.1)" }
+    return counts.isEmpty ? "" : drawing.field("Locks", counts.joined(separator: ", "))
+  }
+
+  /// The number of acknowledged writes that were lost, or what is known about it.
+  private static func loss(_ failover: Fields) -> String {
+    let count = failover.number("possibly-lost-writes")
+    return switch failover.text("history") {
+    // A crashed master may have acknowledged writes that no replica had.
+    case "continued": failover.text("kind") == "crash" ? "\(count) known" : "\(count)"
+    case "broken": "all"
+    case "behind": "some"
+    case "restarted": "unsaved"
+    default: count > 0 ? "\(count)+" : "unknown"
+    }
+  }
+
+  private func failovers(_ status: Fields) -> String {
+    let failovers = status.list("failovers")
+    guard !failovers.isEmpty else { return "Failovers and outages: none recorded\n" }
+    let rows = failovers.map { row -> [String] in
+      // A report counts only finished waits, so the current ones are added.
+      let isUnderway = row.text("outcome") == "underway"
+      let waited = row.number("waited") + (isUnderway ? status.number("waiting") : 0)
+      let longest = max(row.number("wait-max-ms"), isUnderway ? status.number("oldest-wait-ms") : 0)
+      return [
+        row.text("number"), timestamp(row.number("time-ms")), row.text("kind"),
+        row.text("outcome"), "\(waited)", duration(milliseconds: longest), Self.loss(row),
+      ]
+    }
+    let heading = ["#", "STARTED", "KIND", "OUTCOME", "WAITED", "MAX WAIT", "LOST WRITES"]
+    return "Failovers and outages, newest first:\n" + drawing.table([heading] + rows, indent: "  ")
+  }
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+import Wording
+
+/// Writes text to standard output unchanged.
+func put(_ text: String) { writeAll(text, to: STDOUT_FILENO) }
+
+/// Writes text to standard output, wrapped to the terminal's width if there is one.
+func show(_ text: String) { put(Terminal.output?.wrapped(text) ?? text) }
+
+/// Writes a message to standard error.
+func warn(_ message: String) {
+  let text = "holdfast: \(cleanLines(message))\n"
+  let terminal = isatty(STDERR_FILENO) == 1 ? Terminal.output : nil
+  writeAll(terminal?.wrapped(text) ?? text, to: STDERR_FILENO)
+}
+
+func writeAll(_ text: String, to descriptor: Int32) {
+  var bytes = Array(text.utf8)[...]
+  while !bytes.isEmpty {
+    let count = bytes.withUnsafeBytes { write(descriptor, $0.baseAddress, $0.count) }
+    guard count > 0 else { return }
+    bytes = bytes.dropFirst(count)
+  }
+}

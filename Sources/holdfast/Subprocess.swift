@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+
+/// Runs other programs and captures their standard output.
+enum Subprocess {
+  private static let bytesMax = 1 << 20
+
+  /// The output of a shell command, or an empty string if it cannot be run.
+  static func shell(_ line: String) -> String { (try? run(["/bin/sh", "-c", line]).output) ?? "" }
+
+  /// Runs a program to completion and returns its exit status and at most 1 MiB of its output.
+  static func run(_ arguments: [String]) throws(Failure) -> (status: Int32, output: String) {
+    func failure(_ code: Int32) -> Failure {
+      .unreachable("Cannot run \(arguments[0]): \(String(cString: strerror(code))).")
+    }
+    var ends: [Int32] = [0, 0]
+    guard pipe(&ends) == 0 else { throw failure(errno) }
+    var actions = posix_spawn_file_actions_t()
+    posix_spawn_file_actions_init(&actions)
+    defer { posix_spawn_file_actions_destroy(&actions) }
+    posix_spawn_file_actions_addclose(&actions, ends[0])
+    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO)
+    let vector: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) } + [nil]
+    defer { for argument in vector { free(argument) } }
+    var child: pid_t = 0
+    let code = posix_spawnp(&child, arguments[0], &actions, nil, vector, environ)
+    close(ends[1])
+    var bytes: [UInt8] = []
+    var chunk = [UInt8](repeating: 0, count: 4096)
+    while bytes.count < bytesMax {
+      let count = read(ends[0], &chunk, chunk.count)
+      guard count > 0 else { break }
+      bytes += chunk.prefix(count)
+    }
+    close(ends[0])
+    guard code == 0 else { throw failure(code) }
+    var status: Int32 = 0
+    guard waitpid(child, &status, 0) == child else { throw failure(errno) }
+    let signal = status & 0x7F
+    return (signal == 0 ? status >> 8 & 0xFF : 128 + signal, String(decoding: bytes, as: UTF8.self))
+  }
+}
