@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+import Glibc
 import RESP
 import RedisLab
+import Wording
 
-/// The story that the demo tells.
+/// Kills a master under load and reports what the clients saw.
 struct Demo: Sendable {
   private let terminal: Terminal
   private let daemonPath: String?
@@ -12,29 +14,28 @@ struct Demo: Sendable {
     self.daemonPath = daemonPath
   }
 
-  /// True where no request failed and no acknowledged write is missing.
+  /// Returns true if no request failed and no acknowledged write is missing.
   func run(once: Bool) async throws -> Bool {
     let program = try daemonPath ?? Daemon.find()
     terminal.say("Starting a Redis master, two replicas and three sentinels.", .step)
     return try await Topology.with { lab in
-      terminal.say(
-        "Master on port \(lab.initialMaster.port), replicas on "
-          + lab.nodes.dropFirst().map { "\($0.port)" }.joined(separator: " and ")
-          + ", sentinels on " + lab.sentinels.map { "\($0.port)" }.joined(separator: ", ")
-          + ": all agree.")
-      terminal.say(
-        "Starting holdfastd, which is told where the sentinels are, and nothing else.", .step)
+      let replicas = lab.nodes.dropFirst().map { "\($0.port)" }.joined(separator: ", ")
+      let sentinels = lab.sentinels.map { "\($0.port)" }.joined(separator: ", ")
+      terminal.say("Master on port \(lab.initialMaster.port), replicas on \(replicas).")
+      terminal.say("Sentinels on ports \(sentinels).")
+      terminal.say("Starting holdfastd with the sentinels' addresses.", .step)
       let daemon = try await Daemon.start(for: lab, executable: program)
       do {
-        let passed = try await tell(lab, daemon)
-        if !once { try await stayUp(lab, daemon) }
+        let passed = try await killMaster(lab, daemon)
+        if !once { try await stayUp(lab, daemon, program: program) }
         await daemon.stop()
-        terminal.say("Everything was ended and removed.")
+        terminal.say("Stopped all processes and removed their files.")
+        if once { terminal.line("Run the demo without --once to try the holdfast command.") }
         return passed
       } catch {
         if !(error is CancellationError) {
           let tail = daemon.log.split(separator: "\n").suffix(15)
-          terminal.line("The daemon's last words:\n" + tail.joined(separator: "\n"))
+          terminal.line("The end of the daemon's log:\n" + tail.joined(separator: "\n"))
         }
         await daemon.stop()
         throw error
@@ -42,31 +43,31 @@ struct Demo: Sendable {
     }
   }
 
-  private func tell(_ lab: Topology, _ daemon: Daemon) async throws -> Bool {
+  private func killMaster(_ lab: Topology, _ daemon: Daemon) async throws -> Bool {
     try await waitForMaster(daemon)
-    terminal.say("holdfastd serves the verified master on \(daemon.socketPath).")
+    terminal.say("holdfastd has found the master and is ready.")
     let recorder = try await EventRecorder.start(lab)
     defer { recorder.stop() }
     let traffic = try Traffic(to: daemon.endpoint)
     defer { traffic.stopSoon() }
     terminal.say(
-      "\(Traffic.workers) workers write and read sessions through it; none retries anything.", .step
+      "\(Traffic.workers) clients are writing and reading sessions, with no retries.", .step
     )
     try await traffic.waitUntilSteady(forMilliseconds: 2000)
-    terminal.say("\(traffic.snapshot.requests) requests so far, all is quiet.")
+    terminal.say("\(traffic.snapshot.requests) requests so far.")
 
     let master = lab.initialMaster
     let killed = (events: recorder.now, traffic: traffic.now)
     master.killNow()
-    terminal.say("kill -9 of the master (port \(master.port)), under load.", .bad)
+    terminal.say("Killed the master (port \(master.port)) with kill -9.", .bad)
     let promoted = try await lab.waitForPromotion(insteadOf: master)
     terminal.say("The sentinels promoted the replica on port \(promoted.port).")
     try await traffic.waitUntilSteady(forMilliseconds: 2000)
-    terminal.say("Sessions have been flowing again for two seconds.", .good)
+    terminal.say("Requests have been succeeding again for two seconds.", .good)
 
     let totals = try await traffic.stop()
     terminal.say(
-      "Looking for all \(totals.writes.count) acknowledged writes on the new master.", .step)
+      "Checking all \(totals.writes.count) acknowledged writes on the new master.", .step)
     let missing = try await missingWrites(totals.writes, on: await lab.currentMaster())
     let report = DemoReport(
       totals: totals, missing: missing, killedAt: killed.traffic,
@@ -97,46 +98,62 @@ struct Demo: Sendable {
     }
   }
 
-  private func stayUp(_ lab: Topology, _ daemon: Daemon) async throws {
-    let sentinel = lab.sentinels[0].port
+  private func stayUp(_ lab: Topology, _ daemon: Daemon, program: String) async throws {
+    let path = Self.resolved(program)
+    let directory = String(path[..<(path.lastIndex(of: "/") ?? path.endIndex)])
+    let master = try await lab.currentMaster()
+    let crash = "kill -9 \(master.pid.map { "\($0)" } ?? "PID")"
     terminal.line(
       """
 
-      It all stays up; play with it from another terminal:
-        redis-cli -s \(daemon.socketPath) SETEX session:me 600 hello
-        redis-cli -p \(sentinel) SENTINEL MASTER \(lab.options.masterName)
-        holdfast-lab failover --sentinel \(sentinel)      (beside the daemon in .build)
-        kill -9 one of the process ids below; the lab starts a dead node again after ten seconds
-        tail -f \(daemon.logFile)
-      Ctrl-C ends everything.
+      The demo is still running. Try these commands in another terminal:
+
+        export PATH=\(shellQuoted(directory)):$PATH
+        export HOLDFAST_SOCKET=\(shellQuoted(daemon.socketPath))
+        holdfast status
+        holdfast failovers
+        redis-cli -s "$HOLDFAST_SOCKET" SETEX session:me 600 hello
+        holdfast doctor
+        holdfast switchover --yes
+        redis-cli -s "$HOLDFAST_SOCKET" GET session:me
+        holdfast events
+
+      To crash the current master, run '\(crash)'. A dead node is restarted
+      after ten seconds. Press Ctrl-C here to stop the demo.
 
       """)
-    for node in lab.nodes { showPID(of: node) }
+    for node in lab.nodes where node.isRunning { showPID(of: node) }
     await withTaskGroup(of: Void.self) { group in
       for node in lab.nodes { group.addTask { await keepAlive(node) } }
     }
     terminal.line()
-    terminal.say("Ending everything.")
+    terminal.say("Stopping.")
   }
 
-  /// Starts a node that died again, until the demo is interrupted.
+  private static func resolved(_ path: String) -> String {
+    guard let resolved = realpath(path, nil) else { return path }
+    defer { free(resolved) }
+    return String(cString: resolved)
+  }
+
+  /// Restarts the node whenever it dies, until the demo is interrupted.
   private func keepAlive(_ node: Node) async {
     while !Task.isCancelled {
       try? await Task.sleep(for: .milliseconds(200))
       if node.isRunning { continue }
-      // Long enough for a failover first.
+      // Leaves time for a failover first.
       try? await Task.sleep(for: .seconds(10))
       if Task.isCancelled { return }
       do {
         try await node.restart()
         showPID(of: node)
       } catch {
-        terminal.say("\(node) did not start: \(error)", .bad)
+        terminal.say("\(node) could not be restarted: \(error)", .bad)
       }
     }
   }
 
   private func showPID(of node: Node) {
-    terminal.say("Redis on port \(node.port): \(node.pid.map { "process \($0)" } ?? "dead")")
+    terminal.say("Redis on port \(node.port): \(node.pid.map { "pid \($0)" } ?? "not running")")
   }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RedisLab
 
-/// What the demo found, and how it is shown.
+/// The demo's results.
 struct DemoReport {
   let totals: Traffic.Totals
   let missing: [Traffic.Write]
@@ -16,18 +16,18 @@ struct DemoReport {
   }
 
   func print(on terminal: Terminal) {
-    terminal.line("\nTimeline, in seconds from the kill:")
+    terminal.line("\nTimeline, in seconds after the kill:")
     for (time, text) in timeline.sorted(by: { $0.0 < $1.0 }) {
       terminal.line("  \(padded(seconds(time), 8))  \(text)")
     }
     terminal.line()
     let rows: [(String, String, Bool)] = [
       ("requests", "\(totals.requests)", totals.requests > 0),
-      ("longest wait of any request", "\(seconds(totals.longestWait)) s", true),
+      ("slowest request", "\(seconds(totals.longestWait)) s", true),
       ("errors", "\(totals.errorCount)", totals.errorCount == 0),
       ("wrong or missing reads", "\(totals.wrongReads)", totals.wrongReads == 0),
       ("acknowledged writes", "\(totals.writes.count)", !totals.writes.isEmpty),
-      ("of these missing", "\(missing.count)", missing.isEmpty),
+      ("acknowledged writes lost", "\(missing.count)", missing.isEmpty),
     ]
     for (name, value, isGood) in rows {
       terminal.line("  \(padded(name, 28))  \(terminal.paint(value, isGood ? .good : .bad))")
@@ -35,25 +35,25 @@ struct DemoReport {
     for error in totals.errors { terminal.line("  error: \(error)") }
     for write in missing.prefix(5) {
       let time = seconds(write.acknowledged - killedAt)
-      terminal.line("  missing: \(write.key), acknowledged \(time) s from the kill")
+      terminal.line("  missing: \(write.key), acknowledged \(time) s after the kill")
     }
     terminal.line()
     if passed {
       terminal.say(
-        "The master died, and the workers noticed a pause: no error, no lost write.", .good)
+        "The clients saw only a pause: no errors and no lost writes.", .good)
     } else {
-      terminal.say("This was more than a pause; see above.", .bad)
+      terminal.say("Requests failed or writes were lost. See the results above.", .bad)
     }
   }
 
   private var timeline: [(Double, String)] {
     var lines = [(0.0, "the master is killed")]
     let shown = [
-      ("+sdown", "+sdown: a sentinel finds the master down"),
-      ("+odown", "+odown: enough of them agree"),
-      ("+selected-slave", "+selected-slave: a replica is chosen"),
-      ("+promoted-slave", "+promoted-slave: it is seen to be master"),
-      ("+switch-master", "+switch-master: the first sentinel announces it"),
+      ("+sdown", "a sentinel marks the master as down (+sdown)"),
+      ("+odown", "a quorum of sentinels agrees (+odown)"),
+      ("+selected-slave", "Sentinel selects a replica (+selected-slave)"),
+      ("+promoted-slave", "Sentinel sees the promotion (+promoted-slave)"),
+      ("+switch-master", "Sentinel announces the new master (+switch-master)"),
     ]
     for (channel, text) in shown {
       let isMaster = channel == "+sdown" ? "master" : ""
@@ -64,7 +64,7 @@ struct DemoReport {
       }
     }
     if let first = firstWriteAfter {
-      lines.append((first - killedAt, "the first write is answered again"))
+      lines.append((first - killedAt, "writes through Holdfast resume"))
     }
     return lines
   }

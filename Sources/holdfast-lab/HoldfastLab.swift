@@ -7,24 +7,24 @@ import RedisLab
 struct HoldfastLab: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "holdfast-lab",
-    abstract: "Real Redis and Sentinel processes to see Holdfast at work, on this machine alone.",
+    abstract: "Run local Redis and Sentinel processes to try Holdfast.",
     subcommands: [DemoCommand.self, TopologyCommand.self, FailoverCommand.self])
 }
 
 struct DemoCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "demo",
-    abstract: "Session traffic through holdfastd while the master is killed.",
+    abstract: "Kill the master while session traffic runs through holdfastd.",
     discussion: """
-      Starts a master, two replicas, three sentinels and holdfastd on ports and in a folder of their \
-      own, kills the master under load and says what the traffic noticed. Exit status 1 if a \
-      request failed or an acknowledged write is missing.
+      Starts a master, two replicas, three sentinels and holdfastd on free ports in a temporary \
+      directory, kills the master under load, and reports the effect on the traffic. Exits with 1 \
+      if a request failed or an acknowledged write is missing.
       """)
 
-  @Flag(help: "End after the failover, instead of staying up to play with.")
+  @Flag(help: "Exit after the failover instead of staying up for experiments.")
   var once = false
 
-  @Option(help: "The holdfastd to run; by default the one beside this program.")
+  @Option(help: "The holdfastd executable. (default: the one next to holdfast-lab)")
   var daemon: String?
 
   func run() async throws {
@@ -35,7 +35,7 @@ struct DemoCommand: AsyncParsableCommand {
         try await Demo(terminal, daemonPath: daemon).run(once: once)
       }
     } catch is CancellationError {
-      terminal.say("Interrupted; everything was ended.")
+      terminal.say("Interrupted. All processes were stopped.")
       throw ExitCode(130)
     } catch {
       terminal.say("The demo failed: \(error)", .bad)
@@ -48,8 +48,8 @@ struct DemoCommand: AsyncParsableCommand {
 struct TopologyCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "topology",
-    abstract: "A master, two replicas and three sentinels alone, until Ctrl-C.",
-    discussion: "Prints the folder, then name, port and process id of each.")
+    abstract: "Run a master, two replicas and three sentinels until Ctrl-C.",
+    discussion: "Prints the temporary directory, then each process's name, port and pid.")
 
   func run() async throws {
     let terminal = Terminal()
@@ -72,20 +72,20 @@ struct TopologyCommand: AsyncParsableCommand {
 
 struct FailoverCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "failover", abstract: "Tells a sentinel of a running demo to fail over.")
+    commandName: "failover", abstract: "Ask one of the lab's sentinels to start a failover.")
 
-  @Option(help: "The sentinel's port, as the demo printed it.")
+  @Option(help: "The sentinel's port.")
   var sentinel: Int
 
-  @Option(help: "The name that it monitors the master under.")
+  @Option(help: "The master's name.")
   var master = "mymaster"
 
   func run() async throws {
     let client = try await LabClient.connect(.tcp("127.0.0.1", sentinel))
     let reply = try await client.command("SENTINEL", "FAILOVER", master)
     guard reply == .simple("OK") else {
-      throw ValidationError("the sentinel refused: \(reply)")
+      throw ValidationError("The sentinel refused to start a failover: \(reply)")
     }
-    print("The failover has begun.")
+    print("Failover started.")
   }
 }

@@ -6,7 +6,7 @@ import Synchronization
 
 /// What a website's workers do to their session store, each in a thread with one connection.
 ///
-/// Like any plain client they send nothing again by themselves: what fails is counted.
+/// They never retry, so every failure is counted.
 final class Traffic: Sendable {
   /// A write that was answered, to be found again at the end.
   struct Write: Sendable {
@@ -78,7 +78,7 @@ final class Traffic: Sendable {
       let count = acknowledgedWrites
       steady = count > last ? steady + 1 : 0
       last = count
-      guard now < deadline else { throw LabError.timeout("traffic did not flow again in 60 s") }
+      guard now < deadline else { throw LabError.timeout("traffic did not resume within 60 s") }
     }
   }
 
