@@ -41,7 +41,8 @@ class Lab:
         path = self.path(f"{name}.sock")
         options = [word for setting in settings for word in ("--set", setting)]
         self.processes.run(name, topology.holdfastd_program(),
-                           ["holdfastd", "--listen", path, "--redis", f"127.0.0.1:{redis_port}", *options])
+                           ["holdfastd", "--listen", path, "--redis", f"127.0.0.1:{redis_port}", *options],
+                           env={name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")})
         topology.wait_until(f"the socket of {name}", lambda: os.path.exists(path))
         return path
 
