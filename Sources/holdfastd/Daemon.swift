@@ -14,6 +14,7 @@ import ServiceLifecycle
 import Settings
 import Systemd
 import UnixSignals
+import Wording
 
 /// Puts the parts together. The monitor tells the gateway which node is master, the gateway tells
 /// the monitor what its links see, and the journal hears of both.
@@ -100,7 +101,7 @@ struct Daemon {
     events.post(
       JournalEvent(
         .stopped,
-        kept > 0 ? "stopped; the next daemon can take \(kept) clients over" : "stopped"))
+        kept > 0 ? "stopped; client connections kept for the new process: \(kept)" : "stopped"))
     _ = events.journal.flush(timeoutMilliseconds: 1000)
     gateway.end()
     try await webLoops?.shutdownGracefully()
@@ -158,19 +159,21 @@ struct Daemon {
     }
   }
 
-  /// - Parameter clientCount: How many clients the daemon before has handed over.
+  /// - Parameter clientCount: How many connections the old process handed over.
   private func announceStart(
-    _ events: EventLog, _ settings: Settings, _ entrances: [String], clientCount: Int
+    _ events: EventLog, _ settings: Settings, _ listeners: [String], clientCount: Int
   ) {
+    let sentinels = counted(settings.sentinel.addresses.count, "sentinel")
     let source =
       settings.redis.address.map { "Redis \($0)" }
-      ?? "master \(settings.sentinel.master) of \(settings.sentinel.addresses.count) sentinels"
+      ?? "master \(settings.sentinel.master) through \(sentinels)"
     events.post(
       JournalEvent(
         .started,
         "holdfastd \(Holdfastd.version) serves "
-          + "\(entrances.joined(separator: " and ")), following \(source)"
-          + (clientCount > 0 ? "; \(clientCount) clients of the daemon before go on" : ""),
+          + "\(listeners.joined(separator: " and ")), following \(source)"
+          + (clientCount > 0
+            ? "; client connections resumed from the old process: \(clientCount)" : ""),
         fields: [("HOLDFAST_VERSION", Holdfastd.version)]))
     Notify.ready(status: "waiting for the first verified master")
   }
@@ -208,7 +211,7 @@ private struct GatewayService: Service {
   let gateway: Gateway
   let events: EventLog
   let live: LiveSettings
-  /// Clients that the daemon before has handed over.
+  /// Client connections that the old process handed over.
   let kept: [KeptConnection]
 
   func run() async throws {
@@ -219,11 +222,11 @@ private struct GatewayService: Service {
     events.post(
       JournalEvent(
         .draining,
-        "stopping: no new clients, requests in flight have \(drainMilliseconds) ms"))
+        "shutting down; waiting up to \(drainMilliseconds) ms for in-flight requests"))
     try await gateway.stop(drainMilliseconds: drainMilliseconds)
   }
 
-  /// Serves the clients of the daemon before: they have seen no restart.
+  /// Resumes the old process's client connections.
   private func takeOver() {
     DescriptorStore.forget()
     for connection in kept {

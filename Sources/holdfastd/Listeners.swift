@@ -67,14 +67,14 @@ actor Listeners {
       entries[index].isLost = isLost
       let (path, unit) = (entries[index].path, entries[index].unit)
       guard isLost else {
-        tell(.socketBack, path, "the socket \(path) is there again")
+        tell(.socketBack, path, "the socket \(path) has been restored")
         continue
       }
       let advice =
-        unit.map { "systemctl restart \($0)" } ?? "SIGHUP makes it again (kill -HUP)"
+        unit.map { "run systemctl restart \($0)" } ?? "send SIGHUP to recreate it"
       tell(
         .socketLost, path,
-        "the socket's file \(path) is gone or another's: no new client finds the daemon; \(advice)")
+        "the socket file \(path) is gone or was replaced, so new clients cannot connect; \(advice)")
     }
   }
 
@@ -90,7 +90,7 @@ actor Listeners {
         check()
         try await gateway.stopServing(listening: former)
       } catch {
-        tell(.socketLost, listen.path, "the socket cannot be made again: \(error)")
+        tell(.socketLost, listen.path, "cannot recreate the socket: \(error)")
       }
     }
   }

@@ -314,10 +314,10 @@ struct EntranceFaultTests {
     try await withFixed { _, daemon in
       let client = try await daemon.connect()
       unlink(daemon.socketPath)
-      try await daemon.waitForLog("the socket's file \(daemon.socketPath) is gone")
+      try await daemon.waitForLog("the socket file \(daemon.socketPath) is gone")
       await #expect(throws: LabError.self) { try await daemon.connect() }
       daemon.signal(SIGHUP)
-      try await daemon.waitForLog("the socket \(daemon.socketPath) is there again")
+      try await daemon.waitForLog("the socket \(daemon.socketPath) has been restored")
       #expect(try await daemon.connect().command("SET", "k", "v") == .simple("OK"))
       #expect(try await client.command("GET", "k") == .text("v"))
       #expect(daemon.logCount("is gone") == 1)
