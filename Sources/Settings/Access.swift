@@ -2,11 +2,12 @@
 import Proxy
 
 extension Settings {
-  /// Who may do what on the socket.
+  /// Access control on the Unix socket.
   public struct Access: Sendable, Equatable {
     /// The group whose members may use `HOLDFAST.*`, besides root and the daemon's own user.
     public var adminGroup: String? = "holdfast-admin"
-    /// What others may do. The first rule that names a client's user or group counts.
+    /// Restrictions for other clients. The first rule that matches a client's user or group
+    /// applies.
     public var rules: [AccessRule] = []
 
     /// The defaults.
@@ -17,13 +18,13 @@ extension Settings {
 /// What the clients of some users or groups may do, as
 /// `uid=33 allow=read+session keys=cart: connections=100`.
 public struct AccessRule: Sendable, Equatable {
-  /// The rule as it was written; refusals quote it.
+  /// The rule as it was written; errors quote it.
   public let text: String
   /// Names or numbers of users.
   public private(set) var users: [String] = []
   /// Names or numbers of groups.
   public private(set) var groups: [String] = []
-  /// Kinds of commands that are allowed; all but `admin` where none is named.
+  /// Kinds of commands that are allowed; by default all but `admin`.
   public private(set) var kinds: [AccessPolicy.Kind] = [.read, .write, .session]
   /// Further commands that are allowed, in upper case.
   public private(set) var commands: [String] = []
@@ -31,14 +32,14 @@ public struct AccessRule: Sendable, Equatable {
   public private(set) var keys: [String] = []
   /// Databases; empty: all.
   public private(set) var databases: [Int] = []
-  /// Connections at one time; `nil`: as for all.
+  /// Maximum connections; `nil` for the global limit.
   public private(set) var connections: Int?
-  /// Unanswered requests of one connection; `nil`: as for all.
+  /// Unanswered requests of one connection; `nil` for the global limit.
   public private(set) var requests: Int?
-  /// Bytes of one connection's unanswered requests; `nil`: as for all.
+  /// Bytes of one connection's unanswered requests; `nil` for the global limit.
   public private(set) var bytes: Int?
 
-  /// A rule of this text; `nil` where the text is no rule.
+  /// Parses a rule; returns `nil` if it is invalid.
   public init?(_ text: String) {
     self.text = text
     for word in text.split(whereSeparator: \.isWhitespace) {

@@ -5,16 +5,16 @@ import Sessions
 
 /// What new settings mean for a running daemon.
 public struct SettingsChange: Sendable, Equatable {
-  /// Keys that differ and can be put to work at once.
+  /// Changed keys that a reload applies, under their released names.
   public let live: [String]
-  /// Keys that differ and need a restart.
+  /// Changed keys that need a restart, under their released names.
   public let restart: [String]
-  /// The new settings, but as before where a restart is needed.
+  /// The new settings, except that keys that need a restart keep their old values.
   public let effective: Settings
 }
 
 extension Settings {
-  /// Compares these settings, which are in force, with new ones.
+  /// Compares the active settings with new ones.
   public func difference(to new: Settings) -> SettingsChange {
     // The same files may hold other keys.
     let hasOtherKeys =
@@ -27,6 +27,9 @@ extension Settings {
     for key in changed where key.needsRestart {
       key.copy(self, &effective)
       effective.sources[key.path] = sources[key.path]
+      for name in [key.path, KeyTable.currentName(of: key.path)] {
+        effective.sourcesByName[name] = sourcesByName[name]
+      }
     }
     return SettingsChange(
       live: changed.filter { !$0.needsRestart }.map(\.path),

@@ -36,11 +36,12 @@ extension Reader {
       if case .mapping(let pairs) = root.content {
         walk(pairs, section: "", file: path)
       } else if !root.isNothing {
-        let advice = root.text.flatMap(YAMLMistakes.explain) ?? "give sections such as `sentinel:`"
+        let advice =
+          root.text.flatMap(YAMLMistakes.explain) ?? "expected sections such as `sentinel:`"
         problems.append(.init("\(path):\(root.line): \(advice)"))
       }
     } catch {
-      problems.append(.init("\(path):\(error.line): not YAML: \(error.problem)"))
+      problems.append(.init("\(path):\(error.line): invalid YAML: \(error.problem)"))
     }
   }
 
@@ -48,40 +49,53 @@ extension Reader {
     _ pairs: [(key: YAMLNode, value: YAMLNode)], section: String, file: String
   ) {
     var lines: [String: Int] = [:]
+    var previousSection: String?
     for (name, value) in pairs where !hasTooManyProblems {
       let source = Source.file(path: file, line: name.line)
       guard let word = name.text else {
-        problems.append(.init("\(source): a key must be a word"))
+        problems.append(.init("\(source): a key must be a plain name"))
         continue
       }
       let path = section.isEmpty ? word : "\(section).\(word)"
       if let first = lines.updateValue(name.line, forKey: word) {
-        let name = Self.name(word)
-        problems.append(.init("\(file):\(first): given twice in this section: \(name)", key: path))
+        let text = "duplicate key \(Self.name(word)), repeated on line \(name.line)"
+        problems.append(.init("\(file):\(first): \(text); merge or remove one", key: path))
         continue
       }
       // A dot would make `redis.database:` look known at the top.
       let isDotted = word.contains(".")
+      let homes =
+        isDotted
+        ? [] : SectionMistakes.paths(ofUnindented: word, in: section, after: previousSection)
+      // `listen` is both a section and a key of `metrics`.
+      let isKeyOfPrevious =
+        value.text != nil && !value.isNothing && homes == previousSection.map { ["\($0).\(word)"] }
       if let key = KeyTable.byPath[path], !isDotted {
-        if case .file(_, let line)? = sources[path] {
-          complain(at: source, path, "is also given in line \(line); leave one of them out")
+        if sources[key.id] != nil, case .file(_, let line)? = settings.sourcesByName[path] {
+          complain(at: source, path, "is already set on line \(line); remove one of them")
         } else {
           read(value, of: key, at: source, file: file)
         }
-      } else if KeyTable.sections.contains(path), !isDotted {
+      } else if KeyTable.sections.contains(path), !isDotted, !isKeyOfPrevious {
+        previousSection = path
         if case .mapping(let inner) = value.content {
           walk(inner, section: path == KeyTable.advanced ? "" : path, file: file)
-        } else if let mistake = value.text.flatMap(YAMLMistakes.explain) {
+        } else if value.line > name.line, let mistake = value.text.flatMap(YAMLMistakes.explain) {
           complain(at: .file(path: file, line: value.line), path, mistake)
         } else if !value.isNothing {
-          complain(at: source, path, "is a section: its keys stand indented below it")
+          complain(at: source, path, SectionMistakes.valueGiven(to: path))
         }
+      } else if let home = homes.first {
+        let text = SectionMistakes.unindented(word, belongingAt: homes)
+        problems.append(.init("\(source): \(text)", key: homes.count == 1 ? home : path))
       } else {
         let isMistyped =
           word.contains(":") || word.unicodeScalars.contains(where: FileText.isInvisible)
         let mistake = isMistyped ? YAMLMistakes.explain(word).map { "; \($0)" } : nil
         let hint =
-          mistake ?? (isDotted ? "; sections are nested, not dotted" : Self.hint(for: path))
+          mistake
+          ?? (isDotted
+            ? "; in a file, nest keys in sections instead of using dots" : Self.hint(for: path))
         problems.append(.init("\(source): unknown key \(Self.name(path))\(hint)", key: path))
       }
     }
@@ -92,7 +106,7 @@ extension Reader {
     case .scalar(let text, let isPlain):
       if isPlain, unset(key, ifMeantBy: text) { return }
       if value.isNothing {
-        complain(at: source, key.path, "has no value; give \(key.allowed), or leave it out")
+        complain(at: source, key.path, "has no value; remove the key, or set it to \(key.allowed)")
       } else {
         let texts = Spelling.texts(of: text, key, isFromYAML: true)
         apply(Assignment(path: key.path, texts: texts, source: source))
@@ -100,14 +114,14 @@ extension Reader {
     case .sequence(let elements):
       let texts = elements.filter { !$0.isNothing }.compactMap(\.text)
       guard key.isList, texts.count == elements.count else {
-        let what = key.isList ? "a list with such elements" : "a list"
-        // `- sess:` is no text, but a key without a value.
+        let what = key.isList ? "invalid list item" : "cannot be a list"
+        // YAML parses `- sess:` as a key without a value.
         let isColon = elements.contains {
           if case .mapping(let pairs) = $0.content { pairs.count == 1 } else { false }
         }
         let isIPv6 = texts.contains { $0.contains("::") }
-        let hint = key.isList && isColon || isIPv6 ? "; a text with a colon wants quotes" : ""
-        return complain(at: source, key.path, "\(what) is not allowed; give \(key.allowed)\(hint)")
+        let hint = key.isList && isColon || isIPv6 ? "; quote values that contain a colon" : ""
+        return complain(at: source, key.path, "\(what); expected \(key.allowed)\(hint)")
       }
       var (parts, lines): ([String], [Int]) = ([], [])
       // No list is this long, and the first excess element is enough to report that.
@@ -119,7 +133,7 @@ extension Reader {
       }
       apply(Assignment(path: key.path, texts: parts, source: source, lines: lines))
     case .mapping:
-      complain(at: source, key.path, "keys below it are not allowed; give \(key.allowed)")
+      complain(at: source, key.path, "cannot contain keys; expected \(key.allowed)")
     }
   }
 

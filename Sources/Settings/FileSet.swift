@@ -2,7 +2,7 @@
 
 /// Files that belong together, such as a certificate and its key, or a single one.
 public struct FileSet: Sendable {
-  /// What tells two states of the files apart; a file that is not there is a state, too.
+  /// A snapshot of the files' metadata. A missing file is a distinct state.
   public struct State: Sendable, Equatable {
     let stamps: [Files.Stamp?]
   }
@@ -10,7 +10,7 @@ public struct FileSet: Sendable {
   /// The files' paths.
   public let paths: [String]
 
-  /// These files.
+  /// Creates a set without accessing the files.
   public init(_ paths: [String]) { self.paths = paths }
 
   /// The files' current state. It is cheap: only metadata is read.

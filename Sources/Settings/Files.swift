@@ -4,7 +4,7 @@ import Glibc
 
 /// Reading small files.
 package enum Files {
-  /// What tells two states of a file apart.
+  /// Metadata that changes when a file does.
   package struct Stamp: Sendable, Equatable {
     let device: UInt64
     let inode: UInt64
@@ -28,7 +28,7 @@ package enum Files {
     }
   }
 
-  /// Why a file cannot be read, in words.
+  /// Why a file cannot be read.
   package struct Failure: Error {
     package let reason: String
 
@@ -55,7 +55,7 @@ package enum Files {
     defer { close(descriptor) }
     var status = stat()
     guard fstat(descriptor, &status) == 0 else { throw Failure(errno: errno) }
-    guard status.st_mode & S_IFMT == S_IFREG else { throw Failure("Is not a regular file") }
+    guard status.st_mode & S_IFMT == S_IFREG else { throw Failure("Not a regular file") }
     var bytes: [UInt8] = []
     var chunk = [UInt8](repeating: 0, count: 4096)
     while true {
@@ -64,7 +64,7 @@ package enum Files {
       guard count >= 0 else { throw Failure(errno: errno) }
       if count == 0 { return (bytes, Stamp(status)) }
       bytes.append(contentsOf: chunk[..<count])
-      guard bytes.count <= bytesMax else { throw Failure("Is larger than \(bytesMax) bytes") }
+      guard bytes.count <= bytesMax else { throw Failure("File is larger than \(bytesMax) bytes") }
     }
   }
 }

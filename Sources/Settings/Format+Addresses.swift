@@ -3,9 +3,9 @@ import Failover
 import Glibc
 
 extension NodeAddress {
-  /// Reads `host:port` or `[v6]:port` as people write it; `nil` for anything else. Addresses from
-  /// sentinels are read less strictly: here a host has letters, digits, dots, hyphens and
-  /// underscores alone.
+  /// Reads `host:port` or `[v6]:port` as people write it; `nil` for anything else. This is stricter
+  /// than the parser for Sentinel's replies: a host name may contain only letters, digits, dots,
+  /// hyphens and underscores.
   init?(written text: String) {
     guard let address = NodeAddress.parse(text) else { return nil }
     let isLiteral = text.hasPrefix("[")
@@ -64,22 +64,27 @@ extension Format where Value == NodeAddress {
   static func address(port: Int) -> Format {
     Format(
       "host:port, such as 10.0.0.1:\(port), redis1.example.net:\(port) or [fd00::1]:\(port)",
+      type: "address",
       text: { $0.description }
     ) { text in NodeAddress(written: text, defaultPort: port) }
   }
 
   /// An address that only processes of this host can connect to.
   static var loopback: Format {
-    Format("127.0.0.1:port, [::1]:port or localhost:port", text: { $0.description }) { text in
+    Format(
+      "127.0.0.1:port, [::1]:port or localhost:port", type: "address", text: { $0.description }
+    ) { text in
       NodeAddress(written: text, defaultPort: 6390).flatMap { $0.isLoopback ? $0 : nil }
     }
   }
 }
 
 extension Format where Value == String {
-  /// An address of this host with its port, or a socket's path.
+  /// A local address or a socket path.
   static var metricsAddress: Format {
-    Format("127.0.0.1:port, 0.0.0.0:port, [::]:port or a path", text: { $0 }) { text in
+    Format(
+      "127.0.0.1:port, 0.0.0.0:port, [::]:port or a socket path", type: "address", text: { $0 }
+    ) { text in
       if text.hasPrefix("/") { return text.utf8.count <= 107 ? text : nil }
       return NodeAddress(written: text) == nil
         ? NodeAddress(written: text, defaultPort: 9736)?.description : text

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import Wording
 
-/// How a kind of value is read and written, and how to say what it allows.
+/// How one type of value is parsed, printed and described.
 struct Format<Value: Sendable>: Sendable {
-  /// Completes "give …".
+  /// A short name for the reference.
+  let type: String
+  /// The valid values, phrased to follow "expected".
   let allowed: String
   let isList: Bool
-  /// The value; `wrong` has the index of the text that does not fit.
+  /// Returns the value, or the index of the first invalid text.
   let parse: @Sendable (_ texts: [String]) -> Parsed
-  /// The text that ``parse`` reads; `nil` where there is no value.
+  /// The value in the form that ``parse`` accepts; nil if it is unset.
   let text: @Sendable (Value) -> String?
 
   enum Parsed {
@@ -17,10 +19,11 @@ struct Format<Value: Sendable>: Sendable {
   }
 
   init(
-    _ allowed: String, text: @escaping @Sendable (Value) -> String?,
+    _ allowed: String, type: String, text: @escaping @Sendable (Value) -> String?,
     parse: @escaping @Sendable (String) -> Value?
   ) {
     self.allowed = allowed
+    self.type = type
     self.isList = false
     self.text = text
     self.parse = { texts in
@@ -34,12 +37,13 @@ struct Format<Value: Sendable>: Sendable {
     parse: @escaping @Sendable ([String]) -> Parsed
   ) {
     self.allowed = allowed
+    self.type = "list"
     self.isList = true
     self.text = text
     self.parse = parse
   }
 
-  /// The value of a single text; nil where the text does not fit.
+  /// The value of a single text; nil if the text is invalid.
   func value(of text: String) -> Value? {
     guard case .value(let value) = parse([text]) else { return nil }
     return value
@@ -49,7 +53,7 @@ struct Format<Value: Sendable>: Sendable {
   static func list<Element>(of element: Format<Element>, most: Int = 64) -> Format
   where Value == [Element] {
     Format(
-      list: "a list of at most \(most), each \(element.allowed)",
+      list: "a list of up to \(most) items, each \(element.allowed)",
       text: {
         "[" + $0.compactMap(element.text).map(Spelling.element).joined(separator: ", ") + "]"
       },
@@ -67,8 +71,8 @@ struct Format<Value: Sendable>: Sendable {
 
   /// The same format for a key that may have no value.
   static func optional<Wrapped>(_ wrapped: Format<Wrapped>) -> Format where Value == Wrapped? {
-    Format(wrapped.allowed, text: { $0.flatMap(wrapped.text) }) { text in
-      // `map` keeps a text that does not fit apart from "no value".
+    Format(wrapped.allowed, type: wrapped.type, text: { $0.flatMap(wrapped.text) }) { text in
+      // `map` distinguishes an invalid text from "no value".
       wrapped.value(of: text).map { .some($0) }
     }
   }
@@ -77,20 +81,21 @@ struct Format<Value: Sendable>: Sendable {
 extension Format where Value: FixedWidthInteger {
   static func integer(_ range: ClosedRange<Value>) -> Format {
     Format(
-      "a whole number from \(range.lowerBound) to \(range.upperBound)", text: { "\($0)" }
+      "an integer from \(range.lowerBound) to \(range.upperBound)", type: "integer",
+      text: { "\($0)" }
     ) { text in Value(text).flatMap { range.contains($0) ? $0 : nil } }
   }
 
-  /// A time in the key's unit, or with a unit of its own.
+  /// A number of milliseconds, or a duration with a unit.
   static func milliseconds(_ range: ClosedRange<Value>) -> Format { time(range, unit: 1) }
 
-  /// Likewise.
+  /// A number of seconds, or a duration with a unit.
   static func seconds(_ range: ClosedRange<Value>) -> Format { time(range, unit: 1000) }
 
   /// Seconds in files, milliseconds in the daemon.
   static func secondsKeptInMilliseconds(_ range: ClosedRange<Value>) -> Format {
     let seconds = seconds(range)
-    return Format(seconds.allowed, text: { "\($0 / 1000)" }) { text in
+    return Format(seconds.allowed, type: seconds.type, text: { "\($0 / 1000)" }) { text in
       seconds.value(of: text).map { $0 * 1000 }
     }
   }
@@ -98,9 +103,9 @@ extension Format where Value: FixedWidthInteger {
   private static func time(_ range: ClosedRange<Value>, unit: Int) -> Format {
     let plain = integer(range)
     let allowed =
-      "a whole number of \(unit == 1 ? "milliseconds" : "seconds") from \(range.lowerBound) to "
-      + "\(range.upperBound), or such a time with ms, s, m, h or d, as in 15s"
-    return Format(allowed, text: plain.text) { text in
+      "\(range.lowerBound) to \(range.upperBound) \(unit == 1 ? "milliseconds" : "seconds"), "
+      + "as an integer or with a unit (ms, s, m, h or d)"
+    return Format(allowed, type: "duration", text: plain.text) { text in
       Times.parse(text, unit: unit).flatMap { Value(exactly: $0) }.flatMap {
         range.contains($0) ? $0 : nil
       }
@@ -113,7 +118,7 @@ extension Format where Value == Int {
   static func bytes(_ range: ClosedRange<Int>) -> Format {
     Format(
       "a size from \(Bytes.text(range.lowerBound)) to \(Bytes.text(range.upperBound)), "
-        + "in bytes or with KiB, MiB or GiB",
+        + "in bytes or with a unit (KiB, MiB or GiB)", type: "size",
       text: { Bytes.text($0) }
     ) { text in Bytes.parse(text).flatMap { range.contains($0) ? $0 : nil } }
   }
@@ -123,7 +128,7 @@ extension Format where Value == Int? {
   /// A number, or the word `all` for nil.
   static func allOr(_ range: ClosedRange<Int>) -> Format {
     Format(
-      "all, or a whole number from \(range.lowerBound) to \(range.upperBound)",
+      "all, or an integer from \(range.lowerBound) to \(range.upperBound)", type: "integer or all",
       text: { $0.map { "\($0)" } ?? "all" },
       parse: { text in
         if text.lowercased() == "all" { return .some(nil) }
@@ -134,7 +139,7 @@ extension Format where Value == Int? {
 
 extension Format where Value == Bool {
   static var flag: Format {
-    Format("true or false", text: { "\($0)" }) { text in
+    Format("true or false", type: "boolean", text: { "\($0)" }) { text in
       switch text.lowercased() {
       case "true", "yes", "on", "1": return true
       case "false", "no", "off", "0": return false
@@ -147,36 +152,39 @@ extension Format where Value == Bool {
 extension Format where Value == String {
   /// A word such as a user or host name.
   static func word(_ what: String, bytesMax: Int = 255) -> Format {
-    Format("\(what) without spaces, at most \(bytesMax) bytes", text: { $0.isEmpty ? nil : $0 }) {
+    Format(
+      "\(what) of at most \(bytesMax) bytes, without spaces", type: "string",
+      text: { $0.isEmpty ? nil : $0 }
+    ) {
       text in
       let printable = text.unicodeScalars.allSatisfy { $0.value > 0x20 && $0.value != 0x7f }
       return !text.isEmpty && text.utf8.count <= bytesMax && printable ? text : nil
     }
   }
 
-  /// An absolute path; `bytesMax` is 107 for sockets, by the size of `sun_path`.
+  /// An absolute path; `bytesMax` is 107 for sockets, the capacity of `sun_path`.
   static func path(bytesMax: Int = 4095) -> Format {
-    Format("an absolute path of at most \(bytesMax) bytes", text: { $0 }) { text in
+    Format("an absolute path of at most \(bytesMax) bytes", type: "path", text: { $0 }) { text in
       let fits = text.hasPrefix("/") && text.utf8.count <= bytesMax
       return fits && !text.hasSuffix("/") && !text.utf8.contains(0) ? text : nil
     }
   }
 
-  /// A file with a key, or ``plainKey`` in its place.
+  /// The path of an encryption key, or ``plainKey``.
   static var keyFile: Format {
     let path = path()
-    return Format("\(path.allowed), or the word \(plainKey)", text: { $0 }) { text in
+    return Format("\(path.allowed), or the word \(plainKey)", type: "path", text: { $0 }) { text in
       text == plainKey ? text : path.value(of: text)
     }
   }
 
-  /// Stands before the keys while none of them writes yet.
+  /// Listed first to make the keys that follow decrypt only.
   static var plainKey: String { "plain" }
 
   /// A command's name, with or without a subcommand. Lower case is accepted, and a space instead of
   /// the bar.
   static var command: Format {
-    Format("a command's name, such as FLUSHDB or CONFIG|SET", text: { $0 }) { text in
+    Format("a command name, such as FLUSHDB or CONFIG|SET", type: "string", text: { $0 }) { text in
       let parts = text.uppercased().split(
         omittingEmptySubsequences: false, whereSeparator: { $0 == " " || $0 == "|" })
       let areNames = parts.allSatisfy { part in
@@ -193,7 +201,9 @@ extension Format where Value == String {
 extension Format where Value == UInt32 {
   /// Permission bits, always octal.
   static var mode: Format {
-    Format("octal permission bits from 0600 to 0777", text: { "0" + String($0, radix: 8) }) {
+    Format(
+      "octal permission bits from 0600 to 0777", type: "octal", text: { "0" + String($0, radix: 8) }
+    ) {
       text in
       guard text.utf8.count <= 5, text.utf8.allSatisfy({ 48...55 ~= $0 }) else { return nil }
       return UInt32(text, radix: 8).flatMap { 0o600...0o777 ~= $0 ? $0 : nil }
@@ -202,21 +212,23 @@ extension Format where Value == UInt32 {
 }
 
 extension Format where Value == [UInt8] {
-  /// What keys begin with.
+  /// A prefix of Redis keys.
   static var prefix: Format {
     let word = Format<String>.word("a prefix", bytesMax: 64)
-    return Format(word.allowed, text: { String(decoding: $0, as: UTF8.self) }) { text in
+    return Format(word.allowed, type: word.type, text: { String(decoding: $0, as: UTF8.self) }) {
+      text in
       word.value(of: text).map { Array($0.utf8) }
     }
   }
 }
 
 extension Format where Value: Equatable {
-  /// One of some words, each of which stands for a value.
+  /// One of several keywords.
   static func one(of words: [(word: String, value: Value)]) -> Format {
-    let names = words.map(\.word)
-    let allowed = names.dropLast().joined(separator: ", ") + " or " + (names.last ?? "")
-    return Format(allowed, text: { value in words.first { $0.value == value }?.word }) { text in
+    let allowed = listed(words.map(\.word), joiner: "or")
+    return Format(
+      allowed, type: allowed, text: { value in words.first { $0.value == value }?.word }
+    ) { text in
       let lowered = text.lowercased()
       let word = ["warn": "warning", "err": "error"][lowered] ?? lowered
       return words.first { $0.word.lowercased() == word }?.value
@@ -229,9 +241,9 @@ where Value: RawRepresentable & CaseIterable & Equatable, Value.RawValue == Stri
   static var choice: Format { one(of: Value.allCases.map { ($0.rawValue, $0) }) }
 }
 
-/// Times with units.
+/// Durations with units.
 enum Times {
-  /// A time in units of `unit` milliseconds; `nil` where it is not a whole number of them.
+  /// A time in units of `unit` milliseconds; `nil` if it is not a whole number of them.
   static func parse(_ text: String, unit: Int) -> Int? {
     Int(text)
       ?? Quantity.milliseconds(text).flatMap { $0.isMultiple(of: unit) ? $0 / unit : nil }
@@ -260,12 +272,12 @@ enum Bytes {
 }
 
 extension Format where Value == AccessRule {
-  /// A rule about clients.
   static var accessRule: Format {
     Format(
-      "words of the form uid=NAME+NAME, gid=NAME, allow=read+write+session+admin, "
+      "a rule with uid=NAME or gid=NAME, and optionally allow=read+write+session+admin, "
         + "commands=NAME+NAME, keys=PREFIX+PREFIX, databases=0+1, connections=N, requests=N or "
-        + "bytes=N, with a uid or gid among them",
+        + "bytes=N",
+      type: "string",
       text: { $0.text }, parse: { AccessRule($0) })
   }
 }

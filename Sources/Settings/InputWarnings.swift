@@ -8,16 +8,17 @@ extension Settings {
   package var inputWarnings: [String] {
     var warnings = readerWarnings
     func warn(_ path: String, _ text: String) {
-      warnings.append("\(path): \(text)" + (sources[path].map { " (\($0))" } ?? ""))
+      let place = sources[path].map { " (\($0))" } ?? ""
+      warnings.append("\(KeyTable.currentName(of: path)): \(text)\(place)")
     }
     for key in KeyTable.all where !key.isList {
       guard let text = key.text(self) else { continue }
       if key.path.hasSuffix(".passwordFile"), let password = try? SecretFile(text).read() {
-        if let doubt = FileText.warning(aboutPassword: password) {
-          warn(key.path, "\(text) \(doubt)")
+        if let warning = FileText.warning(aboutPassword: password) {
+          warn(key.path, "\(text) \(warning)")
         }
-      } else if let doubt = Self.doubt(about: text) {
-        warn(key.path, "the value \(doubt)")
+      } else if let warning = Self.warning(about: text) {
+        warn(key.path, "the value \(warning)")
       }
     }
     let prefixes: [(String, [[UInt8]])] = [
@@ -27,38 +28,45 @@ extension Settings {
     ]
     for (path, list) in prefixes {
       for prefix in list.map({ String(decoding: $0, as: UTF8.self) }) {
-        if let doubt = Self.doubt(aboutPrefix: prefix) { warn(path, "\(shown(prefix)) \(doubt)") }
+        guard let warning = Self.warning(aboutPrefix: prefix, isInRule: path == "access.rules")
+        else { continue }
+        warn(path, "\(shown(prefix)) \(warning)")
       }
     }
+    for text in commands.open.compactMap(CommandNames.warning) { warn("commands.open", text) }
     for rule in access.rules {
       let fields = rule.text.split(separator: " ").map { word in word.prefix { $0 != "=" } }
       guard Set(fields).count < fields.count else { continue }
       warn(
         "access.rules",
-        "\(shown(rule.text)) repeats a field; except for uid and gid, only the last counts. "
-          + "Join values with +")
+        "\(shown(rule.text)) repeats a field, and only uid and gid accumulate; join multiple "
+          + "values with +"
+      )
     }
     return warnings
   }
 
-  private static func doubt(about text: String) -> String? {
+  private static func warning(about text: String) -> String? {
     if text.hasSuffix(" ") || text.unicodeScalars.contains(where: FileText.isInvisible) {
-      return "has a trailing blank or an invisible character, such as CR, which is used literally"
+      return "has a trailing space or an invisible character, such as CR, which is used literally"
     }
     if [text.first, text.last].contains(where: { $0.map { "\"'“”‘’".contains($0) } ?? false }) {
       return "has quotes, which are used literally; remove them unless that is intended"
     }
-    return text.contains("${") ? "has ${, but variables in values are not expanded" : nil
+    return text.contains("${")
+      ? "contains ${, but variables are not expanded; write the value itself" : nil
   }
 
-  private static func doubt(aboutPrefix text: String) -> String? {
+  private static func warning(aboutPrefix text: String, isInRule: Bool) -> String? {
     if text.contains("*") {
-      return "is a prefix, not a pattern: * matches only itself; write sess: instead of sess:*"
+      // This form is valid in YAML, in a variable and with --set.
+      let example = isInRule ? #"["uid=app keys=sess:"]"# : #"["sess:"]"#
+      return "is a prefix, not a pattern, so * is matched literally; remove it, as in \(example)"
     }
     if text.contains(";") || text.contains(",") || text.hasPrefix("[") || text.hasSuffix("]") {
       return "is one literal prefix; write a list as [\"a:\", \"b:\"], or as keys=a:+b: in a rule"
     }
-    return doubt(about: text)
+    return warning(about: text)
   }
 }
 
@@ -72,11 +80,14 @@ extension Reader {
       variable != "HOLDFAST_PASSWORD_FILE"
     else { return }
     let name = String(upper.dropFirst(prefix.count))
-    let known = KeyTable.all.map { String($0.variable.dropFirst("HOLDFAST_".count)) }
+    let known = (KeyTable.all + KeyTable.aliases).map {
+      String($0.variable.dropFirst("HOLDFAST_".count))
+    }
     let flags = [
       "SENTINELS": "SENTINEL_ADDRESSES", "REDIS": "REDIS_ADDRESS", "LISTEN": "LISTEN_PATH",
     ]
-    let endings = known.filter { $0.hasSuffix("_" + name) }
+    let older = KeyTable.renamed.map(\.variable)
+    let endings = known.filter { $0.hasSuffix("_" + name) && !older.contains("HOLDFAST_" + $0) }
     let meant =
       flags[name] ?? Nearest.candidate(to: name, among: known)
       ?? (endings.count == 1 ? endings.first : nil)

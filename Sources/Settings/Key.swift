@@ -1,28 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// One key: everything that parsing, variable names, error texts and the reference need to know.
+/// One name of a setting, with everything that parsing, error messages and the reference need.
 struct Key: Sendable {
-  /// Sections and name, joined by dots.
-  let path: String
-  /// The value's unit; `nil` for plain numbers, words and lists.
+  /// The setting's released path, which an alias shares with the key that it renames.
+  let id: String
+  /// The sections and the name, joined by dots.
+  var path: String
+  /// The value's unit; nil for plain numbers, keywords and lists.
   let unit: String?
-  /// What the key is for.
+  /// A description that fits in a table cell.
   let doc: String
-  /// Completes "give …".
-  let allowed: String
+  /// Further advice for the man page.
+  let details: String?
+  /// A short name for the value's type.
+  var type: String
+  /// The valid values, phrased to follow "expected".
+  var allowed: String
   let isList: Bool
-  /// Whether the default fits nearly everywhere: wherever keys are listed it stands apart.
+  /// Whether the default suits nearly every site. Listings show such keys separately.
   let isAdvanced: Bool
-  /// Sets the value; returns the index of the text that does not fit, `nil` when all is well.
-  let assign: @Sendable (_ texts: [String], inout Settings) -> Int?
-  /// The value as ``assign`` reads it; `nil` where the key has no value.
-  let text: @Sendable (Settings) -> String?
-  /// Takes the value over from other settings.
+  /// Sets the value. Returns the index of the first invalid text, or nil on success.
+  var assign: @Sendable (_ texts: [String], inout Settings) -> Int?
+  /// The value in the form that ``assign`` accepts; nil if the key is unset.
+  var text: @Sendable (Settings) -> String?
+  /// Copies the value from other settings.
   let copy: @Sendable (_ source: Settings, inout Settings) -> Void
-  /// Whether it is read once, at the daemon's start.
+  /// Whether the daemon reads the key only at startup.
   var needsRestart = false
 
-  /// `HOLDFAST_` and the path in upper snake case.
+  /// `HOLDFAST_` followed by the path in upper snake case.
   var variable: String { KeyTable.variable(of: path) }
 
   /// The command-line option as people type it.
@@ -39,12 +45,13 @@ struct Field<Section>: Sendable {
 
   init<Value>(
     _ name: String, _ target: Target<Section, Value>, _ format: Format<Value>,
-    unit: String? = nil, _ doc: String, isAdvanced: Bool = false
+    unit: String? = nil, _ doc: String, details: String? = nil, isAdvanced: Bool = false
   ) {
     self.name = name
     self.make = { section, base in
-      Key(
-        path: section.isEmpty ? name : "\(section).\(name)", unit: unit, doc: doc,
+      let path = section.isEmpty ? name : "\(section).\(name)"
+      return Key(
+        id: path, path: path, unit: unit, doc: doc, details: details, type: format.type,
         allowed: format.allowed, isList: format.isList, isAdvanced: isAdvanced,
         assign: { texts, settings in
           switch format.parse(texts) {

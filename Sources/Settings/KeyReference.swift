@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What documentation and the command line show of a key.
+/// The documentation of a key.
 public struct KeyReference: Sendable, Equatable {
   /// Sections and name, joined by dots.
   public let path: String
   /// The environment variable that overrides the file.
   public let variable: String
-  /// The default, as a file has it; `nil` where there is none.
+  /// The default, as written in a file; `nil` if there is none.
   public let defaultText: String?
-  /// The value's unit; `nil` where it has none.
+  /// The value's unit; `nil` if it has none.
   public let unit: String?
-  /// Completes "give …".
+  /// The valid values, phrased to follow "expected".
   public let allowed: String
   /// What the key is for.
   public let doc: String
-  /// Whether it is read once, at the daemon's start.
+  /// Whether the daemon reads the key only at startup.
   public let needsRestart: Bool
-  /// Whether the default fits nearly everywhere.
+  /// Whether the default suits nearly every site.
   public let isAdvanced: Bool
 }
 
 extension Settings {
-  /// Every key.
+  /// Every key, under its released name.
   public static var reference: [KeyReference] {
     let defaults = Settings()
     return KeyTable.all.map { key in
@@ -33,27 +33,43 @@ extension Settings {
   }
 }
 
-/// A key as these settings have it.
+/// A key with its value and source.
 public struct SettingLine: Sendable, Equatable {
   /// Sections and name, joined by dots.
   public let key: String
-  /// As a file has it; `nil`: it has none. Secrets are in files, whose names are shown.
+  /// The value as written in a file; `nil` if it is unset. For secrets, this is the file's path.
   public let value: String?
-  /// Where the value comes from: `default`, or a file with its line, a variable, a flag.
+  /// Where the value comes from: `default`, a file and line, a variable or a flag.
   public let source: String
-  /// Whether it is read once, at the daemon's start.
+  /// Whether the daemon reads the key only at startup.
   public let needsRestart: Bool
-  /// Whether the default fits nearly everywhere.
+  /// Whether the default suits nearly every site.
   public let isAdvanced: Bool
 }
 
 extension Settings {
-  /// Every key, always in the same order.
-  public var lines: [SettingLine] {
-    KeyTable.all.map { key in
-      SettingLine(
-        key: key.path, value: key.text(self), source: "\(sources[key.path] ?? .unset)",
-        needsRestart: key.needsRestart, isAdvanced: key.isAdvanced)
+  /// Every key under its released name, always in the same order.
+  public var lines: [SettingLine] { KeyTable.all.map(line) }
+
+  /// Every key under its current name, followed by the older names of renamed keys.
+  package var linesOfAllNames: [SettingLine] { (KeyTable.current + KeyTable.renamed).map(line) }
+
+  /// The current name of a renamed key; nil if `key` is not an older name.
+  package static func newName(of key: String) -> String? {
+    let name = KeyTable.currentName(of: key)
+    return name == key ? nil : name
+  }
+
+  func line(of key: Key) -> SettingLine {
+    var source = sources[key.id] ?? .unset
+    // If one source uses both names, each name shows its own line or variable.
+    if Self.newName(of: key.id) != nil, let own = sourcesByName[key.path],
+      own.precedence == source.precedence
+    {
+      source = own
     }
+    return SettingLine(
+      key: key.path, value: key.text(self), source: "\(source)", needsRestart: key.needsRestart,
+      isAdvanced: key.isAdvanced)
   }
 }

@@ -8,23 +8,26 @@ extension Settings {
   /// overrides the defaults.
   ///
   /// `file` must exist; without one, ``defaultFile`` is read if it exists. Flags are named by their
-  /// key's path. Throws all problems at once.
+  /// key's path. The error lists all problems.
   public static func load(
     file: String?, environment: [String: String], flags: [(key: String, value: String)]
   ) throws(SettingsError) -> Settings {
     try resolve(file: file, environment: environment, flags: flags).settings
   }
 
-  /// The settings in force, one key a line, each with its source; `--check-config` prints them.
+  /// The output of `--check-config`: each key with its value and source, one per line. Older names
+  /// come last, for programs that look them up.
   public static func explain(
     file: String?, environment: [String: String], flags: [(key: String, value: String)]
   ) throws(SettingsError) -> String {
-    let lines = try load(file: file, environment: environment, flags: flags).lines
-    let groups = [false, true].map { isAdvanced in
-      lines.filter { $0.isAdvanced == isAdvanced }
-        .map(Listing.text).joined(separator: "\n")
+    let settings = try load(file: file, environment: environment, flags: flags)
+    func text(_ keys: [Key]) -> String {
+      keys.map { Listing.text(of: settings.line(of: $0)) }.joined(separator: "\n")
     }
-    return groups.joined(separator: "\n# advanced\n")
+    return [
+      text(KeyTable.current.filter { !$0.isAdvanced }), "# advanced",
+      text(KeyTable.current.filter(\.isAdvanced)), "# older names", text(KeyTable.renamed),
+    ].joined(separator: "\n")
   }
 
   static func resolve(
@@ -56,7 +59,7 @@ extension Settings {
 }
 
 extension Reader {
-  /// Credentials of the service manager stand in for files that the settings do not name.
+  /// Uses systemd credentials for files that the settings do not name.
   mutating func read(credentials directory: String) {
     var wanted = [
       ("sentinel.passwordFile", "sentinel-password"), ("redis.passwordFile", "redis-password"),

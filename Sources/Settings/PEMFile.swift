@@ -42,14 +42,14 @@ package struct PEMFile {
       return "a -----BEGIN or -----END line is missing; copy the whole file again"
     }
     if lines.contains(where: { $0.contains("ENCRYPTED") }) {
-      return "it has an encrypted key; decrypt it with openssl pkey"
+      return "it contains an encrypted key; decrypt it with openssl pkey"
     }
     if begins.allSatisfy({ $0.hasSuffix("PRIVATE KEY-----") }) {
-      return "it has only a private key, which is damaged or belongs in keyFile"
+      return "it contains only a private key, which is either damaged or belongs in keyFile"
     }
     if begins.allSatisfy({ $0.hasSuffix("CERTIFICATE-----") }) {
-      return "it has only certificates, which are damaged or belong in certificateFile"
+      return "it contains only certificates, which are either damaged or belong in certificateFile"
     }
-    return "its blocks are damaged or of another type"
+    return "its PEM blocks are damaged or of the wrong type"
   }
 }

@@ -4,6 +4,7 @@ import Wording
 /// Applies file, environment and flags to the defaults, and remembers the source of each value.
 struct Reader {
   var settings = Settings()
+  /// The source of each value, by ``Key/id``.
   var sources: [String: Source] = [:]
   var problems: [SettingsError.Problem] = []
   /// The values that a URL stands for, by the key that has the URL.
@@ -24,9 +25,14 @@ struct Reader {
 
   mutating func apply(_ assignment: Assignment) {
     guard let key = KeyTable.byPath[assignment.path] else { return }
-    sources[key.path] = assignment.source
+    sources[key.id] = assignment.source
+    settings.sourcesByName[key.path] = assignment.source
     if applyURLs(assignment) { return }
-    guard let index = key.assign(assignment.texts, &settings) else { return }
+    let before = key.text(settings)
+    guard let index = key.assign(assignment.texts, &settings) else {
+      if key.text(settings) != before { checkOtherName(of: key, at: assignment.source) }
+      return
+    }
     var source = assignment.source
     if case .file(let path, _) = source, assignment.lines.indices.contains(index) {
       source = .file(path: path, line: assignment.lines[index])
@@ -34,8 +40,19 @@ struct Reader {
     let value = assignment.texts.indices.contains(index) ? assignment.texts[index] : ""
     // People paste a secret where its file's path belongs.
     let isHidden = ["passwordFile", "keyFile", "KeyFiles"].contains { key.path.hasSuffix($0) }
-    let what = isHidden ? "the value (not shown, it may be a secret)" : shown(value)
-    complain(at: source, key.path, "\(what) is not allowed; give \(key.allowed)")
+    let what = isHidden ? "(hidden because it may be a secret)" : shown(value)
+    complain(at: source, key.path, "invalid value \(what); expected \(key.allowed)")
+  }
+
+  /// Reports a value that replaced one which the same source gave under the key's other name.
+  private mutating func checkOtherName(of key: Key, at source: Source) {
+    let other = key.path == key.id ? KeyTable.currentName(of: key.id) : key.id
+    guard other != key.path, let first = settings.sourcesByName[other],
+      first.precedence == source.precedence, !problems.contains(where: { $0.key == key.id })
+    else { return }
+    complain(
+      at: source, key.path,
+      "conflicts with \(other) (\(first)), another name for the same setting; remove one of them")
   }
 
   /// Applies a value from a variable, a flag or a listing.
@@ -48,26 +65,27 @@ struct Reader {
   mutating func unset(_ key: Key, ifMeantBy text: String) -> Bool {
     guard text == Spelling.unset, key.text(Settings()) == nil else { return false }
     key.copy(Settings(), &settings)
-    sources[key.path] = nil
+    sources[key.id] = nil
     implied[key.path] = nil
     return true
   }
 
   mutating func complain(at source: Source, _ path: String, _ text: String) {
-    problems.append(.init("\(source): \(path): \(text)", key: path))
+    problems.append(.init("\(source): \(path): \(text)", key: KeyTable.byPath[path]?.id ?? path))
   }
 
   // MARK: Environment and flags
 
   mutating func read(environment: [String: String]) {
-    for key in KeyTable.all {
+    let keys = KeyTable.all + KeyTable.aliases
+    for key in keys {
       guard let value = environment[key.variable] else { continue }
       apply(value, to: key, from: .environment(variable: key.variable))
     }
     // Other programs may have variables that begin with `HOLDFAST_`, but not with one of our
     // sections.
     let prefixes = KeyTable.sections.map { KeyTable.variable(of: $0) + "_" }
-    let known = Set(KeyTable.all.map(\.variable))
+    let known = Set(keys.map(\.variable))
     for variable in environment.keys.sorted() where !known.contains(variable) {
       guard !hasTooManyProblems, !Self.isOfKubernetes(variable, environment[variable] ?? "")
       else { continue }
@@ -85,8 +103,8 @@ struct Reader {
     }
   }
 
-  /// Kubernetes tells each container of all services in its namespace: one named `holdfast-redis`
-  /// gives `HOLDFAST_REDIS_SERVICE_HOST`, `HOLDFAST_REDIS_PORT_6379_TCP` and more.
+  /// Kubernetes sets variables for every service in the namespace. One named `holdfast-redis`
+  /// yields `HOLDFAST_REDIS_SERVICE_HOST`, `HOLDFAST_REDIS_PORT_6379_TCP` and more.
   private static func isOfKubernetes(_ variable: String, _ value: String) -> Bool {
     variable.hasSuffix("_SERVICE_HOST") || variable.contains("_SERVICE_PORT")
       || variable.contains("_PORT_") || variable.hasSuffix("_PORT") && value.contains("://")
@@ -101,9 +119,9 @@ struct Reader {
         continue
       }
       let source = Source.flag(name: key.flag)
-      if key.isList, sources[path] == source {
+      if key.isList, sources[key.id] == source {
         settings.readerWarnings.append(
-          "\(path): only the last \(source) counts; give one list, separated by commas")
+          "\(path): only the last \(source) is used; pass a single comma-separated list")
       }
       apply(value, to: key, from: source)
     }
@@ -114,24 +132,29 @@ struct Reader {
   /// A hint for the error about an unknown key at `path`.
   static func hint(for path: String) -> String {
     if isSecret(path) { return secretHint }
-    let known = KeyTable.all.map(\.path) + KeyTable.sections.sorted()
-    // Files alone have that section.
+    // That section exists only in files.
     let prefix = "\(KeyTable.advanced)."
     let name = path.hasPrefix(prefix) ? String(path.dropFirst(prefix.count)) : path
-    return KeyTable.sections.contains(name) ? keys(of: name) : suggestion(name, among: Set(known))
+    if KeyTable.sections.contains(name) { return keys(of: name) }
+    return suggestion(name, among: KeyTable.sections.union(KeyTable.byPath.keys))
   }
 
   private static func suggestion(_ name: String, among known: Set<String>) -> String {
-    if let near = Nearest.candidate(to: name, among: known.sorted()) {
-      return "; did you mean \(near)?"
+    // A key in the wrong section matches both names of a renamed section, which is ambiguous.
+    let current = known.subtracting(KeyTable.renamed.map(\.path))
+    for names in [known, current] {
+      if let near = Nearest.candidate(to: name, among: names.sorted()) {
+        return "; did you mean \(near)?"
+      }
     }
     return keys(of: name.split(separator: ".").dropLast().joined(separator: "."))
   }
 
-  /// A hint that lists a section's keys; empty where there is no such section.
+  /// A hint that lists a section's keys; empty if there is no such section.
   private static func keys(of section: String) -> String {
-    let keys = KeyTable.all.map(\.path).filter { $0.hasPrefix(section + ".") }
-    return keys.isEmpty ? "" : "; known here are \(keys.joined(separator: ", "))"
+    let keys = KeyTable.current
+      .filter { $0.path.hasPrefix(section + ".") || $0.id.hasPrefix(section + ".") }.map(\.path)
+    return keys.isEmpty ? "" : "; valid keys: \(keys.joined(separator: ", "))"
   }
 
   private static func isSecret(_ name: String) -> Bool {
@@ -140,5 +163,5 @@ struct Reader {
   }
 
   private static let secretHint =
-    "; secrets are read from files only: write it to a file and name that in passwordFile"
+    "; secrets are read from files only, so save it in a file and set passwordFile"
 }

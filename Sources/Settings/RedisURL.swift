@@ -36,8 +36,9 @@ extension Reader {
       let section = isList ? "sentinel" : "redis"
       complain(
         at: assignment.source, path,
-        "an address must not have a user, a password or options (the value is not shown); write "
-          + "the password to a file, and set \(section).passwordFile and \(section).username")
+        "an address cannot contain a user, password or options (the value is hidden); save the "
+          + "password in a file, and set \(section).passwordFile and \(section).username"
+      )
       return true
     }
     guard let values = Self.values(ofURLs: whole, isList: isList),
@@ -45,7 +46,7 @@ extension Reader {
     else {
       complain(
         at: assignment.source, path,
-        "the URL is not valid (it is not shown); give redis://host:port"
+        "invalid URL (the value is hidden); expected redis://host:port"
           + (isList ? " for each sentinel" : "/database")
           + ", rediss:// for TLS, or redis+sentinel://host:port,host:port/master/database")
       return true
@@ -91,7 +92,7 @@ extension Reader {
     return values
   }
 
-  /// Applies what the URLs in force stand for, with the precedence of each URL's source. This runs
+  /// Applies what the effective URLs imply, with the precedence of each URL's source. This runs
   /// after all sources are read, so that an overridden URL leaves nothing behind.
   mutating func applyImplied() {
     for assignment in implied.keys.sorted().flatMap({ implied[$0] ?? [] }) {

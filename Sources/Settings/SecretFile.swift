@@ -3,7 +3,7 @@
 import Synchronization
 import Wording
 
-/// A file that holds one secret, read anew when it changed.
+/// A file that holds one secret, reread when it changes.
 public final class SecretFile: Sendable {
   /// The file's path.
   public let path: String
@@ -40,8 +40,8 @@ public final class SecretFile: Sendable {
   }
 
   private static func secret(of bytes: [UInt8]) throws(Files.Failure) -> String {
-    guard let secret = FileText.secret(bytes) else { throw Files.Failure("Is not UTF-8") }
-    guard !secret.isEmpty else { throw Files.Failure("Is empty") }
+    guard let secret = FileText.secret(bytes) else { throw Files.Failure("File is not UTF-8 text") }
+    guard !secret.isEmpty else { throw Files.Failure("File is empty") }
     return secret
   }
 }
@@ -50,7 +50,7 @@ public final class SecretFile: Sendable {
 public struct SecretFileError: Error, Sendable, Equatable, CustomStringConvertible {
   /// The file.
   public let path: String
-  /// In words, as from `strerror(3)`.
+  /// A description, as from `strerror(3)`.
   public let reason: String
 
   /// Path and reason.

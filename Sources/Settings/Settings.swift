@@ -6,7 +6,7 @@ import SentinelMonitor
 import Sessions
 import Systemd
 
-/// What a `holdfastd` is told to do: typed, validated, complete. Made by
+/// The complete, validated configuration of `holdfastd`. Created by
 /// ``load(file:environment:flags:)``.
 ///
 /// Most keys are properties in the configuration of the part that uses them, and the initial values
@@ -21,39 +21,41 @@ public struct Settings: Sendable {
   public var sentinel = Sentinel()
   /// Redis itself.
   public var redis = Redis()
-  /// The data path. Limits are those of the whole host.
+  /// The data path. Limits apply to the whole host.
   public var gateway = GatewayConfiguration()
   /// How sentinels and nodes are watched.
   public var timings = MonitorConfiguration.Timings()
   /// Which promotions are followed before a sentinel announces them.
   public var earlyCutOver = EarlyCutOver.always
-  /// Whether Sentinel is told to replace a master that is certainly dead.
+  /// `failover.fastFailover`: whether to trigger a failover when the master is provably dead.
   public var haste = Haste.never
-  /// What becomes of requests while no failover can come.
+  /// `failover.whenImpossible`: what happens to requests while no failover is possible.
   public var whenHopeless = WhenHopeless.fail
   /// When a write is acknowledged.
   public var durability = Durability()
-  /// Files with the keys of sessions' data; what is in them goes into the sessions' configuration.
+  /// Files with the encryption keys for session data.
   public var encryptionKeyFiles: [String] = []
   /// Locks that frameworks' drivers take by themselves; without prefixes they are ignored.
   public var locks = DriverLocks()
-  /// Mistakes of drivers that are repaired; without prefixes none are.
+  /// The `rewrites` section. Without prefixes, no command is rewritten.
   public var repairs = Repairs()
-  /// Which commands are open.
+  /// Which commands are allowed.
   public var commands = Commands()
-  /// Who may do what on the socket.
+  /// Access control on the Unix socket.
   public var access = Access()
-  /// Figures for Prometheus.
+  /// The Prometheus endpoint.
   public var metrics = Metrics()
   /// How long requests in flight may take to finish when the daemon stops.
   public var drainMilliseconds: Int64 = 5000
   /// The least important level that is logged.
   public var leastPriority = Priority.info
-  /// How the log is written where there is no journal.
+  /// The log format outside the systemd journal.
   public var logFormat = LogFormat.text
 
-  /// Where values come from, by key; the others are defaults.
+  /// The source of each value that is not a default, by ``Key/id``.
   var sources: [String: Source] = [:]
+  /// The last source that used each name, which distinguishes an alias from the released name.
+  var sourcesByName: [String: Source] = [:]
   /// Warnings about input that was ignored.
   var readerWarnings: [String] = []
 
@@ -62,7 +64,7 @@ public struct Settings: Sendable {
 }
 
 extension Settings: Equatable {
-  /// Whether each key says the same in both.
+  /// Whether every key has the same value.
   public static func == (left: Settings, right: Settings) -> Bool {
     KeyTable.all.allSatisfy { $0.text(left) == $0.text(right) }
   }
@@ -71,7 +73,7 @@ extension Settings: Equatable {
 extension Settings {
   /// The socket that apps connect to.
   public struct Listen: Sendable, Equatable {
-    /// Where the socket is; ignored where systemd hands over a socket.
+    /// The socket's path; ignored under socket activation.
     public var path = "/run/holdfast/holdfast.sock"
     /// The socket's permission bits.
     public var mode: UInt32 = 0o660
@@ -79,7 +81,7 @@ extension Settings {
     public var group: String?
     /// Connections that may wait to be accepted.
     public var backlog = 4096
-    /// The file that holds the password of its clients; `nil`: none is asked for.
+    /// The file that holds the password of its clients; `nil` if none is required.
     public var passwordFile: String?
 
     /// All defaults.
@@ -88,14 +90,14 @@ extension Settings {
 
   /// A listener on the loopback, for clients that cannot use a Unix-domain socket.
   public struct TCP: Sendable, Equatable {
-    /// Where it listens, on the loopback; `nil`: nowhere.
+    /// Where it listens, on the loopback; `nil` disables the listener.
     public var address: NodeAddress?
     /// The file that holds the password of its clients. It is required, as every local user can
     /// reach the listener.
     public var passwordFile: String?
-    /// Whether its clients speak TLS.
+    /// Whether clients must use TLS.
     public var tls = false
-    /// PEM file of the certificate chain that they are shown.
+    /// PEM file of the server certificate chain.
     public var certificateFile: String?
     /// PEM file of the certificate's key.
     public var keyFile: String?
@@ -106,7 +108,7 @@ extension Settings {
 
   /// Redis Sentinel, which names the master.
   public struct Sentinel: Sendable, Equatable {
-    /// Sentinels to begin with; others are discovered. Empty in single-Redis mode.
+    /// Sentinels to contact first; others are discovered. Empty in single-Redis mode.
     public var addresses: [NodeAddress] = []
     /// The master's name in `sentinel monitor`.
     public var master = ""
@@ -142,23 +144,23 @@ extension Settings {
     public var enabled = false
     /// PEM file of the authorities to trust; `nil`: the system's.
     public var caFile: String?
-    /// PEM file of the client certificate chain; `nil`: none is shown.
+    /// PEM file of the client certificate chain; `nil` for none.
     public var certificateFile: String?
     /// PEM file of the client certificate's key.
     public var keyFile: String?
     /// The name that certificates must carry; `nil`: the host connected to.
     public var serverName: String?
-    /// What of the server's certificate is checked.
+    /// How the server's certificate is verified.
     public var verify = Verification.full
 
     /// All defaults: no TLS.
     public init() {}
 
-    /// What of a server's certificate is checked.
+    /// How a server's certificate is verified.
     public enum Verification: String, Sendable, CaseIterable {
       /// The chain and the name.
       case full
-      /// The chain alone.
+      /// Only the chain.
       case ca
       /// Nothing: for tests only.
       case none
@@ -186,9 +188,9 @@ extension Settings {
     public init() {}
   }
 
-  /// Which commands are open.
+  /// Which commands are allowed.
   public struct Commands: Sendable, Equatable {
-    /// How much is let through.
+    /// The set of commands that is allowed by default.
     public enum Profile: String, Sendable, CaseIterable {
       /// No dangerous commands, except those that ``Commands/open`` names.
       case safe
@@ -196,22 +198,22 @@ extension Settings {
       case permissive
     }
 
-    /// How much is let through.
+    /// The set of commands that is allowed by default.
     public var profile = Profile.safe
-    /// Commands, refused by default, that are let through: upper case, subcommands as `CONFIG|SET`.
+    /// `commands.allow`: commands to allow, in upper case, with subcommands as `CONFIG|SET`.
     public var open: [String] = []
 
     /// All defaults.
     public init() {}
   }
 
-  /// Figures for Prometheus.
+  /// The Prometheus endpoint.
   public struct Metrics: Sendable, Equatable {
-    /// `host:port`, or the path of a socket; `nil`: nowhere.
+    /// `host:port`, or the path of a socket; `nil` disables the listener.
     public var listen: String?
-    /// The file that holds the password of those who ask; `nil`: none is asked for.
+    /// The file that holds the endpoint's password; `nil` if none is required.
     public var passwordFile: String?
-    /// PEM file of the certificate chain that they are shown; `nil`: they speak plain HTTP.
+    /// PEM file of the server certificate chain; `nil` for plain HTTP.
     public var certificateFile: String?
     /// PEM file of the certificate's key.
     public var keyFile: String?

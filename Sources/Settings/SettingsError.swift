@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import Wording
 
-/// Everything that is wrong with the settings at once.
+/// All problems found in the settings.
 public struct SettingsError: Error, Sendable, Equatable, CustomStringConvertible {
-  /// One thing that is wrong.
+  /// A single problem.
   public struct Problem: Sendable, Equatable {
-    /// Where it is, which key, what is wrong, what is allowed; never a secret.
+    /// The location, the key, the problem and the fix. It never contains a secret.
     public let text: String
-    /// The key; `nil` where the file as a whole is unusable.
+    /// The key under its released name; `nil` if the whole file is unusable.
     public let key: String?
 
     init(_ text: String, key: String? = nil) {
@@ -16,14 +16,14 @@ public struct SettingsError: Error, Sendable, Equatable, CustomStringConvertible
     }
   }
 
-  /// What is wrong, in the order it was found; never empty.
+  /// The problems in the order they were found; never empty.
   public let problems: [Problem]
 
   init(_ problems: [Problem]) {
     self.problems = problems
   }
 
-  /// One problem a line.
+  /// One problem per line.
   public var description: String { problems.map(\.text).joined(separator: "\n") }
 }
 
@@ -56,12 +56,18 @@ enum Source: Sendable, Equatable, CustomStringConvertible {
   }
 }
 
-/// A value as an error may show it: short, on one line, and hidden where it looks like a login.
+/// Items as in "a, b or c".
+func listed(_ items: [String], joiner: String) -> String {
+  guard items.count > 1, let last = items.last else { return items.joined() }
+  return items.dropLast().joined(separator: ", ") + " \(joiner) \(last)"
+}
+
+/// A value as an error may show it: short, on one line, and hidden if it may contain a secret.
 func shown(_ value: String) -> String {
-  if value.contains("@") { return "a value with \"@\" (not shown, it may hold a password)" }
+  if value.contains("@") { return "(hidden because it contains @ and may be a password)" }
   let lowered = value.lowercased()
   if ["://", "password", "requirepass", "-----begin"].contains(where: { lowered.contains($0) }) {
-    return "a value that may hold a secret (not shown)"
+    return "(hidden because it may contain a secret)"
   }
   let clean = value.unicodeScalars.prefix(81).map { (scalar: Unicode.Scalar) -> String in
     guard FileText.isInvisible(scalar) else { return String(scalar) }

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import Proxy
 import Wording
 
 /// The ways in which people write values and lists in files, variables and flags.
@@ -24,7 +23,7 @@ enum Spelling {
 
   /// Splits an unquoted list element at blanks and semicolons, if that yields valid elements.
   static func split(_ text: String, _ key: Key) -> [String] {
-    let isCommand = key.path == "commands.open"
+    let isCommand = key.id == "commands.open"
     let isMissingFile = key.path.hasSuffix("Files") && !Files.exists(text)
     guard isCommand || isMissingFile || !key.accepts([text]) else { return [text] }
     let isRule = key.path == "access.rules"
@@ -36,12 +35,11 @@ enum Spelling {
 
   /// `CONFIG SET` is one command, and `FLUSHDB FLUSHALL` are two.
   private static func joiningSubcommands(_ words: [String]) -> [String] {
-    let names = CommandTable.standard.specs.map(\.name)
+    let names = CommandNames.all
     var commands: [String] = []
     for word in words {
-      if let last = commands.last?.uppercased(),
-        !names.contains(word.uppercased())
-          || names.contains("\(last)|\(word.uppercased())"), !last.contains("|")
+      if let last = commands.last?.uppercased(), !CommandNames.subcommands(of: last).isEmpty,
+        !names.contains(word.uppercased()) || names.contains("\(last)|\(word.uppercased())")
       {
         commands[commands.count - 1] += "|\(word)"
       } else {

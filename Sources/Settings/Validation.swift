@@ -5,12 +5,11 @@ import Proxy
 import Sessions
 import Wording
 
-/// Checks what no single key can show: keys that need, exclude or bound each other, and files that
-/// must exist.
+/// Checks dependencies and conflicts between keys, and the files and commands that they name.
 extension Reader {
   mutating func validate() {
     let wrong = Set(problems.compactMap(\.key))
-    // An unusable file may well have named the target.
+    // An unusable file may contain the Redis or sentinel address.
     if !problems.contains(where: { $0.key == nil }) { checkTarget(wrong) }
     check(login: "sentinel", settings.sentinel.username, settings.sentinel.passwordFile)
     check(login: "redis", settings.redis.username, settings.redis.passwordFile)
@@ -21,6 +20,20 @@ extension Reader {
     check(settings.redis.tls, "redis.tls", wrong)
     readEncryptionKeys()
     checkBounds(wrong)
+    checkCommands()
+  }
+
+  /// An unknown command would silently allow nothing.
+  private mutating func checkCommands() {
+    let lists = [
+      ("commands.open", settings.commands.open),
+      ("access.rules", settings.access.rules.flatMap(\.commands)),
+    ]
+    for (path, names) in lists {
+      for name in names where !hasTooManyProblems {
+        if let problem = CommandNames.problem(with: name) { complain(about: path, problem) }
+      }
+    }
   }
 
   private mutating func readEncryptionKeys() {
@@ -32,7 +45,8 @@ extension Reader {
         let digits = FileText.trimmed(try SecretFile(file).read())
         guard let key = EncryptionKeys.Key(hexadecimal: digits) else {
           complain(
-            about: path, "\(file) has no 64 hexadecimal digits, as openssl rand -hex 32 makes them")
+            about: path,
+            "\(file) must contain 64 hexadecimal digits; generate a key with openssl rand -hex 32")
           continue
         }
         keys.append(key)
@@ -44,7 +58,7 @@ extension Reader {
   }
 
   private mutating func checkTarget(_ wrong: Set<String>) {
-    // A misspelt key may well have named it, too.
+    // So may a misspelled key, or a section that was given a value.
     let isMisspelt = wrong.contains { key in
       KeyTable.byPath[key] == nil && ["sentinel", "redis"].contains { key.hasPrefix($0) }
     }
@@ -54,20 +68,24 @@ extension Reader {
       if isSentinel, settings.redis.address != nil {
         complain(
           about: "redis.address",
-          "excludes sentinel.addresses (\(source(of: "sentinel.addresses"))); give one of them")
+          "conflicts with sentinel.addresses (\(source(of: "sentinel.addresses"))); remove one of "
+            + "them"
+        )
       } else if !isSentinel, settings.redis.address == nil {
         problems.append(
           .init(
-            "sentinel.addresses: nothing to connect to; give the sentinels (--sentinels "
-              + "HOST:PORT,HOST:PORT,HOST:PORT --master NAME), or a single Redis as redis.address",
+            "sentinel.addresses: nothing to connect to; set sentinel.addresses and "
+              + "sentinel.master (--sentinels, --master), or redis.address (--redis), or run "
+              + "`holdfast init`",
             key: "sentinel.addresses"))
       }
     }
     if isSentinel, settings.sentinel.master.isEmpty, !wrong.contains("sentinel.master") {
       problems.append(
         .init(
-          "sentinel.master: missing; give the master's name as in `sentinel monitor NAME ...` "
-            + "(--master NAME)", key: "sentinel.master"))
+          "sentinel.master: missing; set it (or --master) to the NAME in Sentinel's `sentinel "
+            + "monitor NAME` line",
+          key: "sentinel.master"))
     }
   }
 
@@ -75,8 +93,9 @@ extension Reader {
     if username != nil, passwordFile == nil {
       complain(
         about: "\(section).username",
-        "needs \(section).passwordFile, or the credential \(section)-password, which only the unit's "
-          + "own processes see")
+        "requires \(section).passwordFile, or the systemd credential \(section)-password (visible "
+          + "only inside the service)"
+      )
     }
     check(secret: passwordFile, "\(section).passwordFile")
   }
@@ -98,17 +117,18 @@ extension Reader {
         ["passwordFile", "tls", "certificateFile", "keyFile"], of: "tcp", without: "address")
     }
     if tcp.passwordFile == nil, !wrong.contains("tcp.passwordFile") {
-      complain(about: "tcp.address", "needs tcp.passwordFile: every local user can connect")
+      complain(
+        about: "tcp.address", "requires tcp.passwordFile, because every local user can connect")
     }
     check(secret: tcp.passwordFile, "tcp.passwordFile")
     for (name, file) in [("certificateFile", tcp.certificateFile), ("keyFile", tcp.keyFile)] {
       let path = "tcp.\(name)"
       if let file, !tcp.tls {
-        complain(about: path, "has no effect on \(file); set tcp.tls to true, or leave it out")
+        complain(about: path, "\(file) is not used; set tcp.tls to true, or remove this key")
       } else if let file {
         check(readable: file, path)
       } else if tcp.tls, !wrong.contains(path) {
-        complain(about: "tcp.tls", "needs \(path)")
+        complain(about: "tcp.tls", "requires \(path)")
       }
     }
   }
@@ -116,7 +136,7 @@ extension Reader {
   /// A user who sets one of these keys believes that the port is open.
   private mutating func checkUnused(_ names: [String], of section: String, without key: String) {
     for path in names.map({ "\(section).\($0)" }) where !hasDefault(path) {
-      complain(about: path, "has no effect; set \(section).\(key), or leave it out")
+      complain(about: path, "has no effect; set \(section).\(key), or remove this key")
     }
   }
 
@@ -136,7 +156,8 @@ extension Reader {
       ("tcp.address", settings.tcp.address?.description), ("listen.path", settings.listen.path),
     ]
     for (key, address) in others where address == listen {
-      complain(about: "metrics.listen", "\(listen) is \(key), too; give another")
+      complain(
+        about: "metrics.listen", "\(listen) is already used by \(key); choose another address")
     }
     let isOpen = NodeAddress(written: listen).map { !$0.isLoopback } ?? false
     let isEncrypted = metrics.certificateFile != nil && metrics.keyFile != nil
@@ -146,11 +167,11 @@ extension Reader {
       guard !missing.isEmpty else { return }
       complain(
         about: "metrics.listen",
-        "\(listen) can be reached from other hosts: it needs \(missing.joined(separator: " and "))")
+        "\(listen) is reachable from other hosts, so it requires \(listed(missing, joiner: "and"))")
     } else if !isEncrypted, let (given, _) = files.first(where: { $0.1 != nil }) {
       complain(
         about: "metrics.\(given)",
-        "needs metrics.\(given == "keyFile" ? "certificateFile" : "keyFile")")
+        "requires metrics.\(given == "keyFile" ? "certificateFile" : "keyFile")")
     }
   }
 
@@ -172,7 +193,7 @@ extension Reader {
       let path = "\(section).\(name)"
       guard tls.enabled else {
         // A user who names files believes that the connection is encrypted.
-        complain(about: path, "has no effect; set \(section).enabled to true, or leave it out")
+        complain(about: path, "has no effect; set \(section).enabled to true, or remove this key")
         continue
       }
       check(readable: file, path)
@@ -180,7 +201,7 @@ extension Reader {
     guard tls.enabled, (tls.certificateFile == nil) != (tls.keyFile == nil) else { return }
     let (given, missing) =
       tls.keyFile == nil ? ("certificateFile", "keyFile") : ("keyFile", "certificateFile")
-    complain(about: "\(section).\(given)", "needs \(section).\(missing)")
+    complain(about: "\(section).\(given)", "requires \(section).\(missing)")
   }
 
   private mutating func checkBounds(_ wrong: Set<String>) {
@@ -212,7 +233,8 @@ extension Reader {
       let lowText = isSize ? Bytes.text(low) : "\(low)"
       let highText = isSize ? Bytes.text(high) : "\(high)"
       let path = source(of: lower) == .unset ? upper : lower
-      complain(about: path, "\(lower) (\(lowText)) is above \(upper) (\(highText))")
+      let (lowName, highName) = (writtenName(of: lower), writtenName(of: upper))
+      complain(about: path, "\(lowName) (\(lowText)) must not exceed \(highName) (\(highText))")
     }
   }
 
@@ -222,13 +244,19 @@ extension Reader {
 
   func source(of path: String) -> Source { sources[path] ?? .unset }
 
-  /// Adds a problem, with the place where the key was set, if it was.
-  private mutating func complain(about path: String, _ text: String) {
-    let source = source(of: path)
+  /// The name under which a key was set, or its current name if it has its default.
+  private func writtenName(of id: String) -> String {
+    let isOlderName = sources[id] != nil && settings.sourcesByName[id] == sources[id]
+    return isOlderName ? id : KeyTable.currentName(of: id)
+  }
+
+  /// Adds a problem, with the place where the key was set, if any.
+  private mutating func complain(about id: String, _ text: String) {
+    let (source, path) = (source(of: id), writtenName(of: id))
     // A variable from a file with Windows line endings ends in an invisible CR.
     let text = text.replacing("\r", with: "<CR>")
     if source == .unset {
-      problems.append(.init("\(path): \(text)", key: path))
+      problems.append(.init("\(path): \(text)", key: id))
     } else {
       complain(at: source, path, text)
     }

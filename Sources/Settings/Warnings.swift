@@ -5,16 +5,15 @@ import Glibc
 import Proxy
 
 extension Settings {
-  /// What the unit allows (`systemd/holdfastd.service`); other service managers have their own
-  /// bounds.
+  /// The limits in `systemd/holdfastd.service`.
   static let unitStopMilliseconds: Int64 = 20_000
   static let unitMemoryBytes = 1 << 30
   static let unitFiles = 65_536
 
-  /// What the daemon takes without clients, and some room.
+  /// The daemon's memory use without clients, plus a margin.
   private static let idleBytes = 64 << 20
 
-  /// The memory that the daemon takes where clients hold all that they may, in bytes.
+  /// The daemon's memory use in bytes when all client buffers are full.
   public var memoryBytesNeeded: Int {
     gateway.proxy.inFlightBytesMax + gateway.proxy.outputBytesMax + Self.idleBytes
   }
@@ -30,64 +29,66 @@ extension Settings {
     return named + sessionKeys
   }
 
-  /// Those that every user of this host can read.
+  /// Secret files that are world-readable.
   public var readableSecrets: [(key: String, path: String)] {
     secretFiles.filter { _, path in
       (try? Files.stamp(path)).map { $0.mode & S_IROTH != 0 } ?? false
     }
   }
 
-  /// What is allowed and seldom meant.
+  /// Warnings about settings that are valid but probably unintended.
   public var warnings: [String] {
     var warnings: [String] = []
     if drainMilliseconds >= Self.unitStopMilliseconds {
       warnings.append(
-        "shutdown.drainMilliseconds: \(drainMilliseconds), but the unit ends the daemon after "
-          + "\(Self.unitStopMilliseconds) ms: raise TimeoutStopSec= too")
+        "shutdown.drainMilliseconds: is \(drainMilliseconds) ms, but the shipped systemd unit "
+          + "kills the daemon after \(Self.unitStopMilliseconds) ms; raise TimeoutStopSec= too"
+      )
     }
     if memoryBytesNeeded > Self.unitMemoryBytes {
       warnings.append(
-        "limits.inFlightBytesTotal: with limits.outputBytesTotal the daemon may take "
-          + "\(memoryBytesNeeded >> 20) MiB, and the unit's MemoryMax= is "
-          + "\(Self.unitMemoryBytes >> 20) MiB: the kernel would end it first; raise that too")
+        "limits.inFlightBytesTotal: together with limits.outputBytesTotal, the daemon may use "
+          + "\(memoryBytesNeeded >> 20) MiB, but the shipped systemd unit kills it at "
+          + "\(Self.unitMemoryBytes >> 20) MiB; raise MemoryMax= too"
+      )
     }
     if gateway.proxy.clientsMax >= Self.unitFiles {
       warnings.append(
-        "limits.clients: the unit allows \(Self.unitFiles) open files, and each client is one: raise "
-          + "LimitNOFILE= too")
+        "limits.clients: each client needs a file descriptor, but the shipped systemd unit allows "
+          + "only \(Self.unitFiles); raise LimitNOFILE= too"
+      )
     }
     for (section, tls) in [("redis", redis.tls), ("sentinel", sentinel.tls)]
     where tls.enabled && tls.verify == .none {
-      warnings.append("\(section).tls.verify: none: whoever is in between reads everything")
-    }
-    for name in commands.open
-    where CommandTable.standard.specs.contains(where: { $0.name.hasPrefix("\(name)|") }) {
       warnings.append(
-        "commands.open: \(name) opens none of its subcommands: name those, as in CONFIG|SET")
+        "\(section).tls.verify: none lets anyone on the network path intercept the traffic; use "
+          + "full"
+      )
     }
     return warnings + inputWarnings + secretWarnings + portWarnings + idleWarnings
-      + entranceWarnings
+      + listenerWarnings
   }
 
   private var secretWarnings: [String] {
     readableSecrets.map { key, path in
-      "\(key): every user of this host can read \(path): chmod o= \(path)"
+      "\(key): \(path) is world-readable; run chmod o= \(path)"
     }
   }
 
-  /// Redis and Sentinel have ports of their own, which are easily taken for each other.
+  /// The default ports of Redis and Sentinel are easily confused.
   private var portWarnings: [String] {
     let (redisPort, sentinelPort) = (6379, 26379)
     let sentinels = sentinel.addresses.first { $0.port == redisPort }.map {
-      "sentinel.addresses: \($0) has Redis' usual port; sentinels usually listen on \(sentinelPort)"
+      "sentinel.addresses: \($0) uses the default Redis port; sentinels usually listen on "
+        + "\(sentinelPort)"
     }
     let node = redis.address.flatMap { $0.port == sentinelPort ? $0 : nil }.map {
-      "redis.address: \($0) has Sentinel's usual port; Redis usually listens on \(redisPort)"
+      "redis.address: \($0) uses the default Sentinel port; Redis usually listens on \(redisPort)"
     }
     return [sentinels, node].compactMap { $0 }
   }
 
-  /// Keys that were set, and do nothing without another one.
+  /// Keys that are set but have no effect without another key.
   private var idleWarnings: [String] {
     let rows: [(keys: [String], need: String, isThere: Bool)] = [
       (
@@ -103,38 +104,41 @@ extension Settings {
       ),
     ]
     return rows.filter { !$0.isThere }.flatMap { keys, need, _ in
-      keys.filter { sources[$0] != nil }.map { "\($0): has no effect without \(need)" }
+      keys.filter { sources[$0] != nil }.map {
+        "\(KeyTable.currentName(of: $0)): has no effect without \(KeyTable.currentName(of: need))"
+      }
     }
   }
 
-  /// Who may connect, and who may not.
-  private var entranceWarnings: [String] {
+  private var listenerWarnings: [String] {
     var warnings: [String] = []
-    let restriction = "only a daemon that gets its socket from systemd starts"
+    let restriction = "create it, unless systemd provides the socket"
     if let group = listen.group, UnixListener.groupID(of: group) == nil {
-      warnings.append("listen.group: there is no group \(group) on this host: \(restriction)")
+      warnings.append("listen.group: group \(group) does not exist; \(restriction)")
     }
-    // The unit makes the default's folder.
-    let folder = "/" + listen.path.split(separator: "/").dropLast().joined(separator: "/")
-    if listen.path != Listen().path, !Files.exists(folder) {
-      warnings.append("listen.path: there is no folder \(folder) on this host: \(restriction)")
+    // The package creates the default directory.
+    let directory = "/" + listen.path.split(separator: "/").dropLast().joined(separator: "/")
+    if listen.path != Listen().path, !Files.exists(directory) {
+      warnings.append("listen.path: directory \(directory) does not exist; \(restriction)")
     }
     // To connect, a socket must be writable.
     if let group = listen.group, listen.mode & S_IWGRP == 0 {
-      warnings.append("listen.mode: it keeps the members of \(group) out; use 0660")
+      warnings.append("listen.mode: members of \(group) cannot connect; use 0660")
     }
     if listen.mode & S_IWOTH != 0, listen.passwordFile == nil {
       warnings.append(
-        "listen.mode: every user of this host may read and end sessions; use listen.group, or "
-          + "listen.passwordFile")
+        "listen.mode: every local user can read and revoke sessions; use 0660 with listen.group, "
+          + "or set listen.passwordFile"
+      )
     }
-    // The default one may be missing where nobody but root administers.
+    // The default group may be missing on hosts that only root administers.
     if let group = access.adminGroup, group != Access().adminGroup,
       UnixListener.groupID(of: group) == nil
     {
       warnings.append(
-        "access.adminGroup: there is no group \(group) on this host: only root and the daemon's own "
-          + "user may administer")
+        "access.adminGroup: group \(group) does not exist, so only root and the daemon's user can "
+          + "administer Holdfast"
+      )
     }
     return warnings
   }

@@ -5,7 +5,7 @@ import CYAML
 /// One part of a YAML document, and where it begins.
 struct YAMLNode {
   enum Content {
-    /// A plain one stands without quotes.
+    /// A plain scalar has no quotes.
     case scalar(String, isPlain: Bool)
     case sequence([YAMLNode])
     case mapping([(key: YAMLNode, value: YAMLNode)])
@@ -34,7 +34,7 @@ struct YAMLError: Error, Equatable {
   let line: Int
 }
 
-/// Makes nodes of libyaml's events.
+/// Builds nodes from libyaml's events.
 struct YAMLReader: ~Copyable {
   /// libyaml keeps pointers into it.
   private let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
@@ -43,7 +43,7 @@ struct YAMLReader: ~Copyable {
   /// A file of settings has three levels.
   static let depthMax = 16
 
-  /// The document's root; `nil` where the text has none.
+  /// The document's root; `nil` if the text is empty.
   static func read(_ text: String) throws(YAMLError) -> YAMLNode? {
     var text = text
     let result: Result<YAMLNode?, YAMLError> = text.withUTF8 { bytes in
@@ -56,7 +56,7 @@ struct YAMLReader: ~Copyable {
   private init(_ text: UnsafeBufferPointer<UInt8>) {
     self.text = text
     parser.initialize(to: yaml_parser_t())
-    // It fails for want of memory alone, as any allocation here would.
+    // This fails only when memory is exhausted.
     precondition(yaml_parser_initialize(parser) == 1, "no memory for libyaml")
     yaml_parser_set_encoding(parser, YAML_UTF8_ENCODING)
     yaml_parser_set_input_string(parser, text.baseAddress, text.count)
@@ -80,21 +80,26 @@ struct YAMLReader: ~Copyable {
         // A `---` at the end of a file starts an empty document.
         guard let node = try node(depth: 0, &anchors), !node.isNothing else { continue }
         guard root == nil else {
-          throw YAMLError(problem: "one document is expected", line: Self.line(event))
+          throw YAMLError(
+            problem: "the file has more than one document; remove the extra ---",
+            line: Self.line(event))
         }
         root = node
-      default: throw YAMLError(problem: "one document is expected", line: Self.line(event))
+      default:
+        throw YAMLError(
+          problem: "the file has more than one document; remove the extra ---",
+          line: Self.line(event))
       }
     }
   }
 
-  /// The next node; `nil` where a sequence or mapping ends.
+  /// The next node; `nil` at the end of a sequence or mapping.
   private func node(depth: Int, _ anchors: inout YAMLAnchors) throws(YAMLError) -> YAMLNode? {
     var event = try next()
     defer { yaml_event_delete(&event) }
     let line = Self.line(event)
     guard depth < Self.depthMax else {
-      throw YAMLError(problem: "it is nested too deep", line: line)
+      throw YAMLError(problem: "nesting is too deep", line: line)
     }
     let name = Self.anchor(event)
     if event.type == YAML_ALIAS_EVENT {
@@ -176,7 +181,7 @@ struct YAMLReader: ~Copyable {
 
   private var failure: YAMLError {
     let parser = parser.pointee
-    let problem = parser.problem.map { String(cString: $0) } ?? "it cannot be read"
+    let problem = parser.problem.map { String(cString: $0) } ?? "unknown syntax error"
     guard parser.error == YAML_READER_ERROR else {
       return YAMLMistakes.error(
         problem, line: parser.problem_mark.line,

@@ -31,7 +31,7 @@ struct YAMLAnchors {
         let index = indexByName[near], let node = nodes[index]
       {
         throw YAMLError(
-          problem: "an alias has no anchor; check its spelling against the anchor in line "
+          problem: "an alias has no anchor; check its spelling against the anchor on line "
             + "\(node.line)", line: line)
       }
       throw YAMLError(

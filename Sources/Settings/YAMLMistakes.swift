@@ -4,23 +4,23 @@ import Wording
 /// Explains common YAML mistakes. Explanations use fixed examples, as a line may hold a secret.
 enum YAMLMistakes {
   private static let names = Set(
-    KeyTable.all.flatMap { $0.path.split(separator: ".").map(String.init) } + ["password"])
+    KeyTable.byPath.keys.flatMap { $0.split(separator: ".").map(String.init) } + ["password"])
 
   /// The mistake in a line and its correct form; nil if the line has no known mistake.
   static func explain(_ line: String) -> String? {
     let code = line.firstRange(of: " #").map { line[..<$0.lowerBound] } ?? line[...]
     let text = FileText.trimmed(code)
     if text.isEmpty || text.hasPrefix("#") { return nil }
-    if text.hasPrefix("```") { return "a Markdown code fence; remove this line" }
-    if line.first(where: { $0 != " " }) == "\t" { return "a tab; indent with spaces" }
+    if text.hasPrefix("```") { return "found a Markdown code fence; remove this line" }
+    if line.first(where: { $0 != " " }) == "\t" { return "found a tab; indent with spaces" }
     if let odd = code.unicodeScalars.first(where: { $0.value > 0x7F && FileText.isInvisible($0) }) {
-      return "the invisible character \(Spelling.quoted(String(odd))); retype the line with "
+      return "found the invisible character \(Spelling.quoted(String(odd))); retype the line with "
         + "ordinary spaces"
     }
     let name = String(text.prefix { $0.isLetter })
     let rest = text.dropFirst(name.count)
     if text.hasPrefix("- ") { return explain(value: FileText.trimmed(text.dropFirst())) }
-    guard names.contains(name) else { return nil }
+    guard names.contains(name), !rest.hasPrefix("://") else { return nil }
     if rest.hasPrefix(": ") { return explain(value: FileText.trimmed(rest.dropFirst())) }
     if FileText.trimmed(rest) == ":" { return nil }
     return "\(name) must be followed by a colon and a space, as in `address: 127.0.0.1:6379`"
@@ -63,13 +63,13 @@ enum YAMLMistakes {
     ]
     if let context, unclosed.contains(problem) {
       return YAMLError(
-        problem: "a quote or bracket in this line is not closed, or a comma is missing",
+        problem: "a quote or bracket on this line is not closed, or a comma is missing",
         line: context + 1)
     }
     let name = lines.last.map { String(FileText.trimmed($0).prefix { $0.isLetter }) } ?? ""
     var advice = ""
     if problem == "found unexpected ':'" {
-      advice = "; a text with a colon wants quotes"
+      advice = "; quote values that contain a colon"
     } else if names.contains(name) || problem == "did not find expected key" {
       advice = "; indent all keys of a section equally, and quote values with special characters"
     }

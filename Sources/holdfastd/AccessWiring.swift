@@ -21,12 +21,6 @@ enum AccessWiring {
         rule.groups.map { try known(UnixListener.groupID(of: $0), "group \($0)", rule) })
       wired.kinds = Set(rule.kinds)
       wired.commands = Set(rule.commands)
-      for name in rule.commands
-      where !CommandTable.standard.specs.contains(where: { $0.name == name }) {
-        throw WiringError(
-          description: "access.rules: \(name) is no command in \"\(rule.text)\"; write CLIENT|LIST "
-            + "for a subcommand")
-      }
       wired.keyPrefixes = rule.keys.map { Array($0.utf8) }
       wired.databases = Set(rule.databases)
       wired.connectionsMax = rule.connections
@@ -40,8 +34,10 @@ enum AccessWiring {
   private static func known(_ id: UInt32?, _ what: String, _ rule: AccessRule) throws -> UInt32 {
     guard let id else {
       throw WiringError(
-        description: "access.rules: no \(what) on this host, in \"\(rule.text)\"; create it, or "
-          + "name another")
+        description:
+          "access.rules: \(what) does not exist on this host; create it, or correct the rule "
+          + "\"\(rule.text)\""
+      )
     }
     return id
   }

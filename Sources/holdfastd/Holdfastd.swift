@@ -6,41 +6,52 @@ import Settings
 import Systemd
 import Wording
 
-/// The daemon's command line. What is given here overrides environment and file.
+/// The daemon's command line. Options override the environment and the file.
 @main
 struct Holdfastd: AsyncParsableCommand {
   static let version = "0.1.0"
 
   static let configuration = CommandConfiguration(
     commandName: "holdfastd",
-    abstract: "Keeps web sessions reachable while Redis moves.",
+    abstract: "A Sentinel-aware high-availability proxy for Redis.",
     discussion: """
-      Follows the master that Redis Sentinel names, and serves this host's apps on one Unix-domain \
-      socket that speaks Redis' own protocol. Without --config, \(Settings.defaultFile) is read if \
-      it exists. Every setting can also be given in the environment: HOLDFAST_SENTINEL_MASTER for \
-      sentinel.master. Secrets are only read from files.
+      Apps connect to a local Unix socket with any Redis client. holdfastd forwards their \
+      commands to the current master, and holds them during a failover.
+
+      Options override environment variables, which override the configuration file. Every \
+      setting has a variable, such as HOLDFAST_SENTINEL_MASTER for sentinel.master. Secrets are \
+      read only from files. See holdfastd.yaml(5) for all settings.
       """,
     version: "holdfastd \(version)")
 
-  @Option(help: "The settings file.")
+  @Option(
+    help: ArgumentHelp(
+      "Configuration file (default: \(Settings.defaultFile), if it exists).", valueName: "file"))
   var config: String?
 
-  @Option(help: "The socket to listen on (listen.path).")
+  @Option(help: ArgumentHelp("Unix socket to listen on (listen.path).", valueName: "path"))
   var listen: String?
 
-  @Option(help: "Sentinels, as host:port,host:port,… (sentinel.addresses).")
+  @Option(
+    help: ArgumentHelp(
+      "Comma-separated sentinel addresses (sentinel.addresses).", valueName: "host:port,..."))
   var sentinels: [String] = []
 
-  @Option(help: "The master's name in sentinel monitor (sentinel.master).")
+  @Option(
+    help: ArgumentHelp("Name of the master in Sentinel (sentinel.master).", valueName: "name"))
   var master: String?
 
-  @Option(help: "A single Redis to use without Sentinel, as host:port (redis.address).")
+  @Option(
+    help: ArgumentHelp(
+      "Fixed Redis address to use instead of Sentinel (redis.address).", valueName: "host:port"))
   var redis: String?
 
-  @Option(name: .customLong("set"), help: "Any setting, as key=value; may be repeated.")
+  @Option(
+    name: .customLong("set"),
+    help: ArgumentHelp("Override any setting. Can be repeated.", valueName: "key=value"))
   var assignments: [String] = []
 
-  @Flag(help: "Check the settings, show those in force, and exit.")
+  @Flag(help: "Validate the configuration, print the effective settings, and exit.")
   var checkConfig = false
 
   func run() async throws {
@@ -79,7 +90,7 @@ struct Holdfastd: AsyncParsableCommand {
     }
     for assignment in assignments {
       guard let equals = assignment.firstIndex(of: "=") else {
-        throw ValidationError("--set takes key=value, such as pool.shards=2")
+        throw ValidationError("--set expects key=value, such as pool.workers=2")
       }
       flags.append(
         (String(assignment[..<equals]), String(assignment[assignment.index(after: equals)...])))
@@ -99,7 +110,7 @@ struct Holdfastd: AsyncParsableCommand {
     return result
   }
 
-  /// Writes the reason to standard error and ends with EX_CONFIG.
+  /// Writes the reason to standard error and exits with EX_CONFIG.
   private static func refuse(_ reason: String) throws -> Never {
     let text = cleanLines(reason).split(separator: "\n").map { "holdfastd: \($0)\n" }.joined()
     _ = Array(text.utf8).withUnsafeBytes { write(STDERR_FILENO, $0.baseAddress, $0.count) }

@@ -5,7 +5,7 @@ import ServiceLifecycle
 import Synchronization
 import Systemd
 
-/// Feeds the service manager's watchdog, only when every shard and the control plane have answered
+/// Feeds the service manager's watchdog, only when every worker and the control plane have answered
 /// since the last time.
 struct WatchdogService: Service {
   let gateway: Gateway

@@ -15,7 +15,7 @@ struct WiringError: Error, CustomStringConvertible {
   let description: String
 }
 
-/// The settings as each part needs them. Files, users, groups and commands that the settings name
+/// The settings as each part needs them. Files, users and groups that the settings name
 /// are looked up.
 struct Wiring {
   let gateway: GatewayConfiguration
@@ -72,7 +72,7 @@ struct Wiring {
       addresses: settings.sentinel.addresses, masterName: settings.sentinel.master)
   }
 
-  /// The configuration of one shard, with its part of the host's limits.
+  /// The configuration of one worker, with its share of the host's limits.
   private static func proxy(
     _ settings: Settings, _ secrets: SecretFiles
   ) throws -> ProxyConfiguration {
@@ -87,8 +87,8 @@ struct Wiring {
     if !settings.repairs.tombstonePrefixes.isEmpty {
       proxy.sessions.erasedMilliseconds = settings.repairs.tombstoneSeconds * 1000
     }
-    guardEntrances(of: &proxy, settings, secrets)
-    proxy.opened = try opened(settings.commands)
+    requirePasswords(of: &proxy, settings, secrets)
+    proxy.opened = allowed(settings.commands)
     proxy.access = try AccessWiring.policy(settings.access)
     return proxy.part(ofShards: settings.gateway.shards)
   }
@@ -103,12 +103,12 @@ struct Wiring {
     }
   }
 
-  /// Sets where clients must give a password, and which.
-  private static func guardEntrances(
+  /// Sets the password that each listener requires.
+  private static func requirePasswords(
     of proxy: inout ProxyConfiguration, _ settings: Settings, _ secrets: SecretFiles
   ) {
     let (socket, tcp) = (secrets.socketPassword, secrets.tcpPassword)
-    // Only entrances that exist are guarded: places are kept free for a guarded TCP entrance.
+    // Skip a disabled TCP listener, because connections would be reserved for it.
     if settings.listen.passwordFile != nil { proxy.guarded.insert(.socket) }
     if settings.tcp.address != nil { proxy.guarded.insert(.tcp) }
     proxy.password = { entrance in
@@ -120,17 +120,10 @@ struct Wiring {
     }
   }
 
-  /// The commands that are let through. Throws for an unknown name, which would silently open
-  /// nothing.
-  private static func opened(_ commands: Settings.Commands) throws -> Set<String> {
-    let names = Set(CommandTable.standard.specs.map(\.name))
-    for name in commands.open where !names.contains(name) {
-      throw WiringError(
-        description: "commands.open: \(name) is no command; write CONFIG|SET for a subcommand")
-    }
+  private static func allowed(_ commands: Settings.Commands) -> Set<String> {
     switch commands.profile {
-    case .safe: return Set(commands.open)
-    case .permissive: return names
+    case .safe: Set(commands.open)
+    case .permissive: Set(CommandTable.standard.specs.map(\.name))
     }
   }
 }

@@ -12,13 +12,13 @@ struct SecretFiles: Sendable {
   let tcpPassword: KeptFiles<String>?
   let redisTLS: KeptFiles<NIOSSLContext>?
   let sentinelTLS: KeptFiles<NIOSSLContext>?
-  /// The certificate that clients of the TCP listener are shown; nil: they speak plain TCP.
+  /// The TCP listener's TLS context; nil for plain TCP.
   let tcpTLS: KeptFiles<NIOSSLContext>?
   let metricsPassword: KeptFiles<String>?
-  /// The certificate that clients of `metrics.listen` are shown; nil: they speak plain HTTP.
+  /// The TLS context of `metrics.listen`; nil for plain HTTP.
   let metricsTLS: KeptFiles<NIOSSLContext>?
 
-  /// Reads all files; throws an `UnusableFile` where one cannot be used.
+  /// Reads all files; throws an `UnusableFile` if one cannot be used.
   init(_ settings: Settings) throws {
     redisPassword = try Self.password(settings.redis.passwordFile, key: "redis.passwordFile")
     sentinelPassword = try Self.password(
@@ -41,7 +41,6 @@ struct SecretFiles: Sendable {
     return all.compactMap { $0 }
   }
 
-  /// What is asked of those who read the metrics.
   var metricsAccess: MetricsAccess {
     var access = MetricsAccess()
     if let metricsTLS { access.tls = { metricsTLS.value } }
@@ -49,7 +48,8 @@ struct SecretFiles: Sendable {
     return access
   }
 
-  /// The file is checked each time the password is needed, so that a new password counts at once.
+  /// The file is checked each time the password is needed, so that a new password applies
+  /// immediately.
   private static func password(_ path: String?, key: String) throws -> KeptFiles<String>? {
     guard let path else { return nil }
     let file = SecretFile(path)
@@ -72,8 +72,8 @@ struct SecretFiles: Sendable {
     "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
   ]
 
-  /// The context for connections to Redis or sentinels: our certificate, and what is checked of
-  /// theirs.
+  /// The context for connections to Redis or sentinels: the client certificate and the verification
+  /// mode.
   private static func context(_ tls: Settings.TLS, key: String) throws -> NIOSSLContext {
     var configuration = TLSConfiguration.makeClientConfiguration()
     if let file = tls.caFile {
@@ -98,7 +98,7 @@ struct SecretFiles: Sendable {
     return try context(configuration, key: key)
   }
 
-  /// What clients of a listener are shown; nil: they speak without TLS.
+  /// A listener's TLS context; nil if it has no certificate.
   private static func server(
     _ certificateFile: String?, _ keyFile: String?, key: String
   ) throws -> KeptFiles<NIOSSLContext>? {
@@ -131,7 +131,7 @@ struct SecretFiles: Sendable {
     let found = (try? NIOSSLCertificate.fromPEMBytes(text.bytes)) ?? []
     guard !found.isEmpty else {
       throw UnusableFile(
-        description: "\(key): \(file) holds no certificate in PEM: \(text.diagnosis)")
+        description: "\(key): \(file) holds no certificate in PEM format: \(text.diagnosis)")
     }
     return found
   }
@@ -142,13 +142,13 @@ struct SecretFiles: Sendable {
     let text = try pem(file, key)
     guard let found = try? NIOSSLPrivateKey(bytes: text.bytes, format: .pem) else {
       throw UnusableFile(
-        description: "\(key): \(file) holds no private key in PEM that needs no password: "
+        description: "\(key): \(file) contains no unencrypted PEM private key: "
           + text.diagnosis)
     }
     return .privateKey(found)
   }
 
-  /// Each file was fine by itself.
+  /// Each file has already been parsed, so a failure means that they do not match.
   private static func context(
     _ configuration: TLSConfiguration, key: String
   ) throws(UnusableFile) -> NIOSSLContext {
@@ -158,7 +158,7 @@ struct SecretFiles: Sendable {
       return try NIOSSLContext(configuration: configuration)
     } catch {
       throw UnusableFile(
-        description: "\(key).keyFile: it is not the key of \(key).certificateFile")
+        description: "\(key).keyFile: the key does not match \(key).certificateFile")
     }
   }
 }

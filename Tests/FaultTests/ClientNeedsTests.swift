@@ -70,12 +70,12 @@ struct ClientNeedsTests {
       let file = try folder.write("secret", "s")
       for (settings, says) in [
         (["tcp.address=127.0.0.1:\(taken.port)", "tcp.passwordFile=\(file)"], "tcp.address"),
-        (["tcp.address=127.0.0.1:7777"], "needs tcp.passwordFile"),
-        (["tcp.address=0.0.0.0:7777", "tcp.passwordFile=\(file)"], "give 127.0.0.1:port"),
+        (["tcp.address=127.0.0.1:7777"], "requires tcp.passwordFile"),
+        (["tcp.address=0.0.0.0:7777", "tcp.passwordFile=\(file)"], "expected 127.0.0.1:port"),
         (["tcp.passwordFile=\(file)"], "has no effect; set tcp.address"),
         (
           ["tcp.address=127.0.0.1:7777", "tcp.passwordFile=\(file)", "tcp.tls=true"],
-          "needs tcp.certificateFile"
+          "requires tcp.certificateFile"
         ),
         (["listen.passwordFile=\(folder.path)/none"], "listen.passwordFile"),
       ] {

@@ -151,7 +151,7 @@ struct LifecycleTests {
         arguments: ["--redis", "127.0.0.1:99999"], says: ["redis.address", "127.0.0.1:99999"]),
       Wrong(
         arguments: ["--redis", "127.0.0.1:1", "--sentinels", "127.0.0.1:2", "--master", "m"],
-        says: ["redis.address", "excludes"]),
+        says: ["redis.address", "conflicts with"]),
       Wrong(
         arguments: ["--redis", "127.0.0.1:1", "--set", "pool.shardz=2"],
         says: ["pool.shardz", "pool.shards"]),

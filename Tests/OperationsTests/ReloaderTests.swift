@@ -54,7 +54,27 @@ struct ReloaderTests {
     #expect(rig.live.current.gateway.shards == 2)
     #expect(rig.lastEvent == .configurationReloaded)
     let event = rig.events.entries(since: 0, count: 1).last?.event
-    #expect(event?.message.hasSuffix("asked for by uid 7") == true)
+    #expect(event?.message.hasSuffix("requested by uid 7") == true)
+  }
+
+  @Test func aRenamedSettingIsReportedUnderBothNames() async throws {
+    let rig = try Rig("commands: {open: [KEYS]}\n")
+    try rig.change("commands: {allow: [FLUSHDB]}\nfailover: {fastFailover: true}\n")
+    let answer = await rig.reloader().reload(askedBy: "x").dictionary
+    #expect(answer?["changed"]?.elements?.compactMap(\.text) == ["commands.open"])
+    #expect(answer?["needs-restart"]?.elements?.compactMap(\.text) == ["failover.hasten"])
+    #expect(answer?["renamed"]?.dictionary?["commands.open"]?.text == "commands.allow")
+    #expect(rig.live.current.commands.open == ["FLUSHDB"])
+    let message = rig.events.entries(since: 0, count: 1).last?.event.message ?? ""
+    #expect(message.contains("commands.allow; restart holdfastd to apply failover.fastFailover"))
+
+    let lines = (rig.live.answer.elements ?? []).compactMap(\.dictionary)
+    func line(_ key: String) -> [String?] {
+      let line = lines.first { $0["key"]?.text == key }
+      return ["value", "next", "renamed-to"].map { line?[$0]?.text }
+    }
+    #expect(line("failover.hasten") == ["never", "refused", "failover.fastFailover"])
+    #expect(line("failover.fastFailover") == ["false", "true", nil])
   }
 
   /// Who has edited the file must not read there that it is in force.

@@ -63,7 +63,8 @@ struct AliasTests {
 
   @Test func anUndefinedAliasDoesNotRevealItsName() throws {
     let text = try problems("redis:\n  username: *hunter2\n").joined()
-    #expect(text.contains("f.yaml:2: not YAML: an alias has no anchor") && !text.contains("hunter"))
+    #expect(
+      text.contains("f.yaml:2: invalid YAML: an alias has no anchor") && !text.contains("hunter"))
   }
 
   /// A document whose line `n + 1` holds `width` aliases of line `n`.

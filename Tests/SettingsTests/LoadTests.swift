@@ -171,7 +171,7 @@ struct LoadTests {
     let path = try folder.write("redis-password", "\n")
     #expect(
       try problems(minimum, environment: ["CREDENTIALS_DIRECTORY": folder.path]) == [
-        "credential redis-password: redis.passwordFile: cannot use \(path): Is empty"
+        "credential redis-password: redis.passwordFile: cannot use \(path): File is empty"
       ])
   }
 
@@ -183,7 +183,9 @@ struct LoadTests {
     let lines = text.split(separator: "\n")
     let split = try #require(lines.firstIndex(of: "# advanced"))
     #expect(lines[..<split].count == Settings.reference.count { !$0.isAdvanced })
-    #expect(lines[(split + 1)...].count == Settings.reference.count { $0.isAdvanced })
+    let older = try #require(lines.firstIndex(of: "# older names"))
+    #expect(lines[(split + 1)..<older].count == Settings.reference.count { $0.isAdvanced })
+    #expect(lines[(older + 1)...].count == KeyTable.aliases.count)
     #expect(lines.contains("listen.path: /x/y  # flag --listen"))
     #expect(lines.contains("replay: strict  # environment variable HOLDFAST_REPLAY"))
     #expect(lines.contains("sentinel.addresses: [10.0.0.1:26379]  # \(path):2"))
@@ -241,7 +243,8 @@ struct SecretFileTests {
 
   @Test(
     arguments: [
-      ([], "Is empty"), ([10], "Is empty"), ([0x68, 0xff, 0x75], "Is not UTF-8"),
+      ([], "File is empty"), ([10], "File is empty"),
+      ([0x68, 0xff, 0x75], "File is not UTF-8 text"),
     ] as [([UInt8], String)])
   func errorsNameTheFileAndNeverTheContent(bytes: [UInt8], reason: String) throws {
     let folder = try TestFolder()
@@ -253,7 +256,7 @@ struct SecretFileTests {
     let folder = try TestFolder()
     let bytes = [UInt8](repeating: 0x68, count: 65_537)
     let file = SecretFile(try folder.write("s", bytes: bytes))
-    #expect(throws: SecretFileError(path: file.path, reason: "Is larger than 65536 bytes")) {
+    #expect(throws: SecretFileError(path: file.path, reason: "File is larger than 65536 bytes")) {
       try file.read()
     }
   }

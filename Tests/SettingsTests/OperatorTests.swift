@@ -58,7 +58,7 @@ struct OperatorSettingsTests {
       ),
       ("metrics.keyFile", { $0.metrics.keyFile = open }),
       ("tcp.passwordFile", { $0.tcp.passwordFile = lines }),
-      ("commands.open", { $0.commands.open = ["FLUSHDB", "CONFIG", "CONFIG|SET"] }),
+      ("commands.allow", { $0.commands.open = ["FLUSHDB", "CONFIG", "CONFIG|SET"] }),
       (
         "listen.mode",
         { settings in
@@ -98,8 +98,8 @@ struct OperatorSettingsTests {
       try load(minimum + idle).warnings == [
         "redis.tls.verify: has no effect without redis.tls.enabled",
         "locks.scope: has no effect without locks.prefixes",
-        "repairs.ttlSeconds: has no effect without repairs.ttlPrefixes",
-        "repairs.tombstoneSeconds: has no effect without repairs.tombstonePrefixes",
+        "rewrites.ttlSeconds: has no effect without rewrites.ttlPrefixes",
+        "rewrites.tombstoneSeconds: has no effect without rewrites.tombstonePrefixes",
       ])
     #expect(try load(minimum + "locks: {scope: connection, prefixes: [a]}\n").warnings == [])
   }

@@ -133,9 +133,9 @@ struct OrdinaryInputTests {
     #expect(
       try load(first + "redis: {tls: {<<: *tls, verify: full}}")
         == load(first + "redis: {tls: {enabled: true}}"))
-    #expect(try problems(first + "redis: {<<: 1}").joined().contains(":5: not YAML: << merges"))
+    #expect(try problems(first + "redis: {<<: 1}").joined().contains(":5: invalid YAML: << merges"))
     #expect(try problems(first + "redis: {tls: *tsl2, a: *x}").joined().contains(":5: "))
-    #expect(try problems(first + "redis: {tls: *tlss}").joined().contains("anchor in line 4"))
+    #expect(try problems(first + "redis: {tls: *tlss}").joined().contains("anchor on line 4"))
   }
 
   @Test(arguments: [

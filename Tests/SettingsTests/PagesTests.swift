@@ -58,10 +58,12 @@ import Testing
 
   /// A key that was renamed would live on in a guide.
   @Test func everyKeyInTheGuideExists() throws {
-    let known = Set(KeyTable.all.map(\.path)).union(KeyTable.sections)
+    let known = Set(KeyTable.byPath.keys).union(KeyTable.sections)
     var found = 0
     for page in try Project.pages()
     where page == "README.md" || page.hasPrefix("Sources/Documentation/") {
+      // These pages use dotted names from other libraries, such as `redis.asyncio`.
+      if page.contains("/frameworks/") { continue }
       for match in try Self.prose(page).matches(of: /`([a-z]+(?:\.[a-zA-Z]+)+)(?:: [^`]*)?`/) {
         let path = String(match.1)
         let section = String(path.prefix { $0 != "." })

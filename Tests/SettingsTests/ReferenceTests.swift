@@ -6,125 +6,64 @@ import Testing
 @testable import Settings
 @testable import Wording
 
-/// The table of keys, and the configuration file that is shipped.
+/// The key table, the pages that are generated from it, and the example file.
 struct ReferenceTests {
-  /// The shipped file with each key's line uncommented, and what stands above each key.
-  private struct Shipped {
-    var text = ""
-    /// By path: the key's value there, the comment above it, and whether it stands at the end.
-    var keys: [String: (value: String, comment: String, isAdvanced: Bool)] = [:]
-
-    init() throws {
-      var comment = ""
-      var sections: [(indent: Int, name: String)] = []
-      for line in try Project.text("config/holdfastd.yaml").split(
-        separator: "\n", omittingEmptySubsequences: false)
-      {
-        let indent = line.prefix { $0 == " " }.count
-        var content = line.dropFirst(indent)
-        if content.hasPrefix("# ") || content == "#" {
-          comment += content.dropFirst() + "\n"
-          continue
-        }
-        if content.hasPrefix("#") { content = content.dropFirst() }
-        text += String(repeating: " ", count: indent) + content + "\n"
-        guard !content.hasPrefix(" "), let colon = content.firstIndex(of: ":"), !content.isEmpty
-        else {
-          if content.isEmpty { comment = "" }
-          continue
-        }
-        sections.removeAll { $0.indent >= indent }
-        let name = String(content[..<colon])
-        let isAdvanced = sections.first?.name == KeyTable.advanced
-        let path = (sections.dropFirst(isAdvanced ? 1 : 0).map(\.name) + [name])
-          .joined(separator: ".")
-        if KeyTable.sections.contains(path) {
-          sections.append((indent, name))
-        } else {
-          let value = content[content.index(after: colon)...].drop { $0 == " " }
-          keys[path] = (String(value), comment, isAdvanced)
-        }
-        comment = ""
-      }
+  @Test func theReferenceIsCurrent() throws {
+    for (name, text) in ReferenceTables.all {
+      #expect(try GeneratedSection(name, of: "reference/configuration.md").matches(text), "\(name)")
     }
   }
 
-  @Test func theShippedFileNamesEveryKeyWithDefaultAndUnit() throws {
-    let shipped = try Shipped()
-    #expect(Set(shipped.keys.keys) == Set(Settings.reference.map(\.path)))
-    for key in Settings.reference {
-      let (value, comment, isAdvanced) = try #require(shipped.keys[key.path])
-      #expect(isAdvanced == key.isAdvanced, "\(key.path)")
-      if let text = key.defaultText, text != "[]" || key.path == "commands.open" {
-        #expect(value == text, "\(key.path)")
-        let isNamed = ["]", ":"].contains { comment.contains("; default \(text)\($0)") }
-        #expect(isNamed, "\(key.path)")
-      } else {
-        #expect(comment.contains("; no default"), "\(key.path)")
+  @Test func theManPageIsCurrent() throws {
+    if ProcessInfo.processInfo.environment["HOLDFAST_UPDATE_DOCS"] == "1" {
+      try ManPage.text.write(toFile: Project.path(ManPage.path), atomically: true, encoding: .utf8)
+    }
+    let isCurrent = try Project.text(ManPage.path) == ManPage.text
+    #expect(isCurrent, "run this test with HOLDFAST_UPDATE_DOCS=1 to regenerate \(ManPage.path)")
+  }
+
+  @Test func theReferenceHasEveryKeyWithItsDefaultAndReloadBehavior() throws {
+    let rows = try Project.text("Sources/Documentation/reference/configuration.md")
+      .split(separator: "\n")
+    for key in KeyTable.current {
+      let path = key.path.replacing("sentinel.tls.", with: "redis.tls.")
+      let row = try #require(rows.first { $0.hasPrefix("| `\(path)` |") }, "\(path)")
+      let initial = key.text(Settings()).map { "`\($0)`" } ?? ""
+      #expect(row.contains("| \(initial) | \(key.needsRestart ? "no" : "yes") |"), "\(path)")
+    }
+  }
+
+  @Test func theManPageHasEveryKeyWithItsDefaultUnitAndReloadBehavior() throws {
+    var entries: [String: (chapter: Substring, text: Substring)] = [:]
+    for chapter in try Project.text(ManPage.path).split(separator: "\n.SH ") {
+      for entry in chapter.split(separator: "\n.TP\n.B ").dropFirst() {
+        entries[String(entry.prefix { $0 != "\n" })] = (chapter.prefix { $0 != "\n" }, entry)
       }
-      if let unit = key.unit { #expect(comment.hasPrefix(" [\(unit)"), "\(key.path)") }
+    }
+    #expect(Set(entries.keys) == Set(KeyTable.current.map(\.path)))
+    for key in KeyTable.current {
+      let (chapter, text) = try #require(entries[key.path])
+      let section = key.path.prefix { $0 != "." }.uppercased()
+      #expect(chapter == (key.isAdvanced ? "ADVANCED" : section), "\(key.path)")
+      #expect(text.contains(key.text(Settings()).map { "Default: \($0)." } ?? "No default."))
+      #expect(text.contains("Needs a restart.") == key.needsRestart, "\(key.path)")
+      if let unit = key.unit, ["milliseconds", "seconds", "bytes"].contains(unit) {
+        #expect(text.contains(" \(unit)"), "\(key.path)")
+      }
     }
   }
 
   @Test func theShippedFileParsesAsItIsAndAllUncommented() throws {
-    let shipped = try Shipped()
+    let shipped = try Project.text("config/holdfastd.yaml")
     var reader = Reader()
-    reader.read(yaml: shipped.text, path: "f.yaml")
+    reader.read(yaml: shipped.replacing(/#(\w+:)/) { $0.1 }, path: "f.yaml")
     #expect(reader.problems == [])
-    #expect(Set(reader.sources.keys) == Set(Settings.reference.map(\.path)))
+    #expect(reader.sources.count == shipped.matches(of: /#\w+:/).count)
+    #expect(Set(reader.settings.sourcesByName.keys).isSubset(of: KeyTable.current.map(\.path)))
     #expect(reader.settings.sentinel.addresses.count == 3)
-    for key in KeyTable.all where key.path.hasPrefix("limits.") {
-      #expect(key.text(reader.settings) == key.text(Settings()))
-    }
 
-    let settings = try Settings.load(
-      file: Project.path("config/holdfastd.yaml"), environment: [:],
-      flags: [("sentinel.addresses", "a:1"), ("sentinel.master", "m")])
-    #expect(settings.listen == Settings.Listen())
-  }
-
-  /// The page is made of the shipped file, and has the seldom set keys in a chapter of their own.
-  @Test func theManualNamesEveryKeyWhereItBelongs() throws {
-    let (page, output) = (Process(), Pipe())
-    page.executableURL = URL(filePath: Project.path("systemd/man/settings-page"))
-    page.standardInput = FileHandle(forReadingAtPath: Project.path("config/holdfastd.yaml"))
-    page.standardOutput = output
-    try page.run()
-    let text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-    page.waitUntilExit()
-    #expect(page.terminationStatus == 0)
-    var chapter: Substring = ""
-    var chapters: [String: Substring] = [:]
-    for line in text.split(separator: "\n") {
-      if line.hasPrefix(".SH ") { chapter = line.dropFirst(4) }
-      if line.hasPrefix(".B ") { chapters[String(line.dropFirst(3))] = chapter }
-    }
-    for key in Settings.reference {
-      let section = key.path.prefix { $0 != "." }.uppercased()
-      #expect(chapters[key.path] == Substring(key.isAdvanced ? "ADVANCED" : section), "\(key.path)")
-    }
-  }
-
-  @Test(arguments: ["Sources/Documentation/guides/monitoring.md", "systemd/man/settings-page"])
-  func whatNeedsARestartIsToldTruly(file: String) throws {
-    func section(_ key: KeyReference) -> String { String(key.path.prefix { $0 != "." }) }
-    let live = Set(Settings.reference.filter { !$0.needsRestart }.map(section))
-    var sections: [String] = []
-    var singles: [String] = []
-    for key in Settings.reference where key.needsRestart {
-      if live.contains(section(key)) {
-        singles.append(key.path)
-      } else if !sections.contains(section(key)) {
-        sections.append(section(key))
-      }
-    }
-    func list(_ names: [String]) -> String {
-      names.dropLast().joined(separator: ", ") + " and " + (names.last ?? "")
-    }
-    let words = try Project.text(file).split { $0.isWhitespace }.joined(separator: " ")
-      .filter { $0 != "`" }
-    #expect(words.contains(list(sections)))
-    #expect(words.contains(list(singles)), "\(singles)")
+    let flags = [(key: "sentinel.addresses", value: "a:1"), (key: "sentinel.master", value: "m")]
+    #expect(try load(shipped, flags: flags) == load("", flags: flags))
   }
 
   @Test func variablesAreThePathInUpperSnakeCase() {

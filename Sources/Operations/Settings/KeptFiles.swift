@@ -2,12 +2,12 @@
 import Settings
 import Synchronization
 
-/// A value made of files, such as a password or a TLS context. When a file has changed, the value
-/// is made anew, and new connections use it.
+/// A value loaded from files, such as a password or a TLS context. It is reloaded when a file
+/// changes, and new connections use the new value.
 ///
-/// Where files cannot be used, the old value is kept. A certificate and its key are renewed one
-/// after another, and an editor may empty a file before it writes. For this reason a refusal is
-/// told only after it has lasted for a second.
+/// If the files are unusable, the old value is kept. The failure is reported only after it has
+/// lasted a second, because a certificate and its key are not replaced atomically, and an editor
+/// may truncate a file before writing it.
 package final class KeptFiles<Value: Sendable>: WatchedFiles {
   private struct Refusal {
     let state: FileSet.State
@@ -19,7 +19,7 @@ package final class KeptFiles<Value: Sendable>: WatchedFiles {
 
   private struct State {
     var value: Value
-    /// The state of the files of which the value was made.
+    /// The state of the files from which the value was loaded.
     var used: FileSet.State
     var refusal: Refusal?
     var lookedAt = ContinuousClock.now
@@ -36,7 +36,7 @@ package final class KeptFiles<Value: Sendable>: WatchedFiles {
   private let make: @Sendable () throws -> Value
   private let state: Mutex<State>
 
-  /// Reads the files for the first time; throws where they cannot be used. `lookEvery` is the least
+  /// Reads the files for the first time; throws if they cannot be used. `lookEvery` is the least
   /// time between two checks of their state.
   package init(
     key: String, files: [String], lookEvery: Duration,
@@ -98,7 +98,7 @@ package final class KeptFiles<Value: Sendable>: WatchedFiles {
   }
 
   /// - Parameter isAsked: Whether the caller wants to know if the files can be used. Refused files
-  ///   are then read again at once.
+  ///   are then read again immediately.
   private func look(_ state: inout State, isAsked: Bool = false) -> FileNews? {
     let now = ContinuousClock.now
     state.lookedAt = now
@@ -122,7 +122,7 @@ package final class KeptFiles<Value: Sendable>: WatchedFiles {
       state.refusal = nil
       return .readAgain
     } catch {
-      // A refusal is told once, even if its reason changes.
+      // A failure is reported once, even if its reason changes.
       state.refusal = Refusal(
         state: found, error: Self.unusable(error, key), since: now, isTold: wasTold)
       return nil
@@ -136,15 +136,15 @@ package protocol WatchedFiles: Sendable {
   var key: String { get }
   /// The files.
   var files: FileSet { get }
-  /// From here on `tell` is called with news.
+  /// Sets the callback for reloads and failures.
   func telling(_ tell: @escaping @Sendable (FileNews) -> Void)
-  /// Reads the files where they have changed.
+  /// Reads the files if they have changed.
   func look()
-  /// Reads the files where they have changed, and throws where they cannot be used.
+  /// Reads the files if they have changed, and throws if they cannot be used.
   func readAgain() throws
 }
 
-/// News of files that are read again.
+/// The outcome of rereading files.
 package enum FileNews: Sendable, Equatable {
   /// The files were read, and new connections use them.
   case readAgain
@@ -157,11 +157,11 @@ package struct UnusableFile: Error, CustomStringConvertible {
   /// In one line, which begins with the key.
   package let description: String
 
-  /// The description, without this key where it begins with that.
+  /// The description, without a leading `key: `.
   func reason(of key: String) -> String {
     description.hasPrefix("\(key): ") ? String(description.dropFirst(key.count + 2)) : description
   }
 
-  /// An error of these words.
+  /// Creates an error with this description.
   package init(description: String) { self.description = description }
 }

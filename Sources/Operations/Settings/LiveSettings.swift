@@ -3,14 +3,14 @@ import RESP
 import Settings
 import Synchronization
 
-/// The settings in force, and the files, variables and flags that they come from.
+/// The active settings, and the files, variables and flags that they come from.
 package final class LiveSettings: Sendable {
   let file: String?
   let environment: [String: String]
   let flags: [(key: String, value: String)]
   private let inForce: Mutex<Settings>
 
-  /// Reads the settings for the first time; throws all that is wrong with them.
+  /// Reads the settings for the first time; the error lists all problems.
   package init(
     file: String?, environment: [String: String], flags: [(key: String, value: String)]
   ) throws {
@@ -20,23 +20,23 @@ package final class LiveSettings: Sendable {
     inForce = Mutex(try Settings.load(file: file, environment: environment, flags: flags))
   }
 
-  /// The settings in force.
+  /// The active settings.
   package var current: Settings { inForce.withLock { $0 } }
 
-  /// Reads the settings again and returns what would change. The settings in force stay the same.
+  /// Reads the settings again and returns what would change. The active settings do not change.
   func readDifference() throws -> SettingsChange { current.difference(to: try read()) }
 
-  /// The settings as files, environment and flags have them now.
+  /// Reads the file, the environment and the flags again.
   private func read() throws -> Settings {
     try Settings.load(file: file, environment: environment, flags: flags)
   }
 
-  /// The error's text; where it begins with a key, the place where that key is set comes first.
+  /// The error's text. If it begins with a key, the key's source is prepended.
   package func placed(_ error: any Error) -> String {
     let text = "\(error)"
     let key = text.prefix { $0 != ":" }
-    let places = (try? read())?.lines ?? []
-    // A key of the section, where the error is about several.
+    let places = (try? read())?.linesOfAllNames ?? []
+    // An error about a whole section uses one of the section's keys.
     let named =
       places.first { $0.key == key }
       ?? places.first {
@@ -51,11 +51,11 @@ package final class LiveSettings: Sendable {
 
   func adopt(_ settings: Settings) { inForce.withLock { $0 = settings } }
 
-  /// `HOLDFAST.CONFIG`: each key as it is in force, and what it will be after a reload or a restart
-  /// where the file has been changed since. Of a file that cannot be read nobody knows.
+  /// `HOLDFAST.CONFIG`: each key's active value, and the value after a reload or restart if the
+  /// file has changed and is valid. A renamed key appears under both names.
   var answer: RESPValue {
-    let current = current.lines
-    let next = (try? read())?.lines ?? current
+    let current = current.linesOfAllNames
+    let next = (try? read())?.linesOfAllNames ?? current
     return .array(
       zip(current, next).map { line, next in
         let isChanged = line.value != next.value
@@ -64,6 +64,7 @@ package final class LiveSettings: Sendable {
           ("key", .text(line.key)), ("value", text(line.value)), ("source", .text(line.source)),
           ("advanced", .boolean(line.isAdvanced)), ("next", text(isChanged ? next.value : nil)),
           ("next-after", text(isChanged ? line.needsRestart ? "restart" : "reload" : nil)),
+          ("renamed-to", text(Settings.newName(of: line.key))),
         ])
       })
   }

@@ -9,7 +9,7 @@ package actor Reloader {
   private let live: LiveSettings
   private let events: EventLog
   private let troubles: Troubles
-  /// What refused settings are called among the troubles.
+  /// The name under which rejected settings appear in ``Troubles``.
   static let part = "settings"
   /// The files of passwords and certificates.
   private let files: [any WatchedFiles]
@@ -32,21 +32,25 @@ package actor Reloader {
 
   /// Reads the settings again and applies them. The reply lists the keys that were applied, the
   /// keys that need a restart, and the keys whose files of passwords or certificates have changed
-  /// since the last reload. An error reply has the reason. `asker` is named in the log.
+  /// since the last reload. Keys have their released names, and `renamed` maps those to the current
+  /// ones. An error reply has the reason. `asker` is named in the log.
   package func reload(askedBy asker: String) -> RESPValue {
     Notify.reloading()
-    defer { Notify.ready(status: "settings read again") }
+    defer { Notify.ready(status: "configuration reloaded") }
     do {
       let change = try noting { try live.readDifference() }
       troubles.end(Self.part)
       let readAgain = try readSecretsAgain(besides: change.restart)
       try noting { try apply(change.effective) }
       live.adopt(change.effective)
-      tell(change, readAgain, asker)
+      log(change, readAgain, asker)
+      let renamed = (change.live + change.restart).compactMap { key in
+        Settings.newName(of: key).map { (key, RESPValue.text($0)) }
+      }
       return .fields([
         ("changed", .array(change.live.map { .text($0) })),
         ("needs-restart", .array(change.restart.map { .text($0) })),
-        ("read-again", .array(readAgain.map { .text($0) })),
+        ("read-again", .array(readAgain.map { .text($0) })), ("renamed", .fields(renamed)),
       ])
     } catch {
       let reason = live.placed(error)
@@ -54,23 +58,24 @@ package actor Reloader {
       events.post(
         JournalEvent(
           .configurationRefused,
-          "the settings are as before, the new ones are refused: \(lines); asked for by \(asker)",
+          "reload failed, keeping the current settings: \(lines); requested by \(asker)",
           fields: [("HOLDFAST_REASON", lines), ("HOLDFAST_ASKED_BY", asker)]))
-      return .error("ERR the settings are as before, the new ones are refused: \(lines)")
+      return .error("ERR reload failed, keeping the current settings: \(lines)")
     }
   }
 
-  /// Keeps an error of the settings in sight: with them the daemon would not start again.
+  /// Records an error as a lasting fault, because the daemon could not restart with these settings.
   private func noting<Result>(_ body: () throws -> Result) throws -> Result {
     do {
       return try body()
     } catch {
       let reason = live.placed(error).split(separator: "\n").joined(separator: "; ")
       troubles.begin(
-        Self.part, "the settings are refused: \(reason)",
+        Self.part, "the configuration is invalid: \(reason)",
         advice:
-          "Those of before are in force. Mend the file, then `holdfast reload`: a restart before "
-          + "that fails.")
+          "The previous settings are still active, but a restart would fail. Fix the file, then "
+          + "run `holdfast reload`."
+      )
       throw error
     }
   }
@@ -94,17 +99,20 @@ package actor Reloader {
     Dictionary(files.map { ($0.key, $0.files.state) }, uniquingKeysWith: { first, _ in first })
   }
 
-  private func tell(_ change: SettingsChange, _ readAgain: [String], _ asker: String) {
-    let changed = change.live.isEmpty ? "nothing" : change.live.joined(separator: ", ")
+  private func log(_ change: SettingsChange, _ readAgain: [String], _ asker: String) {
+    func names(_ keys: [String]) -> String {
+      keys.map { Settings.newName(of: $0) ?? $0 }.joined(separator: ", ")
+    }
+    let changed = change.live.isEmpty ? "no changes applied" : "applied \(names(change.live))"
     let files =
-      readAgain.isEmpty ? "" : "; the files of \(readAgain.joined(separator: ", ")) are read again"
+      readAgain.isEmpty ? "" : "; reread the files for \(names(readAgain))"
     let rest =
       change.restart.isEmpty
-      ? "" : "; only a restart changes \(change.restart.joined(separator: ", "))"
+      ? "" : "; restart holdfastd to apply \(names(change.restart))"
     events.post(
       JournalEvent(
         .configurationReloaded,
-        "settings read again: changed \(changed)\(files)\(rest); asked for by \(asker)",
+        "configuration reloaded: \(changed)\(files)\(rest); requested by \(asker)",
         priority: change.restart.isEmpty ? .notice : .warning,
         fields: [
           ("HOLDFAST_ASKED_BY", asker), ("HOLDFAST_CHANGED", change.live.joined(separator: " ")),

@@ -1,0 +1,294 @@
+// SPDX-License-Identifier: Apache-2.0
+import Gateway
+import Proxy
+import SentinelMonitor
+
+// Settings for listeners, connections to Redis and failovers.
+extension KeyTable {
+  static let listen: [Field<Settings.Listen>] = [
+    Field(
+      "path", \.path, .path(bytesMax: 107),
+      "Socket that apps connect to. Ignored under socket activation, where `ListenStream=` "
+        + "applies.",
+      details: "Give each daemon on a host its own path."),
+    Field(
+      "mode", \.mode, .mode,
+      "Socket permissions. Avoid `0666`, which lets every local user access sessions."),
+    Field(
+      "group", \.group, .optional(.word("a group name", bytesMax: 32)),
+      "Group that owns the socket, by default the daemon's. Add your app's user to it.",
+      details: "Use a name or a number."),
+    Field(
+      "backlog", \.backlog, .integer(1...65535), unit: "connections",
+      "Maximum pending connections, capped by `net.core.somaxconn`.",
+      isAdvanced: true),
+    Field(
+      "passwordFile", \.passwordFile, .optional(.path()),
+      "File with a password that clients must send with `AUTH`. Administrators need none for "
+        + "`HOLDFAST.*` "
+        + "commands.",
+      details:
+        "Session commands do need it, as in `holdfast sessions list USER --password-file FILE`."),
+  ]
+
+  static let tcp: [Field<Settings.TCP>] = [
+    Field(
+      "address", \.address, .optional(.loopback),
+      "Loopback address to listen on. Startup fails if it is in use.",
+      details:
+        "The listener is for clients that cannot use a Unix socket. Every local user can reach "
+        + "it, and `access.rules` do not apply."
+    ),
+    Field(
+      "passwordFile", \.passwordFile, .optional(.path()),
+      "File with the password that TCP clients must send. Required with `tcp.address`.",
+      details:
+        "Generate one with `openssl rand -base64 24`. Restrict the file with `chown "
+        + "root:holdfastd` and `chmod 640`."
+    ),
+    Field(
+      "tls", \.tls, .flag,
+      "Require TLS. Needs a certificate and a key."),
+    Field(
+      "certificateFile", \.certificateFile, .optional(.path()),
+      "Server certificate chain (PEM)."),
+    Field(
+      "keyFile", \.keyFile, .optional(.path()),
+      "Private key for the certificate (PEM)."),
+  ]
+
+  static let sentinel: [Field<Settings.Sentinel>] = [
+    Field(
+      "addresses", \.addresses, .list(of: .address(port: 26379)),
+      "Sentinels to contact. List at least two; the rest are discovered.",
+      details: "Listed sentinels are never forgotten."),
+    Field(
+      "master", \.master, .word("a master name"),
+      "Master name, as in `sentinel monitor NAME`."),
+    Field(
+      "username", \.username, .optional(.word("an ACL user name")),
+      "ACL user on the sentinels (Redis 6.2 or later). Requires a password.",
+      details: "Without it, Holdfast uses the default user."),
+    Field(
+      "passwordFile", \.passwordFile, .optional(.path()),
+      "File with the sentinels' password. Defaults to the credential `sentinel-password`."),
+  ]
+
+  static let sentinelTimings: [Field<MonitorConfiguration.Timings>] = [
+    Field(
+      "connectTimeoutMilliseconds", \.connectTimeoutMilliseconds, .milliseconds(10...60_000),
+      unit: "milliseconds",
+      "Timeout for connecting to a sentinel.",
+      details: "Increase it for distant sentinels.",
+      isAdvanced: true),
+    Field(
+      "queryTimeoutMilliseconds", \.queryTimeoutMilliseconds, .milliseconds(10...60_000),
+      unit: "milliseconds",
+      "Timeout for a sentinel's reply.",
+      details: "A slow sentinel never delays queries to the others.",
+      isAdvanced: true),
+    Field(
+      "pollMilliseconds", \.pollMilliseconds, .milliseconds(100...60_000), unit: "milliseconds",
+      "Poll interval outside failovers. It matters only if Sentinel's events are lost.",
+      details: "Holdfast polls much faster during a failover.",
+      isAdvanced: true),
+  ]
+
+  static let redis: [Field<Settings.Redis>] = [
+    Field(
+      "address", \.address, .optional(.address(port: 6379)),
+      "Fixed Redis address, instead of `sentinel.addresses`. Holdfast follows it when it moves.",
+      details:
+        "Use it for a single server, a managed service or a Kubernetes service. See "
+        + "guides/managed-redis.md in the manual."
+    ),
+    Field(
+      "username", \.username, .optional(.word("an ACL user name")),
+      "ACL user on Redis. Requires a password.",
+      details:
+        "Without it, Holdfast uses the default user. `redis.conf.example` lists the permissions "
+        + "it needs."
+    ),
+    Field(
+      "passwordFile", \.passwordFile, .optional(.path()),
+      "File with the Redis password. Defaults to the credential `redis-password`."),
+  ]
+
+  static let redisConnections: [Field<GatewayConfiguration>] = [
+    Field(
+      "database", \.proxy.database, .integer(0...65535),
+      "Database for clients that send no `SELECT`.",
+      details:
+        "It must exist in Redis, and an ACL user needs `+select` for any database but 0. Most "
+        + "drivers send no `SELECT` for database 0."
+    ),
+    Field(
+      "connectTimeoutMilliseconds", \.connectTimeoutMilliseconds, .milliseconds(10...60_000),
+      unit: "milliseconds",
+      "Timeout for connecting to Redis, including TLS and authentication.",
+      isAdvanced: true),
+    Field(
+      "commandTimeoutMilliseconds", \.proxy.commandTimeoutMilliseconds,
+      .milliseconds(100...600_000), unit: "milliseconds",
+      "Close a connection if a reply takes longer. Keep it above your slowest command. Blocking "
+        + "commands are exempt."
+    ),
+  ]
+
+  static let tls: [Field<Settings.TLS>] = [
+    Field(
+      "enabled", \.enabled, .flag,
+      "Connect with TLS.",
+      details:
+        "The servers need `tls-port`, and `tls-replication yes` so that Sentinel announces the "
+        + "TLS port."
+    ),
+    Field(
+      "caFile", \.caFile, .optional(.path()),
+      "Trusted CAs (PEM). Defaults to the credential `tls-ca`, then the system's CAs."),
+    Field(
+      "certificateFile", \.certificateFile, .optional(.path()),
+      "Client certificate chain (PEM), for `tls-auth-clients`. Defaults to the credential "
+        + "`tls-cert`."
+    ),
+    Field(
+      "keyFile", \.keyFile, .optional(.path()),
+      "Private key for the client certificate (PEM). Defaults to the credential `tls-key`."),
+    Field(
+      "serverName", \.serverName, .optional(.word("a host name", bytesMax: 253)),
+      "Name expected in server certificates, by default the host being connected to.",
+      details:
+        "Sentinel reports IP addresses, so certificates that list only names need this setting or "
+        + "`resolve-hostnames yes` on the sentinels."
+    ),
+    Field(
+      "verify", \.verify, .choice,
+      "`full` checks the chain and the name; `ca` only the chain. `none` is insecure.",
+      details:
+        "Use `none` only in tests: it lets anyone on the network path read and modify the "
+        + "traffic."),
+  ]
+
+  static let pool: [Field<GatewayConfiguration>] = [
+    Field(
+      "shards", \.shards, .integer(1...64), unit: "workers",
+      "Number of event-loop threads, each with its own connections.",
+      details:
+        "One worker handles tens of thousands of requests per second. Add more, up to the number "
+        + "of cores, if a worker uses 100% CPU."
+    ),
+    Field(
+      "linksPerShard", \.proxy.linksPerGroup, .integer(1...64), unit: "connections",
+      "Shared connections per database and protocol version in use.",
+      details:
+        "With the spares and one monitoring connection, the defaults give 7 to 13 connections per "
+        + "host for one or two databases.",
+      isAdvanced: true),
+    Field(
+      "sparesPerShard", \.proxy.sparesMax, .integer(0...256), unit: "connections",
+      "Idle connections kept ready for transactions, blocking commands and subscriptions.",
+      details:
+        "Increase it if many clients use `MULTI` or `BLPOP` at the same time. After a failover, "
+        + "Holdfast opens one immediately, then another about every 2 s or on demand.",
+      isAdvanced: true),
+    Field(
+      "leasedPerShard", \.proxy.leasesMax, .integer(1...4096), unit: "connections",
+      "Maximum dedicated connections. Further clients wait up to `failover.waitMilliseconds`, "
+        + "then get `OVERLOADED`.",
+      details:
+        "Allow one for each subscriber. Redis's `maxclients` must cover the total for all hosts."),
+    Field(
+      "checkIdleMilliseconds", \.proxy.checkIdleMilliseconds, .milliseconds(100...600_000),
+      unit: "milliseconds",
+      "Idle time before a connection is checked with `PING`.",
+      details:
+        "A shorter time detects dead connections sooner. Keep it below your firewall's idle "
+        + "timeout.",
+      isAdvanced: true),
+  ]
+
+  static let failover: [Field<Settings>] = [
+    Field(
+      "waitMilliseconds", \.gateway.proxy.waitMilliseconds, .milliseconds(0...600_000),
+      unit: "milliseconds",
+      "How long a request waits for a master before failing with `NOMASTER`. 0 disables waiting.",
+      details:
+        "Keep it above `down-after-milliseconds` plus 3 s, and below your web server's timeout."),
+    Field(
+      "lostPops", \.gateway.proxy.areLostPopsClosed,
+      .one(of: [("close", true), ("uncertain", false)]),
+      "When a crash makes a blocking client's command uncertain: close the connection, or reply "
+        + "`UNCERTAIN`.",
+      details:
+        "This applies to connections that have used a command such as `BLPOP` or `XREADGROUP "
+        + "BLOCK`. Queue workers already handle a closed connection. During a switchover, they "
+        + "keep waiting on the new master and lose nothing.",
+      isAdvanced: true),
+  ]
+
+  /// The sentinel monitor reads these only at startup.
+  static let promotions: [Field<Settings>] = [
+    Field(
+      "earlyCutOver", \.earlyCutOver, .choice,
+      "Use a promoted replica before Sentinel announces it. `crash`: only after a quorum marked "
+        + "the master as down.",
+      details:
+        "This saves about a second. If the leading sentinel dies during that second, the others "
+        + "keep the old master, and writes to the new one are lost. Holdfast counts and reports "
+        + "them.",
+      isAdvanced: true),
+    Field(
+      "hasten", \.haste, .choice,
+      "Send `SENTINEL FAILOVER` as soon as the master refuses connections and the sentinels have "
+        + "lost it too.",
+      details:
+        "It helps if `down-after-milliseconds` is 3000 or more. An ACL user on the sentinels "
+        + "needs `+sentinel|failover`. Run `holdfast maintenance 10m` before you stop Redis on "
+        + "purpose. See guides/fast-failover.md in the manual."
+    ),
+    Field(
+      "hopeless", \.whenHopeless, .choice,
+      "When no failover is possible: fail immediately with `NOMASTER` and the reason, or wait as "
+        + "usual.",
+      details:
+        "A failover is impossible if too few sentinels are alive, no replica is eligible, or "
+        + "Sentinel has aborted it. If the sentinels are unreachable, Holdfast cannot tell, and "
+        + "requests wait."
+    ),
+    Field(
+      "provisionalMilliseconds", \.timings.provisionalMilliseconds, .milliseconds(100...60_000),
+      unit: "milliseconds",
+      "How long an early cutover allows writes without a sentinel majority. Then writes wait, and "
+        + "reads continue.",
+      details: "Writes wait immediately if the leading sentinel stops responding.",
+      isAdvanced: true),
+  ]
+
+  static let durability: [Field<Settings.Durability>] = [
+    Field(
+      "mode", \.mode, .choice,
+      "Acknowledge a write once the master has it (`async`), or once replicas have it too "
+        + "(`replicated`).",
+      details: "A connection can override this with `HOLDFAST.DURABILITY`, except for locks."),
+    Field(
+      "replicas", \.replicas, .allOr(1...1_000),
+      "Replicas that must confirm a write. `all` means every replica with a nonzero priority.",
+      details: "With fewer, Sentinel may promote a replica that lacks the write."),
+    Field(
+      "timeoutMilliseconds", \.timeoutMilliseconds, .milliseconds(1...600_000),
+      unit: "milliseconds",
+      "How long to wait for replicas before replying `UNREPLICATED`.",
+      details: "After a switchover, the time starts when the replicas follow the new master."),
+  ]
+
+  static let replay: Field<ProxyConfiguration> =
+    Field(
+      "replay", \.replay, .choice,
+      "Commands to retry after a lost connection. `standard` includes `DEL`, `HSET` and `EXPIRE`; "
+        + "`strict` replies `UNCERTAIN` for them.",
+      details:
+        "`standard` retries commands whose effect is idempotent, even if the second reply may "
+        + "differ. `strict` retries only reads and commands such as `SET` that do not depend on "
+        + "existing data.",
+      isAdvanced: true)
+}
