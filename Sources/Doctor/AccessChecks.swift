@@ -4,7 +4,7 @@
   import Glibc
 #endif
 
-// Who may reach Redis, and whom this host may reach.
+// Authentication, permissions, TLS and network filters.
 extension Doctor {
   static let accessChecks: [Check] = [
     databases, authentication, openNodes, settingsNotAsked, clientsMax, encryption, addressFilter,
@@ -15,18 +15,19 @@ extension Doctor {
     facts.refusedDatabases.map { database in
       Finding(
         .critical, "database-refused", "database \(database.number)",
-        "Redis does not let it be used: \(database.reason)",
-        "Commands there fail. Raise `databases` in redis.conf, give the ACL user +select, or name "
-          + "another one (redis.database, sessions.database).")
+        "Redis rejects SELECT: \(database.reason)",
+        "Raise `databases` in redis.conf, grant the ACL user +select, or change redis.database or "
+          + "sessions.database."
+      )
     }
   }
 
-  /// A node that can be used without a password from other hosts; nil where none is known.
+  /// A node that can be used without a password from other hosts; nil if none is known.
   private static func open(_ facts: DeploymentFacts) -> DeploymentFacts.Server? {
     facts.isAuthenticated
       ? nil
       : facts.reachableNodes.first { node in
-        // Without a certificate of its own nobody is let in.
+        // Mutual TLS keeps out clients without a certificate.
         let isGuarded = node.settings["tls-auth-clients"] == "yes" && node.settings["port"] == "0"
         return !isLoopback(node.host) && !isGuarded
       }
@@ -36,9 +37,10 @@ extension Doctor {
     guard let first = open(facts) else { return [] }
     return [
       Finding(
-        .warning, "no-password", first.address, "Redis asks for no password",
-        "Whoever reaches its port reads every session. Set requirepass and masterauth, or an ACL user, "
-          + "and redis.passwordFile here.")
+        .warning, "no-password", first.address, "Redis requires no password",
+        "Anyone who can connect can read every session. Set requirepass and masterauth (or ACL "
+          + "users) on every node, and redis.passwordFile on this host."
+      )
     ]
   }
 
@@ -47,17 +49,18 @@ extension Doctor {
     guard facts.isAuthenticated else { return [] }
     return facts.reachableNodes.filter { $0.isOpen == true }.map {
       Finding(
-        .warning, "default-user-open", $0.address, "it answers without a password",
-        "Whoever reaches its port reads every session, whatever the daemon's user may do. "
+        .warning, "default-user-open", $0.address, "the default user requires no password",
+        "Anyone who can connect can read every session. "
           + (isDefaultUser(at: $0)
-            ? "CONFIG SET requirepass there, as at the other nodes."
-            : "CONFIG SET requirepass; or ACL SETUSER default off, where neither nodes nor sentinels "
-              + "log in as that user."))
+            ? "Run CONFIG SET requirepass on this node, with the other nodes' password."
+            : "Run CONFIG SET requirepass, or ACL SETUSER default off if nothing logs in as that "
+              + "user.")
+      )
     }
   }
 
-  /// Whether the daemon logs in as the user that nodes and sentinels use too, unless they were
-  /// given others: what is taken from that user ends replication and failovers.
+  /// Whether the daemon logs in as `default`. Replicas and sentinels usually do too, so restricting
+  /// that user would break replication and failovers.
   private static func isDefaultUser(at node: DeploymentFacts.Server) -> Bool {
     node.info["acl-user"] == "default"
   }
@@ -70,11 +73,11 @@ extension Doctor {
         return nil
       }
       return Finding(
-        .advice, "settings-not-asked", node.address, "CONFIG GET is refused: \(refusal)",
+        .advice, "settings-not-asked", node.address, "CONFIG GET was rejected: \(refusal)",
         "\(uncheckedSettings) "
           + (isDisabled
             ? "Compare them with redis.conf.example yourself."
-            : "Give the daemon's user +config|get, at least while doctor runs."))
+            : "Grant Holdfast's user +config|get, at least while doctor runs."))
     }
   }
 
@@ -85,9 +88,10 @@ extension Doctor {
     facts.reachableNodes.compactMap { node in
       node.commandsNotAsked.map {
         Finding(
-          .advice, "commands-not-asked", node.address, "its commands could not be listed: \($0)",
+          .advice, "commands-not-asked", node.address, "cannot list the available commands: \($0)",
           "Renamed or disabled commands were not checked. Allow ACL DRYRUN or COMMAND INFO for "
-            + "the daemon's user.")
+            + "Holdfast's user."
+        )
       }
     }
   }
@@ -99,9 +103,11 @@ extension Doctor {
         most > 0, count > most * 8 / 10
       else { return nil }
       return Finding(
-        .warning, "clients-nearly-full", node.address, "\(count) of \(most) clients are connected",
-        "At the limit Redis refuses everybody, also after a failover. Raise maxclients, or look for "
-          + "apps that connect past this daemon.")
+        .warning, "clients-nearly-full", node.address,
+        "\(count) of \(most) client connections are in use",
+        "At the limit, Redis rejects new connections. Raise maxclients, or look for apps that "
+          + "bypass Holdfast."
+      )
     }
   }
 
@@ -111,7 +117,7 @@ extension Doctor {
       guard let network = IPNetwork(node.host), !network.isPrivate else { return nil }
       return Finding(
         .warning, "no-tls", node.address, "sessions cross a public network unencrypted",
-        "Set tls-port at Redis and redis.tls.enabled: true here.")
+        "Enable TLS in Redis (tls-port), and set redis.tls.enabled: true on this host.")
     }
   }
 
@@ -124,8 +130,8 @@ extension Doctor {
       else { return nil }
       return Finding(
         .critical, "address-filtered", server.address,
-        "the unit's IPAddressAllow= does not name it",
-        "The daemon cannot reach it. Add a drop-in: [Service] IPAddressAllow=\(server.host)")
+        "blocked by the systemd unit's IPAddressAllow=",
+        "Add a drop-in for the service with IPAddressAllow=\(server.host) under [Service].")
     }
   }
 
@@ -135,15 +141,16 @@ extension Doctor {
     return [
       Finding(
         .advice, "acl-default-user", deployment,
-        "the daemon is Redis' default user, who may do everything",
-        "\(ownUser); and at the sentinels: ACL SETUSER holdfast "
-          + "on >PASSWORD \(sentinelUserRules).")
+        "Holdfast logs in as Redis's unrestricted default user",
+        facts.masterName == nil
+          ? "\(createUser)."
+          : "\(createUser). sentinel.conf.example has a user for the sentinels.")
     ]
   }
 
-  /// Sentinels believe every message on their channel, whoever sent it.
+  /// Sentinels trust every message on their channel, regardless of the sender.
   private static let forgery: Check = { facts in
-    // Without passwords there is a graver finding.
+    // Without passwords, `no-password` reports the bigger problem.
     guard facts.masterName != nil, open(facts) == nil,
       let node = facts.reachableNodes.first(where: { $0.mayPublishAsSentinel == true })
     else { return [] }
@@ -151,14 +158,13 @@ extension Doctor {
     return [
       Finding(
         facts.isAuthenticated ? .warning : .advice, "sentinel-channel-open", node.address,
-        "the daemon's user may publish on __sentinel__:hello",
-        "A script of any app could then name another master to the sentinels, and to every host. "
-          + "Where apps are not to be trusted with that, "
+        "Holdfast's user can publish to __sentinel__:hello",
+        "Any app's script could announce a false master to the sentinels. "
           + (isDefaultUser(at: node)
-            ? "give the daemon a user of its own: \(ownUser)"
-            : "take the channel from it: ACL SETUSER \(node.info["acl-user"] ?? "USER") resetchannels "
-              + "&[^_]* &__key* &__holdfast__:*")
-          + ", and a &PATTERN for each PSUBSCRIBE of an app's.")
+            ? "\(createUser)."
+            : "Run ACL SETUSER \(node.info["acl-user"] ?? "USER") resetchannels &[^_]* &__key* "
+              + "&__holdfast__:* on every node.")
+          + " Add &PATTERN for each pattern that apps use with PSUBSCRIBE.")
     ]
   }
 
@@ -169,14 +175,15 @@ extension Doctor {
       let rules = isDefaultUser(at: node) ? "\(added.joined(separator: " ")) &*" : userRules
       return Finding(
         .critical, "acl-too-narrow", node.address,
-        "the daemon's user may not run \(missing.joined(separator: ", "))",
-        "Holdfast needs them, now or in a failover. ACLs are not replicated: on every node, ACL "
-          + "SETUSER \(node.info["acl-user"] ?? "USER") \(rules).")
+        "Holdfast's user is not allowed to run \(missing.joined(separator: ", "))",
+        "ACLs are not replicated, so run this on every node: ACL SETUSER "
+          + "\(node.info["acl-user"] ?? "USER") \(rules)."
+      )
     }
   }
 
-  /// Sentinel makes a node follow another one in a single transaction, which fails as a whole where
-  /// one of its commands is missing.
+  /// Sentinel reconfigures a node in one transaction, which fails if any of its commands is
+  /// missing.
   private static let commands: Check = { facts in
     facts.reachableNodes.flatMap { node -> [Finding] in
       let failover = node.absentCommands.filter { ["SLAVEOF", "CONFIG"].contains($0) }
@@ -185,29 +192,31 @@ extension Doctor {
         facts.masterName == nil ? node.absentCommands.filter { $0.hasPrefix("CLIENT ") } : []
       let own = node.absentCommands.filter { !failover.contains($0) && !optional.contains($0) }
       let remedy =
-        "Take rename-command out of redis.conf on every node, and restart them one by one"
+        "Remove rename-command from redis.conf, and restart the nodes one at a time"
       var findings: [Finding] = []
       if !own.isEmpty {
         findings.append(
           Finding(
-            .critical, "command-missing", node.address, "it has no \(own.joined(separator: ", "))",
-            "Holdfast needs it, now or in a failover. \(remedy); an ACL can forbid it to others."))
+            .critical, "command-missing", node.address,
+            "renamed or disabled: \(own.joined(separator: ", "))",
+            "Holdfast needs these commands. \(remedy). Use ACLs to restrict other users."))
       }
       if !optional.isEmpty {
         findings.append(
           Finding(
             .advice, "command-missing", node.address,
-            "it has no \(optional.joined(separator: ", "))",
-            "Holdfast works without CLIENT, but more writes answer UNCERTAIN after a lost connection. "
-              + "See guide/managed.md."))
+            "renamed or disabled: \(optional.joined(separator: ", "))",
+            "Holdfast works without CLIENT, but more writes get UNCERTAIN after a lost "
+              + "connection. See guides/managed-redis.md in the manual."
+          ))
       }
       if !failover.isEmpty, facts.masterName != nil {
         findings.append(
           Finding(
             .warning, "failover-command-missing", node.address,
-            "it has no \(failover.joined(separator: " and no "))",
-            "Sentinels promote nodes with it: unless they know its new name (sentinel rename-command), "
-              + "no failover succeeds. \(remedy)."
+            "renamed or disabled: \(failover.joined(separator: ", "))",
+            "Failovers fail unless the sentinels know the new name (sentinel rename-command). "
+              + "\(remedy)."
               + (failover.contains("CONFIG") ? " \(uncheckedSettings)" : "")))
       }
       return findings
@@ -221,9 +230,10 @@ extension Doctor {
     return [
       Finding(
         .advice, "acl-not-asked", nodes.map(\.address).joined(separator: ", "),
-        "what the daemon's user may do was not asked: \(reason)",
-        "Redis can be asked from 7.0 on, by a user with +acl|dryrun. See the example in "
-          + "redis.conf.example for what Holdfast needs.")
+        "the permissions of Holdfast's user were not checked: \(reason)",
+        "This check needs Redis 7.0 or later and +acl|dryrun. Compare the user's rules with "
+          + "redis.conf.example."
+      )
     ]
   }
 }
@@ -254,7 +264,7 @@ struct IPNetwork: Equatable {
     }
   }
 
-  /// Whether only the site itself can have these addresses: loopback, private and link-local ones.
+  /// Whether the addresses are loopback, private or link-local.
   var isPrivate: Bool {
     [
       "127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "169.254.0.0/16", "::1",

@@ -1,34 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// What a good deployment has. The examples (`config/*.conf.example`) have the same, and say why.
+// Recommended values. `config/*.conf.example` use the same ones and explain them.
 extension Doctor {
-  /// What the daemon's user at Redis may do, as `ACL SETUSER` takes it from Redis 6.2 and Valkey 8
-  /// on: all that sessions and Holdfast need, nothing dangerous, and no channel of the sentinels'
-  /// (those begin with an underscore).
+  /// The `ACL SETUSER` rules for the daemon's Redis user, valid from Redis 6.2 and Valkey 8. They
+  /// exclude dangerous commands and Sentinel's channels, which begin with an underscore.
   public static let userRules =
     "~* resetchannels &[^_]* &__key* &__holdfast__:* -@all +@read +@write +@transaction "
     + "+@scripting +@pubsub +@blocking +@connection -@dangerous +info +role +time +select +wait "
     + "+sort +config|get +client|id +client|setname +client|kill +client|unblock +acl|whoami "
     + "+acl|dryrun"
 
-  /// How the daemon gets a user of its own at Redis.
-  static let ownUser = "ACL SETUSER holdfast on >PASSWORD \(userRules)"
+  static let createUser =
+    "Create the user `holdfast` from redis.conf.example on every node, and set redis.username"
 
-  /// What its user at the sentinels may do. `failover.hasten` needs `+sentinel|failover`, too.
+  /// The rules for its user on the sentinels. `failover.fastFailover` needs `+sentinel|failover`,
+  /// too.
   static let sentinelUserRules =
     "allchannels -@all +auth +hello +ping +role +info +client|setname +client|id +subscribe "
     + "+psubscribe +unsubscribe +punsubscribe +sentinel|myid +sentinel|master +sentinel|masters "
     + "+sentinel|replicas +sentinel|sentinels +sentinel|get-master-addr-by-name +sentinel|ckquorum"
 
-  /// After how long a silent master is replaced. With `failover.hasten` one that is gone is not
-  /// waited for, and Sentinel must leave time to find that out.
+  /// With fast failover, this delay applies only to an unresponsive master, and it must be long
+  /// enough for Holdfast to detect a crash first.
   static func downAfterMilliseconds(isHastened: Bool) -> Int {
     isHastened ? 5000 : downAfterMillisecondsMin
   }
 
   /// A sentinel counts a new master's silence from the switch on, but connects once a second at
-  /// most (`sentinel.c`, `sentinelResetMaster`, `sentinelReconnectInstance`). With little more than
-  /// that second it takes the new master for down before it has asked it.
+  /// most (`sentinel.c`, `sentinelResetMaster`, `sentinelReconnectInstance`). With a value close to
+  /// one second, it can mark the new master as down before pinging it.
   static let downAfterMillisecondsMin = 2000
 
   static let failoverTimeoutMilliseconds = 15_000

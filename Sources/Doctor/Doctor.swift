@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Judges a deployment.
+/// Checks a deployment for problems.
 public enum Doctor {
-  /// All findings, the gravest first.
+  /// All findings, the most severe first.
   public static func examine(_ facts: DeploymentFacts) -> [Finding] {
     let checks =
       hostChecks + sentinelChecks + replicationChecks + memoryChecks + limitChecks + accessChecks
@@ -36,16 +36,16 @@ public enum Doctor {
     return all
   }
 
-  /// Which servers were asked: without it, an empty list could also mean that none answered.
+  /// Which servers were checked. Without this, an empty list could also mean that none answered.
   public static func scope(_ facts: DeploymentFacts) -> String {
     func part(_ servers: [DeploymentFacts.Server], _ name: String) -> String {
       let silent = servers.filter { $0.failure != nil }.map(\.address)
       return "\(servers.count - silent.count) of \(servers.count) \(name)"
-        + (silent.isEmpty ? "" : " (not \(silent.joined(separator: ", ")))")
+        + (silent.isEmpty ? "" : " (no reply from \(silent.joined(separator: ", ")))")
     }
     let asked =
       (facts.masterName == nil ? [] : [part(facts.sentinels, "sentinels")])
       + [part(facts.nodes, "Redis nodes")]
-    return "asked: this host, \(asked.joined(separator: ", "))"
+    return "checked: this host, \(asked.joined(separator: ", "))"
   }
 }

@@ -195,7 +195,7 @@ public struct DeploymentFacts: Sendable, Equatable {
   public var waitMilliseconds: Int64 = 15_000
   /// Whether a sentinel has a list of the master's replicas now; right after a failover none has.
   public var areReplicasKnown = true
-  /// Whether `failover.hasten` is on: a master that is certainly dead is replaced early.
+  /// Whether `failover.fastFailover` is on: a master that is certainly dead is replaced early.
   public var isHastened = false
   /// Whether writes are acknowledged only once replicas have them.
   public var isDurabilityReplicated = false

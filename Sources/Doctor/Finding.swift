@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// One thing that was found, and what to do about it.
+/// A problem and its fix.
 public struct Finding: Sendable, Equatable {
-  /// How grave it is.
+  /// How severe the problem is.
   public enum Severity: Int, Sendable, Comparable, CaseIterable {
     /// Worth knowing.
     case advice
-    /// Does harm at the next failover, or soon.
+    /// Will cause harm soon, or at the next failover.
     case warning
     /// Sessions are at risk now.
     case critical
 
-    /// The less grave is the smaller.
+    /// Orders by increasing severity.
     public static func < (left: Severity, right: Severity) -> Bool {
       left.rawValue < right.rawValue
     }
@@ -29,7 +29,7 @@ public struct Finding: Sendable, Equatable {
     }
   }
 
-  /// How grave it is.
+  /// How severe the problem is.
   public let severity: Severity
   /// The kind of finding, for programs.
   public let code: String

@@ -7,18 +7,20 @@ extension Doctor {
     certificates, serverCertificates, unverified, crowdedUser, formerKeys,
   ]
 
-  /// An outage is a finding even where no cause is found.
+  /// An outage is a finding even if no cause is found.
   private static let notServing: Check = { facts in
     guard let outage = facts.outage else { return [] }
     return [
       Finding(
         .critical, "not-serving", "this host",
-        "no master can be used for \(outage.seconds) s now: \(outage.reason)",
+        "no usable master for \(outage.seconds) s: \(outage.reason)",
         facts.masterName == nil
-          ? "Requests wait or fail. Start that Redis, or check redis.address, redis.username, "
+          ? "Requests are waiting or failing. Check that Redis is up, then check redis.address, "
+            + "redis.username, "
             + "redis.passwordFile and redis.tls."
-          : "Requests wait or fail. Mend first what follows here. If another host serves (`holdfast "
-            + "status` there), it is this host's network, credentials or settings.")
+          : "Requests are waiting or failing. Fix the findings below. If other hosts are serving, "
+            + "check this host's network, credentials and settings."
+      )
     ]
   }
 
@@ -35,8 +37,8 @@ extension Doctor {
     return [
       Finding(
         .warning, "descriptors-few", "this host",
-        "\(limit) open files are allowed, and limits.clients needs \(facts.descriptorsNeeded)",
-        "Clients beyond that are not accepted. Raise LimitNOFILE= of the unit, or lower limits.clients."
+        "the open file limit is \(limit), but limits.clients needs \(facts.descriptorsNeeded)",
+        "Raise LimitNOFILE= in the systemd unit, or lower limits.clients."
       )
     ]
   }
@@ -47,8 +49,9 @@ extension Doctor {
     return [
       Finding(
         .warning, "memory-few", "this host",
-        "the unit allows \(allowed) MiB, and clients may hold \(needed) MiB",
-        "The kernel would end the daemon first. Raise MemoryMax= of the unit, or lower "
+        "the memory limit is \(allowed) MiB, but holdfastd may need \(needed) MiB",
+        "The kernel could kill holdfastd under load. Raise MemoryMax= or the container's limit, "
+          + "or lower "
           + "limits.inFlightBytesTotal and limits.outputBytesTotal.")
     ]
   }
@@ -58,9 +61,9 @@ extension Doctor {
     return [
       Finding(
         .warning, "stop-timeout-short", "this host",
-        "the unit kills the daemon \(limit) ms after it was told to stop, and requests in flight have "
-          + "\(facts.drainMilliseconds) ms",
-        "A restart would cut them off. Raise TimeoutStopSec= of the unit, or lower "
+        "systemd's stop timeout is \(limit) ms, but draining may take \(facts.drainMilliseconds) "
+          + "ms",
+        "A restart could abort in-flight requests. Raise TimeoutStopSec=, or lower "
           + "shutdown.drainMilliseconds.")
     ]
   }
@@ -77,9 +80,10 @@ extension Doctor {
     return [
       Finding(
         .advice, "backlog-short", "this host",
-        "net.core.somaxconn is \(limit), and listen.backlog \(facts.backlogNeeded)",
-        "When many apps connect at once, some wait longer or are refused. "
-          + "sysctl net.core.somaxconn=\(facts.backlogNeeded).")
+        "net.core.somaxconn is \(limit), below listen.backlog (\(facts.backlogNeeded))",
+        "Bursts of connections may be delayed or refused. Run sysctl "
+          + "net.core.somaxconn=\(facts.backlogNeeded)."
+      )
     ]
   }
 
@@ -88,9 +92,10 @@ extension Doctor {
     return [
       Finding(
         .advice, "processes-unseen", "this host",
-        "\(facts.unseenClients) connections come from containers, whose processes cannot be seen here",
-        "A lock of theirs outlives its process until its time is over. Let both use one pid namespace "
-          + "(shareProcessNamespace, or --pid), or take locks with a short time.")
+        "\(facts.unseenClients) connections come from processes in another PID namespace",
+        "If such a process dies, its locks remain until they expire. Share the PID namespace "
+          + "(shareProcessNamespace or --pid), or use short lock TTLs."
+      )
     ]
   }
 
@@ -101,8 +106,9 @@ extension Doctor {
       Finding(
         .advice, "user-crowded", "sessions",
         "a user has \(count) sessions, and sessions.perUserMax is \(most)",
-        "At the limit each login ends that user's oldest session. A program that logs in again and again "
-          + "should keep its session, or take a short one (IDLE).")
+        "At the limit, each login revokes that user's oldest session. Make automated clients "
+          + "reuse their session, or give it a short IDLE timeout."
+      )
     ]
   }
 
@@ -110,64 +116,66 @@ extension Doctor {
     guard facts.keyLayout == "former" || facts.keyLayout == "moving" else { return [] }
     let advice =
       facts.keyLayout == "former"
-      ? "Once every host runs this version:"
-      : "Their upgrade has begun, so no earlier daemon may run any more. Where it was cut short:"
+      ? "Once every host runs this version, run"
+      : "The upgrade has started, so older daemons must not run. If it was interrupted, run"
     return [
       Finding(
         .advice, "keys-former", "sessions",
-        "sessions' keys are spelt as earlier versions spell them",
-        "Sessions work, and cost Redis more until their keys are moved. \(advice) "
-          + "holdfast sessions upgrade --yes.")
+        "sessions still use the previous key format",
+        "This puts extra load on Redis. \(advice) "
+          + "`holdfast sessions upgrade --yes`.")
     ]
   }
 
   private static let secrets: Check = { facts in
     facts.readableSecrets.map { secret in
       Finding(
-        .warning, "secret-readable", secret.key, "\(secret.path) can be read by every user",
-        "Whoever has an account here has the password. chmod o= \(secret.path).")
+        .warning, "secret-readable", secret.key, "\(secret.path) is world-readable",
+        "Any local user can read this secret. Run chmod o= \(secret.path).")
     }
   }
 
   private static let certificates: Check = { facts in
     facts.certificates.compactMap { certificate in
-      ending(
+      expiry(
         certificate.daysLeft, certificate.key, certificate.path,
-        "Connections are refused then. Replace the file: the daemon reads it again by itself.")
+        "TLS connections fail with an expired certificate. Replace the file; holdfastd reloads it "
+          + "automatically."
+      )
     }
   }
 
-  /// Those of Redis and of the sentinels lock out all hosts at once.
+  /// An expired server certificate locks out all hosts at the same time.
   private static let serverCertificates: Check = { facts in
     (facts.sentinels + facts.nodes).compactMap { server in
       server.certificateDaysLeft.flatMap { days in
-        ending(
-          days, server.address, "its certificate",
-          "No host can connect to it then. Replace it there: Redis reads it again after CONFIG SET "
-            + "tls-cert-file, a sentinel after a restart.")
+        expiry(
+          days, server.address, "the server certificate",
+          "No host can connect after it expires. Replace it, then "
+            + (facts.sentinels.contains(server)
+              ? "restart the sentinel." : "run CONFIG SET tls-cert-file to load it."))
       }
     }
   }
 
-  /// Nil while there is a month left.
-  private static func ending(
+  /// Nil if at least 30 days remain.
+  private static func expiry(
     _ days: Int, _ subject: String, _ what: String, _ advice: String
   ) -> Finding? {
     guard days < 30 else { return nil }
     return Finding(
       days < 3 ? .critical : .warning, "certificate-ends", subject,
       days < 0
-        ? "\(what) ended \(-days) days ago"
-        : "\(what) ends in \(days == 1 ? "a day" : "\(days) days")",
+        ? "\(what) expired \(days == -1 ? "1 day" : "\(-days) days") ago"
+        : "\(what) expires in \(days == 1 ? "1 day" : "\(days) days")",
       advice)
   }
 
   private static let unverified: Check = { facts in
     facts.unverifiedTLS.map {
       Finding(
-        .warning, "tls-unverified", $0, "any certificate is taken for the right one",
-        "Whoever is in between reads and changes every session. Name the authority (caFile), and set "
-          + "verify: full.")
+        .warning, "tls-unverified", $0, "server certificates are not verified",
+        "Anyone on the network path can read and modify sessions. Set caFile and verify: full.")
     }
   }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Whether Redis keeps what it was given.
+// Memory, eviction and buffer limits.
 extension Doctor {
   static let memoryChecks: [Check] = [eviction, memoryLimit, evicted, outputLimits, idleTimeout]
 
@@ -12,8 +12,9 @@ extension Doctor {
       let isBounded = node.settings["maxmemory"].map { $0 != "0" } ?? true
       return Finding(
         isBounded ? .critical : .warning, "eviction", node.address, "maxmemory-policy is \(policy)",
-        "When memory is short Redis throws sessions away: users are logged out at random. CONFIG SET "
-          + "maxmemory-policy noeviction, and keep caches in a Redis of their own.")
+        "When memory is full, Redis evicts sessions and users are logged out. Run CONFIG SET "
+          + "maxmemory-policy noeviction, and move caches to a separate Redis."
+      )
     }
   }
 
@@ -23,8 +24,9 @@ extension Doctor {
       if most == 0 {
         return Finding(
           .advice, "maxmemory-unset", node.address, "maxmemory is not set",
-          "Then the kernel ends Redis when memory is short. Set it below the host's memory, with "
-            + "maxmemory-policy noeviction, and watch used_memory.")
+          "The kernel may kill Redis when memory runs out. Set maxmemory below the host's RAM, "
+            + "with maxmemory-policy noeviction."
+        )
       }
       // Buffers for replicas and for the append-only file do not count towards `maxmemory`.
       let uncounted = node.infoNumber("mem_not_counted_for_evict") ?? 0
@@ -35,9 +37,10 @@ extension Doctor {
       let isFull = percent >= 99
       return Finding(
         isFull ? .critical : .warning, isFull ? "memory-full" : "memory-nearly-full", node.address,
-        "\(percent) % of maxmemory are used",
-        "At the limit writes are refused (OOM), logins too, or keys evicted. Raise maxmemory, shorten "
-          + "lifetimes, or look for keys without expiry: holdfast sessions sweep.")
+        "\(percent)% of maxmemory is in use",
+        "At the limit, Redis rejects writes or evicts keys. Raise maxmemory, shorten session "
+          + "lifetimes, or find keys without an expiry with `holdfast sessions sweep`."
+      )
     }
   }
 
@@ -47,8 +50,9 @@ extension Doctor {
         return nil
       }
       return Finding(
-        .warning, "keys-were-evicted", node.address, "\(count) keys were evicted since its start",
-        "Some of them may have been sessions. See maxmemory and maxmemory-policy.")
+        .warning, "keys-were-evicted", node.address,
+        "\(count) keys have been evicted since Redis started",
+        "Some of them may have been sessions. Check maxmemory and maxmemory-policy.")
     }
   }
 
@@ -61,8 +65,8 @@ extension Doctor {
       else { return nil }
       return Finding(
         .warning, "replica-output-limit", node.address,
-        "client-output-buffer-limit cuts replicas off at \(hard) bytes",
-        "A replica that is slow for a moment is disconnected and copies everything again. CONFIG SET "
+        "client-output-buffer-limit disconnects replicas at \(hard) bytes",
+        "A brief delay can force a full resync. Run CONFIG SET "
           + "client-output-buffer-limit \"\(replicaOutputLimit)\".")
     }
   }
@@ -72,7 +76,7 @@ extension Doctor {
       guard let seconds = node.number("timeout"), seconds > 0, seconds < 30 else { return nil }
       return Finding(
         .advice, "idle-timeout", node.address, "timeout is \(seconds) s",
-        "Redis closes the daemon's warm connections again and again. CONFIG SET timeout 0.")
+        "Redis keeps closing Holdfast's idle connections. Run CONFIG SET timeout 0.")
     }
   }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Whether a failover finds a good replica, and loses little.
+// Whether a failover would find an eligible replica with recent data.
 extension Doctor {
   static let replicationChecks: [Check] = [
     reach, masters, replicaHosts, masterPasswords, saving, drift, versions, replicaCount,
@@ -16,31 +16,36 @@ extension Doctor {
       if node.isProtected {
         return refusal(
           "protected-mode",
-          "Set a password there (requirepass and masterauth, or ACL users) and in redis.passwordFile "
-            + "here. Without one, protected-mode no opens it to everybody who reaches its port.")
+          "Set a password on the node (requirepass and masterauth, or ACL users) and in "
+            + "redis.passwordFile. Do not disable protected-mode without one."
+        )
       }
       if node.refusesCredentials {
         return refusal(
           "node-refuses-credentials",
-          "A new connection to it fails, and so does this host once it is master. Set redis.passwordFile "
-            + "and redis.username here; ACLs are not replicated, so make that user on every node.")
+          "Check redis.passwordFile and redis.username. ACLs are not replicated, so create the "
+            + "user on every node."
+        )
       }
       if failure.contains("max number of clients") {
         return refusal(
           "clients-full",
-          "It refuses everybody who is new, also after a failover. CONFIG SET maxclients "
-            + "\(advisedClientsMax), on every node, and look for apps that connect past this daemon."
+          "The node rejects new connections. Run CONFIG SET maxclients \(advisedClientsMax) on "
+            + "every node, and look for apps that bypass Holdfast."
         )
       }
-      let isMasterless = facts.masterName != nil && facts.master == nil
+      let risk =
+        if facts.masterName == nil {
+          ""
+        } else if facts.master == nil {
+          " If it was the master and has no persistence, let a replica take over first, or the "
+            + "replicas will copy its empty dataset."
+        } else {
+          " If it is promoted, this host will have no master."
+        }
       return Finding(
-        .warning, "node-unreachable", node.address, "does not answer this host: \(failure)",
-        isMasterless
-          ? "Start it, or mend the network or the address filter of the unit. But a master that did not "
-            + "write to disk comes back empty, and its replicas copy that: let one of them take over "
-            + "first, if sentinels can."
-          : "If it is promoted this host is without a master. Start it, or mend the network or the "
-            + "address filter of the unit.")
+        .warning, "node-unreachable", node.address, "unreachable from this host: \(failure)",
+        "Start it, or check the network and the unit's IPAddressAllow=." + risk)
     }
   }
 
@@ -51,10 +56,10 @@ extension Doctor {
     return [
       Finding(
         .critical, "masters-many", masters.map(\.address).joined(separator: ", "),
-        "each of them says that it is master",
-        "Right for ten seconds after a failover. If it lasts, one replicates nothing: what is written "
-          + "there is lost, and so is all else if that one is promoted. REPLICAOF at the one that the "
-          + "sentinels do not name.")
+        "several nodes report the master role",
+        "This is normal for 10 s after a failover. If it persists, writes can be lost: run "
+          + "REPLICAOF on the node that the sentinels do not report as master."
+      )
     ]
   }
 
@@ -62,8 +67,8 @@ extension Doctor {
     guard let master = facts.master, !isLoopback(master.host) else { return [] }
     return facts.replicas.filter { $0.host == master.host }.map {
       Finding(
-        .warning, "replica-with-master", $0.address, "it runs on the master's host",
-        "They fail together. Move it to another host.")
+        .warning, "replica-with-master", $0.address, "this replica runs on the master's host",
+        "They will fail together. Move the replica to another host.")
     }
   }
 
@@ -72,18 +77,20 @@ extension Doctor {
     facts.reachableNodes.compactMap { node in
       if let refusal = node.masterPasswordRefusal {
         return Finding(
-          .critical, "masterauth-refused", node.address, "its masterauth is refused: \(refusal)",
-          "It cannot follow that node after a failover. CONFIG SET masterauth (and masteruser) to a "
-            + "login that every node takes, on every node, and CONFIG REWRITE.")
+          .critical, "masterauth-refused", node.address, "its masterauth is rejected by \(refusal)",
+          "It cannot replicate from that node. On every node, run CONFIG SET masterauth (and "
+            + "masteruser) with valid credentials, then CONFIG REWRITE."
+        )
       }
       guard node.hasMasterPassword == false,
         facts.reachableNodes.contains(where: { $0.isOpen == false && $0.address != node.address })
       else { return nil }
       return Finding(
         .critical, "masterauth-missing", node.address,
-        "masterauth is not set, and other nodes ask for a password",
-        "It cannot follow one of them after a failover. CONFIG SET masterauth (and masteruser), on "
-          + "every node, and CONFIG REWRITE.")
+        "masterauth is not set, but other nodes require a password",
+        "It cannot replicate after a failover. On every node, run CONFIG SET masterauth (and "
+          + "masteruser), then CONFIG REWRITE."
+      )
     }
   }
 
@@ -97,12 +104,13 @@ extension Doctor {
       guard !failed.isEmpty else { return nil }
       return Finding(
         .critical, "saving-fails", node.address, failed.joined(separator: ", "),
-        "Redis refuses writes then (MISCONF), or comes back without the last ones. Look at its log: a "
-          + "full disk, or no memory for a fork (vm.overcommit_memory).")
+        "Redis may reject writes (MISCONF) or lose them in a restart. Check its log for a full "
+          + "disk or a failed fork (vm.overcommit_memory)."
+      )
     }
   }
 
-  /// After a failover the settings of another node are in force.
+  /// After a failover another node's settings apply.
   private static let drift: Check = { facts in
     [
       "maxmemory", "maxmemory-policy", "appendonly", "save", "min-replicas-to-write",
@@ -113,11 +121,12 @@ extension Doctor {
       }
       guard values.count > 1 else { return nil }
       let text = values.sorted { $0.key < $1.key }
-        .map { "'\($0.key)' at \($0.value.map(\.address).sorted().joined(separator: " and "))" }
+        .map { "'\($0.key)' on \($0.value.map(\.address).sorted().joined(separator: " and "))" }
       return Finding(
         .warning, "nodes-differ", deployment, "\(name) is \(text.joined(separator: ", "))",
-        "After a failover the new master's value holds. CONFIG SET \(name) on every node, and CONFIG "
-          + "REWRITE.")
+        "A failover would change the effective value. Run CONFIG SET \(name) with the same value "
+          + "on every node, then CONFIG REWRITE."
+      )
     }
   }
 
@@ -128,16 +137,16 @@ extension Doctor {
       let parts = (server.info["redis_version"] ?? "").split(separator: ".").compactMap { Int($0) }
       guard parts.count > 1, (parts[0], parts[1]) < (6, 2) else { return nil }
       return Finding(
-        .critical, "version-old", server.address, "version \(version)",
-        "Sentinels before 6.2 have no identity that can be asked for, and are not supported.")
+        .critical, "version-old", server.address, "version \(version) is not supported",
+        "Upgrade to Redis 6.2 or later.")
     }
     let versions = Set(all.map(\.1))
     if versions.count > 1 {
       findings.append(
         Finding(
           .advice, "versions-differ", deployment,
-          "different versions: \(versions.sorted().joined(separator: ", "))",
-          "Fine during an upgrade. A newer master cannot replicate to an older replica for ever: end it."
+          "servers run different versions: \(versions.sorted().joined(separator: ", "))",
+          "Finish the upgrade soon: an older replica may be unable to sync from a newer master."
         ))
     }
     return findings
@@ -145,7 +154,7 @@ extension Doctor {
 
   private static let replicaCount: Check = { facts in
     guard facts.masterName != nil, facts.master != nil else { return [] }
-    // Sentinels list the replicas: where none answers, their number is not known.
+    // Sentinels list the replicas: if none is reachable, the number is unknown.
     guard !facts.reachableSentinels.isEmpty, facts.areReplicasKnown else { return [] }
     // A replica that does not answer counts here: it has a finding of its own.
     let known = facts.nodes.count - 1
@@ -154,12 +163,12 @@ extension Doctor {
       facts.replicas.isEmpty
         ? Finding(
           .critical, "replicas-too-few", deployment,
-          known == 0 ? "there is no replica" : "no replica answers",
-          "When the master fails there is nothing to promote. "
-            + (known == 0 ? "Run two, on other hosts." : "Start them."))
+          known == 0 ? "there is no replica" : "no replica is reachable",
+          "A failover is impossible. "
+            + (known == 0 ? "Run two replicas on other hosts." : "Start the replicas."))
         : Finding(
-          .warning, "replicas-too-few", deployment, "one replica only",
-          "After a failover there is no replica left until the old master is back. Run two.")
+          .warning, "replicas-too-few", deployment, "there is only one replica",
+          "After a failover, no replica is left until the old master returns. Run two replicas.")
     ]
   }
 
@@ -172,13 +181,15 @@ extension Doctor {
       return [
         Finding(
           .critical, "priority-zero", deployment, "all replicas have replica-priority 0",
-          "None may be promoted: a failover is impossible. CONFIG SET replica-priority 100.")
+          "No replica can be promoted. Run CONFIG SET replica-priority 100 on the replicas.")
       ]
     }
     return zero.map {
       Finding(
         .advice, "priority-zero", $0.address, "replica-priority is 0",
-        "It is never promoted; right for a backup node, wrong otherwise.")
+        "This replica is never promoted. Unless it is only for backups, run CONFIG SET "
+          + "replica-priority 100."
+      )
     }
   }
 
@@ -189,15 +200,17 @@ extension Doctor {
       if facts.master != nil, let status = replica.info["master_link_status"], status != "up" {
         findings.append(
           Finding(
-            .warning, "replica-link-down", replica.address, "its link to the master is \(status)",
-            "It falls behind, and Sentinel does not promote it. Look at its log: masterauth, network, "
-              + "or a full resynchronization."))
+            .warning, "replica-link-down", replica.address,
+            "replication from the master is \(status)",
+            "The replica is falling behind and may not be promoted. Check its log for a wrong "
+              + "masterauth, network errors or a full resync."
+          ))
       }
       if replica.settings["replica-read-only"] == "no" {
         findings.append(
           Finding(
             .warning, "replica-writable", replica.address, "replica-read-only is no",
-            "What is written there is lost at the next resynchronization. CONFIG SET "
+            "Writes to this replica are lost at the next resync. Run CONFIG SET "
               + "replica-read-only yes."))
       }
       return findings
@@ -208,24 +221,26 @@ extension Doctor {
     guard let master = facts.master, let value = master.number("min-replicas-to-write") else {
       return []
     }
-    // The master's own count, where it has one.
+    // The master's own count, if it reports one.
     let count = master.infoNumber("min_slaves_good_slaves") ?? Int64(facts.replicas.count)
     if value > count {
       return [
         Finding(
           .critical, "min-replicas-too-many", master.address,
-          "min-replicas-to-write is \(value), and \(count) replicas follow closely",
-          "Redis refuses all writes (NOREPLICAS). Start replicas or mend their links; until then CONFIG "
-            + "SET min-replicas-to-write \(count) lets writes through.")
+          "min-replicas-to-write is \(value), but the number of healthy replicas is \(count)",
+          "Redis rejects all writes (NOREPLICAS). Restore the replicas. Until then, CONFIG SET "
+            + "min-replicas-to-write \(count) allows writes."
+        )
       ]
     }
     guard value == 0, !facts.isDurabilityReplicated, facts.replicas.count > 1 else { return [] }
     return [
       Finding(
         .advice, "min-replicas-zero", master.address, "min-replicas-to-write is 0",
-        "A master that is cut off goes on taking writes that will be lost. CONFIG SET "
-          + "min-replicas-to-write 1 and min-replicas-max-lag \(minReplicasMaxLagSeconds) bound that; "
-          + "durability.mode: replicated acknowledges only what replicas have.")
+        "An isolated master keeps accepting writes that will be lost. Set min-replicas-to-write 1 "
+          + "and min-replicas-max-lag \(minReplicasMaxLagSeconds), or use durability.mode: "
+          + "replicated."
+      )
     ]
   }
 
@@ -238,7 +253,7 @@ extension Doctor {
       return [
         Finding(
           .warning, "persistence-off", first.address, "save and appendonly are off",
-          "Each restart of Redis loses every session. CONFIG SET appendonly yes.")
+          "Restarting Redis loses every session. Run CONFIG SET appendonly yes.")
       ]
     }
     let areAll = isOff.count == facts.reachableNodes.count
@@ -246,9 +261,9 @@ extension Doctor {
       Finding(
         .warning, "persistence-off", areAll ? deployment : first.address,
         areAll ? "no node writes to disk" : "save and appendonly are off",
-        "A master that is restarted by its service manager before Sentinel notices comes back empty, "
-          + "and its replicas copy the emptiness. Turn Restart= of its unit off, or CONFIG SET "
-          + "appendonly yes.")
+        "A master that restarts before Sentinel notices comes back empty and wipes its replicas. "
+          + "Run CONFIG SET appendonly yes, or disable automatic restarts."
+      )
     ]
   }
 
@@ -263,7 +278,8 @@ extension Doctor {
       Finding(
         .critical, "majority-with-master", master.host,
         "\(together) of \(facts.sentinels.count) sentinels run on the master's host",
-        "When that host fails the rest is no majority. Put sentinels on the app hosts or on three others."
+        "If that host fails, the other sentinels have no majority. Move the sentinels to three "
+          + "separate hosts."
       )
     ]
   }
@@ -275,8 +291,9 @@ extension Doctor {
     return [
       Finding(
         .advice, "backlog-small", master.address, "repl-backlog-size is \(bytes) bytes",
-        "After a failover the other replicas copy everything instead of what they missed. CONFIG SET "
-          + "repl-backlog-size \(backlogSize), on every node.")
+        "Replicas may need a full resync after a failover. Run CONFIG SET repl-backlog-size "
+          + "\(backlogSize) on every node."
+      )
     ]
   }
 
@@ -285,11 +302,11 @@ extension Doctor {
       guard let skew = server.skewMilliseconds, abs(skew) > 1000 else { return nil }
       return Finding(
         .warning, "clock-skew", server.address,
-        // Whole seconds: where this host's clock is wrong, all servers have the same finding, and
+        // Whole seconds: if this host's clock is wrong, all servers have the same finding, and
         // it is shown once.
         "its clock is \(abs(skew) / 1000) s \(skew > 0 ? "ahead of" : "behind") this host's",
-        "Sessions expire by Redis' clock, and their ends move at a failover. Run chrony or timesyncd, "
-          + "there and here."
+        "Sessions may expire early or late. Synchronize both hosts with chrony or "
+          + "systemd-timesyncd."
       )
     }
   }
@@ -298,8 +315,8 @@ extension Doctor {
     facts.reachableNodes.compactMap { node in
       guard node.mode == "cluster" else { return nil }
       return Finding(
-        .critical, "cluster-mode", node.address, "it runs in cluster mode",
-        "Sentinel does not manage clusters, and this daemon does not follow MOVED. cluster-enabled no."
+        .critical, "cluster-mode", node.address, "Redis runs in cluster mode",
+        "Holdfast does not support Redis Cluster. Use a Redis with cluster-enabled no."
       )
     }
   }

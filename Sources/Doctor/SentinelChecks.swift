@@ -1,28 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Whether the sentinels can do their work.
+// Whether the sentinels can perform a failover.
 extension Doctor {
   static let sentinelChecks: [Check] = [
     sentinelCount, sentinelReach, forgotten, strangers, unheard, sentinelAnswers, sentinelMasters,
     otherProcess, sentinelSight, sentinelPeers, peersNotAsked, tilt, sentinelHosts, quorum,
-    agreement, downAfter, haste, retryTime, scripts,
+    agreement, downAfter, fastFailover, retryTime, scripts,
   ]
 
-  /// After a restart sentinels hear of the new process within ten seconds.
+  /// After a restart sentinels learn of the new process within ten seconds.
   private static let otherProcess: Check = { facts in
     guard let master = facts.master, let used = master.info["run_id"],
       (master.infoNumber("uptime_in_seconds") ?? 0) > 15
     else { return [] }
-    // In a failover sentinels still tell of the old master.
+    // During a failover, sentinels still report the old master.
     let naming = facts.reachableSentinels.filter { $0.names(master) }
     let watched = Set(naming.compactMap { $0.settings["runid"] }.filter { !$0.isEmpty })
     guard !watched.isEmpty, !watched.contains(used) else { return [] }
     return [
       Finding(
         .critical, "master-another", master.address,
-        "it is another Redis than the one that the sentinels watch by this name",
-        "What is written here is elsewhere for other hosts. Mend how this host resolves the name: DNS, "
-          + "/etc/hosts.")
+        "this host reaches a different Redis than the sentinels monitor at this address",
+        "Other hosts will not see this host's writes. Fix name resolution on this host (DNS or "
+          + "/etc/hosts)."
+      )
     ]
   }
 
@@ -30,26 +31,29 @@ extension Doctor {
     guard facts.masterName != nil else {
       return [
         Finding(
-          .advice, "no-sentinel", deployment, "one fixed Redis, without Sentinel",
-          "Nobody replaces it when it fails. For production run three sentinels and two replicas, and set "
-            + "sentinel.addresses.")
+          .advice, "no-sentinel", deployment,
+          "failover depends on the service behind redis.address",
+          "No action is needed if your provider fails over (guides/managed-redis.md in the "
+            + "manual). A single self-hosted Redis has no failover (guides/redis-setup.md)."
+        )
       ]
     }
     let count = facts.sentinels.count
     if count < 3 {
       return [
         Finding(
-          .critical, "sentinels-too-few", deployment, "\(count) sentinels",
-          "A failover needs a majority of all sentinels: with fewer than three, one dead host ends "
-            + "all failovers. Run three, on three hosts.")
+          .critical, "sentinels-too-few", deployment,
+          count == 1 ? "there is only 1 sentinel" : "there are only \(count) sentinels",
+          "Losing one would make failover impossible. Run three sentinels on separate hosts.")
       ]
     }
     guard count.isMultiple(of: 2) else { return [] }
     return [
       Finding(
-        .advice, "sentinels-even", deployment, "\(count) sentinels, an even number",
-        "A majority of \(count) survives no more losses than one of \(count - 1), and a cut in two "
-          + "halves leaves none. Add or remove one.")
+        .advice, "sentinels-even", deployment, "the number of sentinels is even (\(count))",
+        "\(count - 1) would tolerate as many failures, and an even split leaves no majority. Add "
+          + "or remove one."
+      )
     ]
   }
 
@@ -60,22 +64,23 @@ extension Doctor {
       if sentinel.isProtected {
         return Finding(
           severity, "protected-mode", sentinel.address, failure,
-          "Set protected-mode no there, and a password (requirepass) where others reach its port.")
+          "Set a password (requirepass) and protected-mode no on this sentinel.")
       }
       if sentinel.refusesCredentials {
         return Finding(
           severity, "sentinel-refuses-credentials", sentinel.address, failure,
-          "Mend sentinel.passwordFile and sentinel.username here. Sentinels have passwords and users of "
-            + "their own: those of Redis do not count there.")
+          "Check sentinel.passwordFile and sentinel.username. Sentinel's users and passwords are "
+            + "separate from those of Redis."
+        )
       }
       return Finding(
         severity, "sentinel-unreachable", sentinel.address,
-        "does not answer this host: \(failure)",
+        "unreachable from this host: \(failure)",
         (severity == .critical
-          ? "Without a majority of them nothing fails over. "
-          : "A planned failover that it leads may lose the last second's writes. ")
-          + "Start it, or mend the network. If it is gone for good, run SENTINEL RESET "
-          + "\(facts.masterName ?? "") on the others, one after another: they count it still.")
+          ? "A failover needs a majority of the sentinels. "
+          : "A switchover that it leads may lose the last second of writes. ")
+          + "Start it, or fix the network. If it was removed, run SENTINEL RESET "
+          + "\(facts.masterName ?? "") on the others, one at a time.")
     }
   }
 
@@ -85,9 +90,9 @@ extension Doctor {
     return facts.forgottenSentinels.map { sentinel in
       Finding(
         isLast ? .critical : .advice, "sentinel-replaced", sentinel.address,
-        "sentinel.addresses names it, and the other sentinels know it no more",
-        (isLast ? "At its next start the daemon finds no sentinel, and so no master. " : "")
-          + "Put the present ones there: "
+        "listed in sentinel.addresses, but no longer known to the other sentinels",
+        (isLast ? "After a restart, holdfastd would find no sentinel. " : "")
+          + "Set sentinel.addresses to "
           + facts.reachableSentinels.map(\.address).joined(separator: ", ") + ".")
     }
   }
@@ -96,20 +101,22 @@ extension Doctor {
     facts.strangerSentinels.map {
       Finding(
         .critical, "sentinel-stranger", $0.address,
-        "it watches another deployment's master of the same name",
-        "A daemon that starts while this deployment's sentinels are silent would write there. Take it "
-          + "out of sentinel.addresses, and change nothing at that sentinel unless it is meant to be "
-          + "one of these.")
+        "this sentinel monitors another deployment's master with the same name",
+        "If holdfastd starts while your sentinels are down, it will write to that master. Remove "
+          + "the address from sentinel.addresses."
+      )
     }
   }
 
-  /// Questions are asked ten times a second where events are missing. They may come too late.
+  /// Without events, the daemon polls ten times a second, which can be too slow.
   private static let unheard: Check = { facts in
     facts.reachableSentinels.filter { $0.isHeard == false && $0.settingsRefusal == nil }.map {
       Finding(
-        .warning, "sentinel-unheard", $0.address, "its events do not reach this host",
-        "In a failover that it leads, the last acknowledged writes may be lost. Let the daemon's user "
-          + "there subscribe: ACL SETUSER NAME \(sentinelUserRules).")
+        .warning, "sentinel-unheard", $0.address,
+        "this host cannot subscribe to the sentinel's events",
+        "A failover that it leads may lose acknowledged writes. On this sentinel, run ACL SETUSER "
+          + "NAME \(sentinelUserRules)."
+      )
     }
   }
 
@@ -118,24 +125,27 @@ extension Doctor {
     facts.reachableSentinels.compactMap { sentinel in
       if let mode = sentinel.mode, mode != "sentinel" {
         return Finding(
-          .critical, "not-a-sentinel", sentinel.address, "that is a Redis, not a Sentinel",
-          "Sentinels listen on port 26379 unless told otherwise. Mend sentinel.addresses.")
+          .critical, "not-a-sentinel", sentinel.address, "this is a Redis node, not a sentinel",
+          "Correct sentinel.addresses. Sentinels listen on port 26379 by default.")
       }
       guard let refusal = sentinel.settingsRefusal else { return nil }
       let name = facts.masterName ?? ""
       return refusal.contains("No such master")
         ? Finding(
-          .critical, "master-unknown", sentinel.address, "it watches no master named '\(name)'",
-          "SENTINEL MASTERS lists the names that it knows. Mend sentinel.master, or SENTINEL MONITOR "
-            + "\(name) there.")
+          .critical, "master-unknown", sentinel.address,
+          "this sentinel monitors no master named '\(name)'",
+          "Correct sentinel.master (SENTINEL MASTERS lists the names), or run SENTINEL MONITOR "
+            + "\(name) on this sentinel."
+        )
         : Finding(
           .critical, "sentinel-refuses", sentinel.address,
-          "it does not answer SENTINEL MASTER: \(refusal)",
-          "The daemon's user there needs the rules that config/sentinel.conf.example has.")
+          "SENTINEL MASTER was rejected: \(refusal)",
+          "Give Holdfast's user the ACL rules in sentinel.conf.example.")
     }
   }
 
-  /// All sentinels must watch the same master. A failover's leader tells of the old one to its end.
+  /// All sentinels must report the same master. A failover's leader reports the old one until it
+  /// finishes.
   private static let sentinelMasters: Check = { facts in
     let named = facts.reachableSentinels.compactMap { sentinel -> (String, String)? in
       guard let host = sentinel.settings["ip"], let port = sentinel.number("port"),
@@ -150,17 +160,18 @@ extension Doctor {
     let runIDs = Set(facts.reachableSentinels.map { $0.settings["runid"] ?? "" })
     guard byMaster.count > 1, runIDs.count > 1 || runIDs.contains("") else { return [] }
     let text = byMaster.sorted { $0.key < $1.key }
-      .map { "\($0.key) by \($0.value.joined(separator: " and "))" }.joined(separator: ", ")
+      .map { "\($0.key) (by \($0.value.joined(separator: " and ")))" }.joined(separator: ", ")
     return [
       Finding(
-        .critical, "masters-differ", deployment, "sentinels watch different masters: \(text)",
-        "Right for some seconds of a failover. If it lasts, one of them was set up for another "
-          + "deployment: SENTINEL REMOVE \(facts.masterName ?? "") there, and SENTINEL MONITOR with the "
-          + "others' master.")
+        .critical, "masters-differ", deployment, "different masters are reported: \(text)",
+        "This is normal during a failover. If it persists, run SENTINEL REMOVE "
+          + "\(facts.masterName ?? "") on the misconfigured sentinel, then SENTINEL MONITOR with "
+          + "the correct master."
+      )
     ]
   }
 
-  /// A sentinel that cannot log in at the master takes it for dead, and finds no replica either.
+  /// A sentinel that cannot log in to the master marks it as down, and finds no replica either.
   private static let sentinelSight: Check = { facts in
     let blind = facts.reachableSentinels.filter { sentinel in
       sentinel.hasFlag("s_down")
@@ -172,10 +183,11 @@ extension Doctor {
     return blind.map {
       Finding(
         isMajority ? .critical : .warning, "sentinel-blind", $0.address,
-        "it takes the master for down, which answers this host",
-        "Right for some seconds after a restart. If it lasts it brings no failover to an end: it has no "
-          + "valid password there (SENTINEL SET \(facts.masterName ?? "") auth-user and auth-pass, on "
-          + "every sentinel), or the network between them is cut.")
+        "this sentinel marks the master as down, but this host can reach it",
+        "This is normal just after a restart. If it persists, check the network and the "
+          + "sentinel's credentials for Redis (SENTINEL SET \(facts.masterName ?? "") auth-user "
+          + "and auth-pass)."
+      )
     }
   }
 
@@ -195,9 +207,10 @@ extension Doctor {
       let count = (sentinel.quorumRefusal ?? "").dropFirst(9).prefix { $0 != "." }
       return Finding(
         isMajority ? .critical : .warning, "sentinel-alone", sentinel.address,
-        "it reaches no majority of the sentinels: \(count)",
-        "It cannot begin a failover. Mend the network between sentinels, give all the same requirepass, "
-          + "and behind NAT or in containers set sentinel announce-ip.")
+        "this sentinel cannot reach a majority: \(count)",
+        "It cannot start a failover. Check the network, use the same requirepass on all "
+          + "sentinels, and set sentinel announce-ip behind NAT or in containers."
+      )
     }
   }
 
@@ -206,8 +219,8 @@ extension Doctor {
       guard let refusal = sentinel.quorumRefusal, refusal.hasPrefix("NOPERM") else { return nil }
       return Finding(
         .advice, "quorum-not-asked", sentinel.address,
-        "whether it reaches the other sentinels was not asked: \(refusal)",
-        "Give the daemon's user there +sentinel|ckquorum.")
+        "connectivity to the other sentinels was not checked: \(refusal)",
+        "Grant Holdfast's user +sentinel|ckquorum on this sentinel.")
     }
   }
 
@@ -216,8 +229,9 @@ extension Doctor {
       guard sentinel.info["sentinel_tilt"] == "1" else { return nil }
       return Finding(
         .warning, "sentinel-tilt", sentinel.address,
-        "it is in TILT: its clock jumped, or it stood still",
-        "It takes part in no failover for 30 s. If it comes again, look at that machine's clock, load "
+        "this sentinel is in TILT mode after a clock jump or a stall",
+        "It will not take part in failovers for 30 s. If this recurs, check that host's clock, "
+          + "load "
           + "and swap.")
     }
   }
@@ -232,10 +246,10 @@ extension Doctor {
       guard !isFatal || host != facts.master?.host else { return nil }
       return Finding(
         isFatal ? .critical : .warning, "sentinels-share-host", host,
-        "\(sentinels.count) of \(facts.sentinels.count) sentinels run on this host",
+        "\(sentinels.count) of \(facts.sentinels.count) sentinels share one host",
         isFatal
-          ? "When it fails the others are no majority, and nothing fails over. Spread them."
-          : "They fail together. Spread them over hosts, best over rooms.")
+          ? "If that host fails, the other sentinels have no majority. Run them on separate hosts."
+          : "They will fail together. Run them on separate hosts, ideally in separate zones.")
     }
   }
 
@@ -249,18 +263,21 @@ extension Doctor {
       {
         return Finding(
           .critical, "quorum-unreachable", sentinel.address,
-          "quorum \(quorum), and \(facts.reachableSentinels.count) sentinels answer",
-          "The master can never be taken for down. "
+          "the quorum is \(quorum), but the number of reachable sentinels is "
+            + "\(facts.reachableSentinels.count)",
+          "No failover can start. "
             + (quorum <= count
-              ? "Bring sentinels back."
-              : "SENTINEL SET \(facts.masterName ?? "") quorum \(count / 2 + 1), on every sentinel.")
+              ? "Restore the missing sentinels."
+              : "Run SENTINEL SET \(facts.masterName ?? "") quorum \(count / 2 + 1) on every "
+                + "sentinel.")
         )
       }
       if quorum < 2, count > 1 {
         return Finding(
-          .warning, "quorum-one", sentinel.address, "quorum \(quorum)",
-          "One sentinel with a bad network begins failovers. SENTINEL SET \(facts.masterName ?? "") "
-            + "quorum \(count / 2 + 1), on every sentinel.")
+          .warning, "quorum-one", sentinel.address, "the quorum is \(quorum)",
+          "One sentinel with network problems can trigger a failover. Run SENTINEL SET "
+            + "\(facts.masterName ?? "") "
+            + "quorum \(count / 2 + 1) on every sentinel.")
       }
       return nil
     }
@@ -273,12 +290,13 @@ extension Doctor {
       return Finding(
         .warning, "sentinels-differ", deployment,
         "sentinels have different values of \(name): \(values.sorted().joined(separator: ", "))",
-        "Which one counts depends on who leads. SENTINEL SET \(facts.masterName ?? "") \(name) VALUE, "
-          + "on every sentinel: they do not tell each other.")
+        "Failovers behave differently depending on the leader. Run SENTINEL SET "
+          + "\(facts.masterName ?? "") \(name) VALUE, "
+          + "on every sentinel.")
     }
   }
 
-  /// How long requests must wait for a master: Sentinel's patience, then 3 s for its failover.
+  /// How long requests must wait for a master: the detection time plus 3 s for the failover.
   private static func waitMillisecondsMin(downAfterMilliseconds: Int64) -> Int64 {
     downAfterMilliseconds + 3000
   }
@@ -291,15 +309,17 @@ extension Doctor {
     let advised = downAfterMilliseconds(isHastened: facts.isHastened)
     let advisedWait = waitMillisecondsMin(downAfterMilliseconds: Int64(advised))
     let set =
-      "SENTINEL SET \(facts.masterName ?? "") down-after-milliseconds \(advised), on every sentinel"
+      "Run SENTINEL SET \(facts.masterName ?? "") down-after-milliseconds \(advised) on every "
+      + "sentinel"
       + (value < advised && advisedWait > facts.waitMilliseconds
         ? ", and raise failover.waitMilliseconds to \(advisedWait)" : "")
     if waitMillisecondsMin(downAfterMilliseconds: value) > facts.waitMilliseconds {
       return [
         Finding(
           .critical, "down-after-beyond-wait", deployment,
-          "down-after-milliseconds is \(value), and requests wait \(facts.waitMilliseconds) ms",
-          "Requests fail before Sentinel has replaced a dead master. "
+          "down-after-milliseconds is \(value), but requests wait only \(facts.waitMilliseconds) "
+            + "ms",
+          "Requests will fail before Sentinel replaces a dead master. "
             + (value > advised ? "\(set), or raise" : "Raise") + " failover.waitMilliseconds.")
       ]
     }
@@ -307,26 +327,25 @@ extension Doctor {
       return [
         Finding(
           .warning, "down-after-short", deployment, "down-after-milliseconds is \(value)",
-          "A pause of Redis (a fork, a slow command) becomes a failover. \(set).")
+          "A fork or a slow command can trigger a failover. \(set).")
       ]
     }
     if value < downAfterMillisecondsMin {
       return [
         Finding(
           .advice, "down-after-tight", deployment, "down-after-milliseconds is \(value)",
-          "After a crash Sentinel may take the new master for down, too, and replace it: that can "
-            + "lose the writes in between. \(set).")
+          "After a crash, Sentinel may fail over twice and lose the writes in between. \(set).")
       ]
     }
     guard value > 10_000 else { return [] }
     return [
       Finding(
         .advice, "down-after-long", deployment, "down-after-milliseconds is \(value)",
-        "Pages hang for that long when the master dies. \(set).")
+        "Requests wait that long when the master dies. \(set).")
     ]
   }
 
-  private static let haste: Check = { facts in
+  private static let fastFailover: Check = { facts in
     guard !facts.isHastened,
       let value = facts.reachableSentinels.compactMap({ $0.number("down-after-milliseconds") })
         .max(), value >= 3000,
@@ -335,8 +354,9 @@ extension Doctor {
     return [
       Finding(
         .advice, "crashes-wait", deployment,
-        "a dead master costs every request \(value) ms, which Sentinel waits for",
-        "With failover.hasten: refused it costs about half a second: see Sources/Documentation/guides/fast-failover.md."
+        "after a crash, requests wait at least \(value) ms for Sentinel to react",
+        "Set failover.fastFailover: true to skip this delay. See guides/fast-failover.md in the "
+          + "manual."
       )
     ]
   }
@@ -348,7 +368,7 @@ extension Doctor {
     return [
       Finding(
         .advice, "failover-timeout-long", deployment, "failover-timeout is \(value)",
-        "After a failed failover Sentinel waits twice that long for the next attempt. SENTINEL SET "
+        "Sentinel waits twice that long before retrying a failed failover. Run SENTINEL SET "
           + "\(facts.masterName ?? "") failover-timeout \(failoverTimeoutMilliseconds), on every "
           + "sentinel.")
     ]
@@ -360,8 +380,9 @@ extension Doctor {
         guard let path = sentinel.settings[name], !path.isEmpty else { return nil }
         return Finding(
           .advice, "sentinel-script", sentinel.address, "\(name) is \(path)",
-          "It was for clients that do not follow failovers: see that it does not restart or "
-            + "reconfigure apps that use this daemon.")
+          "Holdfast follows failovers itself. Make sure that this script does not restart or "
+            + "reconfigure apps that use Holdfast."
+        )
       }
     }
   }

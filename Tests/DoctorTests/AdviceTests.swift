@@ -34,11 +34,11 @@ struct AdviceTests {
 
   @Test func itSaysWhatWasAsked() {
     var facts = DeploymentFacts.healthy
-    #expect(Doctor.scope(facts) == "asked: this host, 3 of 3 sentinels, 3 of 3 Redis nodes")
+    #expect(Doctor.scope(facts) == "checked: this host, 3 of 3 sentinels, 3 of 3 Redis nodes")
     facts.nodes[1].failure = "refused"
-    #expect(Doctor.scope(facts).hasSuffix("2 of 3 Redis nodes (not 10.0.0.2:6379)"))
+    #expect(Doctor.scope(facts).hasSuffix("2 of 3 Redis nodes (no reply from 10.0.0.2:6379)"))
     facts.masterName = nil
-    #expect(Doctor.scope(facts).hasPrefix("asked: this host, 2 of 3 Redis"))
+    #expect(Doctor.scope(facts).hasPrefix("checked: this host, 2 of 3 Redis"))
   }
 
   @Test func withoutSentinelsNobodyCanForgeOne() {
@@ -47,6 +47,23 @@ struct AdviceTests {
     facts.sentinels = []
     facts.nodes[0].mayPublishAsSentinel = true
     #expect(!Doctor.examine(facts).contains { $0.code == "sentinel-channel-open" })
+  }
+
+  /// The provider behind `redis.address` does its own failover.
+  @Test(arguments: [nil, "refused"]) func managedRedisGetsNoAdviceAboutSentinels(failure: String?)
+    throws
+  {
+    var facts = DeploymentFacts.healthy
+    (facts.masterName, facts.sentinels, facts.nodes) = (nil, [], [facts.nodes[0]])
+    facts.nodes[0].failure = failure
+    facts.nodes[0].certificateDaysLeft = 10
+    facts.nodes[0].info.merge(
+      ["acl-user": "default", "redis_mode": "cluster", "redis_version": "6.0.0"]) { $1 }
+    let findings = Doctor.examine(facts)
+    let fixed = try #require(findings.first { $0.code == "no-sentinel" })
+    #expect(fixed.advice.hasPrefix("No action is needed if your provider fails over"))
+    let texts = findings.map { "\($0.title) \($0.advice)".lowercased() }
+    #expect(texts.filter { $0.contains("sentinel") || $0.contains("promoted") } == [])
   }
 
   @Test(arguments: [true, false]) func onlySentinelDeploymentsNeedClient(hasSentinel: Bool) {
@@ -103,7 +120,7 @@ struct AdviceTests {
       "sentinel down-after-milliseconds mymaster \(usual)",
       "sentinel failover-timeout mymaster \(Doctor.failoverTimeoutMilliseconds)",
     ] { #expect(sentinel.contains("\n\(line)\n"), "\(line)") }
-    #expect(sentinel.contains("`failover.hasten: refused`: \(hastened)"))
+    #expect(sentinel.contains("With `failover.fastFailover: true`, use \(hastened)"))
   }
 
   /// What is advised must not be the next finding.
