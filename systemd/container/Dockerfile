@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The daemon and its command, 100 MB with Debian's smallest image:
+# Builds an image with holdfastd and holdfast on Debian slim:
 #
 #   docker build -f systemd/container/Dockerfile -t holdfast .
 FROM swift:6.3-bookworm AS build
@@ -19,7 +19,7 @@ RUN apt-get update \
     && install -d -o 2000 -g 2001 -m 2750 /run/holdfast && install -d -o 2000 -g 2001 -m 0750 /var/lib/holdfast
 COPY --from=build /out/ /usr/bin/
 COPY systemd/debian/copyright /usr/share/doc/holdfast/copyright
-# As systemd would set it: without it nothing outlives a restart.
+# systemd normally sets this. Without it, pending revocations and failover reports are lost on restart.
 ENV STATE_DIRECTORY=/var/lib/holdfast
 USER 2000:2001
 VOLUME /run/holdfast

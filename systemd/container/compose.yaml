@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# An app with Holdfast beside it. The app finds its Redis at /run/holdfast/holdfast.sock.
+# An app with Holdfast as a sidecar. The app connects to /run/holdfast/holdfast.sock.
 services:
   # Owns the PID namespace that Holdfast and the app share. All processes in a namespace die with its first one, so
   # neither of them may own it.
@@ -24,16 +24,16 @@ services:
     restart: always
   app:
     image: your-app
-    # So that the app may connect, and that the end of one of its processes frees that one's locks.
+    # The group grants access to the socket. The shared PID namespace lets Holdfast release a dead process's locks.
     group_add: ["2001"]
     pid: "service:pause"
     volumes: ["socket:/run/holdfast"]
-    # The image's health check passes once the socket is served.
+    # The image's health check passes once Holdfast accepts connections.
     depends_on: {holdfast: {condition: service_healthy}}
     restart: always
 volumes:
   socket:
   state:
 secrets:
-  # It must be readable for uid 2000: chown 2000 redis-password.
+  # UID 2000 must be able to read this file: chown 2000 redis-password
   redis-password: {file: ./redis-password}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A pod with Holdfast beside its app. The app finds its Redis at /run/holdfast/holdfast.sock.
+# An app with Holdfast as a sidecar. The app connects to /run/holdfast/holdfast.sock.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: shop}
@@ -9,14 +9,14 @@ spec:
   template:
     metadata: {labels: {app: shop}}
     spec:
-      # Variables about other services are nothing that the app or Holdfast needs.
+      # Neither container needs environment variables for other services.
       enableServiceLinks: false
-      # Holdfast sees the app's processes: the end of one frees its locks at once.
+      # Lets Holdfast release a process's locks as soon as the process exits.
       shareProcessNamespace: true
-      # Who is in this group may connect.
+      # This group grants access to the socket.
       securityContext: {supplementalGroups: [2001], fsGroup: 2001}
       initContainers:
-        # An init container that stays: it is there before the app starts, and until the app has ended.
+        # A native sidecar: it starts before the app and stops after it.
         - name: holdfast
           image: holdfast:0.1.0
           restartPolicy: Always
@@ -31,7 +31,7 @@ spec:
             - {name: HOLDFAST_METRICS_KEY_FILE, value: /run/secrets/metrics/tls.key}
             - {name: HOLDFAST_LOG_FORMAT, value: json}
           ports: [{name: metrics, containerPort: 9736}]
-          # It answers as soon as its socket is served, with or without a master.
+          # These probes pass whenever Holdfast accepts connections, even without a master.
           startupProbe: {exec: {command: [holdfast, ping, --live]}, periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 30}
           livenessProbe: {exec: {command: [holdfast, ping, --live]}, periodSeconds: 10, timeoutSeconds: 5}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
