@@ -17,9 +17,10 @@ struct Doctor: ParsableCommand {
   @OptionGroup var common: Common
 
   func run() throws {
-    let networks = Self.allowedNetworks()
+    let unit = DaemonUnit(socket: common.path, shell: { Subprocess.shell($0) })
+    let networks = unit?.allowedNetworks ?? []
     let words =
-      ["HOLDFAST.DOCTOR"] + (Self.stopMilliseconds().map { ["STOP", "\($0)"] } ?? [])
+      ["HOLDFAST.DOCTOR"] + (unit?.stopMilliseconds.map { ["STOP", "\($0)"] } ?? [])
       + (networks.isEmpty ? [] : ["ALLOW"] + networks)
     let answer = try format.withProgress("Inspecting the sentinels and Redis nodes") {
       try common.ask(words, timeoutSeconds: 20, progress: $0)
@@ -30,25 +31,6 @@ struct Doctor: ParsableCommand {
     format.print(answer, or: FindingList(drawing: drawing).text(findings))
     let codes = (answer.elements ?? []).map { Fields($0).number("exit-code") }
     if let worst = codes.max(), worst > 0 { throw ExitCode(Int32(clamping: worst)) }
-  }
-
-  /// The unit's `TimeoutStopSec`, or nil if there is no limit or no unit.
-  private static func stopMilliseconds() -> Int64? {
-    // `busctl` prints `t 20000000`, in microseconds; `systemctl show` would print `20s`.
-    let answer = Subprocess.shell(
-      "busctl get-property org.freedesktop.systemd1 "
-        + "/org/freedesktop/systemd1/unit/holdfastd_2eservice org.freedesktop.systemd1.Service "
-        + "TimeoutStopUSec 2>/dev/null")
-    return answer.split { $0 == " " || $0.isNewline }.last.flatMap { Int64($0) }.map { $0 / 1000 }
-  }
-
-  /// The unit's `IPAddressAllow` list. Empty if the unit filters no addresses or does not exist.
-  private static func allowedNetworks() -> [String] {
-    func property(_ name: String) -> [String] {
-      Subprocess.shell("systemctl show --value -p \(name) holdfastd.service 2>/dev/null")
-        .split { $0 == " " || $0.isNewline }.map(String.init)
-    }
-    return property("IPAddressDeny").isEmpty ? [] : property("IPAddressAllow")
   }
 }
 

@@ -59,6 +59,10 @@ def instances(_, check):
         check("the first one is restarted, the instance is not touched",
               int(show("MainPID", SHOP)) == shop and kept.call("GET", "both") == b"1" and call(PATH, "GET", "both") == b"1")
 
+    with DropIn("TimeoutStopSec=3s", unit=SHOP):
+        found = ["stop-timeout-short" in holdfast("doctor", "--json", "--socket", path)[1] for path in (PATH, SHOP_PATH)]
+        check("doctor reads each daemon's own unit", found == [False, True], found)
+
     # A third daemon that is told to use the first one's state.
     result = output("runuser", "-u", "holdfastd", "--", "env", "STATE_DIRECTORY=/var/lib/holdfast",
                     "/usr/bin/holdfastd", "--listen", "/tmp/third.sock", check=False)
