@@ -84,7 +84,7 @@ public struct FixedTracker: Tracker {
     var next = view
     next.heardMilliseconds = MasterView.heard(now, after: view.heardMilliseconds)
     if view.isServing {
-      next.state = .waiting(reason: "\(address) is looked at again")
+      next.state = .waiting(reason: "re-verifying \(address)")
       actions.append(.note(.stoodStill))
     }
     publish(next, into: &actions)
@@ -97,16 +97,16 @@ public struct FixedTracker: Tracker {
     toldFailures = []
     next.replicaCount = identity.isMaster ? identity.replicaCount : 0
     if !identity.isMaster {
-      let reason = "\(address) says it is a \(identity.role), not a master"
+      let reason = "\(address) reports the role \(identity.role), not master"
       next.state = .waiting(reason: reason)
       beginOutage(reason, &next, now, into: &actions)
       if next != view {
-        actions.append(.note(.staleMasterRefused(address, reason: "it is a \(identity.role)")))
+        actions.append(.note(.staleMasterRefused(address, reason: "its role is \(identity.role)")))
       }
     } else if identity.runID != view.runID {
       let move = view.generation > 0 ? identity.move : nil
       if view.generation > 0 {
-        beginOutage(move?.evidence ?? "it was restarted", &next, now, into: &actions)
+        beginOutage(move?.evidence ?? "Redis was restarted", &next, now, into: &actions)
       }
       next.generation += 1
       next.address = address
@@ -118,7 +118,8 @@ public struct FixedTracker: Tracker {
           .masterSwitched(
             old: view.address, new: address, epoch: 0, isEarly: false, generation: next.generation,
             evidence: view.runID == nil
-              ? "the only node, ROLE master" : move?.evidence ?? "restarted (new run_id)")))
+              ? "set by redis.address and verified with ROLE"
+              : move?.evidence ?? "restarted (new run_id)")))
     } else {
       next.state = .serving(isProvisional: false)
       if !view.isServing {

@@ -184,7 +184,7 @@ extension MasterTracker {
     note(.failoverAborted(sentinel: sentinel.address, reason: reason))
     // Another leader's failover may have succeeded.
     if timeline?.cutOverMilliseconds == nil {
-      timeline?.evidence = "sentinel \(sentinel.address) gave it up: \(reason)"
+      timeline?.evidence = "sentinel \(sentinel.address) aborted the failover: \(reason)"
     }
   }
 

@@ -12,13 +12,16 @@ extension MasterTracker {
       let supporters = votes.values.filter { $0.master == candidate.claim.address }.count
       adopt(
         candidate.claim, identity, now,
-        evidence: "\(supporters) of \(reachableIDs.count) reachable sentinels, ROLE master",
+        evidence:
+          "reported by \(supporters) of \(reachableIDs.count) reachable sentinels and verified with ROLE",
         early: unconfirmed(candidate.claim, votes, now))
     } else if let reset, now - reset.since >= configuration.resetMilliseconds,
       reset.polls >= 2 * (electorate(now).count / 2 + 1),
       let identity = verified(reset.claim.address, since: reset.since, votes)
     {
-      adopt(reset.claim, identity, now, evidence: "a majority reset its epoch, ROLE master")
+      adopt(
+        reset.claim, identity, now,
+        evidence: "reported by a majority after an epoch reset and verified with ROLE")
     } else if !cutOverEarly(votes, now), !goBack(votes, now) {
       followRestart(votes, now)
     }
@@ -198,7 +201,7 @@ extension MasterTracker {
     }
     adopt(
       Claim(address: generation.address, epoch: generation.epoch), identity, now,
-      evidence: "restarted (new run_id), still named by the sentinels, ROLE master")
+      evidence: "restarted (new run_id), still reported by the sentinels and verified with ROLE")
   }
 
   /// After this time all sentinels know of a failover.
@@ -257,7 +260,7 @@ extension MasterTracker {
     } else {
       failover = nil
     }
-    fenceLiftReason = "generation \(new.number) took over"
+    fenceLiftReason = "the new master took over (generation \(new.number))"
     generation = new
     note(
       .masterSwitched(

@@ -58,7 +58,7 @@ extension MasterTracker {
     else { return false }
     adopt(
       Claim(address: selected, epoch: generation.epoch), identity, now,
-      evidence: "sentinel \(failover.leader) selected it, ROLE master, before a sentinel named it",
+      evidence: "selected by sentinel \(failover.leader) and verified with ROLE, not yet announced",
       early: UnconfirmedPromotion(
         leader: failover.leader, leaderID: sentinels[leader].id, voterCount: aliveIDs.count))
     return true
@@ -110,7 +110,7 @@ extension MasterTracker {
       return confirmEarly(now)
     }
     guard let doubt = doubt(generation, early, votes, now) else {
-      if early.fence != nil { fenceLiftReason = "the promotion goes on" }
+      if early.fence != nil { fenceLiftReason = "the promotion is progressing again" }
       self.generation?.early?.fence = nil
       return
     }
@@ -141,24 +141,24 @@ extension MasterTracker {
       let isNamed = votes.values.contains {
         $0.master == generation.address && $0.epoch >= generation.epoch
       }
-      if !isNamed { return "who named it does not answer" }
+      if !isNamed { return "the sentinel that announced it is unreachable" }
     } else if let reason = whyLeadsNoMore(early.leader, to: generation) {
       return reason
     }
     // The leader's word gives no more time: if the others never hear it, all writes since the
     // promotion are lost. The next look may be a tick away.
     let age = now + PollPace.busyTickMilliseconds - generation.adoptedAt
-    return age <= configuration.provisionalMilliseconds ? nil : "it takes too long"
+    return age <= configuration.provisionalMilliseconds ? nil : "the confirmation timed out"
   }
 
   private func whyLeadsNoMore(_ leader: NodeAddress, to generation: Generation) -> String? {
     guard let index = index(of: leader), sentinels[index].isReachable else {
-      return "sentinel \(leader), which led the failover, does not answer"
+      return "sentinel \(leader), which led the failover, is unreachable"
     }
     guard let word = sentinels[index].word, word.heardAt > generation.adoptedAt,
       word.master != generation.address, !word.flags.contains(.failoverInProgress)
     else { return nil }
-    return "sentinel \(leader) leads the failover no more"
+    return "sentinel \(leader) no longer leads the failover"
   }
 
   /// Sentinels tell each other every 2 s whom they name (`sentinel_publish_period`).
@@ -241,7 +241,8 @@ extension MasterTracker {
     abandon(generation.address, runID: generation.runID, leader: early.leader, now)
     adopt(
       Claim(address: old, epoch: supporters.map(\.epoch).max() ?? 0), identity, now,
-      evidence: "\(supporters.count) of \(known.count) sentinels still name it, ROLE master; "
+      evidence:
+        "still reported by \(supporters.count) of \(known.count) sentinels and verified with ROLE; "
         + "the promotion of \(generation.address) was not completed")
     return true
   }

@@ -185,8 +185,8 @@ extension MasterTracker {
       abandon(selected, runID: "", leader: failover.leader, now)
     }
     let isTilted = index(of: failover.leader).map { now < sentinels[$0].tiltedUntil } ?? false
-    let end = isTilted ? "sentinel \(failover.leader) is in TILT" : "the failover was given up"
-    fenceLiftReason = "\(end), \(generation.address) stays"
+    let end = isTilted ? "sentinel \(failover.leader) is in TILT mode" : "the failover was aborted"
+    fenceLiftReason = "\(end); \(generation.address) remains the master"
     if generation.early?.fence != nil {
       // The early generation's own fence is in force again, as the latest one.
       fencesRaised += 1

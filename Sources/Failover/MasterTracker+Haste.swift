@@ -148,25 +148,25 @@ extension MasterTracker {
   private func whyNotHasten(_ generation: Generation, _ now: Int64) -> String? {
     let votes = self.votes
     let fresh = votes.values.filter { $0.heardAt >= hurry.refusedSince && now - $0.heardAt < 500 }
-    if generation.early != nil { return "its own promotion is not certain yet" }
+    if generation.early != nil { return "the master's own promotion is not confirmed yet" }
     if failover != nil || votes.values.contains(where: { $0.flags.contains(.failoverInProgress) }) {
-      return "a failover goes on"
+      return "a failover is already in progress"
     }
     let changes = changedAt.count { now - $0 < Self.changesMilliseconds }
     if changes >= Self.changesMax {
       return "the master has changed \(changes) times in ten minutes"
     }
     if fresh.count * 2 <= knownIDs.count {
-      return "\(fresh.count) of \(knownIDs.count) sentinels answer"
+      return "only \(fresh.count) of \(knownIDs.count) sentinels responded"
     }
     if ownSentinels.contains(where: { $0.isReachable && now < $0.tiltedUntil }) {
-      return "a sentinel is in TILT"
+      return "a sentinel is in TILT mode"
     }
     if fresh.count < votes.count || fresh.contains(where: { $0.master != generation.address }) {
-      return "not all sentinels name it"
+      return "not all sentinels report this node as the master"
     }
     // A sentinel that has just lost its file would begin by an epoch that the others have passed.
-    if Set(fresh.map(\.epoch)).count > 1 { return "not all sentinels know the last failover" }
+    if Set(fresh.map(\.epoch)).count > 1 { return "not all sentinels have seen the last failover" }
     let patience = fresh.map(\.downAfterMilliseconds).min() ?? 0
     // The master may have been silent for long before its process ended.
     let silence = fresh.map { $0.silentMilliseconds + now - $0.heardAt }.max() ?? 0
@@ -174,11 +174,14 @@ extension MasterTracker {
       || now - hurry.refusedSince + Self.aloneMilliseconds > patience
       || silence + Self.aloneSincePingMilliseconds > patience
     {
-      return "Sentinel is about to, after \(patience) ms"
+      return "down-after-milliseconds (\(patience)) is about to expire anyway"
     }
     let missing = fresh.count { $0.flags.contains(.disconnected) }
     let quorum = Self.usual(fresh.map(\.quorum)) ?? fresh.count
-    if missing < quorum { return "\(missing) sentinels have lost it, the quorum is \(quorum)" }
+    if missing < quorum {
+      return
+        "the master is disconnected from only \(missing) of the \(quorum) sentinels needed for a quorum"
+    }
     return whyNoReplicaIsFit(generation)
   }
 
@@ -190,7 +193,8 @@ extension MasterTracker {
     if let reason = whyMaintained(generation.address, master) { return reason }
     let unheard = hurry.refusedSince - generation.identifiedAt
     if unheard > Self.identityMilliseconds {
-      return "it had not answered for \(unheard) ms before: nobody knows what its replicas lack"
+      return
+        "the master was already silent for \(unheard) ms, so its replicas may be missing writes"
     }
     if currentReplicaLists.contains(where: { $0.unidentifiedCount > 0 }) {
       return "a replica with replica-announced no cannot be checked"
@@ -200,11 +204,11 @@ extension MasterTracker {
     for replica in choice {
       guard let node = nodes[replica.address], node.verdictOf >= hurry.refusedSince,
         let identity = node.identity
-      else { return "replica \(replica.address) does not answer" }
+      else { return "replica \(replica.address) is unreachable" }
       if let reason = whyMaintained(replica.address, identity) { return reason }
       guard identity.role == "slave", !master.replicationID.isEmpty,
         identity.replicationID == master.replicationID, identity.offset >= master.offset
-      else { return "replica \(replica.address) lacks writes" }
+      else { return "replica \(replica.address) is missing writes" }
     }
     return nil
   }
@@ -212,8 +216,8 @@ extension MasterTracker {
   private func whyMaintained(_ address: NodeAddress, _ identity: NodeIdentity) -> String? {
     switch identity.maintenance {
     case .none: nil
-    case .marked: "\(Self.maintenanceKey) is set"
-    case .unreadable(let text): "\(address) does not let us read \(Self.maintenanceKey): \(text)"
+    case .marked: "maintenance mode is on (\(Self.maintenanceKey) is set)"
+    case .unreadable(let text): "cannot read \(Self.maintenanceKey) on \(address): \(text)"
     }
   }
 

@@ -25,6 +25,7 @@ extension MasterTracker {
       failoversHastened: hurry.commandCount,
       isMaintained: nodes.values.contains { $0.identity?.maintenance == .marked })
     status.areReplicasKnown = replicas != nil
+    status.sentinelsNeeded = sentinelsNeeded(votes)
     status.awaited = awaited
     status.risk = risk
     status.givesUpMilliseconds = givesUpMilliseconds
@@ -96,7 +97,7 @@ extension MasterTracker {
   /// Why nobody would replace the master if it failed now; nil: somebody would, for all that is
   /// known.
   var risk: String? {
-    guard ownSentinels.contains(where: \.isReachable) else { return "no sentinel answers" }
+    guard ownSentinels.contains(where: \.isReachable) else { return "no sentinel is reachable" }
     return shortOfSentinels(votes) ?? shortOfReplicas
   }
 
@@ -115,7 +116,8 @@ extension MasterTracker {
 
   func shortOfSentinels(_ votes: [String: SentinelWord]) -> String? {
     let (alive, needed) = (aliveIDs.count, sentinelsNeeded(votes))
-    return alive < needed ? "sentinels alive: \(alive), a failover needs \(needed)" : nil
+    guard alive < needed else { return nil }
+    return "a failover needs \(needed) sentinels, but only \(alive) \(alive == 1 ? "is" : "are") up"
   }
 
   var shortOfReplicas: String? {

@@ -222,7 +222,7 @@ extension MasterTracker {
     let isWell = generation.flatMap { nodes[$0.address]?.identity } != nil
     switch view.state {
     case .waiting where isWell && generation?.isUnheard == true:
-      timeline?.evidence = "this process stood still, and had to ask whether it missed a failover"
+      timeline?.evidence = "holdfastd was stalled and had to re-verify the master"
     case .waiting(let reason), .hopeless(let reason): timeline?.evidence = reason
     case .serving: break
     }

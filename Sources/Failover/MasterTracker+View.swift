@@ -56,7 +56,7 @@ extension MasterTracker {
       && !isForeign(generation.address)
     guard !isUsable || isDisowned(generation, votes) else { return nil }
     if let named = newlyNamed(generation) { return why(named) ?? "\(named) is being verified" }
-    if isUsable { return "a majority of the sentinels names another node" }
+    if isUsable { return "a majority of the sentinels reports a different master" }
     let reason =
       why(generation.address)
       ?? "\(generation.address) was restarted and no sentinel has confirmed it yet"
@@ -76,11 +76,12 @@ extension MasterTracker {
     switch nodes[address]?.verdict ?? .unknown {
     case .unknown:
       return address == generation?.address
-        ? "\(address) is being asked again, as this process stood still"
-        : "\(address) was not asked yet"
+        ? "re-verifying \(address) because holdfastd was stalled"
+        : "\(address) has not been checked yet"
     case .failed(let failure): return "\(address): \(failure.reason)"
     case .identified(let identity):
-      return identity.isMaster ? whyForeign(address) : "\(address) says it is a \(identity.role)"
+      return identity.isMaster
+        ? whyForeign(address) : "\(address) reports the role \(identity.role)"
     }
   }
 
@@ -88,25 +89,25 @@ extension MasterTracker {
   private var silence: String {
     guard !ownSentinels.contains(where: \.isReachable) else { return "" }
     let failures = ownSentinels.compactMap { record in record.failure.map { (record.address, $0) } }
-    guard let first = failures.first else { return "; no sentinel was asked yet" }
+    guard let first = failures.first else { return "; no sentinel has been contacted yet" }
     // As a rule all sentinels fail for the same reason: said once, it leaves room for the rest.
     let isSame = failures.count > 1 && failures.allSatisfy { $0.1 == first.1 }
     let reasons =
       isSame
       ? ["all \(failures.count): \(first.1.reason)"]
       : failures.prefix(3).map { "\($0.0): \($0.1.reason)" }
-    return "; no sentinel answers (\(reasons.joined(separator: ", ")))"
+    return "; no sentinel is reachable (\(reasons.joined(separator: ", ")))"
   }
 
   private func whyNone(_ votes: [String: SentinelWord]) -> String {
     if !ownSentinels.contains(where: \.isReachable) { return String(silence.dropFirst(2)) }
     if votes.isEmpty { return nameUnknown }
-    guard let candidate else { return "the sentinels name different masters by the same epoch" }
+    guard let candidate else { return "the sentinels report different masters for the same epoch" }
     return why(candidate.claim.address) ?? "\(candidate.claim.address) is being verified"
   }
 
   private var nameUnknown: String {
-    "no sentinel knows a master named '\(configuration.masterName)'"
+    "no sentinel monitors a master named '\(configuration.masterName)'"
   }
 
   private mutating func noteGap(_ generation: Generation, _ reason: String) {
@@ -139,7 +140,7 @@ extension MasterTracker {
       let heard = votes.values.count { $0.heardAt >= since ?? .max }
       let isHeardSince = generation.isUnheard ? heard == votes.count : heard > 0
       if votes.isEmpty ? isAsking(since ?? now, now) : !isHeardSince {
-        return .waiting(reason: "\(generation.address) is back, a sentinel is being asked")
+        return .waiting(reason: "\(generation.address) is back; confirming with a sentinel")
       }
       aborted = nil
       self.generation?.isInGap = false
@@ -202,7 +203,7 @@ extension MasterTracker {
     if let candidate, nodes[candidate.claim.address]?.identity?.isMaster ?? false { return nil }
     // A next attempt that comes within a request's wait is waited for.
     if let aborted, aborted.retriedAt - now > configuration.waitMilliseconds {
-      return "the failover was given up (\(aborted.reason))"
+      return "the failover was aborted (\(aborted.reason))"
     }
     return shortOfReplicas
   }

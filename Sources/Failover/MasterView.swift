@@ -61,7 +61,7 @@ public struct MasterView: Sendable, Equatable {
   /// What holds until the first master is verified.
   public static let initial = MasterView(
     generation: 0, address: nil, runID: nil,
-    state: .waiting(reason: "no master is verified yet"))
+    state: .waiting(reason: "no master has been verified yet"))
 
   /// Whether no master can come, so that nobody should wait for one.
   public var isHopeless: Bool {

@@ -223,17 +223,17 @@ public enum ProbeFailure: Hashable, Sendable {
     case .refused: "connection refused"
     case .unreachable(let text): text
     case .tls(let text): "TLS: \(text)"
-    case .timedOut: "no answer within the timeout"
+    case .timedOut: "timed out"
     // Redis' own explanation has a thousand letters.
     case .authentication(let text) where text.hasPrefix("DENIED Redis is running in protected"):
-      "it is in protected mode: without a password it answers its own host alone"
+      "the server is in protected mode and accepts only local connections until a password is set"
     case .authentication(let text): "authentication failed: \(text)"
     case .busy(let text): "busy: \(text)"
     // Redis 6.2 quotes the name otherwise than later ones.
     case .malformed(let text)
     where ["'SENTINEL'", "`SENTINEL`"].contains { text.contains("unknown command \($0)") }:
-      "that is a Redis, not a Sentinel"
-    case .malformed(let text): "unexpected answer: \(text)"
+      "this address is a Redis server, not a sentinel"
+    case .malformed(let text): "unexpected reply: \(text)"
     }
   }
 }

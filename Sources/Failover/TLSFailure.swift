@@ -13,7 +13,7 @@ public enum TLSFailure {
       }
     }
     if reasons.isEmpty, description.contains("failedToValidateHostname") {
-      reasons = ["the certificate does not name the host connected to"]
+      reasons = ["the certificate does not match the host name"]
     }
     return reasons.isEmpty ? "the handshake failed" : reasons.joined(separator: ", ")
   }

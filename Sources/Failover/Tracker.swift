@@ -156,6 +156,9 @@ public struct TrackerStatus: Sendable, Equatable {
 
   /// For how long the master could be used.
   public var availability = Availability()
+  /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.
+  /// Zero for a fixed node.
+  package var sentinelsNeeded = 0
   /// Whether ``replicas`` are those of the master in use: right after a failover no sentinel lists
   /// them yet.
   public var areReplicasKnown = true

@@ -69,69 +69,75 @@ public enum TrackerNote: Sendable, Equatable {
 }
 
 extension TrackerNote: CustomStringConvertible {
-  /// In plain words, one line.
+  /// The one-line log message.
   public var description: String {
     switch self {
     case .masterSwitched(let old, let new, let epoch, let isEarly, let generation, let evidence):
       "master is \(new)\(old.map { ", was \($0)" } ?? "") "
         + "(\(isEarly ? "" : "epoch \(epoch), ")generation \(generation)): \(evidence)"
     case .masterReachable(let node, let generation):
-      "master \(node) is used again (generation \(generation))"
+      "master \(node) is available again (generation \(generation))"
     case .masterUnreachableFromHere(let node, let reason):
-      "master \(node) cannot be used from here: \(reason)"
-    case .staleMasterRefused(let node, let reason): "\(node) is not used: \(reason)"
+      "master \(node) is unavailable from this host: \(reason)"
+    case .staleMasterRefused(let node, let reason): "not using \(node) as the master: \(reason)"
     case .generationConfirmed(let generation, let epoch):
-      "generation \(generation) is confirmed (epoch \(epoch)) by most of the sentinels that answer"
+      "a majority of the reachable sentinels confirmed the new master "
+        + "(epoch \(epoch), generation \(generation))"
     case .generationAbandoned(let generation, let node):
-      "generation \(generation) is abandoned, writes to \(node) since its promotion may be lost"
-    case .fenceRaised(let number, let reason): "writes wait (fence \(number)): \(reason)"
-    case .fenceLifted(let number, let reason): "writes go on (fence \(number)): \(reason)"
-    case .hopeless(let reason): "no master, and no failover can come: \(reason)"
+      "the promotion of \(node) was abandoned (generation \(generation)); "
+        + "writes to it since the promotion may be lost"
+    case .fenceRaised(let number, let reason): "writes paused (fence \(number)): \(reason)"
+    case .fenceLifted(let number, let reason): "writes resumed (fence \(number)): \(reason)"
+    case .hopeless(let reason): "no master, and failover is impossible: \(reason)"
     case .failoverHastened(let node, let sentinel):
-      "master \(node) refuses connections, sentinel \(sentinel) was told to replace it"
+      "master \(node) refuses connections; asked sentinel \(sentinel) for a fast failover"
     case .failoverNotHastened(let node, let reason):
-      "master \(node) refuses connections, and Sentinel's own time is waited for: \(reason)"
-    case .failoverStarted(let sentinel): "sentinel \(sentinel) tries to fail over"
+      "master \(node) refuses connections; skipping fast failover and waiting for Sentinel: "
+        + reason
+    case .failoverStarted(let sentinel): "sentinel \(sentinel) is attempting a failover"
     case .failoverAborted(let sentinel, let reason):
-      "sentinel \(sentinel) gave up the failover: \(reason)"
-    case .subjectivelyDown(let node, let sentinel): "sentinel \(sentinel) misses master \(node)"
+      "sentinel \(sentinel) aborted the failover: \(reason)"
+    case .subjectivelyDown(let node, let sentinel):
+      "sentinel \(sentinel) marked master \(node) as down (+sdown)"
     case .objectivelyDown(let node, let sentinel):
-      "sentinel \(sentinel): a quorum agrees that master \(node) is down"
-    case .masterUp(let node, let sentinel): "sentinel \(sentinel) sees master \(node) up"
+      "sentinel \(sentinel) reports that a quorum marked master \(node) as down (+odown)"
+    case .masterUp(let node, let sentinel): "sentinel \(sentinel) marked master \(node) as up again"
     case .sentinelLost(let sentinel, let reason):
-      "sentinel \(sentinel) does not answer: \(reason)"
-    case .sentinelBack(let sentinel): "sentinel \(sentinel) answers"
+      "sentinel \(sentinel) is unreachable: \(reason)"
+    case .sentinelBack(let sentinel): "sentinel \(sentinel) is reachable"
     case .quorumLost(let alive, let needed):
       alive == 0
-        ? "no sentinel answers: whether a dead master would be replaced is not known"
-        : "sentinels alive: \(alive), a failover needs \(needed)"
+        ? "no sentinel is reachable; automatic failover may not be possible"
+        : "quorum lost: a failover needs \(needed) sentinels, but only \(alive) "
+          + (alive == 1 ? "is up" : "are up")
     case .quorumRestored(let alive, let needed):
-      "sentinels alive again: \(alive), a failover needs \(needed)"
+      "quorum restored: \(alive) \(alive == 1 ? "sentinel is" : "sentinels are") up, "
+        + "and a failover needs \(needed)"
     case .sentinelsDisagree(let epoch, let masters):
-      "sentinels name \(masters.map(\.description).joined(separator: " and ")) "
-        + "by the same epoch \(epoch): keeping what we have"
+      "sentinels report different masters for epoch \(epoch) "
+        + "(\(masters.map(\.description).joined(separator: " and "))); keeping the current master"
     case .strangerFound(let sentinel):
-      "sentinel \(sentinel) watches another deployment whose master has the same name: "
-        + "it has no vote here"
+      "sentinel \(sentinel) monitors another deployment with the same master name; "
+        + "ignoring its reports"
     case .sentinelSetChanged(let sentinels):
-      "watching sentinels \(sentinels.map(\.description).joined(separator: ", "))"
+      "monitoring sentinels \(sentinels.map(\.description).joined(separator: ", "))"
     case .tilt(let sentinel, let isOn):
       "sentinel \(sentinel) \(isOn ? "entered" : "left") TILT mode"
     case .masterNameUnknown(let sentinel):
-      "sentinel \(sentinel) does not know the configured master name"
+      "sentinel \(sentinel) does not monitor the configured master; check sentinel.master"
     case .replicaChanged(let node, let isPromotable):
       "replica \(node) \(isPromotable ? "can" : "cannot") be promoted"
     case .formerMaster(let node, let isAwaited):
       isAwaited
-        ? "\(node), the master before, is no replica yet: what is written there will be lost"
-        : "\(node), the master before, counts as a replica"
+        ? "former master \(node) is not a replica yet; writes sent directly to it will be lost"
+        : "former master \(node) now counts as a replica"
     case .authenticationFailed(let node, let isSentinel, let message):
-      "\(isSentinel ? "sentinel" : "Redis") \(node) refused our credentials: \(message) "
-        + "(\(isSentinel ? "sentinel" : "redis").passwordFile)"
+      "\(isSentinel ? "sentinel" : "Redis") \(node) rejected the credentials: \(message) "
+        + "(check \(isSentinel ? "sentinel" : "redis").passwordFile)"
     case .stoodStill:
-      "this process stood still (it got no time): the master is looked at first"
+      "holdfastd was stalled; re-verifying the master before sending requests"
     case .tlsFailed(let node, let isSentinel, let message):
-      "TLS with \(isSentinel ? "sentinel" : "Redis") \(node) failed: \(message)"
+      "TLS handshake with \(isSentinel ? "sentinel" : "Redis") \(node) failed: \(message)"
     }
   }
 }

@@ -119,7 +119,7 @@ struct SentinelRecord {
   /// Why it does not say who is master; nil: it does.
   var trouble: String? {
     guard isReachable else { return failure?.reason }
-    return knowsMaster ? nil : "it watches no master of this name"
+    return knowsMaster ? nil : "it does not monitor a master with this name"
   }
 
   /// Whether polls and events are of the same sentinel, for all that is known.

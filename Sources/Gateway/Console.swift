@@ -12,7 +12,7 @@ public struct ConsoleAsk: Sendable {
   public var peer: Peer?
 
   /// Names whoever asks, for the log.
-  public var asker: String { peer.map { "uid \($0.uid), pid \($0.pid)" } ?? "somebody unknown" }
+  public var asker: String { peer.map { "uid \($0.uid), pid \($0.pid)" } ?? "an unknown client" }
 }
 
 /// The answer to an operator's command.

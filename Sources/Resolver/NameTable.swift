@@ -79,7 +79,7 @@ struct NameTable {
     _ name: String, _ asker: Asker, _ now: Int64
   ) -> (answer: Answer, mustLookUp: Bool) {
     guard makeRoom(for: name, now) else {
-      let error = ResolveError(name: name, reason: "too many names are being looked up")
+      let error = ResolveError(name: name, reason: "too many lookups are in progress")
       return (.refused(error), false)
     }
     let mustLookUp = begin(name, now)
@@ -147,7 +147,7 @@ struct NameTable {
   }
 
   private static func silence(_ name: String) -> ResolveError {
-    ResolveError(name: name, reason: "the resolver does not answer")
+    ResolveError(name: name, reason: "the lookup timed out")
   }
 
   /// The note about a failed lookup; nil: there is none. Names that sentinels list and no

@@ -23,7 +23,7 @@ public enum SystemLookUp {
       next = entry.pointee.ai_next
     }
     guard !found.isEmpty else {
-      return .failure(ResolveError(name: name, reason: "it has no address of IPv4 or IPv6"))
+      return .failure(ResolveError(name: name, reason: "the name has no IPv4 or IPv6 address"))
     }
     return .success(found)
   }

@@ -161,9 +161,11 @@ struct AddressFollower {
     if let other { return .other(other) }
     // The tracker would keep using a busy node, but this one is not the node in use.
     if case .busy(let text)? = failure?.failure, current != nil {
-      return .failed(ConnectionError(failure: .unreachable("its new node is busy: \(text)")))
+      return .failed(
+        ConnectionError(failure: .unreachable("the new node behind this address is busy: \(text)")))
     }
-    return .failed(failure ?? ConnectionError(failure: .unreachable("it has no address")))
+    return .failed(
+      failure ?? ConnectionError(failure: .unreachable("the name resolves to no address")))
   }
 
   private func mayRecover(from error: ConnectionError) -> Bool {

@@ -15,7 +15,7 @@ extension DeploymentFacts.Server {
   /// Takes the lines of `INFO`, which was asked for at `asked` and answered by `now`, in
   /// milliseconds of this host's clock.
   mutating func readInfo(_ reply: RESPValue, asked: Int64, now: Int64) {
-    if case .error(let text) = reply { failure = "answers INFO with \(text)" }
+    if case .error(let text) = reply { failure = "INFO failed: \(text)" }
     reply.forEachInfoLine { name, value in
       info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
     }
@@ -164,7 +164,8 @@ extension SentinelMonitor {
   /// So all hosts ask the same one first, and none is asked after one that may have begun.
   public func commandFailover() async -> Result<NodeAddress, FailoverRefusal> {
     guard case .sentinels(_, let name) = configuration.mode else {
-      return .failure(FailoverRefusal(reason: "there are no sentinels: redis.address is fixed"))
+      return .failure(
+        FailoverRefusal(reason: "there are no sentinels because redis.address is set"))
     }
     var reasons: [String] = []
     for sentinel in status.sentinelsToCommand {
@@ -183,17 +184,19 @@ extension SentinelMonitor {
         guard case .error(let text)? = replies.first else { return .success(sentinel.address) }
         reasons.append("\(sentinel.address): \(text)")
         if text.contains("INPROG") {
-          reasons = ["a failover goes on already, says \(sentinel.address)"]
+          reasons = ["\(sentinel.address) reports that a failover is already in progress"]
           break
         }
       } catch {
-        reasons = ["\(sentinel.address) was told, and gave no answer: \(error.failure.reason)"]
+        reasons = [
+          "\(sentinel.address) did not reply to SENTINEL FAILOVER: \(error.failure.reason)"
+        ]
         break
       }
     }
     return .failure(
       FailoverRefusal(
-        reason: reasons.isEmpty ? "no sentinel answers" : reasons.joined(separator: "; ")))
+        reason: reasons.isEmpty ? "no sentinel is reachable" : reasons.joined(separator: "; ")))
   }
 
   private func ask(sentinel address: NodeAddress) async -> DeploymentFacts.Server {

@@ -40,7 +40,7 @@ struct FailoverCommand: Sendable {
         guard case .error(let text)? = replies.first, !text.contains("INPROG") else { return nil }
         return text
       }
-      return "another sentinel answers at this address now"
+      return "a different sentinel now has this address"
     } catch {
       return error.failure.reason
     }

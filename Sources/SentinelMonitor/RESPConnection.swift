@@ -131,7 +131,7 @@ struct RESPConnection: Sendable {
   private static func classify(_ error: any Error) -> ConnectionError {
     switch error as? RequestFailure {
     case .timedOut: ConnectionError(failure: .timedOut)
-    case .tooMany: ConnectionError(failure: .busy("too many questions at once"))
+    case .tooMany: ConnectionError(failure: .busy("too many pending requests"))
     case .malformed(let text): ConnectionError(failure: .malformed(text))
     // A server at its limits says so and closes: that answer is better than none.
     case .closed(_, .error(let message)?, _): .classify(message)

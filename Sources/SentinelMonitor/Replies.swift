@@ -106,7 +106,8 @@ extension SentinelPoll {
   /// Reads the replies to `introduction` and `commands`.
   init(address: NodeAddress, replies: [RESPValue]) throws(ConnectionError) {
     guard replies.count >= 3, let id = try Self.known(replies[0])?.text else {
-      throw ConnectionError(failure: .malformed("no MYID: not a Sentinel of 6.2 or later"))
+      throw ConnectionError(
+        failure: .malformed("SENTINEL MYID failed; Sentinel 6.2 or later is required"))
     }
     self.init(
       address: address, id: id, record: try Self.record(replies[1]),

@@ -115,7 +115,7 @@ private final class EventQueue: Sendable {
       if dropped > 0 {
         write(
           JournalEvent(
-            .eventsDropped, "\(dropped) log events dropped",
+            .eventsDropped, "\(dropped) log \(dropped == 1 ? "event" : "events") dropped",
             fields: [("EVENTS_DROPPED", "\(dropped)")]))
       }
       state.withLock { $0.written += batch.count }

@@ -69,7 +69,7 @@ import Testing
     let evidence = driver.notes.compactMap { note in
       if case .masterSwitched(_, Self.b, _, true, _, let evidence) = note { evidence } else { nil }
     }
-    #expect(evidence.first?.contains("before a sentinel named it") == true)
+    #expect(evidence.first?.contains("not yet announced") == true)
   }
 
   /// The promotion closes the connection, also a moment after a question.

@@ -161,7 +161,7 @@ import Testing
     driver.pass(60_000)
     #expect(driver.view.isWaiting)
     guard case .waiting(let reason) = driver.view.state else { return }
-    #expect(reason.contains("\(Driver.a): refused") && reason.contains("no sentinel answers"))
+    #expect(reason.contains("\(Driver.a): refused") && reason.contains("no sentinel is reachable"))
     driver.nodes[Driver.a] = .master("run-a")
     driver.pass(800)
     #expect(driver.isServing, "once each sentinel had its time to answer")

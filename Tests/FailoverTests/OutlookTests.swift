@@ -73,6 +73,15 @@ import Testing
 
   // MARK: Before an outage
 
+  @Test(arguments: [(1, 2), (2, 2), (3, 3)])
+  func aFailoverNeedsTheQuorumOrAMajorityWhicheverIsLarger(quorum: Int, needed: Int) {
+    var driver = Driver.withReplicas()
+    driver.quorum = quorum
+    for number in 1...3 { driver.poll(number, names: Driver.a) }
+    driver.lose(3)
+    #expect(driver.tracker.status.sentinelsNeeded == needed)
+  }
+
   @Test func aMasterThatNobodyCouldReplaceIsAtRisk() {
     var driver = Driver.withReplicas()
     #expect(driver.tracker.status.risk == nil)
@@ -82,9 +91,9 @@ import Testing
     driver.lose(2)
     #expect(driver.tracker.status.risk == "no replica can be promoted", "two of three are enough")
     driver.lose(3)
-    #expect(driver.tracker.status.risk == "sentinels alive: 1, a failover needs 2")
+    #expect(driver.tracker.status.risk == "a failover needs 2 sentinels, but only 1 is up")
     driver.lose(1)
-    #expect(driver.tracker.status.risk == "no sentinel answers" && driver.isServing)
+    #expect(driver.tracker.status.risk == "no sentinel is reachable" && driver.isServing)
   }
 
   /// A list that is still of the old master says nothing about the new one.
@@ -112,13 +121,14 @@ import Testing
   /// As Redis 6.2 says it, and as later ones do.
   @Test(arguments: ["`SENTINEL`", "'SENTINEL'"]) func aRedisIsNoSentinel(name: String) {
     let answer = "ERR unknown command \(name), with args beginning with: `MYID`, "
-    #expect(ProbeFailure.malformed(answer).reason == "that is a Redis, not a Sentinel")
+    #expect(
+      ProbeFailure.malformed(answer).reason == "this address is a Redis server, not a sentinel")
   }
 
   @Test func whatIsTheSameForAllSentinelsIsSaidOnce() {
     var driver = HopelessTests.dead()
     for number in 1...3 { driver.lose(number) }
-    let all = "no sentinel answers (all 3: no answer within the timeout)"
+    let all = "no sentinel is reachable (all 3: timed out)"
     #expect(Self.reason(driver).hasSuffix(all), "\(Self.reason(driver))")
     driver.send(.sentinelFailed(Driver.sentinels[1], .refused))
     #expect(Self.reason(driver).contains("sentinel-2:26379: connection refused"))
@@ -130,18 +140,19 @@ import Testing
     driver.pass(2000)
     let timeline = try #require(driver.timelines.last)
     #expect(
-      timeline.outcome == .aborted && timeline.evidence.hasSuffix("gave it up: slave-timeout"))
+      timeline.outcome == .aborted
+        && timeline.evidence.hasSuffix("aborted the failover: slave-timeout"))
   }
 
   @Test func anOutageOfAProcessThatStoodStillNamesThis() throws {
     var driver = Driver.settled()
     driver.report(.stoodStill(isRepeated: false))
     let timeline = try #require(driver.timelines.last)
-    #expect(timeline.kind == .outage && timeline.evidence.contains("stood still"))
+    #expect(timeline.kind == .outage && timeline.evidence.contains("was stalled"))
   }
 
   @Test func aSilenceOfAllSentinelsIsNotTheirDeath() {
     let silence = "\(TrackerNote.quorumLost(alive: 0, needed: 2))"
-    #expect(silence.contains("no sentinel answers") && silence.contains("not known"))
+    #expect(silence.contains("no sentinel is reachable") && silence.contains("may not be possible"))
   }
 }

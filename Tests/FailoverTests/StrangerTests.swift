@@ -124,7 +124,7 @@ import Testing
     driver.lose(2)
     let status = driver.tracker.status
     #expect(status.sentinelsReachable == 0 && status.sentinelsKnown == 2)
-    #expect(status.risk == "no sentinel answers")
+    #expect(status.risk == "no sentinel is reachable")
   }
 
   /// The only seed has lost its file: it watches nothing, or what its template names.

@@ -12,7 +12,7 @@ struct TLSFailureTests {
     ),
     (
       "NIOSSLExtraError.failedToValidateHostname: Couldn't find <none> in certificate from peer",
-      "the certificate does not name the host connected to"
+      "the certificate does not match the host name"
     ),
     ("uncleanShutdown", "the handshake failed"),
   ]) func isReadable(description: String, text: String) {

@@ -26,7 +26,7 @@ import Testing
     #expect(timeline.newGeneration == 2)
     #expect(timeline.epoch == 2)
     #expect(timeline.possiblyLostBytes == 0)
-    #expect(timeline.evidence.contains("selected it"))
+    #expect(timeline.evidence.contains("selected by sentinel"))
     let times = [
       timeline.firstSignMilliseconds, timeline.objectivelyDownMilliseconds,
       timeline.fencedMilliseconds, timeline.selectedMilliseconds,
@@ -135,7 +135,9 @@ import Testing
     #expect(driver.timelines.last?.outcome == .abandoned)
     #expect(driver.timelines.last?.confirmedMilliseconds == nil)
     #expect(driver.timelines.allSatisfy { $0.number == 1 })
-    #expect(driver.timelines.last?.evidence.contains("; back to \(Self.a): 2 of 3") == true)
+    #expect(
+      driver.timelines.last?.evidence.contains("; back to \(Self.a): still reported by 2 of 3")
+        == true)
     #expect(driver.timelines.last?.doubtedMilliseconds != nil, "writes waited a second time")
   }
 

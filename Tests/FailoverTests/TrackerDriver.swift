@@ -39,6 +39,7 @@ struct TrackerDriver {
   var openPolls: [(sentinel: NodeAddress, withLists: Bool)] = []
   /// As the sentinels have it.
   var downAfterMilliseconds: Int64 = 0
+  var quorum = 2
   var silentMilliseconds: Int64 = 0
   var failoverTimeoutMilliseconds = MasterRecord.usualFailoverTimeoutMilliseconds
   var commanded: [(sentinel: NodeAddress, master: NodeAddress)] = []
@@ -111,7 +112,7 @@ struct TrackerDriver {
     peers: [PeerSentinel]? = nil, replicas: [ReplicaRecord]? = nil
   ) {
     let record = MasterRecord(
-      configEpoch: epoch, flags: flags, failoverState: state, quorum: 2, otherSentinels: 2,
+      configEpoch: epoch, flags: flags, failoverState: state, quorum: quorum, otherSentinels: 2,
       downAfterMilliseconds: downAfterMilliseconds, silentMilliseconds: silentMilliseconds,
       failoverTimeoutMilliseconds: failoverTimeoutMilliseconds, runID: runID)
     now += 1

@@ -165,7 +165,7 @@ struct ClientNeedsTests {
       try await daemon.waitUntilServing(insteadOf: lab.initialMaster)
       let gap = try await subscriber.receive()
       #expect(gap.elements?.dropLast() == [.text("message"), .text("__holdfast__:gap")])
-      try await daemon.waitForLog("subscribed again")
+      try await daemon.waitForLog("resubscribed")
 
       #expect(try await app.command("SET", "session", "1") == .simple("OK"))
       #expect(try await app.command("DEL", "session") == .integer(1))

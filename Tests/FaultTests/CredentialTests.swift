@@ -58,8 +58,8 @@ struct CredentialTests {
         let sentinel = try folder.write("sentinel", "sentinel-secret-1")
         let wrong = try folder.write("wrong", "redis-secret-wrong")
         for (files, says) in [
-          ((wrong, sentinel), "Redis \(lab.initialMaster.endpoint) refused our credentials"),
-          ((redis, wrong), "sentinel \(lab.sentinels[0].endpoint) refused our credentials"),
+          ((wrong, sentinel), "Redis \(lab.initialMaster.endpoint) rejected the credentials"),
+          ((redis, wrong), "sentinel \(lab.sentinels[0].endpoint) rejected the credentials"),
         ] {
           let daemon = try await Daemon.start(
             for: lab,

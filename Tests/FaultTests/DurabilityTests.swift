@@ -91,7 +91,7 @@ struct DurabilityTests {
       old.freeze()
       try await before.send(["SET", "before", "v"])
       try await lab.commandFailover()
-      try await daemon.waitForLog("writes wait")
+      try await daemon.waitForLog("writes paused")
       old.thaw()
       try await after.send(["SET", "after", "v"])
       let (held, waiting) = try await (

@@ -43,7 +43,7 @@ struct DatabaseFaultTests {
     ) { lab, daemon in
       let client = try await daemon.connect()
       #expect(try await client.command("GET", "k") == Self.outOfRange)
-      try await daemon.waitForLog("Redis does not let us use database 5")
+      try await daemon.waitForLog("Redis rejects database 5")
       let before = try await connections(to: lab.initialMaster)
       let deadline = ContinuousClock.now + .seconds(4)
       while ContinuousClock.now < deadline {
@@ -73,7 +73,7 @@ struct DatabaseFaultTests {
       #expect(try await client.command("SELECT", "1") == Self.outOfRange)
       #expect(try await client.command("SET", "k", "v") == .simple("OK"))
       #expect(try await client.command("SESSION.CREATE", "data") == Self.outOfRange)
-      try await daemon.waitForLog("Redis does not let us use database 1")
+      try await daemon.waitForLog("Redis rejects database 1")
     }
     try await withFolder { folder in
       let file = try folder.write("secret", "acl-secret")
@@ -85,9 +85,9 @@ struct DatabaseFaultTests {
         let client = try await daemon.connect()
         #expect(try await client.command("SET", "k", "v") == .simple("OK"))
         #expect(try await client.command("SESSION.CREATE", "data").errorWord == "NOPERM")
-        try await daemon.waitForLog("Redis does not let us use database 1")
+        try await daemon.waitForLog("Redis rejects database 1")
         try await lab.initialMaster.query(["ACL", "SETUSER", "web", "+select"])
-        try await daemon.waitForLog("Redis lets us use database 1 again")
+        try await daemon.waitForLog("Redis accepts database 1 again")
         let created = try await client.command("SESSION.CREATE", "data")
         #expect(created.elements?.isEmpty == false, "\(created)")
       }
@@ -141,7 +141,7 @@ struct StateTests {
           #expect(text.hasPrefix("holdfast-denials 2\n"))
           let hex = ids.map { id in id.utf8.map { String($0, radix: 16) }.joined() }
           #expect(!(ids + hex).contains { text.contains($0) }, "an id opens a session")
-          #expect(!daemon.log.contains("not kept for a restart"))
+          #expect(!daemon.log.contains("cannot save unreplicated session revocations"))
 
           lab.nodes[1].thaw()
           try await eventually("no end is pending", within: 180_000) {
@@ -199,7 +199,7 @@ struct StateTests {
       let unusable = try await Daemon.start(
         arguments: arguments, environment: ["STATE_DIRECTORY": "\(folder.path)/none"])
       try await withDaemon(unusable) { daemon in
-        try await daemon.waitForLog("not kept for a restart: cannot open \(folder.path)/none/lock")
+        try await daemon.waitForLog("to the state directory: cannot open \(folder.path)/none/lock")
       }
     }
   }
@@ -267,7 +267,7 @@ struct EntranceFaultTests {
           try await daemon.metric("holdfast_wrong_passwords_total") ?? 0 >= 20
         }
         #expect(try await app.command("SET", "k", "v") == .simple("OK"))
-        #expect(daemon.logCount("gave a wrong password") == 1)
+        #expect(daemon.logCount("sent a wrong password") == 1)
         #expect(!daemon.log.contains("guess1") && !daemon.log.contains("tcp-secret"))
         withExtendedLifetime(crowd) {}
       }
@@ -349,18 +349,18 @@ struct EntranceFaultTests {
         try folder.write("front.pem", folder.read("named.pem"))
         try folder.write("front.key", folder.read("named.key"))
         try await eventually("the new one") { try await shown() == "subject=CN=named" }
-        try await daemon.waitForLog("tcp.tls: read again")
+        try await daemon.waitForLog("tcp.tls: reloaded")
 
         // A key that is another's.
         try folder.write("front.key", folder.read("addressed.key"))
-        try await daemon.waitForLog("tcp.tls: what was read before stays in use")
+        try await daemon.waitForLog("tcp.tls: reload failed, keeping the previous contents")
         #expect(try await shown() == "subject=CN=named")
 
         // By reload.
         try folder.write("front.pem", folder.read("addressed.pem"))
         daemon.signal(SIGHUP)
         try await eventually("the first one again") { try await shown() == "subject=CN=addressed" }
-        #expect(daemon.logCount("tcp.tls: what was read before stays in use") == 1)
+        #expect(daemon.logCount("tcp.tls: reload failed, keeping the previous contents") == 1)
         #expect(!daemon.log.contains("tcp-secret"))
         withExtendedLifetime(certificates) {}
       }

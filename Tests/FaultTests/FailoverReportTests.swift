@@ -82,7 +82,7 @@ struct FailoverReportTests {
       #expect(try await !history.lostWrites(at: lab.currentMaster()).isEmpty)
       #expect(report.text("history") == "behind", "\(report)")
       #expect(
-        report.text("loss")?.contains("acknowledged writes may be among them") == true, "\(report)")
+        report.text("loss")?.contains("may include acknowledged writes") == true, "\(report)")
     }
   }
 
@@ -134,7 +134,7 @@ struct FailoverReportTests {
     #expect(report.text("new") == new)
     let epoch = recorder.first("+new-epoch")?.payload
     #expect(report.number("epoch").map { "\($0)" } == epoch)
-    #expect(report.text("evidence")?.contains("ROLE master") == true, "\(report)")
+    #expect(report.text("evidence")?.contains("verified with ROLE") == true, "\(report)")
     let kind = report.text("kind") ?? ""
     // Its line comes once all shards have told their figures.
     try await daemon.waitForLog("failover 1 (\(kind)) from \(old.endpoint) to \(new): switched")

@@ -83,7 +83,7 @@ struct FailoverTests {
         try await lab.waitUntilAgreed()
       }
       history.expectWork()
-      #expect(daemon.log.contains("stood still"))
+      #expect(daemon.log.contains("was stalled"))
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon), replacing: old, recorder)
     }

@@ -60,7 +60,9 @@ struct GreedyClientTests {
           "\(attack.rawValue): others wait \(Self.summary(latencies)); "
             + "at Redis itself \(Self.summary(atRedis))")
       }
-      if attack == .hugeReply { #expect(daemon.log.contains("is slowed down by limits.largeRead")) }
+      if attack == .hugeReply {
+        #expect(daemon.log.contains("is being throttled by limits.largeRead"))
+      }
       let peak = try #require(daemon.peakKiB)
       #expect(peak - idle < Self.memoryMaxKiB, "\((peak - idle) >> 10) MiB above \(idle >> 10)")
       #expect(try await honest.command("GET", "k") == .text("v"))

@@ -59,7 +59,8 @@ struct HealingTests {
           let client = try await waiting(daemon)
           try await eventually("the reason") {
             let reason = try await self.reason(daemon)
-            return reason.contains("no sentinel answers (all 3: ") && reason.contains("WRONGPASS")
+            return reason.contains("no sentinel is reachable (all 3: ")
+              && reason.contains("WRONGPASS")
           }
           try await Task.sleep(for: .seconds(6))
           for sentinel in lab.sentinels { try await sentinel.query(Self.user) }
@@ -168,7 +169,7 @@ struct HealingTests {
       try await withDaemon(try await Daemon.start(for: lab)) { daemon in
         let client = try await waiting(daemon)
         try await eventually("the reason") {
-          try await self.reason(daemon).contains("no sentinel answers")
+          try await self.reason(daemon).contains("no sentinel is reachable")
         }
         try await Task.sleep(for: .seconds(3))
         for node in lab.nodes + lab.sentinels { node.relay?.mode = .pass }

@@ -45,7 +45,7 @@ struct MasterIdentityTests {
         let client = try await daemon.connect()
         #expect(try await client.command("SET", "k", "v") == .simple("OK"))
         try await lab.initialMaster.restart(empty: isEmpty)
-        try await daemon.waitForLog("used again after")
+        try await daemon.waitForLog("available again after")
         #expect(daemon.log.contains("data was lost") == isEmpty)
         let metrics = try await client.command("HOLDFAST.METRICS").text ?? ""
         #expect(metrics.contains("\nholdfast_failovers_lossy_total \(isEmpty ? 1 : 0)\n"))

@@ -54,7 +54,7 @@ struct NameTests {
         #expect(try await daemon.troubles().contains("cannot resolve redis-b.test"))
         try host.set(Self.names)
         try await lab.nodes[1].query(["CLIENT", "KILL", "TYPE", "normal"])
-        try await daemon.waitForLog("redis-b.test can be resolved again")
+        try await daemon.waitForLog("redis-b.test resolves again")
       }
     }
     withExtendedLifetime(silent) {}

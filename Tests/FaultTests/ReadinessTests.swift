@@ -55,7 +55,7 @@ struct ReadinessTests {
         try await Self.expectNotReady(observed, reason)
         try await admin.command("CONFIG", "SET", change[0], change[2])
         try await eventually("readiness") { try await observed.page("/ready").contains(" 200 ") }
-        try await observed.daemon.waitForLog("is used again")
+        try await observed.daemon.waitForLog("is available again")
       }
     }
   }

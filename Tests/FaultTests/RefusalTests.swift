@@ -200,7 +200,7 @@ struct RefusalTests {
           try await admin.command("CONFIG", "SET", "requirepass", "secret-2")
           try await admin.command("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes")
           try await clients.ask()
-          try await daemon.waitForLog("refused our credentials")
+          try await daemon.waitForLog("rejected the credentials")
           try await clients.expectWaiting()
           try folder.write("redis", "secret-2")
           #expect(try await clients.read.receive() == .text("before"))

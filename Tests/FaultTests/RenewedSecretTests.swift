@@ -21,15 +21,15 @@ struct RenewedSecretTests {
         try await load.waitForProgress(50)
         try await Self.loseConnections(lab.initialMaster)
         try await load.waitForProgress()
-        try await daemon.waitForLog("redis.tls: read again")
-        try await daemon.waitForLog("sentinel.tls: read again")
+        try await daemon.waitForLog("redis.tls: reloaded")
+        try await daemon.waitForLog("sentinel.tls: reloaded")
         try await Self.waitForSentinel(console)
         #expect(try await Self.readAgain(console) == ["redis.tls", "sentinel.tls"])
         #expect(try await Self.readAgain(console) == [])
 
         // Half of a renewal: connections go on with what was read before.
         try authority.spoil("client.pem")
-        try await daemon.waitForLog("redis.tls: what was read before stays in use")
+        try await daemon.waitForLog("redis.tls: reload failed, keeping the previous contents")
         try await Self.loseConnections(lab.initialMaster)
         try await load.waitForProgress()
         let refused = try await console.command("HOLDFAST.RELOAD")
@@ -48,7 +48,7 @@ struct RenewedSecretTests {
       history.expectWork()
       #expect(history.errors == [] && history.wrongReads.isEmpty)
       #expect(history.errorCounts.keys.allSatisfy { $0 == "UNCERTAIN" })
-      let told = daemon.log.split(separator: "\n").filter { $0.contains("stays in use") }
+      let told = daemon.log.split(separator: "\n").filter { $0.contains("reload failed") }
       #expect(told.count == 2, "once for each: \(told)")
     }
   }
@@ -61,14 +61,15 @@ struct RenewedSecretTests {
       try await withFixed({ $0.password = "redis-secret-1" }, arguments: arguments) { lab, daemon in
         let history = try await Load.on(daemon) { load in
           try folder.write("password", "")
-          try await daemon.waitForLog("redis.passwordFile: what was read before stays in use")
+          try await daemon.waitForLog(
+            "redis.passwordFile: reload failed, keeping the previous contents")
           try await Self.loseConnections(lab.initialMaster)
           try await load.waitForProgress()
           try #require(unlink(file) == 0)
           try await Self.loseConnections(lab.initialMaster)
           try await load.waitForProgress()
           try folder.write("password", "redis-secret-1")
-          try await daemon.waitForLog("redis.passwordFile: read again")
+          try await daemon.waitForLog("redis.passwordFile: reloaded")
         }
         #expect(history.errors == [] && history.wrongReads.isEmpty)
         #expect(history.errorCounts.keys.allSatisfy { $0 == "UNCERTAIN" })

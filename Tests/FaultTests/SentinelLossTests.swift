@@ -21,7 +21,7 @@ struct SentinelLossTests {
         let killed = Moment()
         let history = try await Load.on(daemon) { load in
           lab.sentinels[0].relay?.mode = .drop
-          try await daemon.waitForLog("sentinel \(lab.sentinels[0].endpoint) does not answer")
+          try await daemon.waitForLog("sentinel \(lab.sentinels[0].endpoint) is unreachable")
           try await load.waitForProgress()
           await old.kill()
           killed.mark()
@@ -31,7 +31,7 @@ struct SentinelLossTests {
         try await history.verify(
           at: try await lab.masterAgreed(with: daemon),
           replacing: old, recorder, excused: [killed.lag])
-        #expect(daemon.log.contains("sentinel 127.0.0.1:\(silent.port) does not answer"))
+        #expect(daemon.log.contains("sentinel 127.0.0.1:\(silent.port) is unreachable"))
       }
     }
   }
@@ -43,7 +43,7 @@ struct SentinelLossTests {
       let history = try await Load.on(daemon) { load in
         for (index, sentinel) in lab.sentinels.enumerated() {
           if index == 0 { sentinel.freeze() } else { await sentinel.kill() }
-          try await daemon.waitForLog("sentinel \(sentinel.endpoint) does not answer")
+          try await daemon.waitForLog("sentinel \(sentinel.endpoint) is unreachable")
           try await load.waitForProgress()
         }
         await lab.sentinels[0].kill()
@@ -56,7 +56,7 @@ struct SentinelLossTests {
       // It depends on how soon the last one died.
       try await eventually("the quorum's loss in the log") {
         daemon.log.contains("a failover needs 2")
-          || daemon.log.contains("whether a dead master would be replaced is not known")
+          || daemon.log.contains("automatic failover may not be possible")
       }
 
       let client = try await daemon.connect()
@@ -66,7 +66,7 @@ struct SentinelLossTests {
       #expect(reply.errorWord == "NOMASTER")
       guard case .error(let text) = reply else { return }
       #expect(
-        text.contains("\(master.endpoint)") && text.contains("no sentinel answers"), "\(text)")
+        text.contains("\(master.endpoint)") && text.contains("no sentinel is reachable"), "\(text)")
       #expect(try await client.command("SET", "k", "v").errorWord == "NOMASTER")
 
       try await master.restart()

@@ -35,14 +35,15 @@ import Testing
     #expect(report.figures.longestMilliseconds == 100)
     #expect(report.steps.map(\.name) == ["fenced", "cut-over"])
     #expect(report.steps.map(\.milliseconds) == [200, 500])
-    #expect(report.summary.contains("200 requests waited, 100 ms at most"))
+    #expect(report.summary.contains("200 requests waited (longest 100 ms)"))
   }
 
   @Test(arguments: [
     (FailoverTimeline.History.continued, 0, "no acknowledged write is known to be lost"),
     (.continued, 2, "2 acknowledged writes possibly lost"),
-    (.behind, 0, "lacks at least 512 bytes"), (.broken, 0, "all that was written"),
-    (.unfenced, 0, "too late"), (.unknown, 0, "not known"), (.restarted, 0, "what it had saved"),
+    (.behind, 0, "missing at least 512 bytes"), (.broken, 0, "all writes to the old master"),
+    (.unfenced, 0, "learned of the failover late"), (.unknown, 0, "data loss is unknown"),
+    (.restarted, 0, "reloaded its saved data"),
   ])
   func whatIsLostIsToldAsFarAsItIsKnown(
     _ history: FailoverTimeline.History, _ writes: Int, _ words: String
@@ -151,7 +152,7 @@ import Testing
     reports.record(outage)
     #expect(
       reports.all[0].summary.hasPrefix(
-        "outage 4 of 10.0.0.1:6379, no failover: 10.0.0.1:6379: connection refused; returned after "
+        "outage 4 of 10.0.0.1:6379, without a failover: 10.0.0.1:6379: connection refused; returned after "
           + "12000 ms; 0 requests waited"))
     #expect(reports.outageCount == 1 && reports.failoverCount == 0)
   }
@@ -165,7 +166,8 @@ import Testing
       number: 4, beganMilliseconds: 0, timeline: restart, figures: figures)
     #expect(
       report.summary.hasPrefix(
-        "restart 4 of 10.0.0.1:6379: used again after 500 ms; 1 request waited, 7 ms"))
+        "restart 4 of 10.0.0.1:6379: available again after 500 ms; 1 request waited (longest 7 ms)")
+    )
   }
 
   @Test func oneThatWasGivenUpSaysWhy() {

@@ -118,7 +118,7 @@ struct NameResolverTests {
     dns.hang()
     defer { dns.release() }
     let names = Self.make(dns)
-    await #expect(throws: ResolveError(name: "a", reason: "the resolver does not answer")) {
+    await #expect(throws: ResolveError(name: "a", reason: "the lookup timed out")) {
       try await Self.ask(names, "a", limitMilliseconds: 30)
     }
   }

@@ -72,7 +72,7 @@ struct NameTableTests {
     _ = table.ask("a", 2, 0)
     #expect(
       table.giveUp("a", 1)
-        == .failure(ResolveError(name: "a", reason: "the resolver does not answer")))
+        == .failure(ResolveError(name: "a", reason: "the lookup timed out")))
     let end = table.lookedUp("a", .failure(Self.broken), 10)
     #expect(end.askers == [2] && end.answer == .failure(Self.broken))
     #expect(end.note == .failing(Self.broken, lastAddresses: []))
@@ -102,7 +102,7 @@ struct NameTableTests {
     #expect(table.trouble(with: "a", 9000) == nil)
     _ = table.ask("a", 6, 9001)
     #expect(table.giveUp("a", 6) == .success(Self.second))
-    #expect(table.trouble(with: "a", 9300)?.reason == "the resolver does not answer")
+    #expect(table.trouble(with: "a", 9300)?.reason == "the lookup timed out")
   }
 
   @Test("A name that comes and goes is noted once a minute, one that nobody needs never")
@@ -147,7 +147,7 @@ struct NameTableTests {
   func refused() {
     let table = Rig(names: 1)
     _ = table.ask("a", 1, 0)
-    let error = ResolveError(name: "b", reason: "too many names are being looked up")
+    let error = ResolveError(name: "b", reason: "too many lookups are in progress")
     #expect(table.ask("b", 2, 0) == (.refused(error), false))
     #expect(!table.lookAhead("b", 0))
     _ = table.lookedUp("a", .success(Self.first), 1)

@@ -173,7 +173,7 @@ final class HostDenials: Sendable {
       case .savedWithout(let count):
         (
           .partly,
-          "\(count) of \(denials.reduce(0) { $0 + $1.handles.count }) find no room in "
+          "\(count) of \(denials.reduce(0) { $0 + $1.handles.count }) did not fit in "
             + "\(file.path) (\(file.bytesMax) bytes)"
         )
       case .failed(let reason): (.failed, reason)

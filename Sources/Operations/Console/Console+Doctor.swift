@@ -85,8 +85,7 @@ extension Console {
       daemon.events.post(
         JournalEvent(
           .drillStarted,
-          "sentinel \(sentinel) was told to fail over, by `holdfast failover` or `drill`; asked for "
-            + "by \(asker)",
+          "asked sentinel \(sentinel) for a switchover, requested by \(asker)",
           fields: [("HOLDFAST_SENTINEL", "\(sentinel)"), ("HOLDFAST_ASKED_BY", asker)]))
       return .simple("OK")
     case .failure(let refusal):

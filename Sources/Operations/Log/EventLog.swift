@@ -5,6 +5,7 @@ import Glibc
 import RESP
 import Synchronization
 import Systemd
+import Wording
 
 /// Every event goes the same three ways in the same order: to the journal, into the ring that
 /// `HOLDFAST.EVENTS` reads, and to the connections that watch.
@@ -51,7 +52,7 @@ package final class EventLog: Sendable {
       }
       var event = event
       if leftOut > 0 {
-        event.message += "; \(leftOut) more events of this kind were left out"
+        event.message += " (\(counted(leftOut, "similar event")) suppressed)"
         event.fields.append(("HOLDFAST_LEFT_OUT", "\(leftOut)"))
       }
       journal.post(event)

@@ -4,6 +4,7 @@ import Gateway
 import Proxy
 import Sessions
 import Systemd
+import Wording
 
 extension JournalEvent {
   /// The log entry for a note of the data plane.
@@ -11,39 +12,40 @@ extension JournalEvent {
     switch note {
     case .session(.bindingMismatch(let handle, let address, let isEnforced), let leftOut):
       let from =
-        address.map { "from \($0), outside of its binding" }
-        ?? "without an address, though it is bound"
-      let more = leftOut > 0 ? "; \(leftOut) more such uses were not told" : ""
+        address.map { "from \($0), outside its bound address range" }
+        ?? "without a client address, although it is bound to one"
+      let more = leftOut > 0 ? " (\(counted(leftOut, "similar event")) suppressed)" : ""
       self.init(
         .bindingMismatch,
-        "session \(handle) was used \(from): "
-          + (isEnforced ? "refused" : "let through, its binding only reports") + more,
+        "session \(handle) was used \(from); "
+          + (isEnforced ? "request rejected" : "request allowed because the binding is report-only")
+          + more,
         fields: [("HOLDFAST_SESSION", handle), ("HOLDFAST_ADDRESS", address ?? "")])
     case .shard(let note): self.init(note)
     case .links(let note): self.init(note)
     case .handshakesUnfinished(let count):
       self.init(
         .clientRefused,
-        "clients at tcp.address do not agree on TLS: \(count) since the start",
+        "a TLS handshake on tcp.address failed (\(counted(count, "failure")) since startup)",
         fields: [("HOLDFAST_LIMIT", "TLS handshakes"), ("HOLDFAST_UNFINISHED", "\(count)")])
     case .databaseRefused(let number, let reason):
       self.init(
         .databaseRefused,
-        "Redis does not let us use database \(number), and commands there fail: \(reason)",
+        "Redis rejects database \(number), so commands that use it fail: \(reason)",
         fields: [("HOLDFAST_DATABASE", "\(number)"), ("HOLDFAST_REASON", reason)])
     case .databaseBack(let number):
       self.init(
         .databaseBack,
-        "Redis lets us use database \(number) again",
+        "Redis accepts database \(number) again",
         fields: [("HOLDFAST_DATABASE", "\(number)")])
     case .denialsNotSaved(let reason):
       self.init(
         .denialsNotSaved,
-        "ended sessions that no replica has yet are not kept for a restart: \(reason)")
+        "cannot save unreplicated session revocations to the state directory: \(reason)")
     case .denialsSaved:
       self.init(
         .denialsSaved,
-        "ended sessions that no replica has yet are kept for a restart again")
+        "unreplicated session revocations are being saved to the state directory again")
     }
   }
 }
@@ -52,9 +54,11 @@ extension JournalEvent {
   private init(_ note: ShardNote) {
     switch note {
     case .accessRefused(let rule, let uid, let pid, let what):
+      // The field keeps the setting's original name, which log filters may depend on.
+      let name = rule == "commands.open" ? "commands.allow" : rule
       self.init(
         .accessRefused,
-        "uid \(uid) (pid \(pid)) was refused \(what) by \(rule)",
+        "rejected a request from uid \(uid) (pid \(pid)): \(name) does not allow \(what)",
         fields: [
           ("HOLDFAST_RULE", rule), ("HOLDFAST_CLIENT_UID", "\(uid)"),
           ("HOLDFAST_CLIENT_PID", "\(pid)"),
@@ -62,48 +66,48 @@ extension JournalEvent {
     case .everybodyLoggedOut(let uid, let pid):
       self.init(
         .everybodyLoggedOut,
-        "uid \(uid) (pid \(pid)) ends all sessions of all users (SESSION.LOGOUTALL *)",
+        "uid \(uid) (pid \(pid)) revoked all sessions of all users (SESSION.LOGOUTALL *)",
         fields: [("HOLDFAST_CLIENT_UID", "\(uid)"), ("HOLDFAST_CLIENT_PID", "\(pid)")])
     case .clientRefused(let limit, let pid):
       self.init(
         .clientRefused,
-        "a client (pid \(pid)) was refused or cut off by \(limit)",
+        "a client (pid \(pid)) was rejected or disconnected because of \(limit)",
         fields: [("HOLDFAST_LIMIT", limit), ("HOLDFAST_CLIENT_PID", "\(pid)")])
     case .clientSlowed(let limit, let pid):
       self.init(
-        .clientRefused, "a client (pid \(pid)) is slowed down by \(limit)",
+        .clientRefused, "a client (pid \(pid)) is being throttled by \(limit)",
         fields: [("HOLDFAST_LIMIT", limit), ("HOLDFAST_CLIENT_PID", "\(pid)")])
     case .passwordRefused(let entrance, let pid, let total):
       let place =
         switch entrance {
         case .socket: "the socket (pid \(pid))"
         case .tcp: "tcp.address"
-        case .inside: "the daemon itself"
+        case .inside: "the internal connection"
         }
       self.init(
         .passwordRefused,
-        "a client at \(place) gave a wrong password; \(total) were since the start",
+        "a client on \(place) sent a wrong password (\(counted(total, "failed attempt")) since startup)",
         fields: [("HOLDFAST_WRONG_PASSWORDS", "\(total)"), ("HOLDFAST_CLIENT_PID", "\(pid)")])
     case .masterRefuses(let reason):
       self.init(
-        .masterRefuses, "the master answers, and refuses: \(reason)",
+        .masterRefuses, "the master is rejecting commands: \(reason)",
         fields: [("HOLDFAST_REASON", reason)])
     case .masterAccepts:
-      self.init(.masterAccepts, "the master has refused nothing for a minute")
+      self.init(.masterAccepts, "the master has not rejected a command for one minute")
     case .poolExhausted(let leased):
       self.init(
         .poolExhausted,
-        "all \(leased) connections that may be leased are: clients that need one of their "
-          + "own wait (pool.leasedPerShard)",
+        "the pool of dedicated connections is exhausted (\(leased) in use), so transactions, "
+          + "blocking commands and subscriptions must wait; consider raising pool.leasedPerShard",
         fields: [("HOLDFAST_LEASED", "\(leased)")])
     case .poolRecovered:
       self.init(
-        .poolRecovered, "connections can be leased again")
+        .poolRecovered, "dedicated connections are available again")
     case .subscribersMoved(let count):
       self.init(
         .subscribersMoved,
-        "\(count) subscribers are subscribed again on another connection; they may have "
-          + "missed messages",
+        "resubscribed \(counted(count, "client")) after a lost connection to Redis; "
+          + "messages published in between were missed",
         fields: [("HOLDFAST_SUBSCRIBERS", "\(count)")])
     }
   }

@@ -3,7 +3,7 @@ import NIOCore
 import Resolver
 import Systemd
 
-// What goes wrong around the daemon while it serves: told to the log, and kept among the troubles.
+// Faults in the daemon's environment. Each is logged and recorded in `Troubles` until it clears.
 extension EventLog {
   /// Names that cannot be resolved, or can be again.
   package func tell(_ note: ResolverNote, _ troubles: Troubles) {
@@ -11,13 +11,13 @@ extension EventLog {
     case .failing(let error, let addresses):
       let known = addresses.compactMap(\.ipAddress).joined(separator: ", ")
       let instead =
-        known.isEmpty ? "no address of it is known" : "its last addresses are used (\(known))"
+        known.isEmpty ? "no earlier address is known" : "using the last known addresses (\(known))"
       let message = "\(error); \(instead)"
       troubles.begin(
         "name \(error.name)", message,
         advice:
-          "Mend DNS or /etc/hosts of this host. The last addresses of a name are used as long as "
-          + "they lead somewhere; a node that moves meanwhile is not found.")
+          "Fix DNS or /etc/hosts on this host. Until then, Holdfast uses the last known addresses "
+          + "and cannot follow a node that moves.")
       post(
         JournalEvent(
           .nameUnresolved, message,
@@ -26,7 +26,7 @@ extension EventLog {
       troubles.end("name \(name)")
       post(
         JournalEvent(
-          .nameResolved, "\(name) can be resolved again",
+          .nameResolved, "\(name) resolves again",
           fields: [("HOLDFAST_NAME", name)]))
     }
   }
@@ -39,14 +39,14 @@ extension EventLog {
       post(
         JournalEvent(
           .secretsRead,
-          "\(key): read again, the new contents are in use",
+          "\(key): reloaded; the new contents are in use",
           fields: [("HOLDFAST_KEY", key)]))
     case .refused(let reason):
-      let message = "\(key): what was read before stays in use: \(reason)"
+      let message = "\(key): reload failed, keeping the previous contents: \(reason)"
       troubles.begin(
         key, message,
-        advice: "Put files in place that can be read and belong together; they are used within "
-          + "seconds. A restart needs those that the settings name then.")
+        advice: "Install readable, matching files; Holdfast picks them up within seconds. "
+          + "Until then, a restart would fail.")
       post(
         JournalEvent(
           .secretsRefused, message,

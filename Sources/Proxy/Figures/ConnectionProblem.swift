@@ -26,7 +26,7 @@ package struct ConnectionProblem: Sendable, Equatable {
     case .authenticationFailed(let text): text
     case .tlsFailed(let text): "TLS: \(text)"
     case .connectFailed: "connecting failed"
-    case .timedOut: "no answer within the timeout"
+    case .timedOut: "timed out"
     case .notMaster(let role): "the node's role is \(role)"
     case .runIDChanged: "they reach a different Redis process"
     case .loading: "Redis is loading its data"

@@ -51,9 +51,9 @@ public struct FailoverReport: Sendable, Equatable {
 
   /// The report in plain words, on one line.
   public var summary: String {
-    "\(head); \(counted(figures.waited, "request")) waited, \(figures.longestMilliseconds) ms at most; "
-      + "\(figures.resent) sent again, \(figures.uncertain) uncertain, \(figures.noMaster) without "
-      + "a master, \(figures.closedBlocked) queue workers' connections closed; "
+    "\(head); \(counted(figures.waited, "request")) waited (longest \(figures.longestMilliseconds) ms), "
+      + "\(figures.resent) retried, \(figures.uncertain) UNCERTAIN, \(figures.noMaster) NOMASTER, "
+      + "\(counted(figures.closedBlocked, "blocked connection")) closed; "
       + loss
   }
 
@@ -61,18 +61,18 @@ public struct FailoverReport: Sendable, Equatable {
   private var head: String {
     let old = timeline.oldAddress.map { "\($0)" } ?? "an unknown master"
     if timeline.kind == .outage {
-      return "outage \(number) of \(old), no failover: \(timeline.evidence); "
+      return "outage \(number) of \(old), without a failover: \(timeline.evidence); "
         + "\(timeline.outcome.rawValue) after \(durationMilliseconds ?? 0) ms"
     }
     if timeline.kind == .restart, let used = steps.first(where: { $0.name == "cut-over" }) {
-      return "restart \(number) of \(old): used again after \(used.milliseconds) ms"
+      return "restart \(number) of \(old): available again after \(used.milliseconds) ms"
     }
     let target = timeline.newAddress.map { " to \($0)" } ?? ""
-    let steps = steps.map { "\($0.name) \($0.milliseconds)" }.joined(separator: ", ")
+    let steps = steps.map { "\($0.name) +\($0.milliseconds) ms" }.joined(separator: ", ")
     let isExplained = timeline.outcome == .aborted && !timeline.evidence.isEmpty
     let reason = isExplained ? " (\(timeline.evidence))" : ""
     return "failover \(number) (\(timeline.kindName)) from \(old)\(target): "
-      + "\(timeline.outcome.rawValue)\(reason); milliseconds from the first sign: \(steps)"
+      + "\(timeline.outcome.rawValue)\(reason); timeline: \(steps)"
   }
 
   /// What became of the old master's writes.
@@ -80,24 +80,24 @@ public struct FailoverReport: Sendable, Equatable {
     switch timeline.history {
     case .continued where figures.possiblyLost.count == 0:
       "no acknowledged write is known to be lost"
-        + (timeline.kind == .crash ? ", but replicas may not have had the last ones" : "")
+        + (timeline.kind == .crash ? ", but the last writes may not have been replicated" : "")
     case .continued: "\(counted(figures.possiblyLost.count, "acknowledged write")) possibly lost"
     case .behind where timeline.kind == .restart:
-      "it restarted from an older snapshot: at least \(timeline.possiblyLostBytes ?? 0) bytes of "
+      "Redis restarted from an older snapshot: at least \(timeline.possiblyLostBytes ?? 0) bytes of "
         + "its replication stream are lost"
     case .broken where timeline.kind == .restart:
-      "it restarted empty: all data that it held is lost, and its replicas copy the empty data set"
+      "Redis restarted empty: all of its data is lost, and its replicas will copy the empty data set"
     case .behind:
-      "the new master lacks at least \(timeline.possiblyLostBytes ?? 0) bytes of the old one's "
-        + "replication stream: acknowledged writes may be among them"
+      "the new master is missing at least \(timeline.possiblyLostBytes ?? 0) bytes of the "
+        + "replication stream, which may include acknowledged writes"
     case .unfenced where timeline.isMove:
       "the old node was still a master: writes acknowledged since the address moved may be lost"
     case .unfenced:
-      "this host heard of the failover too late: acknowledged writes of the last second may be lost"
+      "this host learned of the failover late: writes acknowledged in the last second may be lost"
     case .broken:
-      "the new master began with other data, or none: all that was written to the old one may be lost"
-    case .unknown: "it is not known what was lost, as failovers in between were not seen"
-    case .restarted: "it has what it had saved; anything that it had not saved is lost"
+      "the new master started empty or with different data: all writes to the old master may be lost"
+    case .unknown: "data loss is unknown because this host missed intermediate failovers"
+    case .restarted: "Redis reloaded its saved data; any unsaved writes are lost"
     }
   }
 

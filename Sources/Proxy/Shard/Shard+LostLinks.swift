@@ -81,7 +81,7 @@ extension Shard {
       if client.id == breaker, command.due.kind.hasPosition,
         command.facts.wasSent || command.due.position == lost[0].due.position
       {
-        noteClientRefused(client, "a reply that breaks its connection")
+        noteClientRefused(client, "a reply that broke the connection to Redis")
         answerUncertain(client, command.due, ErrorReply.breaksConnection)
         continue
       }

@@ -15,7 +15,7 @@ extension Shard {
     budget.places.connected(client)
     if client.isLocked { budget.places.locked(client) }
     guard !budget.places.isShareTaken(client, of: configuration.clientsMax) else {
-      noteClientRefused(client, "limits.clients (a process' share)")
+      noteClientRefused(client, "limits.clients (per-process share)")
       reply(client) { $0.writeError(Self.isFull) }
       return close(client)
     }
@@ -115,7 +115,7 @@ extension Shard {
           continue
         }
         guard !isOpenToOperators(client, .console) else { continue }
-        noteClientRefused(client, "the wait for a password (\(Self.lockedMilliseconds) ms)")
+        noteClientRefused(client, "the authentication timeout (\(Self.lockedMilliseconds) ms)")
         close(client)
       }
     }

@@ -256,7 +256,8 @@ extension Shard {
 
   private func endUnfinished() {
     for client in budget.overdue(clients, at: now) {
-      noteClientRefused(client, "the time for one request (\(Budget.unfinishedMilliseconds) ms)")
+      noteClientRefused(
+        client, "the timeout for an incomplete request (\(Budget.unfinishedMilliseconds) ms)")
       refuseInput(client, ErrorReply.unfinished(milliseconds: Budget.unfinishedMilliseconds))
     }
   }
