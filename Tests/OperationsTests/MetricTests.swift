@@ -82,6 +82,12 @@ struct MetricTests {
     }
   }
 
+  @Test func theSentinelsNeededForAFailoverAreExported() {
+    var snapshot = Snapshot()
+    snapshot.monitor.sentinelsNeeded = 3
+    #expect(snapshot.metrics.contains("\nholdfast_sentinels_needed 3\n"))
+  }
+
   @Test func labelsAreQuotedAsPrometheusReadsThem() {
     var snapshot = Snapshot()
     snapshot.troubles = [.init(part: "a\"b\\c\nd", text: "", advice: "")]

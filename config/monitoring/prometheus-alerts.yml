@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts for Prometheus, on what holdfastd tells at metrics.listen. Every host tells its own view. Have holdfast in the
-# job's name: HoldfastDown looks for it. Two installations whose masters have the same name need two jobs.
-# runbook_url is where the package keeps the guide: put your own site there if you publish it.
+# Prometheus alerting rules for the metrics that holdfastd serves on metrics.listen. Each host reports its own view.
+# The scrape job's name must contain "holdfast", which HoldfastDown matches. If two deployments use the same master name,
+# scrape them as separate jobs. If you publish the manual, add a runbook_url annotation that points to it.
 groups:
   - name: holdfast
     rules:
@@ -10,9 +10,12 @@ groups:
         for: 20s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: no verified master, requests wait or fail"
-          check: "holdfast status, on that host and on another one"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastnomaster"
+          summary: "{{ $labels.instance }}: no verified Redis master"
+          description: >-
+            Requests wait, then fail with NOMASTER. Run `holdfast status` on this host and on another one. If only
+            this host is affected, check its network and credentials. Otherwise restore the missing sentinels or Redis
+            nodes.
+          runbook: "troubleshooting.md in the manual, section HoldfastNoMaster"
 
       - alert: HoldfastFailover
         # The second line covers a failover before the first scrape of a new process.
@@ -21,27 +24,33 @@ groups:
           or holdfast_failovers_total > 0 and time() - process_start_time_seconds < 600
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the master has changed, or was restarted"
-          check: "holdfast failovers 1"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastfailover"
+          summary: "{{ $labels.instance }}: the Redis master changed or restarted"
+          description: >-
+            Run `holdfast failovers 1` to see how long requests waited and whether writes may be lost. Check the old
+            master's log for the cause.
+          runbook: "troubleshooting.md in the manual, section HoldfastFailover"
 
       - alert: HoldfastDown
         expr: up{job=~".*holdfast.*"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: holdfastd does not answer"
-          check: "systemctl status holdfastd, on that host"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastdown"
+          summary: "{{ $labels.instance }}: Prometheus cannot scrape holdfastd"
+          description: >-
+            Run `holdfast ping --live` on the host. If it responds, check metrics.listen and the network. If not, run
+            `systemctl status holdfastd`.
+          runbook: "troubleshooting.md in the manual, section HoldfastDown"
 
       - alert: HoldfastHostsDisagree
         expr: count by (job, name) (count by (job, name, master) (holdfast_master_info{name!=""})) > 1
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "hosts use different masters of {{ $labels.name }}: writes to one of them will be lost"
-          check: "holdfast status, on hosts of either side"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfasthostsdisagree"
+          summary: "Hosts use different masters for {{ $labels.name }}"
+          description: >-
+            Writes to one of the masters will be lost. Run `holdfast status` on each side, and take the hosts with the
+            lower epoch out of the load balancer.
+          runbook: "troubleshooting.md in the manual, section HoldfastHostsDisagree"
 
       - alert: HoldfastFlapping
         # increase() extrapolates two failovers to more than 2. The second line counts across restarts of the daemon.
@@ -50,9 +59,11 @@ groups:
           or changes(holdfast_failovers_total[15m]) - resets(holdfast_failovers_total[15m]) > 2
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: the master changes again and again"
-          check: "holdfast failovers; the nodes' logs; down-after-milliseconds"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastflapping"
+          summary: "{{ $labels.instance }}: more than two failovers in 15 minutes"
+          description: >-
+            Redis repeatedly stops responding for longer than down-after-milliseconds. Run SLOWLOG GET and LATENCY
+            DOCTOR on the former masters, and check their disks and swap.
+          runbook: "troubleshooting.md in the manual, section HoldfastFlapping"
 
       - alert: HoldfastUnavailable
         # increase() is needed only across a restart of the daemon; on a new series it can double the value.
@@ -61,18 +72,25 @@ groups:
           or increase(holdfast_unavailable_seconds_total[10m]) > 5 and resets(holdfast_unavailable_seconds_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: {{ printf \"%.0f\" $value }} seconds without a master in the last ten minutes"
-          check: "holdfast failovers, on that host and on another one"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastunavailable"
+          summary: "{{ $labels.instance }}: {{ printf \"%.0f\" $value }} seconds without a master in the last 10 minutes"
+          description: >-
+            Run `holdfast failovers` on this host and on another one. If only this host had an outage, check its
+            network.
+          runbook: "troubleshooting.md in the manual, section HoldfastUnavailable"
 
       - alert: HoldfastQuorumLost
-        expr: holdfast_sentinels_known > 0 and holdfast_sentinels_reachable <= holdfast_sentinels_known / 2
+        # The second line also works for hosts whose release does not export holdfast_sentinels_needed.
+        expr: >-
+          holdfast_sentinels_reachable < holdfast_sentinels_needed
+          or holdfast_sentinels_known > 0 and holdfast_sentinels_reachable <= holdfast_sentinels_known / 2
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: too few sentinels answer: if the master fails, nobody replaces it"
-          check: "holdfast status; bring sentinels back"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastquorumlost"
+          summary: "{{ $labels.instance }}: too few sentinels are reachable for a failover"
+          description: >-
+            Requests are served, but a failed master may not be replaced. Run `holdfast status` and restore the
+            unreachable sentinels.
+          runbook: "troubleshooting.md in the manual, section HoldfastQuorumLost"
 
       - alert: HoldfastNoReplica
         expr: holdfast_sentinels_known > 0 and holdfast_replicas_promotable == 0
@@ -80,26 +98,32 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: no replica can be promoted"
-          check: "holdfast doctor"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastnoreplica"
+          description: >-
+            Requests are served, but a failed master cannot be replaced. Run `holdfast doctor`, and check INFO
+            replication and the log on each replica.
+          runbook: "troubleshooting.md in the manual, section HoldfastNoReplica"
 
       - alert: HoldfastWritesFenced
         expr: holdfast_writes_fenced == 1
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: writes wait for a failover that does not end"
-          check: "holdfast status; is the failover's leader alive?"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastwritesfenced"
+          summary: "{{ $labels.instance }}: writes are paused by a stuck failover"
+          description: >-
+            Writes wait, then fail with NOMASTER. `holdfast status` names the sentinel that leads the failover. Start
+            it if it is down; otherwise read its log.
+          runbook: "troubleshooting.md in the manual, section HoldfastWritesFenced"
 
       - alert: HoldfastRequestsWait
         expr: holdfast_waiting_clients > 0
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value }} clients wait"
-          check: "holdfast top; holdfast clients"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastrequestswait"
+          summary: "{{ $labels.instance }}: clients are waiting (currently {{ $value }})"
+          description: >-
+            Run `holdfast status`. If the master is healthy, the clients need dedicated connections: find the app with
+            `holdfast clients`, or raise pool.leasedPerShard.
+          runbook: "troubleshooting.md in the manual, section HoldfastRequestsWait"
 
       - alert: HoldfastRequestsFail
         expr: >-
@@ -107,9 +131,11 @@ groups:
           or rate(holdfast_unreplicated_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: requests end without a sure outcome"
-          check: "holdfast status; the README's table of error words says what apps see"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastrequestsfail"
+          summary: "{{ $labels.instance }}: requests are failing"
+          description: >-
+            Apps received NOMASTER, OVERLOADED, UNCERTAIN or UNREPLICATED. `holdfast status` counts each error, and
+            `holdfast events` shows the cause.
+          runbook: "troubleshooting.md in the manual, section HoldfastRequestsFail"
 
       - alert: HoldfastPossiblyLostWrites
         # The last two lines cover a loss before the first scrape of a new process.
@@ -119,9 +145,11 @@ groups:
           and time() - process_start_time_seconds < 3600
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: acknowledged writes may be lost"
-          check: "holdfast failovers says what is known of them"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastpossiblylostwrites"
+          summary: "{{ $labels.instance }}: acknowledged writes may have been lost"
+          description: >-
+            Run `holdfast failovers` to see what is missing. Keep the old master's data directory until you know
+            whether the writes matter.
+          runbook: "troubleshooting.md in the manual, section HoldfastPossiblyLostWrites"
 
       - alert: HoldfastRedisRefuses
         # With min-replicas-to-write, every new master briefly answers NOREPLICAS, and the gauge stays 1 for a minute.
@@ -129,92 +157,113 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: Redis answers, and refuses requests"
-          check: "holdfast status has Redis' own words"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastredisrefuses"
+          summary: "{{ $labels.instance }}: the Redis master is rejecting commands"
+          description: >-
+            `holdfast status` shows the error. OOM: raise maxmemory. MISCONF: check the master's disk. NOREPLICAS:
+            restore a replica. BUSY: run SCRIPT KILL.
+          runbook: "troubleshooting.md in the manual, section HoldfastRedisRefuses"
 
       - alert: HoldfastDatabaseRefused
         expr: holdfast_databases_refused > 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: Redis refuses a database that the settings name"
-          check: "holdfast status; databases in redis.conf, +select of the ACL user"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastdatabaserefused"
+          summary: "{{ $labels.instance }}: Redis rejects a configured database"
+          description: >-
+            Commands in that database fail. On the master, check `databases` in redis.conf and that the ACL user has
+            +select.
+          runbook: "troubleshooting.md in the manual, section HoldfastDatabaseRefused"
 
       - alert: HoldfastPasswordsGuessed
         expr: rate(holdfast_wrong_passwords_total[5m]) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: wrong passwords keep coming"
-          check: "journalctl -u holdfastd; an app with an old password, or somebody guesses"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastpasswordsguessed"
+          summary: "{{ $labels.instance }}: repeated authentication failures"
+          description: >-
+            An app has an outdated password, or someone is guessing. `holdfast events --kind password-refused` names
+            the process or listener.
+          runbook: "troubleshooting.md in the manual, section HoldfastPasswordsGuessed"
 
       - alert: HoldfastSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(holdfast_request_duration_seconds_bucket{class!="pinned"}[5m]))) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: one request in a hundred takes over 0.1 s"
-          check: "holdfast top; redis-cli --latency at the master"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastslow"
+          summary: "{{ $labels.instance }}: p99 Redis latency is above 100 ms"
+          description: >-
+            Run `holdfast top` on the host and SLOWLOG GET on the master. If no command is slow, test the network with
+            `redis-cli --latency`.
+          runbook: "troubleshooting.md in the manual, section HoldfastSlow"
 
       - alert: HoldfastLoginSpike
         expr: rate(holdfast_logins_total{outcome="fail"}[5m]) > 1 and rate(holdfast_logins_total{outcome="fail"}[5m]) > 5 * avg_over_time(rate(holdfast_logins_total{outcome="fail"}[5m])[1d:5m] offset 5m)
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: failed logins far above the usual"
-          check: "holdfast sessions stats --failed DAY"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastloginspike"
+          summary: "{{ $labels.instance }}: failed logins are far above normal"
+          description: >-
+            Run `holdfast sessions stats --failed YYYY-MM-DD` with today's UTC date to list the users and addresses
+            with the most failures.
+          runbook: "troubleshooting.md in the manual, section HoldfastLoginSpike"
 
       - alert: HoldfastKeysWithoutTTL
         expr: holdfast_keys_without_ttl > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: session keys that never end"
-          check: "holdfast sessions sweep, then with --repair"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastkeyswithoutttl"
+          summary: "{{ $labels.instance }}: some session keys never expire"
+          description: >-
+            These keys slowly fill Redis. Count them with `holdfast sessions sweep`, and add `--repair` to give them a
+            TTL.
+          runbook: "troubleshooting.md in the manual, section HoldfastKeysWithoutTTL"
 
       - alert: HoldfastClientsNearLimit
         expr: holdfast_clients > 0.8 * holdfast_clients_limit or holdfast_in_flight > 0.8 * holdfast_in_flight_limit
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: near a limit"
-          check: "holdfast clients; limits.* in the settings"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastclientsnearlimit"
+          summary: "{{ $labels.instance }}: clients or in-flight commands exceed 80% of their limit"
+          description: >-
+            At the limit, Holdfast rejects new clients or replies OVERLOADED. Find the app with `holdfast clients`, or
+            raise limits.clients or limits.inFlightTotal.
+          runbook: "troubleshooting.md in the manual, section HoldfastClientsNearLimit"
 
       - alert: HoldfastClientsRefused
         expr: rate(holdfast_denied_total[5m]) + rate(holdfast_refused_clients_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: clients are refused by rules or limits"
-          check: "holdfast events"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastclientsrefused"
+          summary: "{{ $labels.instance }}: an access rule or limit is rejecting clients"
+          description: >-
+            `holdfast events --kind access-refused` and `holdfast events --kind client-refused` name the process and
+            the rule or limit.
+          runbook: "troubleshooting.md in the manual, section HoldfastClientsRefused"
 
       - alert: HoldfastTrouble
         expr: holdfast_trouble > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $labels.part }} does not work as it was set"
-          check: "holdfast status; holdfast doctor"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfasttrouble"
+          summary: "{{ $labels.instance }}: {{ $labels.part }} is degraded"
+          description: >-
+            Requests are still served. Run `holdfast doctor` for the cause and the fix.
+          runbook: "troubleshooting.md in the manual, section HoldfastTrouble"
 
       - alert: HoldfastEventsDropped
         expr: increase(holdfast_journal_dropped_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: log events were lost"
-          check: "systemctl status systemd-journald"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfasteventsdropped"
+          summary: "{{ $labels.instance }}: log events were dropped"
+          description: >-
+            The journal could not keep up. Check systemd-journald and its disk. `holdfast events` still has the last
+            1,000 events.
+          runbook: "troubleshooting.md in the manual, section HoldfastEventsDropped"
 
       - alert: HoldfastSettingsRefused
         expr: holdfast_settings_taken == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the settings' file was refused: the daemon would not start with it"
-          check: "holdfastd --check-config --config /etc/holdfast/holdfastd.yaml"
-          runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastsettingsrefused"
+          summary: "{{ $labels.instance }}: the configuration file was rejected"
+          description: >-
+            The previous settings stay in effect, but a restart would fail. Fix the errors that `holdfast config
+            check` lists, then run `holdfast reload`.
+          runbook: "troubleshooting.md in the manual, section HoldfastSettingsRefused"

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 import Wording
 
-/// A figure for Prometheus, in its text format of version 0.0.4.
+/// A metric family in the Prometheus text format, version 0.0.4.
 struct Metric: Sendable {
-  /// The metric types of Prometheus that are used.
+  /// The Prometheus metric type.
   enum Kind: String {
     case counter, gauge, histogram
   }
 
-  /// One value of a figure.
+  /// One time series and its current value.
   struct Sample: Sendable {
-    /// The end of the name, such as `_bucket` of a histogram.
+    /// Appended to the metric's name, such as a histogram's `_bucket`.
     var suffix = ""
     var labels: [(name: String, value: String)] = []
-    /// The value.
+    /// The formatted value.
     let text: String
 
     init(_ value: some Numeric, suffix: String = "", _ labels: (String, String)...) {
@@ -37,9 +37,9 @@ struct Metric: Sendable {
 
   let name: String
   let kind: Kind
-  /// The line of `# HELP`.
+  /// The `# HELP` text, which is also the metric's entry in the manual.
   let help: String
-  /// The figure's values; nil: not known, and the figure is left out.
+  /// Returns nil if the value is unknown, which omits the metric.
   let samples: @Sendable (Snapshot) -> [Sample]?
 
   static func gauge(
@@ -61,7 +61,7 @@ struct Metric: Sendable {
     Metric(name: name, kind: .counter, help: help) { [Sample(Double(milliseconds($0)) / 1e3)] }
   }
 
-  /// The figure's lines; empty where it is not known.
+  /// The exposition lines, or an empty string if the value is unknown.
   func text(_ snapshot: Snapshot) -> String {
     guard let samples = samples(snapshot) else { return "" }
     return "# HELP \(name) \(help)\n# TYPE \(name) \(kind.rawValue)\n"
@@ -69,7 +69,7 @@ struct Metric: Sendable {
   }
 
   private static func text(_ labels: [(name: String, value: String)]) -> String {
-    // Prometheus takes an empty label for a missing one.
+    // Prometheus treats an empty label as a missing one.
     let labels = labels.filter { !$0.value.isEmpty }
     guard !labels.isEmpty else { return "" }
     return "{\(labels.map { "\($0.name)=\"\(escaped($0.value))\"" }.joined(separator: ","))}"

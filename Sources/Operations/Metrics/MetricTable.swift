@@ -9,70 +9,83 @@ import Settings
 import Systemd
 
 extension Snapshot {
-  /// The page of all figures, in Prometheus' text format.
+  /// All metrics in the Prometheus text format.
   var metrics: String { Metric.all.map { $0.text(self) }.joined() }
 }
 
-/// All figures: the name, the help and the value of each.
+/// The name, help text and value of every metric.
 extension Metric {
-  static let all =
-    daemon + process + requests + clients + failures + master + failovers + sessions
+  static let all = groups.flatMap(\.metrics)
 
-  /// The figures of a process, with the names that all exporters use.
+  /// The metrics under their headings in the manual.
+  static let groups: [(title: String, metrics: [Metric])] = [
+    ("Daemon", daemon), ("Process", process), ("Requests", requests),
+    ("Connections and limits", clients), ("Retries, errors and waits", failures),
+    ("Master, sentinels and replicas", master), ("Failovers", failovers),
+    ("Sessions and locks", sessions),
+  ]
+
+  /// The standard process metrics, named as in every exporter.
   private static let process: [Metric] = [
     Metric(
-      name: "process_start_time_seconds", kind: .gauge, help: "When it started, since 1970."
+      name: "process_start_time_seconds", kind: .gauge,
+      help: "Start time of the process, in Unix time."
     ) { _ in [Sample(ProcessFacts.startSeconds)] },
     Metric(
-      name: "process_cpu_seconds_total", kind: .counter, help: "CPU time that it has taken."
+      name: "process_cpu_seconds_total", kind: .counter, help: "User and system CPU time used."
     ) { _ in
       let facts = ProcessFacts.now
       return [Sample(facts.userSeconds + facts.systemSeconds)]
     },
-    .gauge("process_resident_memory_bytes", "Memory that it holds.") { _ in
+    .gauge("process_resident_memory_bytes", "Resident memory size.") { _ in
       Int(clamping: ProcessFacts.now.residentBytes)
     },
-    .gauge("process_open_fds", "Open files and connections.") { _ in OpenFiles.count },
-    .gauge("process_max_fds", "The most there may be.") { _ in OpenFiles.countMax },
+    .gauge("process_open_fds", "Open file descriptors.") { _ in OpenFiles.count },
+    .gauge("process_max_fds", "Maximum number of open file descriptors.") { _ in OpenFiles.countMax
+    },
   ]
 
   private static let daemon: [Metric] = [
-    Metric(name: "holdfast_build_info", kind: .gauge, help: "The daemon's version.") {
+    Metric(
+      name: "holdfast_build_info", kind: .gauge,
+      help: "Always 1; the label holds the holdfastd version."
+    ) {
       [Sample(1, ("version", $0.version))]
     },
     Metric(
       name: "holdfast_trouble", kind: .gauge,
-      help: "1 for each part that does not work as it was set."
+      help: "1 for each degraded component, such as an unreadable certificate."
     ) { $0.troubles.map { Sample(1, ("part", $0.part)) } },
     Metric(
-      name: "holdfast_events_total", kind: .counter, help: "What happened, as the log names it."
+      name: "holdfast_events_total", kind: .counter, help: "Log events, including suppressed ones."
     ) { snapshot in
-      // Also those that have not happened: Prometheus sees no rise in a counter that begins with 1.
+      // Zeros are exported too, because Prometheus sees no increase in a series that starts at 1.
       Event.allCases.map { Sample(snapshot.eventCounts[$0] ?? 0, ("event", $0.name)) }
     },
     .gauge(
-      "holdfast_settings_taken", "0 where the settings were refused when they were read last."
+      "holdfast_settings_taken", "1 if the last configuration load succeeded, otherwise 0."
     ) { $0.areSettingsTaken ? 1 : 0 },
-    .counter("holdfast_journal_dropped_total", "Log events lost because too many waited.") {
+    .counter("holdfast_journal_dropped_total", "Log events dropped because the log queue was full.")
+    {
       UInt64(clamping: $0.droppedEvents)
     },
     .counter(
       "holdfast_events_left_out_total",
-      "Log events left out because there were too many of their kind."
+      "Log events suppressed by rate limiting."
     ) { UInt64(clamping: $0.leftOutEvents) },
   ]
 
   private static let requests: [Metric] = [
     Metric(
-      name: "holdfast_requests_total", kind: .counter, help: "Commands that Redis answered."
+      name: "holdfast_requests_total", kind: .counter, help: "Commands that Redis replied to."
     ) { $0.byClass { [Sample($1.count, ("class", $0))] } },
     Metric(
       name: "holdfast_request_errors_total", kind: .counter,
-      help: "Of these, those answered by an error."
+      help: "Commands that Redis replied to with an error."
     ) { $0.byClass { [Sample($1.errors, ("class", $0))] } },
     Metric(
       name: "holdfast_request_duration_seconds", kind: .histogram,
-      help: "From handing a command on to Redis' reply."
+      help: "Time from sending a command to Redis until its reply, excluding waits for a master."
     ) { $0.byClass(durations) },
   ]
 
@@ -82,30 +95,34 @@ extension Metric {
       count: one.count, sum: Double(one.sumMicroseconds) / 1e6)
   }
 
-  /// Current numbers, each beside its limit.
+  /// Current usage, each followed by its limit.
   private static let clients: [Metric] = [
-    .gauge("holdfast_clients", "App connections.") { $0.counts.clients },
-    .gauge("holdfast_clients_limit", "The most there may be.") { $0.limits.clientsMax },
-    .gauge("holdfast_in_flight", "Commands without a reply.") { $0.counts.inFlight },
-    .gauge("holdfast_in_flight_limit", "The most there may be.") { $0.limits.inFlightMax },
-    .gauge("holdfast_in_flight_bytes", "Bytes of these, and of unfinished ones.") {
+    .gauge("holdfast_clients", "Open client connections.") { $0.counts.clients },
+    .gauge("holdfast_clients_limit", "The value of limits.clients.") { $0.limits.clientsMax },
+    .gauge("holdfast_in_flight", "Commands waiting for a reply.") { $0.counts.inFlight },
+    .gauge("holdfast_in_flight_limit", "The value of limits.inFlightTotal.") {
+      $0.limits.inFlightMax
+    },
+    .gauge("holdfast_in_flight_bytes", "Size of in-flight and partially received commands.") {
       $0.counts.inFlightBytes
     },
-    .gauge("holdfast_in_flight_bytes_limit", "The most there may be.") {
+    .gauge("holdfast_in_flight_bytes_limit", "The value of limits.inFlightBytesTotal.") {
       $0.limits.inFlightBytesMax
     },
-    .gauge("holdfast_unread_bytes", "Bytes of replies that clients have not read.") {
+    .gauge("holdfast_unread_bytes", "Size of replies that clients have not read yet.") {
       $0.counts.unreadBytes
     },
-    .gauge("holdfast_unread_bytes_limit", "The most there may be.") { $0.limits.outputBytesMax },
-    .gauge("holdfast_waiting_clients", "Clients that wait for a master or a connection.") {
+    .gauge("holdfast_unread_bytes_limit", "The value of limits.outputBytesTotal.") {
+      $0.limits.outputBytesMax
+    },
+    .gauge("holdfast_waiting_clients", "Clients waiting for a master or a Redis connection.") {
       $0.counts.waiting
     },
-    .gauge("holdfast_links_ready", "Connections to Redis that can be used.") {
+    .gauge("holdfast_links_ready", "Redis connections that are ready for commands.") {
       $0.counts.linksReady
     },
     Metric(
-      name: "holdfast_links", kind: .gauge, help: "Connections to Redis by use and state."
+      name: "holdfast_links", kind: .gauge, help: "Redis connections by purpose and state."
     ) { snapshot in
       Dictionary(grouping: snapshot.links) { link -> [String] in
         // Each link is in exactly one series, so that sums are right with either set of labels.
@@ -122,68 +139,73 @@ extension Metric {
     },
     Metric(
       name: "holdfast_links_lost_total", kind: .counter,
-      help: "Connections to Redis that were lost or could not be made."
+      help: "Redis connections that were lost or could not be established."
     ) { snapshot in
       LinkLosses.Reason.allCases.map {
         Sample(snapshot.counts.linkLosses[$0], ("reason", "\($0)"))
       }
     },
-    .gauge("holdfast_databases_refused", "Databases that settings name and Redis refuses.") {
+    .gauge("holdfast_databases_refused", "Configured databases that Redis rejects.") {
       $0.refusedDatabases.count
     },
     .gauge(
       "holdfast_master_refuses",
-      "1 where Redis has refused requests in the last minute: a full memory or disk, or a script."
+      "1 if the master rejected commands in the last minute, such as with OOM, MISCONF or BUSY."
     ) { snapshot in
       snapshot.counts.trouble?.isRecent(atMilliseconds: snapshot.nowMilliseconds) == true ? 1 : 0
     },
   ]
 
   private static let failures: [Metric] = [
-    .counter("holdfast_commands_total", "Commands taken from clients.") { $0.counts.commands },
-    .counter("holdfast_replayed_total", "Commands sent again after a lost link.") {
+    .counter("holdfast_commands_total", "Commands received from clients.") { $0.counts.commands },
+    .counter("holdfast_replayed_total", "Commands retried after a Redis connection was lost.") {
       $0.counts.resent
     },
-    .counter("holdfast_uncertain_total", "Commands answered UNCERTAIN.") { $0.counts.uncertain },
-    .counter("holdfast_nomaster_total", "Commands answered NOMASTER.") { $0.counts.noMaster },
-    .counter("holdfast_overloaded_total", "Commands answered OVERLOADED.") {
+    .counter("holdfast_uncertain_total", "Commands that failed with UNCERTAIN.") {
+      $0.counts.uncertain
+    },
+    .counter("holdfast_nomaster_total", "Commands that failed with NOMASTER.") {
+      $0.counts.noMaster
+    },
+    .counter("holdfast_overloaded_total", "Commands that failed with OVERLOADED.") {
       $0.counts.overloaded
     },
-    .counter("holdfast_unreplicated_total", "Writes answered UNREPLICATED.") {
+    .counter("holdfast_unreplicated_total", "Writes that failed with UNREPLICATED.") {
       $0.counts.unreplicated
     },
     .counter(
       "holdfast_blocked_closed_total",
-      "Connections of queue workers closed because a reply of theirs is lost."
+      "Client connections closed because the reply to a blocking command was lost."
     ) { $0.counts.closedBlocked },
-    .counter("holdfast_denied_total", "Commands refused by rules of access.") {
+    .counter("holdfast_denied_total", "Commands denied by access.rules or access.adminGroup.") {
       $0.counts.denied
     },
     .counter(
-      "holdfast_refused_commands_total", "Commands that nobody may send, as commands.open has it."
+      "holdfast_refused_commands_total",
+      "Commands rejected because they are blocked by default and not in commands.allow."
     ) { $0.counts.refusedCommands },
-    .counter("holdfast_refused_clients_total", "Clients refused or cut off.") {
+    .counter("holdfast_refused_clients_total", "Clients rejected or disconnected by a limit.") {
       $0.counts.refusedClients
     },
     .counter(
-      "holdfast_binding_mismatches_total", "Uses of sessions from where they are not bound to."
+      "holdfast_binding_mismatches_total", "Uses of a session from outside its bound address range."
     ) { $0.counts.bindingMismatches },
-    .counter("holdfast_wrong_passwords_total", "Wrong passwords given.") {
+    .counter("holdfast_wrong_passwords_total", "Failed client authentication attempts.") {
       $0.counts.wrongPasswords
     },
     .counter(
       "holdfast_tls_handshakes_unfinished_total",
-      "Clients that connected to the TLS entrance and did not agree."
+      "Client TLS handshakes on tcp.address that did not complete."
     ) { UInt64(clamping: $0.unfinishedHandshakes) },
     Metric(
       name: "holdfast_wait_duration_seconds", kind: .histogram,
-      help: "Waits before a request was sent, by what it waited for."
+      help: "Time that delayed requests waited before being sent to Redis."
     ) { snapshot in
       WaitTimes.Reason.allCases.flatMap { waits(snapshot.counts.waits[$0], ("reason", "\($0)")) }
     },
     Metric(
       name: "holdfast_longest_wait_seconds", kind: .gauge,
-      help: "Longest wait of a request since the start."
+      help: "Longest time that a request has waited since startup."
     ) { [Sample(Double($0.counts.longestWaitMilliseconds) / 1000)] },
   ]
 
@@ -196,45 +218,58 @@ extension Metric {
   private static let master: [Metric] = [
     Metric(
       name: "holdfast_master_info", kind: .gauge,
-      help: "1 for the master that this host uses; hosts must agree."
+      help: "1 for the master that this host uses; absent while there is none."
     ) { snapshot in
       guard snapshot.monitor.view.isServing, let address = snapshot.monitor.view.address else {
         return nil
       }
       return [Sample(1, ("name", snapshot.settings.sentinel.master), ("master", "\(address)"))]
     },
-    .gauge("holdfast_master_serving", "1 while a verified master is used.") {
+    .gauge("holdfast_master_serving", "1 while this host has a verified master.") {
       $0.monitor.view.isServing ? 1 : 0
     },
-    .gauge("holdfast_master_provisional", "1 while no majority of sentinels follows it yet.") {
+    .gauge(
+      "holdfast_master_provisional",
+      "1 while a new master is in use but not yet confirmed by a majority of sentinels."
+    ) {
       $0.monitor.view.isProvisional ? 1 : 0
     },
-    .gauge("holdfast_writes_fenced", "1 while writes wait for a failover.") {
+    .gauge("holdfast_writes_fenced", "1 while writes are paused for a failover.") {
       $0.monitor.view.isFenced ? 1 : 0
     },
-    .gauge("holdfast_generation", "Rises with each master.") {
+    .gauge("holdfast_generation", "Increases each time this host adopts a new or restarted master.")
+    {
       Int(clamping: $0.monitor.view.generation)
     },
-    .gauge("holdfast_config_epoch", "The epoch by which it is named.") {
+    .gauge("holdfast_config_epoch", "Sentinel configuration epoch of the current master.") {
       Int(clamping: $0.monitor.configEpoch)
     },
-    .gauge("holdfast_sentinels_known", "Sentinels known.") { $0.monitor.sentinelsKnown },
-    .gauge("holdfast_sentinels_reachable", "Sentinels that answer.") {
+    .gauge("holdfast_sentinels_known", "Sentinels that are configured or discovered.") {
+      $0.monitor.sentinelsKnown
+    },
+    .gauge(
+      "holdfast_sentinels_needed",
+      "Sentinels needed for a failover: the quorum or a majority, whichever is larger."
+    ) { $0.monitor.sentinelsNeeded },
+    .gauge("holdfast_sentinels_reachable", "Sentinels reachable from this host.") {
       $0.monitor.sentinelsReachable
     },
     Metric(
-      name: "holdfast_replicas_promotable", kind: .gauge, help: "Replicas that can be promoted now."
+      name: "holdfast_replicas_promotable", kind: .gauge, help: "Replicas eligible for promotion."
     ) {
       guard $0.settings.redis.address == nil else { return [Sample($0.monitor.view.replicaCount)] }
       guard $0.monitor.areReplicasKnown else { return nil }
       return [Sample($0.monitor.replicas.count { $0.isPromotable })]
     },
-    Metric(name: "holdfast_sentinel_up", kind: .gauge, help: "1 where a sentinel answers.") {
+    Metric(
+      name: "holdfast_sentinel_up", kind: .gauge,
+      help: "1 if the sentinel is reachable from this host."
+    ) {
       $0.monitor.sentinels.map { Sample($0.isReachable ? 1 : 0, ("sentinel", "\($0.address)")) }
     },
     Metric(
       name: "holdfast_replica_linked", kind: .gauge,
-      help: "1 where a replica is linked to the master."
+      help: "1 if the replica is up and connected to the master."
     ) {
       $0.monitor.replicas.map {
         Sample($0.isFollowing ? 1 : 0, ("replica", "\($0.address)"))
@@ -242,7 +277,8 @@ extension Metric {
     },
     Metric(
       name: "holdfast_replica_behind_bytes", kind: .gauge,
-      help: "How far a replica is behind, as sentinels say every ten seconds."
+      help:
+        "Replication lag behind the most advanced replica, or behind the master if disconnected."
     ) { snapshot in
       snapshot.monitor.replicas.compactMap { replica in
         snapshot.behindBytes(replica).map { Sample($0, ("replica", "\(replica.address)")) }
@@ -251,25 +287,25 @@ extension Metric {
   ]
 
   private static let failovers: [Metric] = [
-    .counter("holdfast_failovers_total", "How often the master has changed.") {
+    .counter("holdfast_failovers_total", "Master changes, including restarts of the master.") {
       UInt64($0.failovers.failoverCount)
     },
     Metric(
       name: "holdfast_last_failover_timestamp_seconds", kind: .gauge,
-      help: "When the last failover began, since 1970."
+      help: "Start of the last failover, in Unix time."
     ) { $0.failovers.lastFailoverMilliseconds.map { [Sample(Double($0) / 1e3)] } },
     .counter(
-      "holdfast_outages_total", "Times without a master to use that no failover explains."
+      "holdfast_outages_total", "Periods without a usable master that ended without a failover."
     ) { UInt64($0.failovers.outageCount) },
     .seconds(
-      "holdfast_unavailable_seconds_total", "Time without a master to use, since the start."
+      "holdfast_unavailable_seconds_total", "Time spent without a usable master."
     ) { $0.monitor.availability.withoutMaster(at: $0.nowMilliseconds) },
     .seconds(
-      "holdfast_fenced_seconds_total", "Time in which writes waited and reads did not."
+      "holdfast_fenced_seconds_total", "Time during which writes were paused while reads continued."
     ) { $0.monitor.availability.fenced(at: $0.nowMilliseconds) },
     .counter(
       "holdfast_failovers_hastened_total",
-      "Failovers that this host asked a sentinel for, as the master was dead."
+      "Fast failovers that this host requested."
     ) { UInt64($0.monitor.failoversHastened) },
     .counter(
       "holdfast_possibly_lost_writes_total",
@@ -277,25 +313,27 @@ extension Metric {
     ) { UInt64($0.failovers.possiblyLostCount) },
     .gauge(
       "holdfast_possibly_lost_writes",
-      "Acknowledged writes that the failovers still on record may have lost. "
+      "Possibly lost writes in the retained failover reports. "
         + "Deprecated: use holdfast_possibly_lost_writes_total."
     ) { $0.failovers.all.reduce(0) { $0 + $1.figures.possiblyLost.count } },
     .counter(
       "holdfast_failovers_lossy_total",
-      "How often the master has changed to one that lacks writes, or may."
+      "Failovers to a master that is, or may be, missing data."
     ) { UInt64($0.failovers.lossyCount) },
   ]
 
   private static let sessions: [Metric] = [
     Metric(
-      name: "holdfast_sessions_created_total", kind: .counter, help: "Sessions made here."
+      name: "holdfast_sessions_created_total", kind: .counter,
+      help: "Sessions created through this host."
     ) { $0.traffic.map { [Sample($0.sessionsCreated)] } },
     Metric(
       name: "holdfast_sessions_destroyed_total", kind: .counter,
-      help: "Sessions ended by command here."
+      help: "Sessions destroyed or revoked through this host."
     ) { $0.traffic.map { [Sample($0.sessionsDestroyed)] } },
     Metric(
-      name: "holdfast_logins_total", kind: .counter, help: "Logins told here by SESSION.LOGIN."
+      name: "holdfast_logins_total", kind: .counter,
+      help: "Login attempts recorded with SESSION.LOGIN through this host."
     ) {
       $0.traffic.map {
         [
@@ -304,7 +342,7 @@ extension Metric {
       }
     },
     Metric(
-      name: "holdfast_locks_total", kind: .counter, help: "Locks asked for, by the answer."
+      name: "holdfast_locks_total", kind: .counter, help: "Lock requests by outcome."
     ) { snapshot in
       let locks = snapshot.locks
       var outcomes = [
@@ -318,25 +356,25 @@ extension Metric {
     },
     .counter(
       "holdfast_locks_handed_over_total",
-      "Locks granted in the step that released them, from one client of this host to the next."
+      "Locks passed directly to a waiting client on this host when released."
     ) { $0.locks.handedOver },
     .counter(
-      "holdfast_locks_freed_by_death_total", "Locks freed because their holder's process was gone."
+      "holdfast_locks_freed_by_death_total", "Locks released because the holder's process exited."
     ) { $0.locks.freedByDeath },
     Metric(
       name: "holdfast_lock_wait_duration_seconds", kind: .histogram,
-      help: "Waits for locks of those who were given one."
+      help: "Time that successful lock requests waited."
     ) { waits($0.locks.waits, ("", "")) },
     Metric(
-      name: "holdfast_sessions_active", kind: .gauge, help: "Living sessions, of all hosts."
+      name: "holdfast_sessions_active", kind: .gauge, help: "Live sessions across all hosts."
     ) { $0.activeSessions.map { [Sample($0)] } },
     Metric(
       name: "holdfast_largest_user_sessions", kind: .gauge,
-      help: "Sessions of the user who has most; 0 while nobody has 100."
+      help: "Largest session count of any user; 0 if all have fewer than 100."
     ) { $0.largestUserSessions.map { [Sample($0)] } },
     Metric(
       name: "holdfast_keys_without_ttl", kind: .gauge,
-      help: "Session keys without a time to live, at the last look."
+      help: "Session keys without a TTL, as of the last hourly scan."
     ) { $0.keysWithoutTTL.map { [Sample($0)] } },
   ]
 }
@@ -344,7 +382,7 @@ extension Metric {
 extension Snapshot {
   fileprivate var limits: ProxyConfiguration { settings.gateway.proxy }
 
-  /// Samples of each class of commands; nil where nothing is known of any.
+  /// The samples of every command class, or nil if there are no traffic statistics.
   fileprivate func byClass(
     _ samples: (_ name: String, Traffic.Class) -> [Metric.Sample]
   ) -> [Metric.Sample]? {

@@ -18,9 +18,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: web1}
             exp_annotations:
-              summary: "web1: the master has changed, or was restarted"
-              check: "holdfast failovers 1"
-              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastfailover"
+              summary: "web1: the Redis master changed or restarted"
+              description: >-
+                Run `holdfast failovers 1` to see how long requests waited and whether writes may be lost. Check the
+                old master's log for the cause.
+              runbook: "troubleshooting.md in the manual, section HoldfastFailover"
       - eval_time: 6m
         alertname: HoldfastFlapping
         exp_alerts: []
@@ -44,9 +46,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: web1}
             exp_annotations:
-              summary: "web1: the master changes again and again"
-              check: "holdfast failovers; the nodes' logs; down-after-milliseconds"
-              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastflapping"
+              summary: "web1: more than two failovers in 15 minutes"
+              description: >-
+                Redis repeatedly stops responding for longer than down-after-milliseconds. Run SLOWLOG GET and LATENCY
+                DOCTOR on the former masters, and check their disks and swap.
+              runbook: "troubleshooting.md in the manual, section HoldfastFlapping"
   - name: a master that does not come back
     interval: 15s
     input_series:
@@ -61,9 +65,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: web1}
             exp_annotations:
-              summary: "web1: no verified master, requests wait or fail"
-              check: "holdfast status, on that host and on another one"
-              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastnomaster"
+              summary: "web1: no verified Redis master"
+              description: >-
+                Requests wait, then fail with NOMASTER. Run `holdfast status` on this host and on another one. If only
+                this host is affected, check its network and credentials. Otherwise restore the missing sentinels or
+                Redis nodes.
+              runbook: "troubleshooting.md in the manual, section HoldfastNoMaster"
   - name: two of three sentinels are gone
     interval: 15s
     input_series:
@@ -80,9 +87,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: web1}
             exp_annotations:
-              summary: "web1: too few sentinels answer: if the master fails, nobody replaces it"
-              check: "holdfast status; bring sentinels back"
-              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastquorumlost"
+              summary: "web1: too few sentinels are reachable for a failover"
+              description: >-
+                Requests are served, but a failed master may not be replaced. Run `holdfast status` and restore the
+                unreachable sentinels.
+              runbook: "troubleshooting.md in the manual, section HoldfastQuorumLost"
   - name: a host does not answer
     interval: 15s
     input_series:
@@ -96,9 +105,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: holdfast, instance: web1}
             exp_annotations:
-              summary: "web1: holdfastd does not answer"
-              check: "systemctl status holdfastd, on that host"
-              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastdown"
+              summary: "web1: Prometheus cannot scrape holdfastd"
+              description: >-
+                Run `holdfast ping --live` on the host. If it responds, check metrics.listen and the network. If not,
+                run `systemctl status holdfastd`.
+              runbook: "troubleshooting.md in the manual, section HoldfastDown"
   - name: hosts follow two masters
     interval: 15s
     input_series:
@@ -117,6 +128,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, name: main}
             exp_annotations:
-              summary: "hosts use different masters of main: writes to one of them will be lost"
-              check: "holdfast status, on hosts of either side"
-              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfasthostsdisagree"
+              summary: "Hosts use different masters for main"
+              description: >-
+                Writes to one of the masters will be lost. Run `holdfast status` on each side, and take the hosts with
+                the lower epoch out of the load balancer.
+              runbook: "troubleshooting.md in the manual, section HoldfastHostsDisagree"

@@ -14,6 +14,13 @@ tests:
       - {series: 'holdfast_unavailable_seconds_total{instance="unavailable"}', values: '0x8 8x32'}
       - {series: 'holdfast_sentinels_known{instance="quorum"}', values: '3x40'}
       - {series: 'holdfast_sentinels_reachable{instance="quorum"}', values: '1x40'}
+      # A majority is reachable, but the configured quorum is higher.
+      - {series: 'holdfast_sentinels_known{instance="high-quorum"}', values: '5x40'}
+      - {series: 'holdfast_sentinels_needed{instance="high-quorum"}', values: '4x40'}
+      - {series: 'holdfast_sentinels_reachable{instance="high-quorum"}', values: '3x40'}
+      - {series: 'holdfast_sentinels_known{instance="exact-quorum"}', values: '5x40'}
+      - {series: 'holdfast_sentinels_needed{instance="exact-quorum"}', values: '4x40'}
+      - {series: 'holdfast_sentinels_reachable{instance="exact-quorum"}', values: '4x40'}
       - {series: 'holdfast_sentinels_known{instance="no-replica"}', values: '3x40'}
       - {series: 'holdfast_replicas_promotable{instance="no-replica"}', values: '0x40'}
       - {series: 'holdfast_writes_fenced{instance="fenced"}', values: '1x40'}
@@ -47,6 +54,7 @@ tests:
           - {labels: '{alertname="HoldfastHostsDisagree"}', value: 1}
           - {labels: '{alertname="HoldfastUnavailable", instance="unavailable"}', value: 1}
           - {labels: '{alertname="HoldfastQuorumLost", instance="quorum"}', value: 1}
+          - {labels: '{alertname="HoldfastQuorumLost", instance="high-quorum"}', value: 1}
           - {labels: '{alertname="HoldfastNoReplica", instance="no-replica"}', value: 1}
           - {labels: '{alertname="HoldfastWritesFenced", instance="fenced"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsWait", instance="waiting"}', value: 1}

@@ -29,9 +29,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: web1, outcome: fail}
             exp_annotations:
-              summary: "web1: failed logins far above the usual"
-              check: "holdfast sessions stats --failed DAY"
-              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastloginspike"
+              summary: "web1: failed logins are far above normal"
+              description: >-
+                Run `holdfast sessions stats --failed YYYY-MM-DD` with today's UTC date to list the users and
+                addresses with the most failures.
+              runbook: "troubleshooting.md in the manual, section HoldfastLoginSpike"
   - name: a spike of failed logins on the tenth day
     interval: 1m
     input_series:
@@ -46,6 +48,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: web1, outcome: fail}
             exp_annotations:
-              summary: "web1: failed logins far above the usual"
-              check: "holdfast sessions stats --failed DAY"
-              runbook_url: "file:///usr/share/doc/holdfast/Sources/Documentation/reference/events.md#holdfastloginspike"
+              summary: "web1: failed logins are far above normal"
+              description: >-
+                Run `holdfast sessions stats --failed YYYY-MM-DD` with today's UTC date to list the users and
+                addresses with the most failures.
+              runbook: "troubleshooting.md in the manual, section HoldfastLoginSpike"

@@ -38,11 +38,11 @@ APPS, WORKERS = 8, 4
 # What Grafana puts into queries, where the data are a few minutes old and a step is a scrape.
 VARIABLES = {"$__rate_interval": "60s", "$__interval": f"{SCRAPE_SECONDS}s", "$__range": "5m", "$instance": ".*"}
 # What the dashboard's figures of the present are after the failover: the dead node is missed, nothing else.
-NOW = {"Hosts without a master": 0, "Hosts that do not answer": 0, "Masters in use": 1, "Sentinels that answer": 1,
-       "Replicas to promote": 1, "Clients that wait": 0}
+NOW = {"Hosts without a master": 0, "Hosts down": 0, "Masters in use": 1, "Reachable sentinels": 1,
+       "Promotable replicas": 1, "Waiting clients": 0}
 # Panels with a line that must have risen.
-RISEN = ["Time without service", "Events", "Requests that waited", "Their waits, 99th percentile", "Requests a second",
-         "Connections lost"]
+RISEN = ["Service interruptions", "Events", "Delayed requests", "Delay, p99", "Request rate",
+         "Lost connections"]
 
 
 def read(url):
@@ -225,9 +225,9 @@ def dashboard_problems(prometheus, seconds):
             yield f"{title} shows no rise"
     if [name for name, _ in shown["Alerts"]] != ["HoldfastFailover"]:
         yield f"Alerts shows {shown['Alerts']}"
-    total = sum(dict(shown["Time without service"])["no master"])
+    total = sum(dict(shown["Service interruptions"])["no master"])
     if not is_near(total, seconds):
-        yield f"Time without service adds up to {total:.2f} s, not {seconds:.2f} s"
+        yield f"Service interruptions adds up to {total:.2f} s, not {seconds:.2f} s"
 
 
 def reported(path):
