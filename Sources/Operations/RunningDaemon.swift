@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+import Clocks
 import Failover
 import Gateway
+import Glibc
 import Proxy
 import SentinelMonitor
 import Settings
@@ -14,6 +16,7 @@ package struct RunningDaemon: Sendable {
   let live: LiveSettings
   let troubles: Troubles
   let samples = SessionSamples()
+  let recorder = TrafficRecorder()
   let version: String
   private let started = ContinuousClock.now
 
@@ -53,12 +56,15 @@ package struct RunningDaemon: Sendable {
   func snapshot() async throws -> Snapshot {
     var snapshot = Snapshot()
     snapshot.version = version
+    snapshot.hostName = Self.hostName
+    snapshot.wallMilliseconds = HostClock.wallMilliseconds
     snapshot.uptimeSeconds = started.duration(to: .now).components.seconds
     snapshot.nowMilliseconds = SentinelMonitor.nowMilliseconds
     snapshot.settings = live.current
     snapshot.counts = try await gateway.statistics()
     snapshot.monitor = monitor.status.including(snapshot.counts.connectionProblem)
     snapshot.traffic = try await gateway.traffic()
+    snapshot.history = recorder.history
     snapshot.links = try await gateway.upstreams()
     snapshot.failovers = gateway.refreshReports()
     snapshot.locks = gateway.lockStatistics
@@ -72,5 +78,11 @@ package struct RunningDaemon: Sendable {
     snapshot.largestUserSessions = samples.largestUser
     snapshot.keysWithoutTTL = samples.withoutTTL
     return snapshot
+  }
+
+  private static var hostName: String {
+    var name = [CChar](repeating: 0, count: 256)
+    guard gethostname(&name, name.count - 1) == 0 else { return "" }
+    return String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
   }
 }

@@ -10,6 +10,9 @@ import Systemd
 /// The state of the daemon at one moment. `status`, `top` and the metrics are built from it.
 struct Snapshot: Sendable {
   var version = ""
+  var hostName = ""
+  /// The time of day, in milliseconds since the Unix epoch.
+  var wallMilliseconds: Int64 = 0
   var uptimeSeconds: Int64 = 0
   /// The current time on the monitor's clock.
   var nowMilliseconds: Int64 = 0
@@ -22,6 +25,8 @@ struct Snapshot: Sendable {
   }
   /// Nil if unknown.
   var traffic: Traffic?
+  /// Empty unless `metrics.listen` is set.
+  var history = TrafficHistory()
   var links: [UpstreamView] = []
   var failovers = FailoverReports()
   var locks = LockStatistics()

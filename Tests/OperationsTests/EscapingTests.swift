@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import Foundation
+import Proxy
 import RESP
 import SentinelMonitor
 import Settings
@@ -22,6 +23,18 @@ struct EscapingTests {
       generation: 1, address: NodeAddress(host: "10.0.0.1", port: 6379), runID: "r",
       state: .waiting(reason: text))
     snapshot.monitor.replicas = [ReplicaRecord(address: NodeAddress(host: text, port: 1))]
+    snapshot.monitor.sentinels = [
+      .init(
+        address: NodeAddress(host: text, port: 2), id: text, isReachable: false, master: nil,
+        configEpoch: nil, failure: text)
+    ]
+    snapshot.monitor.awaited = text
+    snapshot.refusedDatabases = [(1, text)]
+    var outage = FailoverTimeline(
+      number: 1, kind: .outage, oldAddress: NodeAddress(host: text, port: 3), oldGeneration: 1)
+    outage.evidence = text
+    snapshot.failovers.record(outage)
+    snapshot.hostName = text
     snapshot.settings.sentinel.master = text
     snapshot.troubles = [.init(part: text, text: text, advice: text)]
     return snapshot

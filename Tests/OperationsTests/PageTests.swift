@@ -34,7 +34,7 @@ struct PageTests {
 
   @Test(arguments: [
     (MasterView.State.serving(isProvisional: false), "Serving", "good"),
-    (.serving(isProvisional: true), "Serving, provisionally", "warning"),
+    (.serving(isProvisional: true), "Serving, failover unconfirmed", "warning"),
     (.waiting(reason: "x"), "Waiting for a master", "warning"),
     (.hopeless(reason: "x"), "No master", "bad"),
   ]) func thePageBeginsWithWhatIs(state: MasterView.State, words: String, tone: String) {
@@ -49,7 +49,7 @@ struct PageTests {
     snapshot.nowMilliseconds = 10_000
     snapshot.counts.oldestSentMilliseconds = 8_000
     let text = Page.status.answer(snapshot).text
-    #expect(text.contains("<h1 class=\"warning\">Redis does not answer</h1>"))
+    #expect(text.contains("<h1 class=\"warning\">Redis is not responding</h1>"))
   }
 
   @Test func thePageDrawsFailovers() {
@@ -62,9 +62,16 @@ struct PageTests {
     (timeline.endedMilliseconds, timeline.outcome) = (3_350, .switched)
     snapshot.failovers.record(timeline)
     let text = Page.status.answer(snapshot).text
-    #expect(text.contains("1. crash of 10.0.0.2:6379, switched: 2.3 s; 0 requests waited"))
-    #expect(text.contains("hastened 300 ms, cut over 1350 ms, ended 2350 ms</p>"))
-    #expect(text.components(separatedBy: "<circle").count == 4)
+    for part in [
+      "Unplanned failover", "#1 · ", "<dd>10.0.0.2:6379</dd>", "Completed in 2.35 s",
+      "<dd>0 waited, 0 retried, 0 failed</dd>",
+      "<li>Failure detected <b>0</b></li><li>Fast failover requested <b>300 ms</b></li>"
+        + "<li>Traffic switched <b>1.35 s</b></li><li>Finished <b>2.35 s</b></li>",
+      ">1.2 s</text>", ">2.4 s</text>", "<circle cx=\"12.5%\"",
+    ] {
+      #expect(text.contains(part), "\(part)")
+    }
+    #expect(text.components(separatedBy: "<circle").count == 5)
   }
 
   @Test func whatOthersSayIsNoMarkup() {

@@ -61,12 +61,12 @@ package struct MetricsServer: Service {
     }
     daemon.troubles.begin(
       Self.key, text,
-      advice: "Free the address or set another one (that needs a restart). It is tried every "
+      advice: "Free the address, or set another one and restart. Holdfast retries every "
         + "\(Self.retryPause.components.seconds) s.")
     daemon.events.post(
       JournalEvent(
         .metricsUnavailable,
-        "\(text); sessions are served, and it is tried again",
+        "\(text); retrying, and apps are not affected",
         fields: [("HOLDFAST_ADDRESS", address)]))
   }
 
@@ -173,14 +173,17 @@ private final class MetricsHandler: ChannelInboundHandler {
     // A client that asks on and reads nothing would fill the memory.
     guard context.channel.isWritable else { return context.close(promise: nil) }
     guard access.admits(head.headers) else {
-      return send(context, head, WebAnswer(401, "give the password of metrics.passwordFile\n"))
+      return send(
+        context, head,
+        WebAnswer(401, "authentication required: send the password from metrics.passwordFile\n"))
     }
     let path = head.uri.prefix { $0 != "?" }
     guard head.method == .GET || head.method == .HEAD, let page = Page(rawValue: String(path))
     else {
       let all = Page.allCases.map(\.rawValue).joined(separator: ", ")
-      return send(context, head, WebAnswer(404, "there is GET of \(all)\n"))
+      return send(context, head, WebAnswer(404, "not found; this server supports GET \(all)\n"))
     }
+    let query = String(head.uri.dropFirst(path.count + 1))
     let bound = NIOLoopBound((self, context), eventLoop: context.eventLoop)
     Task { [daemon, loop = context.eventLoop] in
       let snapshot = try? await daemon.snapshot()
@@ -188,7 +191,8 @@ private final class MetricsHandler: ChannelInboundHandler {
         let (handler, context) = bound.value
         handler.send(
           context, head,
-          snapshot.map(page.answer) ?? WebAnswer(503, "the daemon is stopping\n"))
+          snapshot.map { page.answer($0, query: query) }
+            ?? WebAnswer(503, "holdfastd is shutting down\n"))
       }
     }
   }

@@ -20,21 +20,24 @@ struct WebAnswer {
 
 /// The pages at `metrics.listen`, by path.
 enum Page: String, CaseIterable {
-  /// For people.
+  /// The status page.
   case status = "/"
   /// For Prometheus.
   case metrics = "/metrics"
-  /// For load balancers: whether requests are served now.
+  /// For load balancers: whether requests are being served.
   case ready = "/ready"
-  /// For supervisors: whether the daemon answers at all. An outage of Redis is no reason to
-  /// restart.
+  /// For supervisors: whether the daemon responds. It stays up during a Redis outage, which a
+  /// restart would not fix.
   case live = "/live"
-  /// For programs: `HOLDFAST.STATUS`.
+  /// `HOLDFAST.STATUS` as JSON.
   case json = "/status.json"
 
-  func answer(_ snapshot: Snapshot) -> WebAnswer {
+  /// - Parameter query: The part of the URL after `?`.
+  func answer(_ snapshot: Snapshot, query: String = "") -> WebAnswer {
     switch self {
-    case .status: return WebAnswer(200, type: "text/html", StatusPage(snapshot).text)
+    case .status:
+      let page = StatusPage(snapshot, isPaused: query == StatusPage.pauseQuery)
+      return WebAnswer(200, type: "text/html", page.html.markup)
     case .metrics: return WebAnswer(200, type: "text/plain; version=0.0.4", snapshot.metrics)
     case .live: return WebAnswer(200, "live\n")
     case .json: return WebAnswer(200, type: "application/json", snapshot.status.json() + "\n")

@@ -72,7 +72,7 @@ final class SessionSamples: Sendable {
   }
 }
 
-/// Keeps ``SessionSamples`` fresh.
+/// Refreshes ``SessionSamples`` and the status page's ``TrafficHistory``.
 package struct SampleService: Service {
   private let daemon: RunningDaemon
 
@@ -89,6 +89,7 @@ package struct SampleService: Service {
     let (samples, gateway) = (daemon.samples, daemon.gateway)
     await cancelWhenGracefulShutdown {
       await withTaskGroup(of: Void.self) { tasks in
+        tasks.addTask { await daemon.recorder.record(gateway, daemon.monitor) }
         tasks.addTask {
           while !Task.isCancelled {
             await samples.lookAtActive(gateway)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The status page as Chromium shows it, on a wide window and on a phone, by day and in the dark: while all is well,
-after a failover and in an outage. Nothing may be wider than the window, and the first line must say how things are.
+"""Checks the status page in Chromium on a desktop, a phone and a wall display, in light and dark: while serving, after a
+failover and in an outage. The headline must give the state, and nothing may overflow the window or a diagram's box.
 
     python3 status_page.py [FOLDER]      keeps the pictures there
 
@@ -18,14 +18,21 @@ sys.path.insert(0, os.path.join(HERE, "../Drivers"))
 import topology  # noqa: E402
 
 # Name, width, height, and what the user prefers.
-WINDOWS = (("wide", 1100, 800, "light"), ("wide-dark", 1100, 800, "dark"), ("phone", 390, 844, "dark"))
+WINDOWS = (("wide", 1100, 800, "light"), ("wide-dark", 1100, 800, "dark"), ("phone", 375, 812, "dark"),
+           ("phone-light", 375, 812, "light"), ("wall", 1920, 1080, "dark"))
 # What the page says of itself: its headline, whether it fits, its drawings, and where it is too dark to be read.
 LOOK = """(() => {
   const headline = document.querySelector('h1');
   const dots = [...document.querySelectorAll('svg circle')].map(dot => dot.getBoundingClientRect());
   return {
     headline: headline ? headline.textContent : document.body.textContent,
-    fits: document.documentElement.scrollWidth <= window.innerWidth,
+    // A phone widens its layout viewport to fit the content, so compare with the screen.
+    fits: document.documentElement.scrollWidth <= Math.min(window.innerWidth, screen.width),
+    nodes: [...document.querySelectorAll('.node .role')].map(role => role.textContent),
+    overflowing: [...document.querySelectorAll('.node text')].filter(text =>
+      text.getBoundingClientRect().right > text.parentNode.querySelector('rect').getBoundingClientRect().right
+    ).map(text => text.textContent),
+    lines: [...document.querySelectorAll('.chart .line')].filter(line => line.getAttribute('d')).length,
     dots: dots.length, dotsInside: dots.every(dot => dot.left >= 0 && dot.right <= window.innerWidth),
     text: document.body.innerText,
   };
@@ -85,7 +92,7 @@ class Chromium:
     def look(self, url, width, height, scheme):
         """What the page says of itself."""
         self.ask("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1,
-                 mobile=width < 500)
+                 screenWidth=width, screenHeight=height, mobile=width < 500)
         self.ask("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
         self.ask("Page.navigate", url=url)
         self.wait_for(lambda message: message.get("method") == "Page.loadEventFired")
@@ -109,27 +116,45 @@ def main():
         browser = Chromium(lab.folder)
         lab.start()
 
-        def check(situation, headlines, mentions):
-            url = f"http://{topology.HOST}:{port}/"
-            topology.wait_until(f"the page of {situation}", lambda: browser.look(
-                url, 1100, 800, "light")["headline"] in headlines, 60.0)
+        # The automatic refresh could replace the document while it is being inspected.
+        url = f"http://{topology.HOST}:{port}/?paused"
+
+        def charts_are_drawn():
+            topology.ask(lab.socket, "GET", "key")
+            return browser.look(url, 1100, 800, "light")["lines"] == 3
+
+        def check(situation, headlines, mentions, roles, least_dots):
+            def has_settled():
+                about = browser.look(url, 1100, 800, "light")
+                return about["headline"] in headlines and set(roles) <= set(about["nodes"])
+
+            topology.wait_until(f"the page of {situation}", has_settled, 60.0)
             for name, width, height, scheme in WINDOWS:
                 about = browser.look(url, width, height, scheme)
                 wrong = [text for text in mentions if text not in about["text"]]
-                if not about["fits"] or not about["dotsInside"] or wrong:
+                wrong += [role for role in roles if about["nodes"].count(role) < roles.count(role)]
+                if (not about["fits"] or not about["dotsInside"] or about["overflowing"] or wrong
+                        or about["dots"] < least_dots):
                     failures.append(f"{situation}, {name}: {about}, missing: {wrong}")
                 if len(sys.argv) > 1:
                     with open(os.path.join(sys.argv[1], f"{situation.replace(' ', '-')}-{name}.png"), "wb") as file:
                         file.write(browser.picture())
 
         old = lab.master_port
-        check("all well", ["Serving"], [f"Master: {topology.HOST}:{old}", "None is known."])
+        everywhere = ["This host", "Sentinel", "Sentinel", "Sentinel"]
+        check("all well", ["Serving"],
+              [f"Master: {topology.HOST}:{old}", "None recorded.", f"Host {os.uname().nodename}",
+               f"Master name {topology.MASTER_NAME}"], [*everywhere, "Master", "Replica", "Replica"], 0)
+        topology.wait_until("the rate and latency charts", charts_are_drawn, 90.0)
         lab.kill_master()
         lab.adopt_new_master()
-        check("a failover", ["Serving"], [f"Master: {topology.HOST}:{lab.master_port}", f"crash of {topology.HOST}:{old}"])
+        check("a failover", ["Serving"],
+              [f"Master: {topology.HOST}:{lab.master_port}", "Unplanned failover", "Traffic switched",
+               f"{topology.HOST}:{old} → {topology.HOST}:{lab.master_port}"], [*everywhere, "Master"], 2)
         for process in lab.ports.values():
             process.kill()
-        check("an outage", ["Waiting for a master", "No master"], [f"The last master: {topology.HOST}:{lab.master_port}"])
+        check("an outage", ["Waiting for a master", "No master"], [f"Last master: {topology.HOST}:{lab.master_port}"],
+              [*everywhere, "Last master"], 2)
     except topology.Missing as missing:
         print(f"SKIPPED status page: {missing}")
         return 1 if os.environ.get("CI") == "true" else 77

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Proxy
+import RESP
+import Wording
+
+/// How healthy something is. The raw value is a CSS class.
+enum Tone: String {
+  case good, warning, bad
+
+  /// Accompanies the color, for readers who cannot tell the colors apart.
+  var symbol: String {
+    switch self {
+    case .good: "✓"
+    case .warning: "▲"
+    case .bad: "✕"
+    }
+  }
+}
+
+/// The daemon's overall state, in words.
+struct Health {
+  let headline: String
+  let tone: Tone
+  /// The master's condition, short enough for the topology diagram.
+  let master: String
+  /// Sentences that explain the headline.
+  let details: [String]
+  /// Problems that do not affect requests yet.
+  let warnings: [String]
+
+  init(_ snapshot: Snapshot) {
+    let status = Fields(.fields(snapshot.master))
+    let view = snapshot.monitor.view
+    let address = view.address.map { "\($0)" }
+    var details: [String] = []
+    switch view.state {
+    case .serving(let isProvisional):
+      let age = status.isNull("master-ms") ? "" : ", in use for \(status.duration("master-ms"))"
+      details.append("Master: \(address ?? "unknown")\(age).")
+      if let trouble = snapshot.trouble {
+        (headline, tone, master) = ("Redis is rejecting commands", .bad, "Rejecting commands")
+        details.append("Redis replies: \(trouble.text)")
+      } else if let fence = view.fence {
+        (headline, tone, master) = ("Writes paused", .warning, "Writes paused")
+        details.append("Paused for \(status.duration("fenced-ms")): \(fence.reason).")
+      } else if status.isRedisSilent {
+        (headline, tone, master) = ("Redis is not responding", .warning, "Not responding")
+        details.append("The oldest request was sent \(status.duration("unanswered-ms")) ago.")
+      } else if isProvisional {
+        (headline, tone, master) = ("Serving, failover unconfirmed", .warning, "Unconfirmed")
+        details.append("A majority of the sentinels has not confirmed the new master yet.")
+      } else {
+        (headline, tone, master) = ("Serving", .good, "Reads and writes")
+      }
+    case .waiting(let reason), .hopeless(let reason):
+      let isFailing = status.text("state") == "no-master"
+      (headline, tone) = isFailing ? ("No master", .bad) : ("Waiting for a master", .warning)
+      master = "Unavailable"
+      let age = status.isNull("state-ms") ? "" : " for \(status.duration("state-ms"))"
+      details.append("Unavailable\(age). Last master: \(address ?? "none").")
+      details.append("Cause: \(reason).")
+      if let awaited = snapshot.monitor.awaited { details.append("Waiting for \(awaited).") }
+    }
+    self.details = details
+    warnings = Self.warnings(snapshot)
+  }
+
+  private static func warnings(_ snapshot: Snapshot) -> [String] {
+    var warnings: [String] = []
+    if snapshot.monitor.view.isServing, let risk = snapshot.monitor.risk {
+      warnings.append("Automatic failover may not be possible: \(risk).")
+    }
+    if snapshot.monitor.isMaintained {
+      warnings.append("Maintenance mode is on, so fast failover is suspended.")
+    }
+    warnings += snapshot.refusedDatabases.map {
+      "Redis rejects database \($0.number): \($0.reason)"
+    }
+    return warnings + snapshot.troubles.map { "\($0.text). \($0.advice)" }
+  }
+}
