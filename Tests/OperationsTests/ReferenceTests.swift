@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Foundation
+import RESP
+import Systemd
+import TestSupport
+import Testing
+
+@testable import Operations
+@testable import Proxy
+
+/// The manual's pages on metrics, events and alerts match the code and the shipped files.
+struct ReferenceTests {
+  /// A snapshot in which every metric has a sample, so that its labels can be read.
+  private static var complete: Snapshot {
+    let node = NodeAddress(host: "10.0.0.1", port: 6379)
+    var snapshot = Snapshot()
+    snapshot.monitor.view = MasterView(
+      generation: 1, address: node, runID: "r", state: .serving(isProvisional: false))
+    snapshot.monitor.replicas = [ReplicaRecord(address: node, offset: 1)]
+    snapshot.monitor.sentinels = [
+      .init(address: node, id: nil, isReachable: true, master: node, configEpoch: 1)
+    ]
+    snapshot.traffic = Traffic(commandCount: 0)
+    snapshot.links = [
+      UpstreamView(
+        use: "shared", database: 0, version: .two, state: "ready", generation: 1, inFlight: 0,
+        deferred: 0)
+    ]
+    snapshot.troubles = [.init(part: "part", text: "", advice: "")]
+    var timeline = FailoverTimeline(number: 1, kind: .crash, oldAddress: node, oldGeneration: 1)
+    timeline.cutOverMilliseconds = 1
+    snapshot.failovers.record(timeline)
+    (snapshot.activeSessions, snapshot.largestUserSessions, snapshot.keysWithoutTTL) = (0, 0, 0)
+    return snapshot
+  }
+
+  @Test func theMetricsReferenceIsCurrent() throws {
+    let snapshot = Self.complete
+    var text = ""
+    for group in Metric.groups {
+      text += "## \(group.title)\n\n| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n"
+      for metric in group.metrics {
+        let sample = try #require(metric.samples(snapshot)?.first, "\(metric.name)")
+        let labels = sample.labels.map(\.name).filter { !$0.isEmpty && $0 != "le" }
+          .map { "`\($0)`" }.joined(separator: ", ")
+        text += "| `\(metric.name)` | \(metric.kind.rawValue) | \(labels) | \(metric.help) |\n"
+      }
+      text += "\n"
+    }
+    #expect(try GeneratedSection("metrics", of: "reference/metrics.md").matches(text))
+  }
+
+  @Test func theEventsReferenceIsCurrent() throws {
+    var text = ""
+    for entry in try Project.text("systemd/holdfast.catalog").split(separator: "\n-- ").dropFirst()
+    {
+      let lines = entry.split(separator: "\n").map(String.init)
+      let event = try #require(Event(rawValue: lines[0]))
+      let subject = lines[1].dropFirst("Subject: ".count)
+      let body = lines.dropFirst(2)
+        .filter { !$0.hasPrefix("Defined-By: ") && !$0.hasPrefix("Documentation: ") }
+      // The journal replaces @FIELD@ with the field's value. The manual shows the field's name.
+      let explanation = "\(subject). \(body.joined(separator: " "))".replacing("@", with: "`")
+      text += "**`\(event.name)`** (\(event.priority.name), `\(event.rawValue)`)\\\n"
+      text += "\(explanation)\n\n"
+    }
+    #expect(try GeneratedSection("events", of: "reference/events.md").matches(text))
+  }
+
+  @Test func everyAlertHasFirstStepsAndATroubleshootingSection() throws {
+    let rules = try Project.text("config/monitoring/prometheus-alerts.yml")
+    var names: [Substring] = []
+    for rule in rules.split(separator: "- alert: ").dropFirst() {
+      let name = rule.prefix { $0 != "\n" }
+      names.append(name)
+      #expect(rule.contains("  description: "), "\(name)")
+      #expect(rule.contains("runbook: \"troubleshooting.md in the manual, section \(name)\""))
+    }
+    #expect(!rules.contains("://"))
+    let headings = try Project.text("Sources/Documentation/troubleshooting.md")
+      .split(separator: "\n").filter { $0.hasPrefix("### Holdfast") }.map { $0.dropFirst(4) }
+    #expect(!names.isEmpty && headings == names)
+  }
+}
