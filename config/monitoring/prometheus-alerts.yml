@@ -122,7 +122,7 @@ groups:
           summary: "{{ $labels.instance }}: clients are waiting (currently {{ $value }})"
           description: >-
             Run `holdfast status`. If the master is healthy, the clients need dedicated connections: find the app with
-            `holdfast clients`, or raise pool.leasedPerShard.
+            `holdfast clients`, or raise pool.leasedPerWorker.
           runbook: "troubleshooting.md in the manual, section HoldfastRequestsWait"
 
       - alert: HoldfastRequestsFail

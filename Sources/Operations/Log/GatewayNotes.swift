@@ -98,7 +98,7 @@ extension JournalEvent {
       self.init(
         .poolExhausted,
         "the pool of dedicated connections is exhausted (\(leased) in use), so transactions, "
-          + "blocking commands and subscriptions must wait; consider raising pool.leasedPerShard",
+          + "blocking commands and subscriptions must wait; consider raising pool.leasedPerWorker",
         fields: [("HOLDFAST_LEASED", "\(leased)")])
     case .poolRecovered:
       self.init(

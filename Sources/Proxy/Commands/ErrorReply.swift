@@ -68,7 +68,7 @@ enum ErrorReply {
 
   static let noLease =
     "\(ErrorWord.overloaded) this command needs a dedicated connection to Redis and none is "
-    + "available; nothing was executed; try again later or raise pool.leasedPerShard"
+    + "available; nothing was executed; try again later or raise pool.leasedPerWorker"
 
   static let tooManyDatabases =
     "\(ErrorWord.overloaded) too many databases are in use at the same time; nothing was "
