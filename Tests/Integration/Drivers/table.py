@@ -9,32 +9,22 @@ import topology
 
 PATH = os.path.join(topology.PROJECT, "Sources", "Documentation", "frameworks", "TESTED.md")
 INTRO = """\
-# Tested clients and frameworks
+# Client test results
 
-Made by a test run, not by hand: `Tests/Integration/Drivers/run --table` writes this page. Each client does its session work on a
-plain Redis' Unix socket and through Holdfast's, and then in a loop through Holdfast while the master is killed
-(`kill -9`) under the load of a dozen of them at once, and after that while Holdfast itself is restarted, as
-`systemctl restart holdfastd` does it. In the end every write that a client was told is done is looked for on the new
-master. The clients are set as their pages here say.
+`Tests/Integration/Drivers/run --table` generates this page. Each client, configured as its page recommends, is tested
+against plain Redis and through Holdfast. It then runs in a loop while the master is killed and Holdfast is restarted.
 
-What else was tried with Holdfast's own drivers is on [their page](drivers/README.md#what-was-tried).
+The run used {holdfast}, {redis} and three sentinels (`down-after-milliseconds` 1000), on
+{system} with {cores} cores. Clients come from the system's packages and PyPI.
 
-With {holdfast}, {redis} and three sentinels (`down-after-milliseconds` 1000),
-on {system}, {cores} cores. The clients are those of the system's packages and of PyPI.
-
-- **errors**: what an app's user would have seen. **lost**: acknowledged writes that the new master lacks.
-- **in doubt**: answers `UNCERTAIN` and `EXECABORT`, and subscriptions that ended, on which the loop did what the README
-  says. Only clients that use transactions, blocking commands and the like get them; Celery's and RQ's worker ends on
-  them and is started again, as a supervisor does.
-- **longest**: the longest round, of several commands each, with the failover in it. Celery's loop waits 5 s for the
-  message about a result before it asks for the state, and 10 s before it gives a task up for lost (in doubt, and
-  given out again).
-- **restart**: errors that an app's user would have seen in and after the restart. Where it is not 0, a request left just
-  as its connection was closed, or the client's page says why.
+- **Errors** are failures that a user would see, and **Lost** counts acknowledged writes missing from the new master.
+- **Uncertain** counts `UNCERTAIN`, `EXECABORT` and interrupted subscriptions, which the loop handles as an app should.
+- **Longest** is the slowest round of commands, including the failover.
+- **Restart errors** occur if a connection is [closed by the restart](../guides/connect.md#when-holdfast-restarts).
 
 """
-HEAD = ("client or framework", "version", "plain Redis", "through Holdfast",
-        "master killed: rounds", "errors", "lost", "in doubt", "longest", "restart")
+HEAD = ("Client", "Version", "Plain Redis", "Through Holdfast",
+        "Rounds", "Errors", "Lost", "Uncertain", "Longest", "Restart errors")
 
 
 def write(plain, through):
