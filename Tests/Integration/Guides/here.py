@@ -28,6 +28,8 @@ class Here:
             settings = file.read().replace("#addresses:", "addresses:").replace("#master:", "master:")
         with open(os.path.join(self.etc, "holdfastd.yaml"), "w", encoding="utf-8") as file:
             file.write(settings)
+        sentinels = " ".join(f"{topology.HOST}:{port}" for port in lab.sentinels)
+        self.init = f"holdfast init {sentinels} --force --output {self.etc}/init.yaml --listen {self.etc}/init.sock"
         self.names = {
             "holdfast config check": f"holdfast config check {self.etc}/holdfastd.yaml",
             "/run/holdfast/holdfast.sock": lab.socket,
@@ -39,6 +41,8 @@ class Here:
         }
 
     def text(self, text):
+        # Example addresses must never be contacted, nor the host's configuration replaced.
+        text = re.sub(r"holdfast init( +[\w.]+:26379)*", lambda _: self.init, text)
         for name, here in self.names.items():
             text = text.replace(name, here)
         return re.sub(r"/etc/holdfast/([\w.-]+)", lambda found: self.file(found[1]), text)
