@@ -18,7 +18,8 @@ struct Prober: Sendable {
       do throws(SecretFileError) {
         credentials = Credentials(username: login.username, password: try SecretFile(file).read())
       } catch {
-        throw SetupError("Cannot use --\(role.rawValue)-password-file \(error).")
+        // The path is not quoted, because people pass the password itself by mistake.
+        throw SetupError("Cannot use --\(role.rawValue)-password-file: \(error.reason).")
       }
     }
     self.role = role

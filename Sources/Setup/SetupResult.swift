@@ -36,16 +36,34 @@ extension SetupRequest {
     }
     return SetupResult(
       path: absolutePath(output), backup: backup,
-      warnings: discovery.warnings + permissionWarnings(configuration: file.path))
+      warnings: discovery.warnings + sandboxWarnings + permissionWarnings(configuration: file.path))
+  }
+
+  /// The files that the configuration names.
+  private var namedFiles: [String] {
+    let passwords = [Role.sentinel, .redis].filter { !usesCredential($0) }
+      .map { login($0).passwordFile }
+    return (passwords + [tls.caFile, tls.certificateFile, tls.keyFile]).compactMap { $0 }
+  }
+
+  /// Whether the systemd unit keeps the daemon out of the file's directory, whatever its mode.
+  private static func isHidden(_ file: String) -> Bool {
+    ["/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/", "/etc/credstore/"]
+      .contains(where: file.hasPrefix)
+  }
+
+  var sandboxWarnings: [String] {
+    guard listen == nil else { return [] }
+    return Set(namedFiles).sorted().filter(Self.isHidden).map {
+      "The systemd service cannot access \($0). Copy the file to /etc/holdfast, and run "
+        + "'holdfast init --force' with the new path."
+    }
   }
 
   /// Names the files that the service's user cannot read, judging by their owner and mode.
   private func permissionWarnings(configuration: String) -> [String] {
     guard listen == nil, let user = getpwnam(Self.serviceUser)?.pointee else { return [] }
-    let passwords = [Role.sentinel, .redis].filter { !usesCredential($0) }
-      .map { login($0).passwordFile }
-    let files = passwords + [tls.caFile, tls.certificateFile, tls.keyFile, configuration]
-    return Set(files.compactMap { $0 }).sorted().filter { file in
+    return Set(namedFiles.filter { !Self.isHidden($0) } + [configuration]).sorted().filter { file in
       var status = stat()
       guard stat(file, &status) == 0 else { return false }
       let bit: mode_t =

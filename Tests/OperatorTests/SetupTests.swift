@@ -40,6 +40,24 @@ struct SetupTests {
     #expect(error.description.hasPrefix("The address") && !error.description.contains("hunter2"))
   }
 
+  @Test func aPasswordInPlaceOfItsFileIsNotQuoted() throws {
+    let error = try #require(throws: SetupError.self) {
+      try Prober(.redis, login: .init(passwordFile: "hunter2"), tls: nil)
+    }
+    #expect(!error.description.contains("hunter2"))
+  }
+
+  @Test(arguments: [
+    ("/tmp/password", 1), ("/etc/credstore/other", 1), ("/etc/credstore/redis-password", 0),
+    ("/etc/holdfast/password", 0),
+  ]) func aFileOutsideTheSandboxGetsAWarning(path: String, count: Int) {
+    var request = SetupRequest(addresses: ["a"])
+    request.redis.passwordFile = path
+    #expect(request.sandboxWarnings.count == count)
+    request.listen = "/tmp/holdfast.sock"
+    #expect(request.sandboxWarnings.isEmpty)
+  }
+
   @Test(arguments: ["main", "null", "no", "0123", "a#b", "a:", "*x", "[x]", "'q'", "\"q\\", "{é}"])
   func valuesSurviveQuoting(name: String) throws {
     let folder = try TestFolder()

@@ -116,6 +116,10 @@ struct Init: AsyncParsableCommand {
   }
 
   func run() async throws {
+    // This is no error, because shell aliases pass --socket to every command.
+    if common.socket != nil, listen == nil {
+      warn("warning: init ignores --socket. To choose the daemon's socket, use --listen.")
+    }
     let result: SetupResult
     do throws(SetupError) {
       result = try await request.run { show(clean($0) + "\n") }

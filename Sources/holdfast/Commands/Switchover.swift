@@ -72,7 +72,10 @@ struct PlannedFailover {
   func settledMaster() throws -> String {
     let status = Fields(try connection.ask(["HOLDFAST.STATUS"]))
     guard status.text("state") == "serving" else {
-      throw Failure("There is no confirmed master to switch from. Check 'holdfast status'.")
+      let reason = status.text("reason")
+      throw Failure(
+        "There is no confirmed master to switch from\(reason.isEmpty ? "" : " (\(reason))"). "
+          + "Check 'holdfast status'.")
     }
     guard status.isNull("fence") else {
       throw Failure("A failover is already in progress: \(status.text("fence")).")
