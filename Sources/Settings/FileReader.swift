@@ -26,7 +26,11 @@ extension Reader {
 
   mutating func read(yaml: String, path: String) {
     if let entries = Listing.entries(yaml) {
+      // A listing has a renamed setting under both names, and people edit only one of them.
+      let defaults = settings
+      let edited = Set(entries.filter { $0.value != $0.key.text(defaults) }.map(\.key.id))
       for entry in entries where !hasTooManyProblems {
+        if edited.contains(entry.key.id), entry.value == entry.key.text(defaults) { continue }
         apply(entry.value, to: entry.key, from: .file(path: path, line: entry.line))
       }
       return

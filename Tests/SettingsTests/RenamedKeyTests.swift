@@ -105,6 +105,14 @@ struct RenamedKeyTests {
     #expect(try load(listing) == settings)
   }
 
+  @Test(arguments: ["pool.shards", "pool.workers"])
+  func aSavedListingCanBeEditedUnderOneName(name: String) throws {
+    let path = try TestFolder().write("f.yaml", minimum)
+    let listing = try Settings.explain(file: path, environment: [:], flags: [])
+    let settings = try load(listing.replacing("\n\(name): 1 ", with: "\n\(name): 3 "))
+    #expect(settings.lines.first { $0.key == "pool.shards" }?.value == "3")
+  }
+
   @Test func anErrorUsesTheNameThatWasWritten() throws {
     #expect(
       try problems(minimum + "failover: {fastFailover: refused}\npool: {sparesPerWorker: 65}") == [
