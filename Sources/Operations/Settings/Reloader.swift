@@ -36,7 +36,8 @@ package actor Reloader {
   /// ones. An error reply has the reason. `asker` is named in the log.
   package func reload(askedBy asker: String) -> RESPValue {
     Notify.reloading()
-    defer { Notify.ready(status: "configuration reloaded") }
+    var status = "configuration reloaded"
+    defer { Notify.ready(status: status) }
     do {
       let change = try noting { try live.readDifference() }
       troubles.end(Self.part)
@@ -53,6 +54,7 @@ package actor Reloader {
         ("read-again", .array(readAgain.map { .text($0) })), ("renamed", .fields(renamed)),
       ])
     } catch {
+      status = "reload failed, keeping the current settings"
       let reason = live.placed(error)
       let lines = reason.split(separator: "\n").joined(separator: "; ")
       events.post(
