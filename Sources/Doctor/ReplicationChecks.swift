@@ -209,7 +209,7 @@ extension Doctor {
       if replica.settings["replica-read-only"] == "no" {
         findings.append(
           Finding(
-            .warning, "replica-writable", replica.address, "replica-read-only is no",
+            .warning, "replica-writable", replica.address, "replica-read-only is disabled",
             "Writes to this replica are lost at the next resync. Run CONFIG SET "
               + "replica-read-only yes."))
       }

@@ -18,7 +18,7 @@ public struct RequestWriter {
       var writer = RequestWriter(room: $0, argumentsDue: argumentCount)
       writer.writeLine(ReplyType.array, argumentCount)
       write(&writer)
-      precondition(writer.argumentsDue == 0, "a request has as many arguments as its head says")
+      precondition(writer.argumentsDue == 0, "the argument count does not match the header")
       return Array($0[..<writer.count])
     }
   }
@@ -32,7 +32,7 @@ public struct RequestWriter {
     return withUnsafeTemporaryAllocation(byteCount: headsBytesMax + byteCount, alignment: 1) {
       var writer = RequestWriter(room: $0, argumentsDue: 0)
       write(&writer)
-      precondition(writer.argumentsDue == 0, "a request has as many arguments as its head says")
+      precondition(writer.argumentsDue == 0, "the argument count does not match the header")
       return Array($0[..<writer.count])
     }
   }
@@ -40,7 +40,7 @@ public struct RequestWriter {
   /// Begins a request with its head and first arguments as they are sent. Returns where it begins.
   @discardableResult
   public mutating func begin(encoded head: [UInt8], argumentsDue: Int) -> Int {
-    precondition(self.argumentsDue == 0, "a request has as many arguments as its head says")
+    precondition(self.argumentsDue == 0, "the argument count does not match the header")
     precondition(head.count <= room.count - count, "too little room")
     defer { self.argumentsDue = argumentsDue }
     let start = count

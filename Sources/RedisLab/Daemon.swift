@@ -172,7 +172,7 @@ public final class Daemon: Sendable {
     }
     if let status = exitStatus {
       let tail = log.split(separator: "\n").suffix(10).joined(separator: "\n")
-      throw LabError.failed("holdfastd ended at once (\(status)); its log ends:\n\(tail)")
+      throw LabError.failed("holdfastd exited immediately (\(status)); last log lines:\n\(tail)")
     }
   }
 }

@@ -207,7 +207,7 @@ public final class Node: Sendable, CustomStringConvertible {
     }
     guard process.isRunning else {
       let tail = (readFile(logFile) ?? "").split(separator: "\n").suffix(5).joined(separator: "\n")
-      throw LabError.failed("\(self) ended at once; its log ends:\n\(tail)")
+      throw LabError.failed("\(self) exited immediately; last log lines:\n\(tail)")
     }
   }
 

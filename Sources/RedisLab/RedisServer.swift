@@ -27,7 +27,7 @@ public struct RedisServer: Equatable, Sendable {
     if let path = environmentValue(variable) {
       guard access(path, X_OK) == 0 else {
         throw LabError.failed(
-          "HOLDFAST_REDIS_SERVER is \(path), which is no program that can be run")
+          "HOLDFAST_REDIS_SERVER is \(path), which is not executable")
       }
       return RedisServer(executable: path, name: name(of: path))
     }

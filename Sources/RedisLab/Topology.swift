@@ -148,7 +148,7 @@ public final class Topology: Sendable {
     }
     guard let winner = votes.first(where: { $0.value > sentinels.count / 2 }),
       let node = node(port: winner.key)
-    else { throw LabError.failed("no majority of the sentinels names a master: \(votes)") }
+    else { throw LabError.failed("the sentinels do not agree on a master: \(votes)") }
     return node
   }
 
@@ -163,7 +163,7 @@ public final class Topology: Sendable {
   /// - Throws: `LabError.failed` where it is refused.
   public func commandFailover(by sentinel: Node? = nil) async throws {
     guard let chosen = sentinel ?? sentinels.first(where: \.isAnswering) else {
-      throw LabError.failed("no sentinel that could fail over")
+      throw LabError.failed("no sentinel can start a failover")
     }
     let reply = try await chosen.query(["SENTINEL", "FAILOVER", options.masterName])
     guard reply == .simple("OK") else {

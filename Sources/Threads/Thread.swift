@@ -9,7 +9,7 @@ public enum DetachedThread {
     public let code: CInt
     /// In words.
     public var description: String {
-      "no thread can be started: \(String(cString: strerror(code)))"
+      "cannot start a thread: \(String(cString: strerror(code)))"
     }
   }
 

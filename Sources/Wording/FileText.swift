@@ -45,13 +45,13 @@ package enum FileText {
   package static func warning(aboutPassword password: String) -> String? {
     let core = trimmed(password)
     if core.contains(where: \.isNewline) {
-      return "has several lines, and all of them are the password"
+      return "has several lines; all of them are used as the password"
     }
     if password.contains(where: \.isNewline) {
       return "has empty lines, which are part of the password; remove them unless that is intended"
     }
     if core.utf8.count != password.utf8.count {
-      return "begins or ends with a blank, which is part of the password; remove it unless that "
+      return "begins or ends with whitespace, which is part of the password; remove it unless that "
         + "is intended"
     }
     if core.unicodeScalars.contains(where: isInvisible) {

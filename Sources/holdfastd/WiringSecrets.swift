@@ -131,7 +131,7 @@ struct SecretFiles: Sendable {
     let found = (try? NIOSSLCertificate.fromPEMBytes(text.bytes)) ?? []
     guard !found.isEmpty else {
       throw UnusableFile(
-        description: "\(key): \(file) holds no certificate in PEM format: \(text.diagnosis)")
+        description: "\(key): \(file) contains no PEM certificate: \(text.diagnosis)")
     }
     return found
   }

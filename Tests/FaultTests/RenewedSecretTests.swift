@@ -34,7 +34,7 @@ struct RenewedSecretTests {
         try await load.waitForProgress()
         let refused = try await console.command("HOLDFAST.RELOAD")
         #expect(
-          "\(refused)".contains("client.pem holds no certificate"), "\(refused)")
+          "\(refused)".contains("client.pem contains no PEM certificate"), "\(refused)")
         #expect(try await daemon.troubles().contains("redis.tls"))
 
         try await authority.renew()

@@ -51,7 +51,7 @@ struct OrdinaryInputTests {
   }
 
   @Test(arguments: [
-    ("hunter2 ", "a blank"), ("\thunter2", "a blank"), ("hunter2\n", "empty lines"),
+    ("hunter2 ", "whitespace"), ("\thunter2", "whitespace"), ("hunter2\n", "empty lines"),
     ("hunter\u{200B}2", "invisible"), ("\"hunter2\"", "quotes"),
   ])
   func aSuspiciousPasswordIsKeptWithAWarning(password: String, cause: String) throws {

@@ -42,7 +42,7 @@ final class Poller {
 
   init() {
     epoll = epoll_create1(CInt(EPOLL_CLOEXEC))
-    precondition(epoll >= 0, "no descriptor is left for epoll")
+    precondition(epoll >= 0, "cannot create epoll: out of file descriptors")
   }
 
   deinit { close(epoll) }

@@ -51,7 +51,7 @@ final class Reactor: EventLoop {
     return reactor
   }
 
-  private init() { precondition(wakeUp >= 0, "no descriptor is left for eventfd") }
+  private init() { precondition(wakeUp >= 0, "cannot create eventfd: out of file descriptors") }
 
   deinit { Glibc.close(wakeUp) }
 
