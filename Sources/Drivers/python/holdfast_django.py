@@ -1,254 +1,360 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Django's sessions as Holdfast's own.
+"""Holdfast's native sessions for Django.
 
-    MIDDLEWARE = [..., "holdfast_django.SessionMiddleware", ...]   # in place of Django's
+    INSTALLED_APPS = [..., "holdfast_django"]                     # Enables the system checks.
+    MIDDLEWARE = [..., "holdfast_django.SessionMiddleware", ...]  # Replaces Django's SessionMiddleware.
     SESSION_ENGINE = "holdfast_django"
-    HOLDFAST_SOCKET = "/run/holdfast/holdfast.sock"
-    HOLDFAST_SESSION_LOCK = False   # True: requests of one session wait for each other
-    HOLDFAST_SESSION_DAYS = 30      # A session ends after so many days, however often it is used.
 
-A session is read at its first use and written once, if it changed. Without the lock, what parallel requests changed is
-put together key by key. A login (`django.contrib.auth.login`) gives the session another id, counts it as its user's, and
-costs the user's parallel requests nothing. Settings that Django has for sessions hold.
+Django's session settings and `django.contrib.auth` work as usual. The package's README lists the `HOLDFAST_*` settings.
 """
+from __future__ import annotations
+
 import contextlib
-import functools
+import importlib.util
+import os
+import sys
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+if importlib.util.find_spec("holdfast_sessions") is None:
+    # This file was reached through a symlink, and the package is next to its target.
+    sys.path.append(os.path.dirname(os.path.realpath(__file__)))
 
 import redis
+from asgiref.sync import sync_to_async
 from django.conf import settings
+from django.contrib import auth
 from django.contrib.sessions.backends.base import SessionBase, UpdateError
 from django.contrib.sessions.exceptions import SessionInterrupted
 from django.contrib.sessions.middleware import SessionMiddleware as DjangoMiddleware
-from django.http import HttpResponse
-from redis.backoff import NoBackoff
-from redis.retry import Retry
+from django.core.exceptions import ObjectDoesNotExist
+from django.core.handlers.exception import response_for_exception
+from django.http import HttpRequest, HttpResponse
+from django.utils.cache import patch_vary_headers
+from django.utils.http import http_date
 
-MERGES_MAX = 10
-LOCK_MILLISECONDS = 30_000
-WAIT_MILLISECONDS = 15_000
-MISSING = object()
-# Debian 12 has redis-py 4, which knows no other.
-PROTOCOL = {"protocol": 2} if int(redis.__version__.partition(".")[0]) >= 5 else {}
+from holdfast_sessions import Device, SessionConflictError, SessionLimitError, django_checks, django_settings, users
+from holdfast_sessions.address import PROTOCOL
+from holdfast_sessions.data import MISSING, Data, DataFormat
+from holdfast_sessions.errors import error_page, is_outage
+from holdfast_sessions.lifecycle import MERGES_MAX, Lifecycle
+from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
+from holdfast_sessions.operation import Operation, T
+from holdfast_sessions.visitor import Visitor
 
+__all__ = [
+    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "SessionConflictError",
+    "SessionLimitError", "SessionMiddleware", "SessionStore", "adevices", "aend", "alog_out_everywhere",
+    "alogin_failed", "call", "devices", "end", "log_out_everywhere", "login_failed",
+]
 
-@functools.cache
-def _redis():
-    return redis.Redis(unix_socket_path=getattr(settings, "HOLDFAST_SOCKET", "/run/holdfast/holdfast.sock"),
-                       socket_timeout=25, retry=Retry(NoBackoff(), 0), **PROTOCOL)
-
-
-def call(*words):
-    """One `SESSION` command. A connection that a restart of the daemon has closed is opened again, once: each command
-    may be sent twice."""
-    try:
-        return _redis().execute_command(*words)
-    except redis.ConnectionError:
-        return _redis().execute_command(*words)
+_EXPIRY_KEY = "_session_expiry"
 
 
-def _word(error):
-    return str(error).partition(" ")[0]
+def _redis() -> Any:
+    return django_settings.client(django_settings.options()).redis
 
 
-def _lock(key, tries=3):
-    """Answers the lock's token. A slow page may hold it for longer than one wait."""
-    try:
-        return call("SESSION.LOCK", key, "TTL", LOCK_MILLISECONDS, "WAIT", WAIT_MILLISECONDS)[0]
-    except redis.ResponseError as error:
-        if _word(error) != "LOCKBUSY" or tries == 1:
-            raise
-        return _lock(key, tries - 1)
+def _run(operation: Operation[T]) -> T:
+    return django_settings.client(django_settings.options()).run(operation, _redis())
+
+
+def call(*words: Any) -> Any:
+    """Sends a raw command and returns redis-py's reply. The command is retried once if the connection is lost."""
+    return django_settings.client(django_settings.options()).call(*words, backend=_redis())
 
 
 class SessionStore(SessionBase):
-    def __init__(self, session_key=None):
+    """The session engine. It reads on first use, and merges concurrent changes key by key."""
+
+    # Inherited methods that Django's type stubs omit.
+    _get_session: Callable[..., Data]
+    _aget_session: Callable[..., Awaitable[Data]]
+    _validate_session_key: Callable[[str | None], bool]
+
+    def __init__(self, session_key: str | None = None) -> None:
+        data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY)
+        self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store())
         super().__init__(session_key)
-        self._version = self._read = self._user = None
+        #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
         self.is_locking = False
-        self.failure = None  # Why it could not be read.
-        self._lock = None  # The id that is locked, and by which token.
-        self._renews = False  # The next save gives it another id.
-        self._is_over = False  # Another request has logged in or out meanwhile: what this one changes is dropped.
+        #: The error of the last operation, if it failed.
+        self.failure: redis.RedisError | None = None
+        self._request: HttpRequest | None = None
+        self._is_logging_in = self._has_assigned = self._has_set_expiry = False
 
-    def load(self):
-        if not self.session_key:
-            return {}
-        try:
-            if self.is_locking and not self._lock:
-                self._lock = (self.session_key, _lock(self.session_key))
-            found = call("SESSION.GET", self.session_key, "REASON")
-        except redis.RedisError as error:
-            if _word(error) != "NOSESSION":
-                self.failure = error
-                raise
-            # The cookie of a request beside a login must not replace the new one.
-            self._is_over = str(error).startswith("NOSESSION regenerated")
-            if not self._is_over:
-                self._session_key = None
-            return {}
-        values = self._take(found)
-        expiry = values.get("_session_expiry")
-        if isinstance(expiry, str) and self.get_expiry_age(expiry=expiry) <= 0:
-            # `set_expiry` has named a time, which no use of the session puts off.
-            self.delete()
-            self._session_key = None
-            return {}
-        return values
+    @property
+    def session_key(self) -> str | None:
+        return self._state.id
 
-    def _take(self, found):
-        self._read, self._version = found[0], found[1]
-        self._user = found[2].decode() if found[2] else None
-        if found[4]:
-            self._session_key = found[4].decode()
-            self.modified = True  # So that the cookie is set.
-        return self.serializer().loads(self._read)
+    @property
+    def _session_key(self) -> str | None:
+        return self._state.id
 
-    def save(self, must_create=False):
-        values = self._get_session(no_load=must_create)
-        user = values.get("_auth_user_id")
-        if self._is_over:
-            if not user:
-                raise UpdateError
-            must_create, self._is_over = True, False  # Whoever logs in gets a session.
-        data = self.serializer().dumps(values)
-        days = getattr(settings, "HOLDFAST_SESSION_DAYS", 30)
-        options = ["IDLE", max(1, int(self.get_expiry_age())), "ABSOLUTE", days * 86_400,
-                   *(["USER", user] if user else [])]
-        if must_create or self.session_key is None:
-            self._session_key = call("SESSION.CREATE", data, *options)[0].decode()
-            self._version = 1
-        elif self._renews or user != self._user:
-            login = ["LOGIN"] if user and user != self._user else []
-            # The old id ends at once. Somebody may have planted it before a login, or stolen it before a new password.
-            new = ["GRACE", 0, *login, *options]
-            try:
-                data, made = self._write(data, lambda data: ["SESSION.REGENERATE", self.session_key, "DATA", data, *new])
-                self._version += 1
-            except UpdateError:
-                if not login:
-                    raise
-                made, self._version = call("SESSION.CREATE", data, *options), 1
-            self._session_key = made[0].decode()
+    @_session_key.setter
+    def _session_key(self, value: str | None) -> None:
+        self._state.id = value if self._validate_session_key(value) else None
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        super().__setitem__(key, value)
+        self._has_assigned = True
+        self._has_set_expiry |= key == _EXPIRY_KEY
+        # auth.login() assigns the user first and the hash last. Logging in here, rather than when the session is saved,
+        # means that user_logged_in sees the final id and is not sent for a rejected login.
+        if key == auth.SESSION_KEY:
+            self._is_logging_in = True
+        elif key == auth.HASH_SESSION_KEY and self._is_logging_in and auth.SESSION_KEY in self:
+            self._is_logging_in = False
+            self._login()
+
+    async def aset(self, key: str, value: Any) -> None:
+        if key == auth.HASH_SESSION_KEY:
+            await sync_to_async(self.__setitem__)(key, value)
         else:
-            before = self.serializer().loads(self._read) if self._read else {}
-            data, self._version = self._write(data, lambda data: ["SESSION.SET", self.session_key, data])
-            if before.get("_session_expiry") != values.get("_session_expiry"):
-                call("SESSION.TOUCH", self.session_key, *options[:2])
-        self._read, self._user, self._renews = data, user, False
+            await self._aget_session()
+            self[key] = value
 
-    def _write(self, data, command):
-        """Writes over what it has read; where somebody else has written since, over that. Returns what was written, and
-        the answer."""
-        for _ in range(MERGES_MAX):
-            token = ["TOKEN", self._lock[1]] if self._lock else []
-            try:
-                return data, call(*command(data), "VERSION", self._version, *token)
-            except redis.ResponseError as error:
-                if _word(error) == "CONFLICT":
-                    data = self._merged(data)
-                elif _word(error) == "LOCKLOST":
-                    self._lock = None  # Its time was over, or the daemon was restarted: the version tells the rest.
-                elif _word(error) == "NOSESSION":
-                    raise UpdateError from error
-                elif _word(error) == "UNREPLICATED":
-                    return data, self._version + 1  # The master has it: no page fails for a replica that is down.
-                else:
-                    raise
-        raise UpdateError
+    def load(self) -> Data:
+        if self.failure and self._request is not None:
+            # Another attempt could make the request wait for another timeout.
+            raise self.failure
+        if self.is_locking and not self._state.lock:
+            self._state.lock = SessionLock(self._state.options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+        data = self._run(self._state.load())
+        # A fixed expiry date must not slide with the idle timeout.
+        if data.get(_EXPIRY_KEY) and self._idle_seconds(data) <= 0:
+            self.delete()
+            self._state.forget()
+            return {}
+        return data
 
-    def _merged(self, data):
-        loads = self.serializer().loads
-        mine, before = loads(data), loads(self._read)
-        found = call("SESSION.GET", self.session_key)
-        if not found:
+    def save(self, must_create: bool = False) -> None:
+        data = self._get_session(no_load=must_create)
+        if not must_create and not self._run(self._state.save(data, even_if_unchanged=True)):
             raise UpdateError
-        theirs = self._take(found)
-        for key in mine.keys() | before.keys():
-            if mine.get(key, MISSING) != before.get(key, MISSING):
-                theirs.pop(key, None)
-                if key in mine:
-                    theirs[key] = mine[key]
-        self._session_cache = theirs
-        return self.serializer().dumps(theirs)
+        if must_create or self.session_key is None:
+            self._run(self._state.create(data))
 
-    def create(self):
+    def create(self) -> None:
         self.save(must_create=True)
         self.modified = True
 
-    def cycle_key(self):
-        self._get_session()
-        self._renews = self.modified = True
+    def cycle_key(self) -> None:
+        data = self._get_session()
+        self._run(self._state.rotate())
+        if self.session_key is None and not self._state.is_detached:
+            self._run(self._state.create(data))
+        self.modified = True
 
-    async def acycle_key(self):
-        await self._aget_session()
-        self._renews = self.modified = True
+    async def acycle_key(self) -> None:
+        await sync_to_async(self.cycle_key)()
 
-    def exists(self, session_key):
-        return bool(session_key) and call("SESSION.GET", session_key, "NOTOUCH") is not None
+    def clear(self) -> None:
+        super().clear()
+        # Outside a request, such as for a test client's session, no response would carry a new id.
+        self._state.clear(keeps_anonymous_id=self._request is None)
 
-    def delete(self, session_key=None):
+    def flush(self) -> None:
+        self._run(self._state.logout())
+        super().clear()
+
+    async def aflush(self) -> None:
+        await sync_to_async(self.flush)()
+
+    def exists(self, session_key: str | None) -> bool:
+        return self._run(self._state.exists(session_key))
+
+    def delete(self, session_key: str | None = None) -> None:
         if key := session_key or self.session_key:
-            call("SESSION.DESTROY", key)
+            self._run(self._state.destroy(key))
 
-    def release(self):
-        """Lets the next request of this session go on."""
-        if self._lock:
-            with contextlib.suppress(redis.RedisError):  # It ends by itself.
-                call("SESSION.UNLOCK", *self._lock)
-            self._lock = None
+    def release(self) -> None:
+        """Releases the session's lock early, so that its next request can start."""
+        self.is_locking = False
+        if self._state.lock:
+            _run(self._state.release())
 
     @classmethod
-    def clear_expired(cls):
-        """Redis does that."""
+    def clear_expired(cls) -> None:
+        """Does nothing, because Redis expires sessions."""
+
+    def _login(self) -> None:
+        data = self._get_session()
+        try:
+            self._run(self._state.login(data[auth.SESSION_KEY], data))
+        except Exception:
+            for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY):
+                data.pop(key, None)
+            raise
+
+    def _settle(self) -> None:
+        self._get_session()
+        self._run(self._state.settle())
+
+    def _skip_redundant_save(self) -> None:
+        """Assigning unchanged values needs no write. `modified = True` and `set_expiry` still refresh the cookie."""
+        self._settle()
+        is_refresh = not self._state.has_new_id and (self._has_set_expiry or not self._has_assigned)
+        if not is_refresh and self._state.is_unchanged(self._get_session()):
+            self.modified = False
+
+    def _run(self, operation: Operation[T]) -> T:
+        self._state.visitor = _visitor(self._request)
+        try:
+            return _run(operation)
+        except redis.RedisError as error:
+            self.failure = error
+            raise
+
+    def _dumps(self, data: Data) -> bytes:
+        return bytes(self.serializer().dumps(data))
+
+    def _loads(self, encoded: bytes) -> Any:
+        return self.serializer().loads(encoded)
+
+    def _idle_seconds(self, data: Data) -> float:
+        return float(self.get_expiry_age(expiry=data.get(_EXPIRY_KEY)))
 
 
 class SessionMiddleware(DjangoMiddleware):
-    def process_request(self, request):
+    """Replaces Django's middleware, under WSGI and ASGI. Responds with 503 in an outage and 409 to a rejected login."""
+
+    def process_request(self, request: HttpRequest) -> None:
         super().process_request(request)
-        # Only here: outside of a request, as in tests, nobody would release the lock.
-        request.session.is_locking = getattr(settings, "HOLDFAST_SESSION_LOCK", False)
+        if isinstance(session := request.session, SessionStore):
+            session._request = request
+            session.is_locking = bool(session._state.options.lock)
 
-    def process_response(self, request, response):
-        try:
-            # Where another middleware has asked for the session, its error does not come to `process_exception`.
-            failure = getattr(getattr(request, "session", None), "failure", None)
-            if response.status_code == 500 and (sorry := self.process_exception(request, failure)):
-                return sorry
-            return super().process_response(request, response)
-        except SessionInterrupted:
-            return response  # As it is, and without a cookie.
-        except (redis.ResponseError, redis.ConnectionError) as error:
-            if sorry := self.process_exception(request, error):
-                return sorry
-            raise
-        finally:
-            if hasattr(request, "session"):
-                request.session.release()
-
-    def process_exception(self, _, exception):
-        """While there is no master nobody is logged out: the page comes a moment later."""
-        if isinstance(exception, redis.ConnectionError) or _word(exception) in ("NOMASTER", "OVERLOADED"):
-            return HttpResponse("Back in a moment, please reload. You are still logged in.", status=503,
-                                headers={"Retry-After": "2"})
+    def process_exception(self, _: HttpRequest, exception: BaseException | None) -> HttpResponse | None:
+        if page := error_page(exception):
+            return HttpResponse(page.text, "text/plain; charset=utf-8", page.status, headers=page.headers)
         return None
 
+    def process_response(self, request: HttpRequest, response: HttpResponse) -> HttpResponse:
+        session = getattr(request, "session", None)
+        if not isinstance(session, SessionStore):
+            return super().process_response(request, response)
+        try:
+            if response.status_code < 500:
+                self._save(request, session, response)
+            elif response.status_code == 500 and is_outage(session.failure):
+                # process_exception does not see errors in other middleware.
+                response = self.process_exception(request, session.failure) or response
+        except Exception as error:
+            page = self.process_exception(request, error)
+            if page is None and not session._state.has_new_id:
+                raise
+            # An error response must carry a new id too, or the visitor would be logged out.
+            response = page or response_for_exception(request, error)
+        finally:
+            session.release()
+        self._update_cookies(request, session, response)
+        return response
 
-def devices(user):
-    """The user's sessions: dictionaries of handle, created, seen, ttl, ip, meta (times in ms)."""
-    rows, cursor = [], 0
-    while True:
-        cursor, page = call("SESSION.LIST", str(user.pk), "CURSOR", cursor)
-        names = ("handle", "created", "seen", "ttl", "ip", "meta")
-        rows += [dict(zip(names, (v.decode() if isinstance(v, bytes) else v for v in row))) for row in page]
-        if cursor in (b"0", "0"):
-            return rows
+    def _save(self, request: HttpRequest, session: SessionStore, response: HttpResponse) -> None:
+        if session.modified:
+            session._skip_redundant_save()
+        elif settings.SESSION_SAVE_EVERY_REQUEST:
+            session._settle()
+        if not session.is_empty():
+            # If another request has logged in or out, this response must leave its cookie alone.
+            with contextlib.suppress(SessionInterrupted):
+                super().process_response(request, response)
+
+    @staticmethod
+    def _update_cookies(request: HttpRequest, session: SessionStore, response: HttpResponse) -> None:
+        state, name = session._state, settings.SESSION_COOKIE_NAME
+        scope = {"path": settings.SESSION_COOKIE_PATH, "domain": settings.SESSION_COOKIE_DOMAIN,
+                 "samesite": settings.SESSION_COOKIE_SAMESITE}
+        if session.accessed:
+            patch_vary_headers(response, ("Cookie",))
+        if state.deletes_cookie:
+            response.delete_cookie(name, **scope)
+        elif state.id is not None and state.has_new_id:
+            age = None if session.get_expire_at_browser_close() else session.get_expiry_age()
+            response.set_cookie(
+                name, state.id, max_age=age, expires=None if age is None else http_date(time.time() + age),
+                secure=bool(settings.SESSION_COOKIE_SECURE), httponly=bool(settings.SESSION_COOKIE_HTTPONLY), **scope)
+        if state.deletes_remember_cookies:
+            for cookie in state.options.remember_cookies:
+                if cookie in request.COOKIES:
+                    response.delete_cookie(cookie, **scope)
 
 
-def end(user, handle):
-    """Ends one of them."""
-    return call("SESSION.KILL", str(user.pk), handle)[0] == 1
+def devices(user: Any, current: SessionBase | None = None) -> list[Device]:
+    """Lists the sessions of a user or primary key. Pass `request.session` as `current` to mark the current device."""
+    handle = None
+    if isinstance(current, SessionStore):
+        current._settle()
+        handle = current._run(current._state.handle())
+    return _run(users.devices(_primary_key(user), handle))
 
 
-def log_out_everywhere(user, but=None):
-    """Ends all of them, but for one session, such as `request.session`."""
-    return call("SESSION.LOGOUTALL", str(user.pk), *(["EXCEPT", but.session_key] if but else []))[0]
+def end(user: Any, handle: str) -> bool:
+    """Revokes one of the user's sessions by its handle. Returns whether it existed."""
+    return _run(users.revoke(_primary_key(user), handle))
+
+
+def log_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
+    """Revokes all of the user's sessions except `but`, such as `request.session`, and returns how many there were."""
+    name = users.user_id(_primary_key(user))
+    if isinstance(but, SessionStore):
+        but._settle()
+    if hook := django_settings.options().invalidate_remember_tokens:
+        hook(user)
+    return _run(users.revoke_all(name, None if but is None else but.session_key))
+
+
+def login_failed(user: Any, request: HttpRequest | None = None) -> int:
+    """Counts a failed login for a user or a login name, and returns that user's failures today."""
+    if isinstance(user, str):
+        # Statistics use the primary key, as sessions do. The name comes from a form, so the database may reject it.
+        with contextlib.suppress(ObjectDoesNotExist, ValueError):
+            user = _user_model()._default_manager.get_by_natural_key(user)
+    return _run(users.count_failed_login(_primary_key(user), _visitor(request)))
+
+
+async def adevices(user: Any, current: SessionBase | None = None) -> list[Device]:
+    """The asynchronous version of `devices`."""
+    return list(await sync_to_async(devices)(user, current))
+
+
+async def aend(user: Any, handle: str) -> bool:
+    """The asynchronous version of `end`."""
+    return bool(await sync_to_async(end)(user, handle))
+
+
+async def alog_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
+    """The asynchronous version of `log_out_everywhere`."""
+    return int(await sync_to_async(log_out_everywhere)(user, but))
+
+
+async def alogin_failed(user: Any, request: HttpRequest | None = None) -> int:
+    """The asynchronous version of `login_failed`."""
+    return int(await sync_to_async(login_failed)(user, request))
+
+
+def _user_model() -> Any:
+    return auth.get_user_model()
+
+
+def _primary_key(user: Any) -> object:
+    return getattr(user, "pk", user)
+
+
+def _visitor(request: HttpRequest | None) -> Visitor:
+    meta = getattr(request, "META", {})
+    return Visitor.from_request(meta.get("REMOTE_ADDR"), meta.get("HTTP_USER_AGENT"))
+
+
+def _on_login_failed(credentials: dict[str, Any], request: HttpRequest | None = None, **_: Any) -> None:
+    if getattr(settings, "HOLDFAST_COUNT_FAILED_LOGINS", False):
+        name = credentials.get("username", credentials.get(_user_model().USERNAME_FIELD))
+        # The client has logged the error, and the login fails either way.
+        with contextlib.suppress(redis.RedisError):
+            login_failed(name, request)
+
+
+auth.user_login_failed.connect(_on_login_failed)
+django_checks.register()

@@ -1,262 +1,403 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Flask's sessions as Holdfast's own.
+"""Holdfast's native sessions for Flask.
 
-    from holdfast_flask import Holdfast
-    holdfast = Holdfast(app, socket="/run/holdfast/holdfast.sock")   # lock=True: requests of a session wait
+    holdfast = Holdfast()
+    holdfast.init_app(app)  # Or Holdfast(app).
 
-    holdfast.login("ann")          # in a view, when the password was right: the session gets another id
-    holdfast.logout()              # ends it
-    holdfast.devices("ann")        # the user's sessions; holdfast.end("ann", handle) ends one
-    holdfast.log_out_everywhere("ann", but_here=True)
-
-`flask.session` is read at its first use and written once, if it changed. Without the lock, what parallel requests changed
-is put together key by key. A login costs the user's parallel requests nothing. Flask's settings for the cookie hold.
+`flask.session`, Flask's cookie settings and Flask-Login work as usual. Without Flask-Login, call `holdfast.login(user)`
+and `holdfast.logout()`. The package's README lists the `HOLDFAST_*` settings.
 """
-import contextlib
+from __future__ import annotations
+
+import contextvars
+import dataclasses
+import importlib.util
+import os
+import sys
+import weakref
+from collections.abc import Callable, Iterator
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+if importlib.util.find_spec("holdfast_sessions") is None:
+    # This file was reached through a symlink, and the package is next to its target.
+    sys.path.append(os.path.dirname(os.path.realpath(__file__)))
 
 import flask
 import redis
 from flask.json.tag import TaggedJSONSerializer
 from flask.sessions import SessionInterface, SessionMixin
-from redis.backoff import NoBackoff
-from redis.retry import Retry
 
-MERGES_MAX = 10
-LOCK_MILLISECONDS = 30_000
-WAIT_MILLISECONDS = 15_000
-MISSING = object()
-# Debian 12 has redis-py 4, which knows no other.
-PROTOCOL = {"protocol": 2} if int(redis.__version__.partition(".")[0]) >= 5 else {}
+from holdfast_sessions import Device, SessionConflictError, SessionLimitError, flask_login_support, users
+from holdfast_sessions.address import PROTOCOL
+from holdfast_sessions.client import Client
+from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime
+from holdfast_sessions.errors import error_page, is_outage
+from holdfast_sessions.flask_migration import previous_store
+from holdfast_sessions.lifecycle import MERGES_MAX, Lifecycle
+from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
+from holdfast_sessions.migration import PreviousStore
+from holdfast_sessions.operation import Operation, T
+from holdfast_sessions.options import Options
+from holdfast_sessions.visitor import Visitor
+
+__all__ = [
+    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "Holdfast", "Session",
+    "SessionConflictError", "SessionLimitError",
+]
 
 
-def _word(error):
-    return str(error).partition(" ")[0]
+@dataclasses.dataclass
+class _Configuration:
+    options: Options
+    client: Client
+    data_format: DataFormat
+    previous: PreviousStore | None
+
+
+class _RequestState:
+    def __init__(self, configuration: _Configuration, cookie: str | None) -> None:
+        options = configuration.options
+        self.configuration = configuration
+        self.lifecycle = Lifecycle(cookie, options, configuration.data_format, configuration.previous)
+        if options.lock:
+            self.lifecycle.lock = SessionLock(options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+        self.values: Data | None = None
+        self.loaded_cookie_lifetime = _cookie_lifetime({})
+        self.failure: Exception | None = None
+        self.is_unreadable = False
+
+    def run(self, operation: Operation[T]) -> T:
+        try:
+            return self.configuration.client.run(operation)
+        except redis.RedisError as error:
+            self.failure = error
+            raise
+
+    def data(self) -> Data:
+        """Only the first access reports a failed read, so that error handlers and `after_request` functions can run."""
+        if self.values is None:
+            self.values, self.is_unreadable = {}, True
+            self.values = self.run(self.lifecycle.load())
+            self.loaded_cookie_lifetime, self.is_unreadable = _cookie_lifetime(self.values), False
+        return self.values
+
+    def verified_data(self) -> Data:
+        data = self.data()
+        if self.is_unreadable:
+            raise self.failure or RuntimeError("The session could not be read; see the earlier error.")
+        return data
 
 
 class Session(SessionMixin):
-    """Looks like a dictionary, and asks Holdfast when it is used first."""
-    def __init__(self, holdfast, key):
-        self.holdfast, self.key = holdfast, key
-        self.values = self.read = self.version = None
-        self.was_permanent = False  # As its cookie says.
-        self.lock = None  # The id that is locked, and by which token.
-        self.user = None  # To be logged in as, when it is written.
-        self.is_cleared = False  # This ends it. Taking out the last message does not: others may have written.
-        self.is_over = False  # Another request has logged in or out meanwhile: what this one changes is dropped.
+    """`flask.session`, which is read on first use. It has no public attributes that could hide keys in templates."""
 
-    def _loaded(self):
-        if self.values is None:
-            self.values, self.read = {}, self.holdfast.dumps({})
-            try:
-                if self.key:
-                    self.holdfast.load(self)
-            except Exception:
-                self.values = None  # Nobody knows what is there: nothing is written over it.
-                raise
-        return self.values
+    def __init__(self, holdfast: Holdfast, key: str | None) -> None:
+        self._holdfast = _RequestState(holdfast._configuration, key)
 
-    def __getitem__(self, key):
-        return self._loaded()[key]
+    def __getitem__(self, key: str) -> Any:
+        return self._holdfast.data()[key]
 
-    def __setitem__(self, key, value):
-        self._loaded()[key] = value
+    def __setitem__(self, key: str, value: Any) -> None:
+        self._holdfast.data()[key] = value
 
-    def __delitem__(self, key):
-        del self._loaded()[key]
+    def __delitem__(self, key: str) -> None:
+        del self._holdfast.data()[key]
 
-    def __iter__(self):
-        return iter(self._loaded())
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._holdfast.data())
 
-    def __len__(self):
-        return len(self._loaded())
+    def __len__(self) -> int:
+        return len(self._holdfast.data())
 
-    def clear(self):
-        self._loaded().clear()
-        self.is_cleared = True
+    def clear(self) -> None:
+        """Removes all data and revokes the id, unless this request has called `Holdfast.login`."""
+        self._holdfast.verified_data().clear()
+        if not self._holdfast.lifecycle.has_explicit_login:
+            self._holdfast.lifecycle.clear()
 
     @property
-    def accessed(self):
-        return self.values is not None
+    def accessed(self) -> bool:
+        return self._holdfast.values is not None
 
     @accessed.setter
-    def accessed(self, _):
-        """Flask notes it; it is known here."""
+    def accessed(self, _: bool) -> None:
+        """Ignored: Flask sets this whenever it touches the proxy, even without reading the session."""
 
 
 class Holdfast(SessionInterface):
-    def __init__(self, app, socket="/run/holdfast/holdfast.sock", lock=False, days=30):
-        self.redis = redis.Redis(unix_socket_path=socket, socket_timeout=25, retry=Retry(NoBackoff(), 0), **PROTOCOL)
-        self.lock, self.days = lock, days
-        self.dumps = lambda values: TaggedJSONSerializer().dumps(values).encode()
-        self.loads = TaggedJSONSerializer().loads
-        app.session_interface = self
-        app.register_error_handler(redis.ResponseError, self._unavailable)
-        app.register_error_handler(redis.ConnectionError, self._unavailable)
-        # In debug mode a bug in a view goes on to the debugger, and no session is saved.
-        app.teardown_request(lambda _: self._unlock(flask.session))
+    """The Flask extension. Arguments take precedence over `app.config`; the package's README describes both."""
 
-    def call(self, *words):
-        """One `SESSION` command. A connection that a restart of the daemon has closed is opened again, once: each
-        command may be sent twice."""
-        try:
-            return self.redis.execute_command(*words)
-        except redis.ConnectionError:
-            return self.redis.execute_command(*words)
+    def __init__(
+        self, app: flask.Flask | None = None, socket: str | os.PathLike[str] | None = None, lock: bool | None = None,
+        days: float | None = None, **options: Any,
+    ) -> None:
+        self._overrides = {"url": socket, "lock": lock, "days": days, **options}
+        self._configurations: weakref.WeakKeyDictionary[flask.Flask, _Configuration] = weakref.WeakKeyDictionary()
+        self._latest: _Configuration | None = None
+        self._serializer = TaggedJSONSerializer()
+        if app is not None:
+            self.init_app(app)
 
-    @staticmethod
-    def _unavailable(error):
-        """While there is no master nobody is logged out: the page comes a moment later."""
-        if not isinstance(error, redis.ConnectionError) and _word(error) not in ("NOMASTER", "OVERLOADED"):
-            raise error
-        return flask.Response(
-            "Back in a moment, please reload. You are still logged in.", 503, {"Retry-After": "2"}, mimetype="text/plain")
+    def init_app(self, app: flask.Flask) -> None:
+        """Makes Holdfast the app's session store. Raises `ConfigurationError` for an invalid setting."""
+        overrides, config = dict(self._overrides), app.config
+        user_key = overrides.pop("user_key", None) or config.get("HOLDFAST_USER_KEY", flask_login_support.USER_KEY)
+        migrates = overrides.pop("migrate", config.get("HOLDFAST_MIGRATE"))
+        options = Options.from_settings(config.get, overrides)
 
-    # What Flask calls.
+        def idle_seconds(data: Data) -> float:
+            lifetime = custom_lifetime(data) or config["PERMANENT_SESSION_LIFETIME"]
+            return lifetime.total_seconds() if isinstance(lifetime, timedelta) else float(lifetime)
+        data_format = DataFormat(lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds, user_key)
+        self._latest = _Configuration(options, Client(options), data_format, previous_store(app) if migrates else None)
+        self._configurations[app] = self._latest
+        app.session_interface = app.extensions["holdfast"] = self
+        for error in (redis.ResponseError, redis.ConnectionError, redis.TimeoutError, SessionLimitError):
+            app.register_error_handler(error, _handle_error)
+        # In debug mode, an exception skips save_session.
+        app.teardown_request(_release_lock)
+        flask_login_support.connect(app, self._on_flask_login, self.logout)
 
-    def open_session(self, app, request):
-        return Session(self, request.cookies.get(self.get_cookie_name(app)))
+    # For views
 
-    def save_session(self, app, session, response):
-        try:
-            if session.accessed or session.user:
-                self._save(app, session, response)
-        except (redis.ResponseError, redis.ConnectionError) as error:
-            sorry = self._unavailable(error)
-            response.set_data(sorry.get_data())
-            response.status_code = sorry.status_code
-            response.headers["Retry-After"] = sorry.headers["Retry-After"]
-        finally:
-            self._unlock(session)
+    @property
+    def user(self) -> str | None:
+        """The id of the user who is logged in, or None."""
+        state = _state()
+        state.verified_data()
+        return state.lifecycle.current_user
 
-    def _lock(self, key, tries=3):
-        """Answers the lock's token. A slow page may hold it for longer than one wait."""
-        try:
-            return self.call("SESSION.LOCK", key, "TTL", LOCK_MILLISECONDS, "WAIT", WAIT_MILLISECONDS)[0]
-        except redis.ResponseError as error:
-            if _word(error) != "LOCKBUSY" or tries == 1:
-                raise
-            return self._lock(key, tries - 1)
+    def login(self, user: object) -> None:
+        """Gives the session a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
+        _login(_state(), user)
+        _state().lifecycle.has_explicit_login = True
 
-    def _unlock(self, session):
-        if session.lock:
-            with contextlib.suppress(redis.RedisError):  # It ends by itself.
-                self.call("SESSION.UNLOCK", *session.lock)
-            session.lock = None
+    def logout(self) -> None:
+        """Revokes the session and deletes remember-me cookies. Later writes start an anonymous session."""
+        state = _state()
+        state.run(state.lifecycle.logout())
+        state.values, state.is_unreadable = {}, False
+        flask_login_support.log_out(state.values, deletes_cookie=True)
 
-    def _save(self, app, session, response):
-        response.vary.add("Cookie")
-        self._write(app, session)
-        if session.is_over:
+    def rotate(self) -> None:
+        """Gives the session a new id, and keeps its data and its user."""
+        state = _state()
+        state.verified_data()
+        state.run(state.lifecycle.rotate())
+
+    def set_lifetime(self, lifetime: int | timedelta) -> None:
+        """Makes this session permanent, with its own idle timeout and cookie lifetime, in seconds."""
+        seconds = int(lifetime.total_seconds() if isinstance(lifetime, timedelta) else lifetime)
+        if seconds < 1:
+            raise ValueError("The lifetime must be at least one second.")
+        flask.session[LIFETIME_KEY] = seconds
+        flask.session.permanent = True
+
+    def devices(self, user: object) -> list[Device]:
+        """Lists the user's sessions."""
+        handle = None
+        if flask.has_request_context() and self.user == str(user):
+            handle = _state().run(_state().lifecycle.handle())
+        return self._configuration.client.run(users.devices(user, handle))
+
+    def end(self, user: object, handle: str) -> bool:
+        """Revokes one of the user's sessions by its handle. Returns whether it existed."""
+        return self._configuration.client.run(users.revoke(user, handle))
+
+    def log_out_everywhere(self, user: object, but_here: bool = False) -> int:
+        """Revokes all of the user's sessions, except the current one if `but_here`. Returns how many there were."""
+        name, kept_id, kept_user = users.user_id(user), None, None
+        if but_here:
+            kept_user, state = flask_login_support.current_user(), _state()
+            state.verified_data()
+            state.run(state.lifecycle.settle())
+            kept_id = state.lifecycle.id
+        if hook := self._configuration.options.invalidate_remember_tokens:
+            hook(user)
+            if kept_user is not None:
+                flask_login_support.renew_token(kept_user, _state().data())
+        return self._configuration.client.run(users.revoke_all(name, kept_id))
+
+    def login_failed(self, user: object) -> int:
+        """Counts a failed login and returns the user's failures today."""
+        visitor = _visitor(flask.request) if flask.has_request_context() else Visitor()
+        return self._configuration.client.run(users.count_failed_login(user, visitor))
+
+    # Low-level access
+
+    def call(self, *words: Any) -> Any:
+        """Sends a raw command and returns redis-py's reply. The command is retried once if the connection is lost."""
+        return self._configuration.client.call(*words)
+
+    def dumps(self, values: Data) -> bytes:
+        """Encodes session data as Flask's tagged JSON."""
+        return str(_call_serializer(self._serializer.dumps, values)).encode()
+
+    def loads(self, encoded: bytes | str) -> Any:
+        """Decodes session data."""
+        return _call_serializer(self._serializer.loads, encoded.decode() if isinstance(encoded, bytes) else encoded)
+
+    def load(self, session: Session) -> None:
+        """Reads the session now instead of on first use."""
+        session._holdfast.verified_data()
+
+    @property
+    def redis(self) -> Any:
+        """The redis-py client."""
+        return self._configuration.client.redis
+
+    @redis.setter
+    def redis(self, client: Any) -> None:
+        self._configuration.client.redis = client
+
+    @property
+    def lock(self) -> bool:
+        """Whether the requests of one session wait for each other."""
+        return self._configuration.options.lock
+
+    @lock.setter
+    def lock(self, lock: bool) -> None:
+        self._configuration.options = dataclasses.replace(self._configuration.options, lock=lock)
+
+    @property
+    def days(self) -> float:
+        """The absolute lifetime of a session."""
+        return self._configuration.options.days
+
+    @days.setter
+    def days(self, days: float) -> None:
+        self._configuration.options = dataclasses.replace(self._configuration.options, days=days)
+
+    # For Flask
+
+    def open_session(self, app: flask.Flask, request: flask.Request) -> Session:
+        session = Session(self, request.cookies.get(self.get_cookie_name(app)))
+        session._holdfast.lifecycle.visitor = _visitor(request)
+        return session
+
+    def save_session(self, app: flask.Flask, session: SessionMixin, response: flask.Response) -> None:
+        if not isinstance(session, Session):
             return
-        name = self.get_cookie_name(app)
-        options = {"domain": self.get_cookie_domain(app), "path": self.get_cookie_path(app),
-                   "secure": self.get_cookie_secure(app), "httponly": self.get_cookie_httponly(app),
-                   "samesite": self.get_cookie_samesite(app)}
-        if hasattr(self, "get_cookie_partitioned"):  # Since Flask 3.1.
-            options["partitioned"] = self.get_cookie_partitioned(app)
-        if session.key is None:
-            if name in flask.request.cookies:
-                response.delete_cookie(name, **options)
-        elif session.key != flask.request.cookies.get(name) or session.permanent != session.was_permanent or (
-                session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"]):
-            response.set_cookie(name, session.key, expires=self.get_expiration_time(app, session), **options)
-
-    def load(self, session):
+        state, resends_cookie = session._holdfast, False
         try:
-            if self.lock:
-                session.lock = (session.key, self._lock(session.key))
-            self._take(session, self.call("SESSION.GET", session.key, "REASON"))
-        except redis.ResponseError as error:
-            if _word(error) != "NOSESSION":
-                raise
-            # The cookie of a request beside a login must not replace the new one.
-            session.is_over = str(error).startswith("NOSESSION regenerated")
-            session.key = None
-
-    def _take(self, session, found):
-        session.read, session.version, session.values = found[0], found[1], self.loads(found[0])
-        session.was_permanent = session.permanent
-        session.key = (found[4] or session.key.encode()).decode()
-
-    def _write(self, app, session):
-        data = self.dumps(session._loaded())
-        options = ["IDLE", int(app.permanent_session_lifetime.total_seconds()), "ABSOLUTE", self.days * 86_400,
-                   *(["USER", session.user] if session.user else [])]
-        if session.is_over:
-            if not session.user:
+            if not session.accessed:
                 return
-            session.is_over, session.key = False, None  # Whoever logs in gets a session.
-        if session.key is None:
-            if session.values or session.user:
-                session.key = self.call("SESSION.CREATE", data, *options)[0].decode()
-        elif session.is_cleared and not session.values and not session.user:
-            self.call("SESSION.DESTROY", session.key)
-            session.key = None
-        elif session.user:
-            login = ["LOGIN", *options]
-            made = self._change(session, data, lambda data: ["SESSION.REGENERATE", session.key, "DATA", data, *login])
-            session.key = (made or self.call("SESSION.CREATE", data, *options))[0].decode()
-        elif data != session.read:
-            session.is_over = not self._change(session, data, lambda data: ["SESSION.SET", session.key, data])
-        elif session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"]:
-            # The cookie is to be sent again: not where a login has replaced it meanwhile.
-            found = self.call("SESSION.GET", session.key, "NOTOUCH")
-            session.is_over = found is None or found[4] is not None
+            if state.failure and response.status_code >= 500:
+                if response.status_code == 500 and is_outage(state.failure):
+                    _replace(response, state.failure)
+            elif not state.is_unreadable or state.values:
+                resends_cookie = self._write(app, session)
+        except Exception as error:
+            # Flask calls this method again for its error response, which must carry a new id.
+            state.failure = error
+            if not _replace(response, error):
+                raise
+        finally:
+            state.run(state.lifecycle.release())
+        response.vary.add("Cookie")
+        self._update_cookies(app, session, response, resends_cookie)
 
-    def _change(self, session, data, command):
-        """Writes over what it has read; where somebody else has written since, over that. None: it has ended."""
-        for _ in range(MERGES_MAX):
-            token = ["TOKEN", session.lock[1]] if session.lock else []
-            try:
-                return self.call(*command(data), "VERSION", session.version, *token)
-            except redis.ResponseError as error:
-                if _word(error) == "NOSESSION":
-                    return None
-                if _word(error) == "LOCKLOST":
-                    session.lock = None  # Its time was over, or the daemon was restarted: the version tells the rest.
-                    continue
-                if _word(error) == "UNREPLICATED":
-                    return session.version + 1  # The master has it: no page fails for a replica that is down.
-                if _word(error) != "CONFLICT":
-                    raise
-            mine, before = session.values, self.loads(session.read)
-            if not (found := self.call("SESSION.GET", session.key)):
-                return None
-            self._take(session, found)
-            for key in mine.keys() | before.keys():
-                if mine.get(key, MISSING) != before.get(key, MISSING):
-                    session.values.pop(key, None)
-                    session.values.update({key: mine[key]} if key in mine else {})
-            data = self.dumps(session.values)
-        raise RuntimeError("the session is written by too many requests at a time: use lock=True")
+    def get_expiration_time(self, app: flask.Flask, session: SessionMixin) -> datetime | None:
+        if not session.permanent:
+            return None
+        seconds = custom_lifetime(session)
+        return datetime.now(timezone.utc) + (timedelta(seconds=seconds) if seconds else app.permanent_session_lifetime)
 
-    # What views call.
+    def _write(self, app: flask.Flask, session: Session) -> bool:
+        """Returns whether the cookie needs a new expiry date."""
+        state = session._holdfast
+        data = state.verified_data()
+        if state.lifecycle.changes_identity(data):
+            flask_login_support.drop_unverified_user(data)
+        refreshes = bool(session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"])
+        state.run(state.lifecycle.save(data, even_if_unchanged=refreshes and not state.lifecycle.has_new_id))
+        return refreshes or _cookie_lifetime(data) != state.loaded_cookie_lifetime
 
-    def login(self, user):
-        """The session is the user's from here on, under another id."""
-        flask.session._loaded()
-        flask.session.user = str(user)
+    def _update_cookies(self, app: flask.Flask, session: Session, response: flask.Response, resends: bool) -> None:
+        lifecycle, name = session._holdfast.lifecycle, self.get_cookie_name(app)
+        attributes: dict[str, Any] = {
+            "domain": self.get_cookie_domain(app), "path": self.get_cookie_path(app),
+            "secure": self.get_cookie_secure(app), "httponly": self.get_cookie_httponly(app),
+            "samesite": self.get_cookie_samesite(app)}
+        if hasattr(self, "get_cookie_partitioned"):  # Flask 3.1 and later.
+            attributes["partitioned"] = self.get_cookie_partitioned(app)
+        if lifecycle.deletes_cookie:
+            response.delete_cookie(name, **attributes)
+        elif lifecycle.id is not None and (resends or lifecycle.has_new_id):
+            response.set_cookie(name, lifecycle.id, expires=self.get_expiration_time(app, session), **attributes)
+        if lifecycle.deletes_remember_cookies:
+            flask_login_support.delete_cookie(response)
+            for cookie in lifecycle.options.remember_cookies:
+                if cookie in flask.request.cookies:
+                    response.delete_cookie(cookie, **attributes)
 
-    def logout(self):
-        """Ends the session. What is put into it from here on, such as a message, begins another one."""
-        flask.session.clear()
-        if flask.session.key:
-            self.call("SESSION.DESTROY", flask.session.key)
-        flask.session.key = flask.session.user = None
-        flask.session.is_over = False
+    def _on_flask_login(self) -> None:
+        state = _state()
+        user = state.configuration.data_format.user(state.data())
+        if user is not None and not state.lifecycle.has_explicit_login:
+            _login(state, user)
 
-    def devices(self, user):
-        """The user's sessions: dictionaries of handle, created, seen, ttl, ip, meta (times in ms)."""
-        rows, cursor, names = [], 0, ("handle", "created", "seen", "ttl", "ip", "meta")
-        while True:
-            cursor, page = self.call("SESSION.LIST", user, "CURSOR", cursor)
-            rows += [dict(zip(names, (v.decode() if isinstance(v, bytes) else v for v in row))) for row in page]
-            if cursor == b"0":
-                return rows
+    @property
+    def _configuration(self) -> _Configuration:
+        """The current app's configuration, or outside of its context, that of the last `init_app`."""
+        app = flask.current_app._get_current_object() if flask.has_app_context() else None  # type: ignore[attr-defined]
+        configuration = self._latest if app is None else self._configurations.get(app, self._latest)
+        if configuration is None:
+            raise RuntimeError("Holdfast has no app yet. Call init_app(app) first.")
+        return configuration
 
-    def end(self, user, handle):
-        return self.call("SESSION.KILL", user, handle)[0] == 1
 
-    def log_out_everywhere(self, user, but_here=False):
-        kept = ["EXCEPT", flask.session.key] if but_here and flask.session.key else []
-        return self.call("SESSION.LOGOUTALL", user, *kept)[0]
+def _state() -> _RequestState:
+    state = getattr(flask.session, "_holdfast", None)
+    if not isinstance(state, _RequestState):
+        raise RuntimeError("This app does not use Holdfast's sessions. Call init_app(app) after other extensions.")
+    return state
+
+
+def _login(state: _RequestState, user: object) -> None:
+    try:
+        state.run(state.lifecycle.login(user, state.verified_data()))
+    except Exception as error:
+        # Otherwise, a remember-me cookie would repeat the rejected login in every request.
+        flask_login_support.log_out(state.data(), deletes_cookie=isinstance(error, SessionLimitError))
+        raise
+
+
+def _release_lock(_: BaseException | None) -> None:
+    if isinstance(state := getattr(flask.session, "_holdfast", None), _RequestState):
+        state.run(state.lifecycle.release())
+
+
+def _call_serializer(method: Callable[[Any], Any], value: Any) -> Any:
+    # Inside the test client's session_transaction, Flask 2.2's JSON provider fails on the hidden request context.
+    return method(value) if flask.has_request_context() else contextvars.Context().run(method, value)
+
+
+def _cookie_lifetime(data: Data) -> tuple[bool, int | None]:
+    return bool(data.get("_permanent")), custom_lifetime(data)
+
+
+def _visitor(request: flask.Request) -> Visitor:
+    return Visitor.from_request(request.remote_addr, request.headers.get("User-Agent"))
+
+
+def _handle_error(error: Exception) -> flask.Response:
+    response = flask.Response()
+    if not _replace(response, error):
+        raise error
+    return response
+
+
+def _replace(response: flask.Response, error: Exception) -> bool:
+    """Turns the response into the error's default page. Returns False if the error has none."""
+    if (page := error_page(error)) is None:
+        return False
+    if close := getattr(response.response, "close", None):
+        close()
+    for header in ("Content-Disposition", "Content-Encoding", "Content-Range", "ETag", "Last-Modified", "Location"):
+        response.headers.pop(header, None)
+    response.status_code, response.mimetype, response.direct_passthrough = page.status, "text/plain", False
+    response.set_data(page.text)
+    response.headers.update(page.headers)
+    return True

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The framework-independent core of `holdfast_django`, `holdfast_flask` and `holdfast_starlette`.
+
+Only the names that this module exports are public.
+"""
+from .errors import ConfigurationError, SessionConflictError, SessionLimitError, is_outage
+from .memory import clear_memory
+from .users import Device
+
+__version__ = "0.2.0"
+__all__ = ["ConfigurationError", "Device", "SessionConflictError", "SessionLimitError", "clear_memory", "is_outage"]

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The asyncio client, for Starlette."""
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from typing import Any, cast
+
+import redis
+import redis.asyncio
+
+from .address import Address
+from .client import log_failure
+from .memory import shared_memory
+from .operation import Command, Operation, T
+from .options import Options
+
+_IDLE_CONNECTIONS_MAX = 64
+
+
+class AsyncClient:
+    """Runs operations on any event loop.
+
+    It has its own pool, because some versions of redis-py's pool reuse the connection of a canceled command, which
+    would deliver one visitor's session to another.
+    """
+
+    def __init__(self, options: Options) -> None:
+        self._address = Address.parse(options)
+        # Idle connections by process id, event loop and database.
+        self._idle: dict[tuple[int, asyncio.AbstractEventLoop, int], list[Any]] = {}
+
+    async def run(self, operation: Operation[T]) -> T:
+        """Runs an operation to its end and returns its result."""
+        command = None
+        try:
+            command = next(operation)
+            while True:
+                try:
+                    reply = await self._execute(command)
+                except redis.RedisError as error:
+                    command = operation.throw(error)
+                else:
+                    command = operation.send(reply)
+        except StopIteration as end:
+            return cast(T, end.value)
+        except redis.RedisError as error:
+            log_failure(self._address, command, error)
+            raise
+
+    async def close(self) -> None:
+        """Closes the running event loop's idle connections."""
+        owner = (os.getpid(), asyncio.get_running_loop())
+        for key in [key for key in list(self._idle) if key[:2] == owner]:
+            for connection in self._idle.pop(key):
+                await _disconnect(connection)
+
+    async def _execute(self, command: Command) -> Any:
+        if self._address.scheme == "memory":
+            if command.arguments[0] == "SESSION.LOCK":
+                return await asyncio.to_thread(shared_memory.execute_command, *command.arguments)
+            return shared_memory.execute_command(*command.arguments)
+        idle = self._pool(command.database)
+        try:
+            return await self._exchange(idle.pop() if idle else self._connect(command.database), command, idle)
+        except redis.AuthenticationError:
+            raise
+        except redis.ConnectionError:
+            # After a restart of the daemon, the other idle connections are closed too.
+            return await self._exchange(self._connect(command.database), command, idle)
+
+    async def _exchange(self, connection: Any, command: Command, idle: list[Any]) -> Any:
+        is_reusable = False
+        try:
+            await connection.send_command(*command.arguments)
+            try:
+                reply = await connection.read_response()
+            except redis.ResponseError:
+                is_reusable = True
+                raise
+            is_reusable = True
+            return reply
+        except asyncio.TimeoutError as error:
+            raise redis.TimeoutError("Timeout waiting for Holdfast") from error
+        except OSError as error:
+            raise redis.ConnectionError(str(error)) from error
+        finally:
+            if is_reusable and len(idle) < _IDLE_CONNECTIONS_MAX:
+                idle.append(connection)
+            else:
+                await _disconnect(connection)
+
+    def _pool(self, database: int) -> list[Any]:
+        key = (os.getpid(), asyncio.get_running_loop(), database)
+        if key not in self._idle:
+            # Test clients start an event loop for each request.
+            for other in list(self._idle):
+                if other[1].is_closed():
+                    self._idle.pop(other, None)
+        return self._idle.setdefault(key, [])
+
+    def _connect(self, database: int) -> Any:
+        return self._address.connection_class(redis.asyncio)(db=database, **self._address.arguments)
+
+
+async def _disconnect(connection: Any) -> None:
+    with contextlib.suppress(redis.RedisError, OSError):
+        await connection.disconnect()

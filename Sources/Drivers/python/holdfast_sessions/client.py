@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The blocking client, for Django and Flask."""
+from __future__ import annotations
+
+from typing import Any, cast
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+from .address import Address
+from .errors import is_password_error, logger
+from .memory import shared_memory
+from .operation import Command, Operation, T, text
+from .options import Options
+
+# A thread uses one connection at a time. redis-py 8 would otherwise fail the 101st thread.
+_CONNECTIONS_MAX = 10_000
+
+
+class Client:
+    """Runs operations. It connects on first use and is thread-safe; redis-py's pool reconnects after a fork."""
+
+    def __init__(self, options: Options) -> None:
+        self._address = Address.parse(options)
+        self.redis = self._connect(0)
+        self._databases: dict[int, Any] = {}
+
+    def call(self, *arguments: Any, backend: Any = None) -> Any:
+        """Sends one command, and retries it once if the connection is lost. `backend` replaces `self.redis`."""
+        backend = self.redis if backend is None else backend
+        try:
+            return backend.execute_command(*arguments)
+        except redis.AuthenticationError:
+            raise
+        except redis.ConnectionError:
+            return backend.execute_command(*arguments)
+
+    def run(self, operation: Operation[T], backend: Any = None) -> T:
+        """Runs an operation to its end and returns its result."""
+        command = None
+        try:
+            command = next(operation)
+            while True:
+                target = self._database(command.database) if command.database else backend
+                try:
+                    reply = self.call(*command.arguments, backend=target)
+                except redis.RedisError as error:
+                    command = operation.throw(error)
+                else:
+                    command = operation.send(reply)
+        except StopIteration as end:
+            return cast(T, end.value)
+        except redis.RedisError as error:
+            log_failure(self._address, command, error)
+            raise
+
+    def _database(self, number: int) -> Any:
+        if number not in self._databases:
+            self._databases[number] = self._connect(number)
+        return self._databases[number]
+
+    def _connect(self, database: int) -> Any:
+        if self._address.scheme == "memory":
+            return shared_memory
+        pool = redis.ConnectionPool(
+            connection_class=self._address.connection_class(redis), max_connections=_CONNECTIONS_MAX, db=database,
+            retry=Retry(NoBackoff(), 0), **self._address.arguments)
+        return redis.Redis(connection_pool=pool)
+
+
+def log_failure(address: Address, command: Command | None, error: redis.RedisError) -> None:
+    """Logs the cause of a failed operation. The command's arguments are left out because they contain ids."""
+    advice = ""
+    if is_password_error(error):
+        advice = " (check the password setting)"
+    elif isinstance(error, redis.ConnectionError):
+        advice = " (check the address and that holdfastd is running)"
+    name = text(command.arguments[0]) if command else "a command"
+    logger.error("Holdfast at %s: %s failed with %s: %s%s",
+                 address.description, name, type(error).__name__, error, advice)

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How a framework encodes session data, and what the data says about the session."""
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any, Union
+
+from .errors import logger
+
+Data = dict[str, Any]
+# The session key that holds the user's id, or a function that derives the id from the data.
+UserKey = Union[str, Callable[[Mapping[str, Any]], object], None]
+
+# Flask and Starlette keep the lifetime of a single session under this key, in seconds.
+LIFETIME_KEY = "_lifetime"
+MISSING = object()
+
+
+@dataclass(frozen=True)
+class DataFormat:
+    dumps: Callable[[Data], bytes]
+    loads: Callable[[bytes], Any]
+    idle_seconds: Callable[[Data], float]
+    user_key: UserKey
+
+    def decode(self, encoded: bytes) -> Data | None:
+        """Returns None if the data is unreadable."""
+        try:
+            data = self.loads(encoded)
+            cause = f"found {type(data).__name__} instead of a dictionary"
+        except Exception as error:
+            # The message can quote the data.
+            data, cause = None, type(error).__name__
+        if isinstance(data, dict):
+            return data
+        logger.error(
+            "Cannot decode a stored session (%s); treating its id as unknown. Check that all apps that share this "
+            "cookie use the same serializer.", cause)
+        return None
+
+    def user(self, data: Data) -> str | None:
+        """Returns the id of the user whom the data identifies."""
+        if self.user_key is None:
+            return None
+        user = self.user_key(data) if callable(self.user_key) else data.get(self.user_key)
+        return None if user is None or user == "" else str(user)
+
+    def rebase(self, data: Data, base: Data, stored: Data) -> None:
+        """Updates `data` with the changes from `base` to `stored`, except for keys that `data` has changed too."""
+        for key in base.keys() | stored.keys():
+            if self._member(data, key) != self._member(base, key):
+                continue
+            if key not in stored:
+                data.pop(key, None)
+            elif self._member(stored, key) != self._member(base, key):
+                data[key] = stored[key]
+
+    def _member(self, data: Data, key: str) -> object:
+        # Encoded values tell 1 from True.
+        return self.dumps({key: data[key]}) if key in data else MISSING
+
+
+def custom_lifetime(data: Mapping[str, Any]) -> int | None:
+    """Returns the lifetime that a request has set for this session."""
+    seconds = data.get(LIFETIME_KEY)
+    return seconds if type(seconds) is int and seconds > 0 else None

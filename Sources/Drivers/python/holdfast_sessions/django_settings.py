@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the driver's configuration from Django's settings."""
+from __future__ import annotations
+
+import functools
+import os
+import re
+from typing import Any
+
+from django.conf import settings
+from django.contrib.sessions.backends.cache import KEY_PREFIX
+from django.core.cache import caches
+from django.utils.module_loading import import_string
+from redis.connection import parse_url
+
+from .client import Client
+from .errors import ConfigurationError
+from .migration import PreviousStore
+from .options import SETTING_NAMES, Options
+
+_DJANGO_ID = re.compile(r"[a-z0-9]{32}")
+
+
+def options() -> Options:
+    """Reads the settings on each call, so `override_settings` takes effect."""
+    name = SETTING_NAMES["invalidate_remember_tokens"]
+    hook = getattr(settings, name, None)
+    if isinstance(hook, str):
+        try:
+            hook = import_string(hook)
+        except ImportError as error:
+            raise ConfigurationError(f"{name} must be the dotted path of a function: {error}") from error
+    return Options.from_settings(lambda setting: getattr(settings, setting, None), {"invalidate_remember_tokens": hook})
+
+
+def client(current: Options) -> Client:
+    return _client(os.fspath(current.url), current.password, current.timeout, current.protocol)
+
+
+@functools.lru_cache(maxsize=8)
+def _client(url: str, password: str | None, timeout: float, protocol: int) -> Client:
+    return Client(Options(url, password, timeout, protocol))
+
+
+def previous_store() -> PreviousStore | None:
+    """Describes the cache that `HOLDFAST_MIGRATE_FROM` names. The cache's own serializer decodes its sessions."""
+    alias = getattr(settings, "HOLDFAST_MIGRATE_FROM", None)
+    if not alias:
+        return None
+    if not isinstance(alias, str) or alias not in settings.CACHES:
+        raise ConfigurationError("HOLDFAST_MIGRATE_FROM must be the alias of a cache in CACHES.")
+    cache = caches[alias]
+    decode = getattr(getattr(cache, "client", None), "decode", None)
+    if decode is None:
+        decode = getattr(getattr(getattr(cache, "_cache", None), "_serializer", None), "loads", None)
+    if decode is None:
+        raise ConfigurationError("HOLDFAST_MIGRATE_FROM must name a cache with Django's RedisCache or django-redis.")
+
+    def key(session_id: str) -> str | None:
+        return str(cache.make_key(KEY_PREFIX + session_id)) if _DJANGO_ID.fullmatch(session_id) else None
+    return PreviousStore(_database(settings.CACHES[alias]), key, decode)
+
+
+def _database(cache: dict[str, Any]) -> int:
+    location = cache.get("LOCATION", "")
+    url = re.split("[;,]", location)[0] if isinstance(location, str) else location[0]
+    cache_options = cache.get("OPTIONS", {})
+    default = cache_options.get("db", cache_options.get("CONNECTION_POOL_KWARGS", {}).get("db", 0))
+    try:
+        return int(parse_url(url).get("db", default))
+    except ValueError:
+        raise ConfigurationError("The LOCATION of the HOLDFAST_MIGRATE_FROM cache must be a Redis URL.") from None

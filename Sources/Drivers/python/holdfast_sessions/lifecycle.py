@@ -1,0 +1,358 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The lifecycle of one request's session, for all frameworks."""
+from __future__ import annotations
+
+import re
+import secrets
+from typing import Any
+
+import redis
+
+from .data import Data, DataFormat
+from .errors import SessionConflictError, SessionLimitError, error_code, logger
+from .lock import SessionLock
+from .migration import PreviousStore
+from .operation import Operation, fields, send, text
+from .options import Options
+from .users import user_id
+from .visitor import Visitor
+
+# The daemon merges JSON, so only other formats use these attempts. One competing request wins each of them.
+MERGES_MAX = 64
+_SLIDE_SECONDS = 60
+_ID = re.compile(r"[!-~]{16,256}")
+_UNKNOWN = ("NOSESSION", "BINDMISMATCH")
+_CONFLICT = "The session was not saved because other requests kept changing it. Enable session locking."
+
+
+class Lifecycle:
+    """Tracks what is stored for one session. The framework owns the data and passes it in."""
+
+    def __init__(
+        self, cookie: str | None, options: Options, data_format: DataFormat, previous: PreviousStore | None = None
+    ) -> None:
+        self.options = options
+        self.visitor = Visitor()
+        self.lock: SessionLock | None = None
+        self.id = cookie or None
+        # The user in whose index the daemon keeps the session.
+        self.user: str | None = None
+        # Another request has replaced or revoked the id, so only a login may store data or send a cookie.
+        self.is_detached = False
+        # The app has named the user, so an identity in the data does not decide who is logged in.
+        self.has_explicit_login = False
+        self._cookie = self.id
+        self._format = data_format
+        self._previous = previous
+        self._is_loaded = False
+        self._version = 0
+        # The encoded data as this request last read or wrote it, and the user whom it identifies.
+        self._base = b""
+        self._identity: str | None = None
+        self._is_clearing = False
+        self._clear_keeps_anonymous_id = False
+        self._has_ended = False
+        self._has_logged_out = False
+
+    @property
+    def has_new_id(self) -> bool:
+        return self.id is not None and self.id != self._cookie
+
+    @property
+    def deletes_cookie(self) -> bool:
+        """An unknown id keeps its cookie, because deleting it could remove the cookie of a concurrent login."""
+        return self._has_ended and self.id is None and self._cookie is not None and not self.is_detached
+
+    @property
+    def deletes_remember_cookies(self) -> bool:
+        return self._has_logged_out and self.user is None
+
+    def is_unchanged(self, data: Data) -> bool:
+        return not self._is_clearing and self.id is not None and self._format.dumps(data) == self._base
+
+    def changes_identity(self, data: Data) -> bool:
+        return self._format.user(data) != self._identity
+
+    # Reading
+
+    def load(self) -> Operation[Data]:
+        """Returns the session's data, which is empty if the id is unknown."""
+        found, is_missing = yield from self._read()
+        if is_missing and self.id and self._previous:
+            if (yield from self._previous.adopt(self.id, self._format, self._new_session_arguments)):
+                found, _ = yield from self._read()
+        data = self._format.decode(found[0]) if found else None
+        if found and data is not None:
+            self._note_read(found, data)
+            if found[5:] == [1]:
+                logger.warning("A session of user %r was used from %s, not from the address of its login.",
+                               self.user, self.visitor.ip)
+        else:
+            self.forget()
+        self._is_loaded = True
+        return {} if data is None else data
+
+    def forget(self) -> None:
+        """Treats the id as unknown."""
+        self.id = self.user = self._identity = None
+
+    def exists(self, session_id: str | None) -> Operation[bool]:
+        if not session_id or not _ID.fullmatch(session_id):
+            return False
+        try:
+            return (yield from send("SESSION.GET", session_id, "NOTOUCH", *self.visitor.ip_arguments)) is not None
+        except redis.ResponseError as error:
+            if error_code(error) != "BINDMISMATCH":
+                raise
+            return True
+
+    def handle(self) -> Operation[str | None]:
+        """Returns the handle under which the device list shows this session."""
+        if self.id is None:
+            return None
+        reply = yield from send("SESSION.GET", self.id, "NOTOUCH", "FULL", *self.visitor.ip_arguments, ignore=_UNKNOWN)
+        # Only the flag for a mismatched address can follow the handle.
+        return next(text(field) for field in reversed(fields(reply)) if isinstance(field, bytes)) if reply else None
+
+    def _read(self) -> Operation[tuple[list[Any] | None, bool]]:
+        """Returns the session's fields, and whether the previous store could have the session instead."""
+        if self.id is None or not _ID.fullmatch(self.id):
+            return None, False
+        if self.lock:
+            yield from self.lock.acquire(self.id)
+        try:
+            reply = yield from send(
+                "SESSION.GET", self.id, "REASON", *self.visitor.ip_arguments, "SLIDE", _SLIDE_SECONDS)
+        except redis.ResponseError as error:
+            if error_code(error) not in _UNKNOWN:
+                raise
+            self.is_detached = str(error).startswith("NOSESSION regenerated")
+            return None, error_code(error) == "NOSESSION" and not self.is_detached
+        return fields(reply), False
+
+    def _note_read(self, found: list[Any], data: Data) -> None:
+        self._version, self.user = found[1], text(found[2]) or None
+        self._note_stored(data, self._format.dumps(data))
+        if found[4]:
+            self._move_to(text(found[4]))
+
+    def _note_stored(self, data: Data, encoded: bytes) -> None:
+        self._base, self._identity = encoded, self._format.user(data)
+
+    # Writing
+
+    def save(self, data: Data, *, even_if_unchanged: bool = False) -> Operation[bool]:
+        """Stores the data if it changed. Returns False if another request has replaced or revoked the session.
+
+        Use `even_if_unchanged` before resending a cookie: the write detects an id that has been replaced.
+        """
+        yield from self.settle()
+        identity = self._format.user(data)
+        if identity != self._identity and not self.has_explicit_login:
+            if identity is not None:
+                yield from self.login(identity, data)
+                return True
+            yield from self._end()
+        if self.is_detached:
+            return False
+        if self.id is None:
+            if data:
+                yield from self.create(data)
+            return True
+        encoded = self._format.dumps(data)
+        if encoded == self._base and not even_if_unchanged:
+            return True
+        if identity is not None and self.user is None:
+            # The session was stored without its user. This is not a login, so it cannot revive a revoked session.
+            return (yield from self._regenerate(data, identity, self.visitor.device_arguments))
+        return (yield from self._update(data, encoded))
+
+    def create(self, data: Data) -> Operation[None]:
+        """Stores the data as a new session, even if it is empty."""
+        self._is_clearing = False
+        user = self._format.user(data)
+        yield from self._create(data, user, self._login_arguments(data) if user else self._new_session_arguments(data))
+
+    def _create(self, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
+        encoded = self._format.dumps(data)
+        reply = yield from self._admit("SESSION.CREATE", encoded, *(["USER", user] if user else []), *arguments)
+        self.id, self._version, self.user = text(fields(reply)[0]), 1, user
+        self.is_detached, self._is_loaded = False, True
+        self._note_stored(data, encoded)
+
+    def _update(self, data: Data, encoded: bytes) -> Operation[bool]:
+        former_idle = self._idle_seconds(self._format.loads(self._base))
+        for _ in range(MERGES_MAX):
+            try:
+                # The version stays the one that was read: after a merge, a newer one has keys that `data` lacks.
+                yield from send("SESSION.SET", self.id, encoded, "VERSION", self._version, "MERGE", self._base,
+                                ignore=("UNREPLICATED",))
+                break
+            except redis.ResponseError as error:
+                if error_code(error) in _UNKNOWN:
+                    return self._detach()
+                if error_code(error) != "CONFLICT":
+                    raise
+            if not (yield from self._rebase(data)):
+                return False
+            encoded = self._format.dumps(data)
+        else:
+            raise SessionConflictError(_CONFLICT)
+        self._note_stored(data, encoded)
+        if (idle := self._idle_seconds(data)) != former_idle:
+            yield from send("SESSION.TOUCH", self.id, "IDLE", idle, *self.visitor.ip_arguments,
+                            ignore=("UNREPLICATED",))
+        return True
+
+    def _rebase(self, data: Data) -> Operation[bool]:
+        """Merges other requests' changes into `data`. Returns False if the session is gone."""
+        reply = yield from send("SESSION.GET", self.id, "NOTOUCH", *self.visitor.ip_arguments, ignore=_UNKNOWN)
+        if not reply:
+            return self._detach()
+        found = fields(reply)
+        if (stored := self._format.decode(found[0])) is None:
+            raise SessionConflictError("The session was not saved because another client has stored unreadable data.")
+        self._format.rebase(data, self._format.loads(self._base), stored)
+        self._note_read(found, stored)
+        return True
+
+    # Changing the id
+
+    def login(self, user: object, data: Data) -> Operation[None]:
+        """Moves the data to a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
+        name, arguments = user_id(user), self._login_arguments(data)
+        yield from self.settle()
+        try:
+            if self.id is None or not (yield from self._regenerate(data, name, arguments)):
+                yield from self._create(data, name, arguments)
+        except SessionLimitError:
+            if self.user is not None:
+                yield from self.logout()
+                dict.clear(data)
+            raise
+
+    def rotate(self) -> Operation[None]:
+        """Changes the id and keeps the stored data, the user and the absolute lifetime."""
+        yield from self.settle()
+        if self.id is not None:
+            yield from self._change_id(*self.visitor.ip_arguments)
+
+    def _regenerate(self, data: Data, user: str, arguments: list[Any]) -> Operation[bool]:
+        """Changes the id, the data and the user in one step. Returns False if the session is gone."""
+        for _ in range(MERGES_MAX):
+            encoded = self._format.dumps(data)
+            change = ("VERSION", self._version, "DATA", encoded, "USER", user)
+            try:
+                if not (yield from self._change_id(*change, *arguments)):
+                    return False
+            except redis.ResponseError as error:
+                if error_code(error) != "CONFLICT":
+                    raise
+            else:
+                self._version, self.user = self._version + 1, user
+                self._note_stored(data, encoded)
+                return True
+            # No other request knows a new id, so a stream of writes cannot starve the next attempt.
+            if not self.has_new_id and not (yield from self._change_id(*self.visitor.ip_arguments)):
+                return False
+            if not (yield from self._rebase(data)):
+                return False
+        raise SessionConflictError(_CONFLICT)
+
+    def _change_id(self, *arguments: Any) -> Operation[bool]:
+        try:
+            # Choosing the id here makes the command safe to retry after a lost reply.
+            reply = yield from self._admit(
+                "SESSION.REGENERATE", self.id, "ID", secrets.token_hex(32), "GRACE", 0, *arguments)
+        except redis.ResponseError as error:
+            if error_code(error) not in _UNKNOWN:
+                raise
+            return self._detach()
+        self._move_to(text(fields(reply)[0]))
+        return True
+
+    def _move_to(self, session_id: str) -> None:
+        self.id = session_id
+        if self.lock:
+            self.lock.follow(session_id)
+
+    @staticmethod
+    def _admit(*arguments: Any) -> Operation[Any]:
+        try:
+            return (yield from send(*arguments))
+        except redis.ResponseError as error:
+            if error_code(error) != "SESSIONLIMIT":
+                raise
+            raise SessionLimitError("The user has reached the session limit. Revoke a session first.") from None
+
+    # Ending
+
+    def clear(self, *, keeps_anonymous_id: bool = False) -> None:
+        """Records that the app has removed all data. The next operation revokes the id."""
+        self._is_clearing, self._clear_keeps_anonymous_id = True, keeps_anonymous_id
+        self.has_explicit_login = False
+
+    def logout(self) -> Operation[None]:
+        """Revokes the session. Data that is saved afterward starts an anonymous session."""
+        if self.id is not None:
+            yield from self.destroy(self.id)
+        self.forget()
+        self.is_detached = self.has_explicit_login = self._is_clearing = False
+        self._is_loaded = self._has_ended = self._has_logged_out = True
+
+    def destroy(self, session_id: str) -> Operation[bool]:
+        """Revokes any session by its id. Returns whether it existed."""
+        if not _ID.fullmatch(session_id):
+            return False
+        if self._previous and not (self._is_loaded and session_id == self.id):
+            yield from self._previous.discard(session_id)
+        return bool(fields((yield from send("SESSION.DESTROY", session_id)))[0])
+
+    def release(self) -> Operation[None]:
+        """Releases the lock. A later read, such as one in a streamed body, does not lock again."""
+        lock, self.lock = self.lock, None
+        if lock:
+            yield from lock.release()
+
+    @property
+    def current_user(self) -> str | None:
+        return None if self._is_clearing else self.user
+
+    def settle(self) -> Operation[None]:
+        """Reads the session if that has not happened yet, and carries out a pending `clear`."""
+        if not self._is_loaded:
+            yield from self.load()
+        if self._is_clearing:
+            if self.user or self._identity or not self._clear_keeps_anonymous_id:
+                yield from self._end()
+            self._is_clearing = False
+
+    def _end(self) -> Operation[None]:
+        if self.id is not None:
+            self.is_detached = not (yield from self.destroy(self.id))
+            self._has_ended = True
+        self.id = self.user = None
+
+    def _detach(self) -> bool:
+        self.id, self.user, self.is_detached = None, None, True
+        return False
+
+    # Command options
+
+    def _idle_seconds(self, data: Data) -> int:
+        return max(1, min(int(self._format.idle_seconds(data)), self.options.absolute_seconds))
+
+    def _new_session_arguments(self, data: Data) -> list[Any]:
+        lifetimes = ["IDLE", self._idle_seconds(data), "ABSOLUTE", self.options.absolute_seconds]
+        return [*lifetimes, *self.visitor.device_arguments]
+
+    def _login_arguments(self, data: Data) -> list[Any]:
+        arguments = ["LOGIN", *self._new_session_arguments(data)]
+        if self.options.limit:
+            arguments += ["LIMIT", self.options.limit, self.options.limit_policy.upper()]
+        if self.options.bind and self.visitor.ip:
+            arguments += ["BIND", self.visitor.ip, self.options.bind.upper()]
+        elif self.options.bind:
+            logger.warning("Cannot bind a session because the request has no client IP address. Configure the "
+                           "framework to take the address from your proxy.")
+        return arguments

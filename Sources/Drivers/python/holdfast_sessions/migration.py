@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Adopts sessions from the framework's previous Redis store."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from .data import Data, DataFormat
+from .errors import logger
+from .operation import Operation, send
+
+
+@dataclass(frozen=True)
+class PreviousStore:
+    database: int
+    # Returns the Redis key for a cookie's value, or None if that store cannot have issued the cookie.
+    key: Callable[[str], str | None]
+    decode: Callable[[bytes], Any]
+
+    def adopt(self, session_id: str, data_format: DataFormat, options: Callable[[Data], list[Any]]) -> Operation[bool]:
+        """Imports a session under its existing id. Returns whether the id is worth reading again."""
+        key = self.key(session_id)
+        if key is None:
+            return False
+        value = yield from send("GET", key, database=self.database, ignore=("WRONGTYPE",))
+        if value is None:
+            return True
+        try:
+            data = self.decode(value)
+            if not isinstance(data, dict):
+                raise TypeError
+            encoded = data_format.dumps(data)
+        except Exception as error:
+            logger.error(
+                "Cannot decode or convert a session of the previous store (%s); leaving its key unchanged. Check the "
+                "migration settings, and that the session serializer supports all stored values.", type(error).__name__)
+            return False
+        user = data_format.user(data)
+        yield from send(
+            "SESSION.IMPORT", key, "ID", session_id, "DATA", encoded, *(["USER", user] if user else []), "IFNOTREVOKED",
+            *options(data), database=self.database, ignore=("NOKEY", "IDTAKEN"))
+        return True
+
+    def discard(self, session_id: str) -> Operation[None]:
+        """Deletes a session that has not been adopted, so that its cookie cannot be used after a logout."""
+        if (key := self.key(session_id)) is not None:
+            yield from send("DEL", key, database=self.database, ignore=("UNREPLICATED",))

@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Operations contain the session logic without any I/O, so the blocking and the asyncio client share them.
+
+An operation is a generator. It yields each command, and the client sends it the reply or throws the error into it.
+"""
+from __future__ import annotations
+
+from collections.abc import Generator
+from typing import Any, NamedTuple, TypeVar
+
+import redis
+
+from .errors import error_code
+
+
+class Command(NamedTuple):
+    arguments: tuple[Any, ...]
+    # Only commands for the previous store's keys depend on the connection's database.
+    database: int = 0
+
+
+T = TypeVar("T")
+Operation = Generator[Command, Any, T]
+
+
+def send(*arguments: Any, database: int = 0, ignore: tuple[str, ...] = ()) -> Operation[Any]:
+    """Sends a command and returns its reply, or None after an error whose code is in `ignore`."""
+    try:
+        return (yield Command(arguments, database))
+    except redis.ResponseError as error:
+        if error_code(error) in ignore:
+            return None
+        raise
+
+
+def fields(reply: Any) -> list[Any]:
+    """Returns a reply's fields in order: RESP2 sends an array and RESP3 a map."""
+    return list(reply.values() if isinstance(reply, dict) else reply)
+
+
+def text(value: Any) -> Any:
+    """Decodes a bulk string and returns any other value unchanged."""
+    return value.decode(errors="replace") if isinstance(value, bytes) else value

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Operations on all sessions of a user."""
+from __future__ import annotations
+
+import json
+from typing import Optional, TypedDict
+
+from .operation import Operation, fields, send, text
+from .visitor import Visitor
+
+_USER_BYTES_MAX = 256
+
+
+class Device(TypedDict):
+    """One session of a user."""
+
+    #: Identifies the session for revocation. Unlike the session id, it is safe to show.
+    handle: str
+    #: The creation time, as Unix time in milliseconds.
+    created: int
+    #: The last activity, as Unix time in milliseconds, accurate to a minute.
+    seen: Optional[int]
+    #: The remaining lifetime in milliseconds.
+    ttl: int
+    ip: Optional[str]
+    #: The session's metadata as JSON text.
+    meta: Optional[str]
+    user_agent: Optional[str]
+    #: Whether this is the session of the current request.
+    current: bool
+
+
+def user_id(user: object) -> str:
+    """Rejects values that name no single user. To the daemon, `*` means all users."""
+    if user is None or str(user) in ("", "*"):
+        raise ValueError('A user id must not be None, empty or "*".')
+    return str(user)
+
+
+def devices(user: object, current_handle: str | None) -> Operation[list[Device]]:
+    found: list[Device] = []
+    cursor = "0"
+    while True:
+        cursor, rows = map(text, fields((yield from send("SESSION.LIST", user_id(user), "CURSOR", cursor))))
+        for row in rows:
+            handle, created, seen, ttl, ip, meta = map(text, fields(row)[:6])
+            found.append(Device(handle=handle, created=created, seen=seen, ttl=ttl, ip=ip, meta=meta,
+                                user_agent=_user_agent(meta), current=handle == current_handle))
+        if cursor == "0":
+            return found
+
+
+def revoke(user: object, handle: str) -> Operation[bool]:
+    # Handles come from forms, so a malformed one is not an error.
+    if len(handle) != 24 or handle.strip("0123456789abcdef"):
+        return False
+    return bool(fields((yield from send("SESSION.KILL", user_id(user), handle)))[0] == 1)
+
+
+def revoke_all(user: object, except_id: str | None) -> Operation[int]:
+    exception = ["EXCEPT", except_id] if except_id else []
+    return int(fields((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))[0])
+
+
+def count_failed_login(user: object, visitor: Visitor) -> Operation[int]:
+    # The name comes from a login form, so it can be anything.
+    name = ("" if user is None else str(user)).encode(errors="replace")[:_USER_BYTES_MAX]
+    if name in (b"", b"*"):
+        return 0
+    return int(fields((yield from send("SESSION.LOGIN", name, "FAIL", *visitor.ip_arguments)))[-1])
+
+
+def _user_agent(meta: str | None) -> str | None:
+    # Other clients may store any metadata.
+    try:
+        user_agent = json.loads(meta or "{}").get("userAgent")
+    except (ValueError, AttributeError, RecursionError):
+        return None
+    return user_agent if isinstance(user_agent, str) else None

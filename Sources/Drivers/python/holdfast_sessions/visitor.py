@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a request reveals about the visitor's device."""
+from __future__ import annotations
+
+import ipaddress
+import json
+from typing import NamedTuple
+
+_USER_AGENT_LENGTH_MAX = 256
+
+
+class Visitor(NamedTuple):
+    ip: str | None = None
+    user_agent: str | None = None
+
+    @classmethod
+    def from_request(cls, address: str | None, user_agent: str | None) -> Visitor:
+        """Drops an address that is not an IP address, such as the peer of a Unix socket."""
+        try:
+            ip = str(ipaddress.ip_address((address or "").partition("%")[0]))
+        except ValueError:
+            ip = None
+        return cls(ip, user_agent[:_USER_AGENT_LENGTH_MAX] if user_agent else None)
+
+    @property
+    def ip_arguments(self) -> list[str]:
+        return ["IP", self.ip] if self.ip else []
+
+    @property
+    def device_arguments(self) -> list[str]:
+        meta = ["META", json.dumps({"userAgent": self.user_agent})] if self.user_agent else []
+        return self.ip_arguments + meta

@@ -1,0 +1,352 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Holdfast's native sessions for Starlette and FastAPI.
+
+    holdfast = Holdfast()
+    app.add_middleware(SessionMiddleware, holdfast=holdfast)
+
+`request.session` works as usual. Call `await holdfast.login(request, user)` and `await holdfast.logout(request)`.
+The package's README lists the options.
+"""
+from __future__ import annotations
+
+import asyncio
+import importlib.util
+import inspect
+import json
+import os
+import re
+import sys
+from collections.abc import Callable, Iterator, MutableMapping
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any, Literal, NoReturn
+
+if importlib.util.find_spec("holdfast_sessions") is None:
+    # This file was reached through a symlink, and the package is next to its target.
+    sys.path.append(os.path.dirname(os.path.realpath(__file__)))
+
+from starlette.datastructures import MutableHeaders
+from starlette.requests import HTTPConnection
+from starlette.responses import PlainTextResponse, Response
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from holdfast_sessions import ConfigurationError, Device, SessionConflictError, SessionLimitError, users
+from holdfast_sessions.async_client import AsyncClient
+from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, custom_lifetime
+from holdfast_sessions.errors import error_page, is_outage
+from holdfast_sessions.lifecycle import Lifecycle
+from holdfast_sessions.lock import SessionLock
+from holdfast_sessions.migration import PreviousStore
+from holdfast_sessions.options import DEFAULT_SOCKET, Options
+from holdfast_sessions.visitor import Visitor
+
+__all__ = ["Device", "Holdfast", "SessionConflictError", "SessionLimitError", "SessionMiddleware", "Starsessions"]
+
+_SCOPE_KEY = "holdfast"
+_STARSESSIONS_ID = re.compile(r"[A-Za-z0-9_-]+")
+_TRY_AGAIN_LATER = 1013
+
+
+@dataclass(frozen=True)
+class Starsessions:
+    """The starsessions `RedisStore` to migrate from. For a custom serializer, pass its `deserialize` method."""
+
+    prefix: str = "starsessions."
+    database: int = 0
+    deserialize: Callable[[bytes], Any] = json.loads
+
+    def _key(self, session_id: str) -> str | None:
+        return self.prefix + session_id if _STARSESSIONS_ID.fullmatch(session_id) else None
+
+    def _decode(self, encoded: bytes) -> Data:
+        return {key: value for key, value in self.deserialize(encoded).items() if key != "__metadata__"}
+
+
+class _Session(dict[str, Any]):
+    """`request.session`. It has no public attributes that could hide keys in templates."""
+
+    def __init__(self, data: Data, on_clear: Callable[[], None]) -> None:
+        super().__init__(data)
+        self.__on_clear = on_clear
+
+    def clear(self) -> None:
+        super().clear()
+        self.__on_clear()
+
+
+class _UnloadedSession(MutableMapping[str, Any]):
+    def _fail(self) -> NoReturn:
+        raise RuntimeError("The session is not loaded. Call `await holdfast.load(request)` first, or enable autoload.")
+
+    def __getitem__(self, key: str) -> Any:
+        self._fail()
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self._fail()
+
+    def __delitem__(self, key: str) -> None:
+        self._fail()
+
+    def __iter__(self) -> Iterator[str]:
+        self._fail()
+
+    def __len__(self) -> int:
+        self._fail()
+
+
+@dataclass
+class _RequestState:
+    lifecycle: Lifecycle
+    loading: asyncio.Lock
+    # False on a WebSocket and once the response has started.
+    can_set_cookie: bool
+    data: _Session | None = None
+
+
+class Holdfast:
+    """The session store of an app. `options` are the keyword arguments in the package's README.
+
+    `lifetime` is the idle timeout and the cookie's lifetime, in seconds. If `user_key` names a session key, storing a
+    user's id there logs that user in; a migration also finds the user of each session there.
+    """
+
+    def __init__(
+        self, url: str | os.PathLike[str] = DEFAULT_SOCKET, *, lifetime: int | timedelta = timedelta(days=14),
+        user_key: UserKey = None, migrate: Starsessions | None = None, **options: Any,
+    ) -> None:
+        self._options = Options(url, **options)
+        self._client = AsyncClient(self._options)
+        self._lifetime = _seconds(lifetime)
+        if self._lifetime < 1:
+            raise ConfigurationError("The Holdfast setting lifetime must be at least one second.")
+        self._format = DataFormat(_dumps, json.loads, self._idle_seconds, user_key)
+        self._previous = PreviousStore(migrate.database, migrate._key, migrate._decode) if migrate else None
+
+    async def load(self, request: HTTPConnection) -> dict[str, Any]:
+        """Reads the session unless it is already loaded, and returns it. It also works as a FastAPI dependency."""
+        state = _state(request)
+        async with state.loading:
+            if state.data is None:
+                state.data = _Session(await self._client.run(state.lifecycle.load()), state.lifecycle.clear)
+        request.scope["session"] = state.data
+        return state.data
+
+    async def user(self, request: HTTPConnection) -> str | None:
+        """Returns the id of the user who is logged in, or None. It also works as a FastAPI dependency."""
+        await self.load(request)
+        return _state(request).lifecycle.current_user
+
+    async def login(self, request: HTTPConnection, user: object) -> None:
+        """Gives the session a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
+        lifecycle = _changeable(request)
+        await self._client.run(lifecycle.login(user, await self.load(request)))
+        lifecycle.has_explicit_login = True
+
+    async def logout(self, request: HTTPConnection) -> None:
+        """Revokes the session and deletes remember-me cookies. Later writes start an anonymous session."""
+        data = await self.load(request)
+        await self._client.run(_state(request).lifecycle.logout())
+        dict.clear(data)
+
+    async def rotate(self, request: HTTPConnection) -> None:
+        """Gives the session a new id, and keeps its data and its user."""
+        lifecycle = _changeable(request)
+        await self.load(request)
+        await self._client.run(lifecycle.rotate())
+
+    async def set_lifetime(self, request: HTTPConnection, lifetime: int | timedelta) -> None:
+        """Gives this session its own idle timeout and cookie lifetime, in seconds."""
+        if (seconds := _seconds(lifetime)) < 1:
+            raise ValueError("The lifetime must be at least one second.")
+        (await self.load(request))[LIFETIME_KEY] = seconds
+
+    async def devices(self, user: object, current: HTTPConnection | None = None) -> list[Device]:
+        """Lists the user's sessions. Pass the request as `current` to mark the current device."""
+        handle = None
+        if current is not None and await self.user(current) == str(user):
+            handle = await self._client.run(_state(current).lifecycle.handle())
+        return await self._client.run(users.devices(user, handle))
+
+    async def end(self, user: object, handle: str) -> bool:
+        """Revokes one of the user's sessions by its handle. Returns whether it existed."""
+        return await self._client.run(users.revoke(user, handle))
+
+    async def log_out_everywhere(self, user: object, but: HTTPConnection | None = None) -> int:
+        """Revokes all of the user's sessions except that of the request `but`, and returns how many there were."""
+        name, kept_id = users.user_id(user), None
+        if but is not None and await self.user(but) == name:
+            kept_id = _state(but).lifecycle.id
+        if (hook := self._options.invalidate_remember_tokens) and inspect.isawaitable(result := hook(user)):
+            await result
+        return await self._client.run(users.revoke_all(name, kept_id))
+
+    async def login_failed(self, user: object, request: HTTPConnection | None = None) -> int:
+        """Counts a failed login and returns the user's failures today."""
+        visitor = Visitor() if request is None else _visitor(request)
+        return await self._client.run(users.count_failed_login(user, visitor))
+
+    async def close(self) -> None:
+        """Closes idle connections. The middleware calls this when the app shuts down."""
+        await self._client.close()
+
+    def _idle_seconds(self, data: Data) -> int:
+        return custom_lifetime(data) or self._lifetime
+
+
+class SessionMiddleware:
+    """Provides `request.session`. Responds with 503 in an outage and 409 to a rejected login.
+
+    With `autoload=False`, only requests that call `Holdfast.load` read the session. With `persistent=False`, the
+    cookie ends with the browser session unless `Holdfast.set_lifetime` was called. The other arguments are those of
+    Starlette's own middleware. A WebSocket can read the session, but its changes are not saved.
+    """
+
+    def __init__(
+        self, app: ASGIApp, holdfast: Holdfast, *, autoload: bool = True, persistent: bool = True,
+        session_cookie: str = "session", path: str = "/", domain: str | None = None, https_only: bool = False,
+        same_site: Literal["lax", "strict", "none"] = "lax",
+    ) -> None:
+        self.app = app
+        self._holdfast, self._autoload, self._persistent, self._cookie = holdfast, autoload, persistent, session_cookie
+        self._attributes: dict[str, Any] = {
+            "path": path, "domain": domain, "secure": https_only, "httponly": True, "samesite": same_site}
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] not in ("http", "websocket"):
+            await self._run_lifespan(scope, receive, send)
+            return
+        holdfast, request = self._holdfast, HTTPConnection(scope)
+        cookie = request.cookies.get(self._cookie)
+        lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous)
+        lifecycle.visitor = _visitor(request)
+        scope[_SCOPE_KEY] = _RequestState(lifecycle, asyncio.Lock(), can_set_cookie=scope["type"] == "http")
+        scope["session"] = _UnloadedSession()
+        if scope["type"] == "websocket":
+            await self._run_websocket(request, receive, send)
+            return
+        if holdfast._options.lock:
+            lifecycle.lock = SessionLock(holdfast._options.timeout)
+        try:
+            await self._run_http(request, receive, send)
+        finally:
+            await self._release(lifecycle)
+
+    async def _run_http(self, request: HTTPConnection, receive: Receive, send: Send) -> None:
+        state, is_replaced = _state(request), False
+
+        async def start(message: Message, resends_cookie: bool = False) -> None:
+            state.can_set_cookie = False
+            await self._release(state.lifecycle)
+            self._add_headers(request, message, resends_cookie)
+            await send(message)
+
+        async def respond(status: int, text: str, headers: dict[str, str]) -> None:
+            response = PlainTextResponse(text, status, headers)
+            await start({"type": "http.response.start", "status": status, "headers": response.raw_headers})
+            await send({"type": "http.response.body", "body": response.body})
+
+        async def save_and_send(message: Message) -> None:
+            nonlocal is_replaced
+            if is_replaced:
+                return
+            if message["type"] != "http.response.start":
+                await send(message)
+                return
+            try:
+                has_written = await self._save(state)
+            except Exception as error:
+                if (page := error_page(error)) is None:
+                    raise
+                is_replaced = True
+                await respond(*page)
+            else:
+                await start(message, has_written)
+
+        try:
+            if self._autoload:
+                await self._holdfast.load(request)
+            await self.app(request.scope, receive, save_and_send)
+        except Exception as error:
+            if state.can_set_cookie and (page := error_page(error)):
+                await respond(*page)
+                return
+            if state.can_set_cookie and state.lifecycle.has_new_id:
+                # Starlette's own error response would lack the new id, which would log the visitor out.
+                await respond(500, "Internal Server Error", {})
+            raise
+
+    async def _run_websocket(self, request: HTTPConnection, receive: Receive, send: Send) -> None:
+        try:
+            if self._autoload:
+                await self._holdfast.load(request)
+        except Exception as error:
+            if not is_outage(error):
+                raise
+            await send({"type": "websocket.close", "code": _TRY_AGAIN_LATER})
+        else:
+            await self.app(request.scope, receive, send)
+
+    async def _run_lifespan(self, scope: Scope, receive: Receive, send: Send) -> None:
+        async def close_and_send(message: Message) -> None:
+            if message["type"] == "lifespan.shutdown.complete":
+                await self._holdfast.close()
+            await send(message)
+        await self.app(scope, receive, close_and_send)
+
+    async def _save(self, state: _RequestState) -> bool:
+        """Returns whether the cookie needs a new expiry date."""
+        if state.data is None or state.lifecycle.is_unchanged(state.data):
+            return False
+        return await self._holdfast._client.run(state.lifecycle.save(state.data))
+
+    async def _release(self, lifecycle: Lifecycle) -> None:
+        if lifecycle.lock:
+            # A canceled request must release its lock too.
+            await asyncio.shield(self._holdfast._client.run(lifecycle.release()))
+
+    def _add_headers(self, request: HTTPConnection, message: Message, resends_cookie: bool) -> None:
+        state = _state(request)
+        if state.data is None:
+            return
+        lifecycle, cookies = state.lifecycle, Response()
+        max_age = self._holdfast._idle_seconds(state.data) if self._persistent else custom_lifetime(state.data)
+        if lifecycle.deletes_cookie:
+            cookies.delete_cookie(self._cookie, **self._attributes)
+        elif lifecycle.id is not None and (lifecycle.has_new_id or (resends_cookie and max_age)):
+            cookies.set_cookie(self._cookie, lifecycle.id, max_age=max_age, **self._attributes)
+        if lifecycle.deletes_remember_cookies:
+            for name in lifecycle.options.remember_cookies:
+                if name in request.cookies:
+                    cookies.delete_cookie(name, **self._attributes)
+        # The app may reuse its list of headers for other visitors.
+        message["headers"] = list(message.get("headers", ()))
+        headers = MutableHeaders(scope=message)
+        headers.add_vary_header("Cookie")
+        for cookie in cookies.headers.getlist("set-cookie"):
+            headers.append("set-cookie", cookie)
+
+
+def _state(request: HTTPConnection) -> _RequestState:
+    state = request.scope.get(_SCOPE_KEY)
+    if not isinstance(state, _RequestState):
+        raise RuntimeError("This request has no Holdfast session. Add holdfast_starlette.SessionMiddleware to the app.")
+    return state
+
+
+def _changeable(request: HTTPConnection) -> Lifecycle:
+    state = _state(request)
+    if not state.can_set_cookie:
+        raise RuntimeError("The session id cannot change on a WebSocket or after the response has started.")
+    return state.lifecycle
+
+
+def _visitor(request: HTTPConnection) -> Visitor:
+    return Visitor.from_request(request.client.host if request.client else None, request.headers.get("user-agent"))
+
+
+def _dumps(data: Data) -> bytes:
+    return json.dumps(data, separators=(",", ":"), allow_nan=False).encode()
+
+
+def _seconds(lifetime: int | timedelta) -> int:
+    return int(lifetime.total_seconds() if isinstance(lifetime, timedelta) else lifetime)
