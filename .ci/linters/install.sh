@@ -16,6 +16,17 @@ from_pypi() {
   exit 2
 }
 
+# beside_program REQUIREMENT...: adds libraries to the virtual environment of the last from_pypi.
+beside_program() {
+  local directory=${program%/bin/*}
+  [ "$(cat "$directory/libraries" 2>/dev/null)" = "$*" ] && return
+  say "Installing $* from PyPI"
+  "$directory/bin/python" -m pip install -q --disable-pip-version-check --no-compile "$@" \
+    && echo "$*" >"$directory/libraries" && return
+  say "Could not install $*; see above." >&2
+  exit 2
+}
+
 # from_conda PACKAGE VERSION [EXECUTABLE]
 from_conda() {
   local directory=${tools:?}/$1-$2
