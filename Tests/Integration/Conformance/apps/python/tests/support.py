@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Shared helpers: the daemon's address, raw commands, and a relay that records, drops or rejects commands."""
+import contextlib
+import os
+import secrets
+import socket
+import tempfile
+import threading
+
+import redis
+
+from holdfast_sessions.address import PROTOCOL
+
+URL = os.environ["APP_URL"]
+PASSWORD_URL = os.environ["APP_PASSWORD_URL"]
+BACKENDS = (URL, "memory://")
+WAIT_SECONDS = 60
+FOLDER = tempfile.TemporaryDirectory()
+MISSING_SOCKET = os.path.join(FOLDER.name, "missing.sock")
+
+
+def connect(database=0):
+    return redis.Redis(unix_socket_path=URL, db=database, socket_timeout=WAIT_SECONDS, **PROTOCOL)
+
+
+call = connect().execute_command
+
+
+def unique():
+    return secrets.token_hex(16)
+
+
+def create(data, *options):
+    return call("SESSION.CREATE", data, *options)[0].decode()
+
+
+def is_locked(session_id):
+    try:
+        token = call("SESSION.LOCK", session_id)[0]
+    except redis.ResponseError as error:
+        if not str(error).startswith("LOCKBUSY"):
+            raise
+        return True
+    call("SESSION.UNLOCK", session_id, token)
+    return False
+
+
+def cookies(headers):
+    """Maps the names in Set-Cookie headers to their values, which are empty for deleted cookies."""
+    pairs = (header.partition(";")[0].partition("=") for header in headers)
+    return {name: value.strip('"') for name, _, value in pairs}
+
+
+class Relay:
+    """A socket in front of the daemon. `lose` and `reject` name commands; `lose` applies only once."""
+
+    def __init__(self, test, tls=None):
+        self.names, self.lose, self.reject, self._tls = [], None, None, tls
+        if tls:
+            self._listener = socket.create_server(("127.0.0.1", 0))
+            self.port = self._listener.getsockname()[1]
+        else:
+            self.path = os.path.join(FOLDER.name, secrets.token_hex(4))
+            self._listener = socket.create_server(self.path, family=socket.AF_UNIX)
+        test.addCleanup(self._listener.close)
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def take(self):
+        names, self.names = self.names, []
+        return [name.removeprefix("SESSION.") for name in names if name.startswith("SESSION.")]
+
+    def _accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self._serve, args=(self._listener.accept()[0],), daemon=True).start()
+
+    def _serve(self, client):
+        with contextlib.suppress(OSError), client, socket.socket(socket.AF_UNIX) as server:
+            client = self._tls.wrap_socket(client, server_side=True) if self._tls else client
+            server.connect(URL)
+            with client, client.makefile("rb") as requests, server.makefile("rb") as replies:
+                while request := _read(requests):
+                    name = request.split(b"\r\n")[2].decode()
+                    self.names.append(name)
+                    if name == self.reject:
+                        client.sendall(b"-NOMASTER no verified master\r\n")
+                        continue
+                    server.sendall(request)
+                    reply = _read(replies)
+                    if name == self.lose:
+                        self.lose = None
+                        return
+                    client.sendall(reply)
+
+
+def _read(stream):
+    """Returns the bytes of one RESP2 value."""
+    line = stream.readline()
+    if line[:1] == b"$" and int(line[1:]) >= 0:
+        return line + stream.read(int(line[1:]) + 2)
+    if line[:1] == b"*":
+        return line + b"".join(_read(stream) for _ in range(int(line[1:])))
+    return line

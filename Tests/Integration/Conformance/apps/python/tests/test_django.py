@@ -1,0 +1,287 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Behavior that is specific to Django."""
+import asyncio
+import pickle
+import unittest
+from datetime import timedelta
+from unittest import mock
+
+import django
+import django_site
+import support
+from django.contrib import auth
+from django.contrib.sessions.backends.base import UpdateError
+from django.core import checks
+from django.http import StreamingHttpResponse
+from django.test import AsyncClient, override_settings
+from django_site import Browser, new_user
+
+import holdfast_django
+from holdfast_django import SessionConflictError, SessionStore
+from holdfast_sessions import lifecycle
+
+
+class PickleSerializer:
+    dumps, loads = staticmethod(pickle.dumps), staticmethod(pickle.loads)
+
+
+def logged_in(user):
+    browser = Browser()
+    browser.text(lambda request: auth.login(request, user))
+    return browser
+
+
+def store(request, **values):
+    for key, value in values.items():
+        request.session[key] = value
+
+
+class LoginTests(unittest.TestCase):
+    def test_the_signal_sees_the_final_id(self):
+        seen = []
+
+        def receiver(request, **_):
+            seen.append(request.session.session_key)
+        auth.user_logged_in.connect(receiver)
+        self.addCleanup(auth.user_logged_in.disconnect, receiver)
+        user = new_user()
+        self.assertEqual([logged_in(user).session_id], seen)
+        with override_settings(HOLDFAST_SESSION_LIMIT=1, HOLDFAST_SESSION_LIMIT_POLICY="reject"):
+            self.assertEqual(Browser().visit(lambda request: auth.login(request, user)).status_code, 409)
+        self.assertEqual(len(seen), 1)
+
+    def test_a_repeated_login_changes_the_id(self):
+        user = new_user()
+        browser = logged_in(user)
+        first = browser.session_id
+        browser.text(lambda request: auth.login(request, user))
+        self.assertNotEqual(browser.session_id, first)
+        self.assertEqual(len(holdfast_django.devices(user)), 1)
+
+    def test_a_login_keeps_a_concurrent_write(self):
+        for url in support.BACKENDS:
+            with self.subTest(url), override_settings(HOLDFAST_URL=url):
+                browser, user = Browser(), new_user()
+                browser.text(lambda request: store(request, kept=1, gone=1))
+
+                def log_in(request, user=user, session_id=browser.session_id):
+                    store(request, mine=1)
+                    Browser(session_id).text(lambda other: (store(other, kept=True), other.session.pop("gone")))
+                    auth.login(request, user)
+                browser.text(log_in)
+                self.assertEqual(browser.text(lambda request: [request.session.get(key) for key in (
+                    "kept", "gone", "mine")]), "[True, None, 1]")
+
+    def test_a_password_change_keeps_only_this_session(self):
+        user = new_user()
+        browser, other = logged_in(user), logged_in(user)
+        thief = Browser(browser.session_id)
+
+        def change(request):
+            request.user.set_password("new")
+            request.user.save()
+            auth.update_session_auth_hash(request, request.user)
+        browser.text(change)
+        self.assertEqual([each.text(lambda request: request.user.pk) for each in (browser, other, thief)],
+                         [str(user.pk), "None", "None"])
+
+    def test_the_test_client_logs_in_and_edits_the_session(self):
+        for url in support.BACKENDS:
+            with self.subTest(url), override_settings(HOLDFAST_URL=url, HOLDFAST_SESSION_LOCK=True):
+                browser, user = Browser(), new_user()
+                session = browser.session
+                session.clear()
+                session["a"] = 1
+                session.save()
+                browser.force_login(user)
+                self.assertEqual(browser.text(lambda request: (request.user.pk, request.session["a"])),
+                                 f"({user.pk}, 1)")
+                browser.logout()
+                self.assertEqual(holdfast_django.devices(user), [])
+
+    def test_failed_logins_are_counted_by_primary_key(self):
+        user = new_user()
+        self.assertIsNone(auth.authenticate(username=user.username, password="wrong"))
+        with override_settings(HOLDFAST_COUNT_FAILED_LOGINS=True):
+            for name in (user.username, user.username, "", "*", "x" * 5000):
+                self.assertIsNone(auth.authenticate(username=name, password="wrong"))
+        self.assertEqual(holdfast_django.login_failed(user), 3)
+
+    def test_remember_me_hook_and_cookies(self):
+        user, live = new_user(), []
+        browser = logged_in(user)
+        browser.cookies["remember"] = "token"
+        with override_settings(
+                HOLDFAST_REMEMBER_COOKIES=["remember"],
+                HOLDFAST_INVALIDATE_REMEMBER_TOKENS=lambda user: live.append(len(holdfast_django.devices(user)))):
+            self.assertEqual((holdfast_django.log_out_everywhere(user), live), (1, [1]))
+            self.assertEqual(browser.visit(auth.logout).cookies["remember"]["max-age"], 0)
+
+    def test_no_user_id_means_all_users(self):
+        for user in ("*", "", None, auth.models.AnonymousUser()):
+            self.assertRaises(ValueError, holdfast_django.log_out_everywhere, user)
+
+    def test_a_malformed_handle_revokes_nothing(self):
+        user = new_user()
+        logged_in(user)
+        self.assertEqual([holdfast_django.end(user, handle) for handle in ("", "é" * 24, "0" * 24)], [False] * 3)
+
+
+class SaveTests(unittest.TestCase):
+    def test_only_changes_and_refreshes_are_written(self):
+        relay = support.Relay(self)
+        with override_settings(HOLDFAST_URL=relay.path):
+            browser = Browser()
+            browser.text(lambda request: store(request, a=1))
+            relay.take()
+            response = browser.visit(lambda request: store(request, a=1))
+            self.assertEqual((relay.take(), list(response.cookies), response["Vary"]), (["GET"], [], "Cookie"))
+            response = browser.visit(lambda request: setattr(request.session, "modified", True))
+            self.assertEqual((relay.take(), list(response.cookies)), (["GET", "SET"], ["sessionid"]))
+            browser.text(lambda request: None)
+            self.assertEqual(relay.take(), [])
+            with override_settings(SESSION_SAVE_EVERY_REQUEST=True):
+                self.assertEqual(list(browser.visit(lambda request: None).cookies), ["sessionid"])
+                self.assertEqual(list(Browser().visit(lambda request: None).cookies), [])
+
+    def test_a_second_save_keeps_merged_keys(self):
+        for url in support.BACKENDS:
+            with self.subTest(url), override_settings(HOLDFAST_URL=url):
+                first = SessionStore()
+                first.create()
+                second = SessionStore(first.session_key)
+                for session, key in ((second, "a"), (first, "b"), (first, "c")):
+                    session[key] = 1
+                    session.save()
+                self.assertEqual(SessionStore(first.session_key).load(), {"a": 1, "b": 1, "c": 1})
+
+    @override_settings(SESSION_SERIALIZER=f"{__name__}.PickleSerializer")
+    def test_another_serializer_merges_or_fails_the_request(self):
+        browser = Browser()
+        browser.text(lambda request: store(request, a={1}))
+
+        def overlap(request):
+            store(request, mine=request.session.get("mine", 0) + 1)
+            Browser(browser.session_id).text(lambda other: store(other, theirs=other.session.get("theirs", 0) + 1))
+        browser.text(overlap)
+        self.assertEqual(SessionStore(browser.session_id).load(), {"a": {1}, "mine": 1, "theirs": 1})
+        with mock.patch.object(lifecycle, "MERGES_MAX", 1):
+            response = browser.visit(overlap)
+        self.assertEqual((response.status_code, response.exc_info[0]), (500, SessionConflictError))
+
+    def test_an_error_response_carries_the_new_id(self):
+        relay, user = support.Relay(self), new_user()
+        relay.reject = "SESSION.SET"
+        failures = [(500, lambda _: 1 / 0), (500, lambda request: store(request, a=object())),
+                    (503, lambda request: store(request, a=1))]
+        with override_settings(HOLDFAST_URL=relay.path):
+            browser = logged_in(user)
+            for status, fail in failures:
+                response = browser.visit(lambda request, fail=fail: (request.session.cycle_key(), fail(request)))
+                self.assertEqual(response.status_code, status)
+                self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
+
+    def test_a_lost_reply_does_not_log_the_user_out(self):
+        relay, user = support.Relay(self), new_user()
+        with override_settings(HOLDFAST_URL=relay.path):
+            browser = logged_in(user)
+            for action in (lambda request: request.session.cycle_key(), lambda request: auth.login(request, user)):
+                relay.lose = "SESSION.REGENERATE"
+                browser.text(action)
+                self.assertIsNone(relay.lose)
+                self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
+                self.assertEqual(len(holdfast_django.devices(user)), 1)
+
+    def test_rotation_does_not_extend_the_absolute_lifetime(self):
+        session = SessionStore(support.create("{}", "ABSOLUTE", 1000))
+        session.cycle_key()
+        self.assertLessEqual(support.call("SESSION.GET", session.session_key)[3], 1_000_000)
+
+    @unittest.skipIf(django.VERSION < (4, 1), "earlier versions cannot store a date as JSON")
+    def test_a_fixed_expiry_date_is_enforced(self):
+        session = SessionStore(support.create('{"a":1,"_session_expiry":"2020-01-01T00:00:00+00:00"}'))
+        self.assertEqual((session.load(), session.session_key), ({}, None))
+        session.set_expiry(timedelta(days=2))
+        session.save()
+        self.assertEqual(round(support.call("SESSION.GET", session.session_key)[3] / 86_400_000), 2)
+
+    @override_settings(HOLDFAST_SESSION_LOCK=True)
+    def test_the_lock_ends_with_the_view(self):
+        browser = Browser(support.create('{"a":1}'))
+        response = browser.visit(lambda request: StreamingHttpResponse(str(request.session["a"]) for _ in range(1)))
+        self.assertEqual((list(response.streaming_content), support.is_locked(browser.session_id)), ([b"1"], False))
+        self.assertEqual(browser.text(lambda request: (
+            auth.login(request, new_user()), support.is_locked(request.session.session_key))[1]), "True")
+        self.assertFalse(support.is_locked(browser.session_id))
+
+
+class CompatibilityTests(unittest.TestCase):
+    def test_sessions_of_the_single_file_driver(self):
+        user = new_user()
+        session = SessionStore(support.create(f'{{"_auth_user_id":"{user.pk}","a":"\\u00fc"}}', "USER", user.pk))
+        key, session["b"] = session.session_key, [session["a"]]
+        session.save()
+        self.assertEqual(support.call("SESSION.GET", key)[0].decode(),
+                         f'{{"_auth_user_id":"{user.pk}","a":"\\u00fc","b":["\\u00fc"]}}')
+        self.assertLessEqual({"handle", "created", "seen", "ttl", "ip", "meta"},
+                             holdfast_django.devices(user)[0].keys())
+
+    def test_a_session_without_its_user_is_indexed_but_not_revived(self):
+        user = new_user()
+        live, revoked = (SessionStore(support.create(f'{{"_auth_user_id":"{user.pk}"}}')) for _ in range(2))
+        live["a"] = revoked["a"] = 1
+        support.call("SESSION.DESTROY", revoked.session_key)
+        self.assertRaises(UpdateError, revoked.save)
+        live.save()
+        self.assertEqual(holdfast_django.log_out_everywhere(user), 1)
+
+
+class AsgiTests(unittest.TestCase):
+    @unittest.skipIf(django.VERSION < (5, 1), "earlier versions have no asynchronous session API")
+    @override_settings(HOLDFAST_SESSION_LOCK=True)
+    def test_an_asynchronous_view(self):
+        user = new_user()
+        logged_in(user)
+
+        async def log_in(request):
+            await request.session.aset("a", 1)
+            await auth.alogin(request, user)
+            return await holdfast_django.alog_out_everywhere(user, but=request.session)
+
+        async def look(request):
+            devices = await holdfast_django.adevices(await request.auser(), request.session)
+            return await request.session.aget("a"), [device["current"] for device in devices]
+
+        async def visit():
+            client = AsyncClient()
+            django_site.actions += [auth.alogout, look, log_in]
+            return [(await client.get("/async")).content for _ in range(3)]
+        self.assertEqual(asyncio.run(visit()), [b"1", b"(1, [True])", b"None"])
+        self.assertEqual(holdfast_django.devices(user), [])
+
+    @override_settings(HOLDFAST_URL=support.MISSING_SOCKET)
+    def test_an_outage_under_asgi(self):
+        django_site.actions.append(lambda request: store(request, a=1))
+        response = asyncio.run(AsyncClient().get("/"))
+        self.assertEqual((response.status_code, response["Retry-After"], list(response.cookies)), (503, "2", []))
+
+
+class CheckTests(unittest.TestCase):
+    def test_each_check(self):
+        cases = [
+            ({}, []),
+            ({"HOLDFAST_URL": support.MISSING_SOCKET}, []),
+            ({"HOLDFAST_URL": "http://127.0.0.1"}, ["E001"]),
+            ({"HOLDFAST_SESSION_LIMIT": "3"}, ["E001"]),
+            ({"HOLDFAST_MIGRATE_FROM": "default"}, ["E001"]),
+            ({"HOLDFAST_MIGRATE_FROM": "missing"}, ["E001"]),
+            ({"HOLDFAST_INVALIDATE_REMEMBER_TOKENS": "support.missing"}, ["E001"]),
+            ({"SESSION_ENGINE": "django.contrib.sessions.backends.db"}, ["W001"]),
+            ({"MIDDLEWARE": ["django.contrib.sessions.middleware.SessionMiddleware"]}, ["W002"]),
+            ({"SESSION_SERIALIZER": f"{__name__}.PickleSerializer"}, ["W003"]),
+            ({"HOLDFAST_URL": "memory://"}, ["W004"]),
+        ]
+        for changes, expected in cases:
+            with self.subTest(changes), override_settings(**changes):
+                found = checks.run_checks(tags=["holdfast"], include_deployment_checks=True)
+                self.assertEqual([message.id.removeprefix("holdfast.") for message in found], expected)

@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Behavior that is specific to Flask and Flask-Login."""
+import unittest
+from datetime import datetime, timedelta, timezone
+
+import flask
+import flask_login
+import support
+from flask import session
+from flask_site import Site
+
+from holdfast_flask import Holdfast
+from holdfast_sessions import ConfigurationError, clear_memory
+
+
+class SessionTests(unittest.TestCase):
+    def test_one_extension_serves_several_apps(self):
+        holdfast, apps = Holdfast(), [flask.Flask(name) for name in "ab"]
+        for app, url in zip(apps, support.BACKENDS, strict=True):
+            app.config["HOLDFAST_URL"] = url
+            holdfast.init_app(app)
+        user = support.unique()
+        support.create("{}", "USER", user)
+        for app, count in zip(apps, (1, 0), strict=True):
+            with app.app_context():
+                self.assertEqual(len(app.extensions["holdfast"].devices(user)), count)
+
+    def test_an_invalid_setting_fails_at_startup(self):
+        self.assertRaisesRegex(ConfigurationError, "HOLDFAST_SESSION_BIND", Site, HOLDFAST_SESSION_BIND="yes")
+
+    def test_the_session_is_a_mapping(self):
+        site = Site()
+        site.text(lambda: session.update(user="ann", key="k"))
+        self.assertEqual(site.text(lambda: (sorted(session.values()), len(session))), "(['ann', 'k'], 2)")
+
+    def test_the_test_client_edits_the_session(self):
+        site, user = Site(HOLDFAST_URL="memory://", HOLDFAST_SESSION_LOCK=True), support.unique()
+        client = site.app.test_client()
+        for values in ({"a": 1}, {"_user_id": user}):
+            with client.session_transaction() as edited:
+                edited.update(values)
+        with client.session_transaction() as edited:
+            self.assertEqual(dict(edited), {"a": 1, "_user_id": user})
+        self.assertEqual(len(site.holdfast.devices(user)), 1)
+        clear_memory()
+        self.assertEqual(site.holdfast.devices(user), [])
+
+    def test_the_apps_own_user_key_logs_in_and_out(self):
+        site, user = Site(HOLDFAST_USER_KEY="user_id"), support.unique()
+        site.text(lambda: session.update(cart=1))
+        planted = site.cookies["session"]
+        site.text(lambda: session.update(user_id=user))
+        self.assertEqual((support.call("SESSION.GET", planted), len(site.holdfast.devices(user))), (None, 1))
+        site.text(lambda: session.pop("user_id"))
+        self.assertEqual((site.holdfast.devices(user), site.text(lambda: dict(session))), ([], "{'cart': 1}"))
+
+    def test_clearing_and_refilling_does_not_revive_a_session(self):
+        site, user = Site(HOLDFAST_USER_KEY="user_id"), support.unique()
+        site.text(lambda: session.update(user_id=user))
+
+        def refill():
+            values = dict(session)
+            site.holdfast.log_out_everywhere(user)
+            session.clear()
+            session.update(values)
+        site.text(refill)
+        self.assertEqual((site.holdfast.devices(user), site.text(lambda: dict(session))), ([], "{}"))
+
+    def test_clear_and_flash_logs_out(self):
+        site, user = Site(), support.unique()
+        site.text(lambda: (site.holdfast.login(user), session.clear(), session.update(name=user)))
+        self.assertEqual(site.text(lambda: site.holdfast.user), user)
+        site.text(lambda: (session.clear(), flask.flash("Goodbye")))
+        self.assertEqual((site.holdfast.devices(user), site.text(flask.get_flashed_messages)), ([], "['Goodbye']"))
+
+    def test_a_rejected_login_drops_the_former_users_session(self):
+        site = Site(HOLDFAST_SESSION_LIMIT=1, HOLDFAST_SESSION_LIMIT_POLICY="reject")
+        first, second = support.unique(), support.unique()
+        support.create("{}", "USER", second)
+        site.text(lambda: (site.holdfast.login(first), session.update(name=first)))
+        self.assertEqual(site.visit(lambda: site.holdfast.login(second)).status_code, 409)
+        self.assertEqual((site.cookies, site.holdfast.devices(first)), ({}, []))
+
+    def test_the_cookie_follows_the_sessions_lifetime(self):
+        site = Site(SESSION_REFRESH_EACH_REQUEST=False)
+        site.text(lambda: session.update(a=1))
+        with site.app.test_request_context():
+            site.holdfast.set_lifetime(timedelta(days=2))
+            left = site.holdfast.get_expiration_time(site.app, session) - datetime.now(timezone.utc)
+        self.assertEqual(round(left / timedelta(days=1)), 2)
+        self.assertIn("Expires=", site.visit(lambda: site.holdfast.set_lifetime(500)).headers["Set-Cookie"])
+        self.assertNotIn("Set-Cookie", site.visit(lambda: session.update(a=2)).headers)
+
+    def test_an_error_response_carries_the_new_id(self):
+        relay, user = support.Relay(self), support.unique()
+        relay.reject = "SESSION.SET"
+        site = Site(HOLDFAST_URL=relay.path)
+        site.text(lambda: site.holdfast.login(user))
+        failures = [(500, lambda: 1 / 0), (500, lambda: session.update(a=object())), (503, lambda: session.update(a=1))]
+        for status, fail in failures:
+            response = site.visit(lambda fail=fail: (site.holdfast.rotate(), fail(), flask.redirect("/next"))[2])
+            self.assertEqual((response.status_code, response.location), (status, None))
+            self.assertEqual(site.text(lambda: site.holdfast.user), user)
+
+    def test_a_streamed_body_takes_no_lock(self):
+        site = Site(HOLDFAST_SESSION_LOCK=True)
+        site.cookies["session"] = session_id = support.create('{"a":1}')
+
+        def body():
+            yield f"{session['a']} {support.is_locked(session_id)}"
+        self.assertEqual(site.text(lambda: flask.Response(flask.stream_with_context(body()))), "1 False")
+
+    def test_sessions_of_the_single_file_driver(self):
+        site = Site()
+        site.cookies["session"] = session_id = support.create('{"a":{" t":[1,2]},"b":{" b":"/w=="}}')
+        self.assertEqual(site.text(lambda: (session["a"], session.pop("b"))), r"((1, 2), b'\xff')")
+        self.assertEqual(support.call("SESSION.GET", session_id)[0], b'{"a":{" t":[1,2]}}')
+        holdfast = Holdfast(flask.Flask(__name__), support.URL, True, 7)
+        self.assertEqual((holdfast.lock, holdfast.days, holdfast.redis.ping()), (True, 7, True))
+
+
+class User(flask_login.UserMixin):
+    def __init__(self):
+        self.name, self.id = support.unique(), support.unique()
+
+    def replace_token(self, _):
+        self.id = support.unique()
+
+
+class FlaskLoginTests(unittest.TestCase):
+    def site(self, **config):
+        site = Site(HOLDFAST_USER_KEY=lambda data: "_user_id" in data and self.user.name or None,
+                    HOLDFAST_INVALIDATE_REMEMBER_TOKENS=self.user.replace_token, **config)
+        flask_login.LoginManager(site.app).user_loader(lambda token: self.user if token == self.user.id else None)
+        return site
+
+    def remembered(self, **config):
+        site = self.site(**config)
+        site.text(lambda: flask_login.login_user(self.user, remember=True))
+        return site
+
+    def setUp(self):
+        self.user = User()
+
+    def is_logged_in(self, site):
+        return site.text(lambda: flask_login.current_user.is_authenticated) == "True"
+
+    def test_logging_out_others_renews_this_devices_token(self):
+        site, other = self.remembered(), self.remembered()
+        site.text(lambda: site.holdfast.log_out_everywhere(self.user.name, but_here=True))
+        self.assertEqual((self.is_logged_in(site), self.is_logged_in(other)), (True, False))
+        self.assertEqual(len(site.holdfast.devices(self.user.name)), 1)
+        del site.cookies["session"]
+        self.assertTrue(self.is_logged_in(site))
+
+    def test_the_drivers_logout_deletes_remember_me_cookies(self):
+        site = self.remembered(HOLDFAST_REMEMBER_COOKIES=["other"])
+        site.cookies["other"] = "token"
+        self.assertEqual(site.text(lambda: (site.holdfast.logout(), flask_login.current_user.is_anonymous)[1]), "True")
+        self.assertEqual(site.cookies, {})
+
+    def test_clear_after_a_logout_does_not_keep_the_remember_me_cookie(self):
+        site = self.remembered()
+        site.text(lambda: (flask_login.logout_user(), session.clear()))
+        self.assertEqual(site.cookies, {})
+
+    def test_a_rejected_remember_me_login_is_not_repeated(self):
+        site = self.remembered(HOLDFAST_SESSION_LIMIT=1, HOLDFAST_SESSION_LIMIT_POLICY="reject")
+        del site.cookies["session"]
+        self.assertEqual(site.visit(lambda: flask_login.current_user.name).status_code, 409)
+        self.assertFalse(self.is_logged_in(site))
+
+    def test_an_explicit_login_names_the_user(self):
+        site, name = self.site(), support.unique()
+        site.text(lambda: (site.holdfast.login(name), flask_login.login_user(self.user)))
+        site.text(lambda: session.update(a=1))
+        self.assertEqual((site.text(lambda: site.holdfast.user), self.is_logged_in(site)), (name, True))
+
+    def test_an_outage_after_the_view_gives_503(self):
+        site = self.site(HOLDFAST_URL=support.MISSING_SOCKET)
+        site.cookies["session"] = support.unique()
+        response = site.visit(lambda: "Only Flask-Login reads the session.")
+        self.assertEqual((response.status_code, response.headers.get("Set-Cookie")), (503, None))
