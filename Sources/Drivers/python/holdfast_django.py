@@ -86,7 +86,8 @@ class SessionStore(SessionBase):
 
     @property
     def session_key(self) -> str | None:
-        return self._state.id
+        # Apps often create a session if there is no key, which would replace the cookie of a concurrent login.
+        return self._state.cookie if self._state.is_detached else self._state.id
 
     @property
     def _session_key(self) -> str | None:
@@ -299,11 +300,13 @@ def end(user: Any, handle: str) -> bool:
 def log_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
     """Revokes all of the user's sessions except `but`, such as `request.session`, and returns how many there were."""
     name = users.user_id(_primary_key(user))
+    kept_id = None if but is None else but.session_key
     if isinstance(but, SessionStore):
         but._settle()
+        kept_id = but._state.id
     if hook := django_settings.options().invalidate_remember_tokens:
         hook(user)
-    return _run(users.revoke_all(name, None if but is None else but.session_key))
+    return _run(users.revoke_all(name, kept_id))
 
 
 def login_failed(user: Any, request: HttpRequest | None = None) -> int:

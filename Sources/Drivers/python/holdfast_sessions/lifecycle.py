@@ -34,14 +34,13 @@ class Lifecycle:
         self.options = options
         self.visitor = Visitor()
         self.lock: SessionLock | None = None
-        self.id = cookie or None
+        self.id = self.cookie = cookie or None
         # The user in whose index the daemon keeps the session.
         self.user: str | None = None
         # Another request has replaced or revoked the id, so only a login may store data or send a cookie.
         self.is_detached = False
         # The app has named the user, so an identity in the data does not decide who is logged in.
         self.has_explicit_login = False
-        self._cookie = self.id
         self._format = data_format
         self._previous = previous
         self._is_loaded = False
@@ -56,12 +55,12 @@ class Lifecycle:
 
     @property
     def has_new_id(self) -> bool:
-        return self.id is not None and self.id != self._cookie
+        return self.id is not None and self.id != self.cookie
 
     @property
     def deletes_cookie(self) -> bool:
         """An unknown id keeps its cookie, because deleting it could remove the cookie of a concurrent login."""
-        return self._has_ended and self.id is None and self._cookie is not None and not self.is_detached
+        return self._has_ended and self.id is None and self.cookie is not None and not self.is_detached
 
     @property
     def deletes_remember_cookies(self) -> bool:

@@ -6,8 +6,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+import redis
+
 from .data import Data, DataFormat
-from .errors import logger
+from .errors import error_code, logger
 from .operation import Operation, send
 
 
@@ -37,9 +39,15 @@ class PreviousStore:
                 "migration settings, and that the session serializer supports all stored values.", type(error).__name__)
             return False
         user = data_format.user(data)
-        yield from send(
-            "SESSION.IMPORT", key, "ID", session_id, "DATA", encoded, *(["USER", user] if user else []), "IFNOTREVOKED",
-            *options(data), database=self.database, ignore=("NOKEY", "IDTAKEN"))
+        try:
+            yield from send(
+                "SESSION.IMPORT", key, "ID", session_id, "DATA", encoded, *(["USER", user] if user else []),
+                "IFNOTREVOKED", *options(data), database=self.database, ignore=("NOKEY", "IDTAKEN"))
+        except redis.ResponseError as error:
+            if error_code(error) != "TOOBIG":
+                raise
+            logger.error("Cannot adopt a session of the previous store; leaving its key unchanged: %s", error)
+            return False
         return True
 
     def discard(self, session_id: str) -> Operation[None]:

@@ -192,6 +192,17 @@ class SaveTests(unittest.TestCase):
                 self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
                 self.assertEqual(len(holdfast_django.devices(user)), 1)
 
+    def test_a_superseded_session_still_has_a_key(self):
+        browser = Browser(support.create('{"a":1}'))
+        stale = Browser(browser.session_id)
+        browser.text(lambda request: auth.login(request, new_user()))
+
+        def ensure_key(request):
+            if not request.user.is_authenticated and not request.session.session_key:
+                request.session.save()
+        response = stale.visit(ensure_key)
+        self.assertEqual((response.status_code, list(response.cookies)), (200, []))
+
     def test_rotation_does_not_extend_the_absolute_lifetime(self):
         session = SessionStore(support.create("{}", "ABSOLUTE", 1000))
         session.cycle_key()
