@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The store for Express in Sources/Drivers, by express-session's documented contract: neither Debian nor PyPI
-// has that library.
+// The store for Express in Sources/Drivers, with the conformance suite's stand-in for express-session.
 'use strict';
 const assert = require('node:assert');
-const EventEmitter = require('node:events');
 const fs = require('node:fs');
 const { setTimeout: pause } = require('node:timers/promises');
 
@@ -15,30 +13,15 @@ try {
   process.exit(77);
 }
 
-// As its Store and Cookie do: what a store puts beside the cookie's own fields stays there, and is not saved.
-class Cookie {
-  constructor(fields) { Object.assign(this, fields); }
-
-  toJSON() { return { originalMaxAge: this.originalMaxAge, expires: this.expires, sameSite: this.sameSite }; }
-}
-class Store extends EventEmitter {
-  generate(request) {
-    request.sessionID = `new-${Date.now()}`.padEnd(32, 'x');
-    request.session = { cookie: new Cookie({ originalMaxAge: null, sameSite: 'lax' }) };
-  }
-
-  createSession(request, data) {
-    request.session = { ...data, cookie: new Cookie(data.cookie) };
-    return request.session;
-  }
-}
-const HoldfastStore = require('../../../../Sources/Drivers/node/holdfast-store.js')({ Store });
+const expressSession = require('../../Conformance/apps/node/express-session');
+const HoldfastStore = require('../../../../Sources/Drivers/node/holdfast-store.js')(expressSession);
 
 async function connect(path, onError) {
   const client = redis.createClient({ socket: { path, connectTimeout: 2000 } });
   client.on('error', onError);
   await client.connect();
   const store = new HoldfastStore(client);
+  expressSession({ store, cookie: { sameSite: 'lax' } }); // Gives the store its generate method.
   const ask = (name, ...words) => new Promise((resolve, reject) => {
     store[name](...words, (error, found) => (error ? reject(error) : resolve(found)));
   });

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+const { Connection } = require('./connection');
+const { HoldfastError, UnavailableError, errorFor, hasCode } = require('./errors');
+const { MemoryBackend } = require('./memory');
+
+/** @typedef {{ name: string, send(command: string[]): Promise<any>, close?(reason?: Error): void }} Transport */
+
+// These replies are part of normal operation, so they are not logged.
+const EXPECTED_CODES = [
+  'NOSESSION', 'BINDMISMATCH', 'CONFLICT', 'IDTAKEN', 'NOKEY', 'SESSIONLIMIT', 'UNREPLICATED', 'LOCKBUSY',
+];
+const LOG_REPEAT_MILLISECONDS = 1000;
+
+/**
+ * @param {import('./settings').Settings} settings
+ * @returns {Transport}
+ */
+function transportFor(settings) {
+  const client = /** @type {any} */ (settings.client);
+  if (!client) return settings.url === 'memory://' ? new MemoryBackend() : new Connection(settings);
+  // ioredis also has a sendCommand method, which takes a different argument.
+  const isIORedis = typeof client.call === 'function';
+  return {
+    name: 'the configured Redis client',
+    send: async (command) => (isIORedis ? client.call(...command) : client.sendCommand(command)),
+  };
+}
+
+/** Sends commands over any transport, with the timeout, one retry, typed errors and logging. */
+class Channel {
+  #transport;
+  #logger;
+  #timeoutMilliseconds;
+  #lastFailure = { message: '', time: 0 };
+
+  /**
+   * @param {import('./settings').Settings} settings
+   * @param {() => number} timeoutMilliseconds
+   */
+  constructor(settings, timeoutMilliseconds) {
+    this.#transport = transportFor(settings);
+    this.#logger = settings.logger;
+    this.#timeoutMilliseconds = timeoutMilliseconds;
+  }
+
+  get timeoutMilliseconds() { return this.#timeoutMilliseconds(); }
+
+  /**
+   * @param {Array<string | number>} command
+   * @param {boolean} [retries] Whether to send the command again if the connection is lost.
+   * @returns {Promise<any>}
+   */
+  async send(command, retries = true) {
+    try {
+      return await this.#attempt(command.map(String));
+    } catch (error) {
+      if (retries && hasCode(error, 'CONNECTION')) return this.send(command, false);
+      if (!hasCode(error, ...EXPECTED_CODES)) this.#logFailure(command[0], /** @type {Error} */ (error));
+      throw error;
+    }
+  }
+
+  /** @param {string} message */
+  log(message) { this.#logger.error(`holdfast-sessions: ${message}`); }
+
+  close() { this.#transport.close?.(); }
+
+  /** @param {string[]} command */
+  async #attempt(command) {
+    let timer;
+    // node-redis queues commands for as long as it is disconnected, so the timeout cannot be left to the client.
+    const timeout = new Promise((_, reject) => {
+      timer = setTimeout(() => {
+        const error = new UnavailableError(`TIMEOUT Holdfast did not reply within ${this.timeoutMilliseconds} ms`);
+        reject(error);
+        this.#transport.close?.(error);
+      }, this.timeoutMilliseconds);
+    });
+    try {
+      return await Promise.race([this.#transport.send(command), timeout]);
+    } catch (caught) {
+      const error = /** @type {Error & { code?: string }} */ (caught);
+      if (error instanceof HoldfastError) throw error;
+      // Error replies start with a code in capitals. System errors can too, but they have a `code` property.
+      if (!error.code && /^[A-Z]{3,}( |$)/.test(error.message)) throw errorFor(error.message);
+      throw new UnavailableError(`CONNECTION cannot reach Holdfast (${error.message || error.code}); `
+        + 'check the address and that holdfastd is running');
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /**
+   * @param {string | number} name
+   * @param {Error} error
+   */
+  #logFailure(name, { message }) {
+    const time = Date.now();
+    if (message === this.#lastFailure.message && time - this.#lastFailure.time < LOG_REPEAT_MILLISECONDS) return;
+    this.#lastFailure = { message, time };
+    this.log(`${name} failed on ${this.#transport.name}: ${message}`);
+  }
+}
+
+module.exports = { Channel };

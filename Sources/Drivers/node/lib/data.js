@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+
+/** @typedef {Record<string, any>} Data */
+
+/**
+ * @param {string} text
+ * @returns {Data | undefined} Undefined unless the text is a JSON object.
+ */
+function parseObject(text) {
+  try {
+    const value = JSON.parse(text);
+    return value && typeof value === 'object' && !Array.isArray(value) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Applies the difference between `base` and `mine` to `theirs`, key by key. All four are JSON objects.
+ * @param {string} mine
+ * @param {string} base
+ * @param {string} theirs
+ */
+function merge(mine, base, theirs) {
+  const [changed, before, result] = [mine, base, theirs].map((text) => new Map(Object.entries(JSON.parse(text))));
+  for (const key of before.keys()) if (!changed.has(key)) result.delete(key);
+  for (const [key, value] of changed) {
+    if (JSON.stringify(value) !== JSON.stringify(before.get(key))) result.set(key, value);
+  }
+  return JSON.stringify(Object.fromEntries(result));
+}
+
+/**
+ * The keys that hold the app's data. Passport leaves an empty object behind after a logout.
+ * @param {Data} session
+ */
+function dataKeys(session) {
+  return Object.keys(session).filter((key) => key !== 'cookie' && session[key] !== undefined
+    && !(key === 'passport' && JSON.stringify(session[key]) === '{}'));
+}
+
+/**
+ * Replaces everything in `target` except its cookie.
+ * @param {Data} source
+ * @param {Data} target
+ */
+function copyData(source, target) {
+  for (const key of Object.keys(target)) if (key !== 'cookie' && !Object.hasOwn(source, key)) delete target[key];
+  for (const key of Object.keys(source)) {
+    // Like express-session, skip keys that would replace a session's id or methods.
+    if (key !== 'cookie' && (!(key in target) || Object.keys(target).includes(key))) target[key] = source[key];
+  }
+}
+
+/**
+ * @param {Data | undefined} cookie
+ * @returns {number | undefined} The cookie's `maxAge` in seconds, or undefined if it expires with the browser.
+ */
+function cookieAge(cookie) {
+  const maxAge = cookie?.originalMaxAge;
+  return Number.isFinite(maxAge) ? Math.max(1, Math.ceil(maxAge / 1000)) : undefined;
+}
+
+/**
+ * Serializes a session. express-session moves the cookie's expiry in every request, which must not count as a change.
+ * @param {Data} session
+ * @param {Data} [storedCookie]
+ */
+function serialize(session, storedCookie) {
+  /** @param {Data} cookie */
+  const attributes = (cookie) => JSON.stringify(
+    Object.entries({ ...cookie, expires: undefined, originalMaxAge: cookieAge(cookie) })
+      .filter(([, value]) => value !== undefined).sort());
+  const cookie = session.cookie?.toJSON?.() ?? session.cookie;
+  const isSame = storedCookie && attributes(cookie) === attributes(storedCookie);
+  return JSON.stringify({ ...session, cookie: isSame ? storedCookie : cookie });
+}
+
+module.exports = { cookieAge, copyData, dataKeys, merge, parseObject, serialize };

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+
+const OUTAGE_CODES = new Set(['NOMASTER', 'OVERLOADED', 'UNCERTAIN', 'UNREPLICATED', 'LOCKBUSY']);
+
+/** The message starts with the error code. Express reads `status` and `headers`. */
+class HoldfastError extends Error {
+  status = 500;
+
+  /** @param {string} message */
+  constructor(message) {
+    super(message);
+    this.name = new.target.name;
+    this.code = message.split(' ', 1)[0];
+  }
+}
+
+class UnavailableError extends HoldfastError {
+  status = 503;
+  headers = { 'Retry-After': '2' };
+}
+
+class SessionLimitError extends HoldfastError {
+  status = 409;
+}
+
+/**
+ * Converts an error reply. The client library's own error is dropped, because it can hold the command's arguments.
+ * @param {string} reply
+ */
+function errorFor(reply) {
+  if (reply.startsWith('ERR unknown command')) {
+    return new HoldfastError('ERR the server has no session commands; connect to holdfastd instead of Redis');
+  }
+  const [code] = reply.split(' ', 1);
+  if (code === 'NOAUTH') return new HoldfastError('NOAUTH Holdfast requires a password; set the password option');
+  if (code === 'SESSIONLIMIT') return new SessionLimitError(reply);
+  return OUTAGE_CODES.has(code) ? new UnavailableError(reply) : new HoldfastError(reply);
+}
+
+/**
+ * @param {unknown} error
+ * @param {...string} codes
+ * @returns {error is HoldfastError}
+ */
+function hasCode(error, ...codes) {
+  return error instanceof HoldfastError && codes.includes(error.code);
+}
+
+/**
+ * Returns a rejection handler that turns the given error codes into undefined.
+ * @param {...string} codes
+ * @returns {(error: unknown) => undefined}
+ */
+function ignoring(...codes) {
+  return (error) => {
+    if (!hasCode(error, ...codes)) throw error;
+    return undefined;
+  };
+}
+
+module.exports = { HoldfastError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoring };

@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+const crypto = require('node:crypto');
+const { cookieAge, copyData, dataKeys, merge, parseObject } = require('./data');
+const { HoldfastError, hasCode, ignoring } = require('./errors');
+const { Snapshot } = require('./snapshot');
+
+/** @typedef {import('./data').Data} Data */
+/** @typedef {import('./visit').Visit} Visit */
+/** @typedef {import('./client').Options} Options */
+
+const DEFAULT_IDLE_SECONDS = 7200;
+const SLIDE_SECONDS = 60;
+
+const newID = () => crypto.randomBytes(32).toString('hex');
+
+/** Decides which commands a read or a save needs. Sources/Drivers/README.md specifies the behavior. */
+class Lifecycle {
+  #store;
+  #client;
+  #settings;
+
+  /**
+   * @param {any} store
+   * @param {import('./client').Client} client
+   * @param {import('./settings').Settings} settings
+   */
+  constructor(store, client, settings) {
+    this.#store = store;
+    this.#client = client;
+    this.#settings = settings;
+  }
+
+  /** @type {(id: string, visit?: Visit) => Promise<Data | undefined>} */
+  async load(id, visit) {
+    const read = () => this.#client.get(id, { ip: visit?.ip, slide: SLIDE_SECONDS });
+    let stored = await read();
+    if (!stored && this.#settings.migrate) {
+      await this.#import(this.#settings.migrate.prefix + id, id, visit);
+      // Also without an import, because a concurrent request may have been faster.
+      stored = await read();
+    }
+    const snapshot = new Snapshot(id);
+    if (stored === 'superseded') {
+      const empty = { cookie: { expires: null, originalMaxAge: null } };
+      snapshot.attach(empty).isGone = true;
+      return empty;
+    }
+    const session = stored && this.#decode(stored.data, 'a stored session');
+    if (!stored || !session) return undefined;
+    snapshot.record(JSON.stringify(session), stored.version);
+    snapshot.user = stored.user;
+    session.cookie = { ...session.cookie };
+    // The read has restarted the idle timeout.
+    if (snapshot.age) session.cookie.expires = new Date(Date.now() + session.cookie.originalMaxAge);
+    snapshot.attach(session);
+    return session;
+  }
+
+  /** @type {(snapshot: Snapshot, session: Data, storesEmpty?: boolean) => Promise<void>} */
+  async save(snapshot, session, storesEmpty = false) {
+    if (snapshot.isRetired) return;
+    const source = snapshot.predecessor ?? snapshot;
+    const user = this.#userIn(session);
+    if (user && (snapshot.isLogin || (user !== this.#userIn(source.data) && user !== source.user))) {
+      await this.login(snapshot, session, user);
+    } else if (!user && this.#hasLostUser(source, session)) {
+      await this.#logOut(snapshot, session);
+    } else if (source.isGone) {
+      snapshot.isGone = true;
+    } else if (!source.isStored) {
+      const needsData = snapshot.needsData || snapshot.visit?.options?.saveUninitialized === false;
+      if (storesEmpty || !needsData || dataKeys(session).length > 0) await this.#create(snapshot, session, {});
+    } else if (snapshot.predecessor) {
+      const options = { ip: snapshot.visit?.ip, idle: this.#idle(session) };
+      snapshot.isGone = !await this.#replace(source, snapshot, session, options);
+    } else {
+      await this.#write(snapshot, session);
+    }
+  }
+
+  /** @type {(snapshot: Snapshot, session: Data, user: string) => Promise<void>} */
+  async login(snapshot, session, user) {
+    const source = snapshot.predecessor ?? snapshot;
+    const { visit } = snapshot;
+    // Only an id from regenerate() is kept: another may be planted, or express-session may not send its cookie.
+    const needsID = visit !== undefined && !snapshot.predecessor;
+    if (!visit && (snapshot.isStored || snapshot.isGone)) {
+      throw new HoldfastError('ERR store.set() cannot change the user of a session; call store.login() in a request');
+    }
+    const target = needsID ? Object.assign(new Snapshot(newID()), { visit }) : snapshot;
+    const { limit, limitPolicy, bind } = this.#settings;
+    const options = {
+      ...this.#attributes(session, visit),
+      user,
+      login: true,
+      limit: limit && [limit, limitPolicy.toUpperCase()],
+      bind: bind !== 'off' && visit?.ip ? [visit.ip, bind.toUpperCase()] : undefined,
+    };
+    try {
+      const isMoved = source.isStored && !source.isGone && await this.#replace(source, target, session, options);
+      if (!isMoved) await this.#create(target, session, options);
+    } catch (error) {
+      // Without this, a later save could store the user's identity under the old id.
+      copyData(JSON.parse(source.text), session);
+      if (source.isStored && source !== snapshot) this.#switch(snapshot, source, session);
+      else Object.assign(snapshot, { isLogin: false, needsData: true });
+      throw error;
+    }
+    Object.assign(target, { user, isGone: false });
+    if (needsID) this.#switch(snapshot, target, session);
+  }
+
+  /** @type {(snapshot: Snapshot, session: Data, change: (data: Data) => void) => Promise<void>} */
+  async update(snapshot, session, change) {
+    const { id, visit } = snapshot;
+    for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX * 10; attempt += 1) {
+      const current = await this.load(id, visit);
+      const read = current && Snapshot.of(current, id);
+      if (!current || !read?.isStored) throw new HoldfastError('NOSESSION');
+      change(current);
+      if (this.#userIn(current) !== this.#userIn(read.data)) {
+        throw new HoldfastError('ERR store.update() cannot change the user of a session; call store.login()');
+      }
+      const text = JSON.stringify({ ...current, cookie: read.data.cookie });
+      // A retry after a lost reply would conflict with its own write and apply the change twice.
+      const isWritten = await this.#client.set(id, text, { version: read.version, token: visit?.lock?.token }, false)
+        .catch(ignoring('CONFLICT'));
+      if (isWritten === false) throw new HoldfastError('NOSESSION');
+      if (isWritten) {
+        copyData(current, session);
+        snapshot.record(text, read.version);
+        return;
+      }
+    }
+    throw new HoldfastError('CONFLICT too many requests are writing this session');
+  }
+
+  /**
+   * Revokes the session, including an id that `regenerate()` has not replaced yet.
+   * @param {Snapshot} snapshot
+   */
+  async destroy(snapshot) {
+    const source = snapshot.predecessor ?? snapshot;
+    if (source.isStored) await this.#client.destroy(source.id);
+    snapshot.predecessor = undefined;
+    if (snapshot.visit) snapshot.visit.hasLoggedOut = true;
+  }
+
+  /** @param {Data} data */
+  #userIn(data) {
+    const user = this.#settings.userFrom(data);
+    return user === undefined || user === null || user === '' ? undefined : `${user}`;
+  }
+
+  /** @type {(source: Snapshot, session: Data) => boolean} */
+  #hasLostUser(source, session) {
+    if (this.#userIn(source.data)) return true;
+    // After store.login(), the key that holds the identity is unknown, so only losing every key is a logout.
+    const keys = dataKeys(source.data);
+    return source.user !== undefined && keys.length > 0 && keys.every((key) => session[key] === undefined);
+  }
+
+  /** @type {(snapshot: Snapshot, session: Data) => Promise<void>} */
+  async #logOut(snapshot, session) {
+    await this.destroy(snapshot);
+    if (snapshot.isStored) {
+      // The remaining data is saved with the response. Passport discards it before that.
+      this.#switch(snapshot, Object.assign(new Snapshot(newID()), { needsData: true }), session);
+    } else {
+      snapshot.needsData = true;
+      await this.save(snapshot, session);
+    }
+  }
+
+  /**
+   * Gives the request a new session object, because a session's id is read-only.
+   * @type {(former: Snapshot, next: Snapshot, session: Data) => void}
+   */
+  #switch(former, next, session) {
+    former.isRetired = true;
+    const request = former.visit?.request;
+    if (!request) return;
+    const data = { ...session, cookie: {} };
+    next.attach(data).isRetired = false;
+    request.sessionID = next.id;
+    this.#store.createSession(request, data);
+    request.session.cookie = session.cookie;
+    next.attach(request.session);
+  }
+
+  /** @type {(snapshot: Snapshot, session: Data, options: Options) => Promise<void>} */
+  async #create(snapshot, session, options) {
+    const { id, visit } = snapshot;
+    const text = snapshot.serialize(session);
+    try {
+      await this.#client.create(text, { id, ...this.#attributes(session, visit), ...options });
+    } catch (error) {
+      if (!hasCode(error, 'IDTAKEN')) throw error;
+      // The first reply was lost, or the app is overwriting a session that it has not read.
+      const stored = await this.#client.get(id, { ip: visit?.ip });
+      if (typeof stored === 'object' && options.user && stored.user !== options.user) throw error;
+      snapshot.isGone = typeof stored !== 'object' || !await this.#client.set(id, text, {});
+    }
+    this.#saved(snapshot, text, 1);
+  }
+
+  /** @type {(snapshot: Snapshot, session: Data) => Promise<void>} */
+  async #write(snapshot, session) {
+    const { id, version, age, visit } = snapshot;
+    const text = snapshot.serialize(session);
+    if (text === snapshot.text) return;
+    snapshot.isGone = !await this.#client.set(id, text, { version, merge: snapshot.text, token: visit?.lock?.token });
+    if (snapshot.isGone) return;
+    if (cookieAge(session.cookie) !== age) await this.#client.touch(id, { ip: visit?.ip, idle: this.#idle(session) });
+    // The version stays, because Holdfast may have merged changes that this request has not seen.
+    this.#saved(snapshot, text, version);
+  }
+
+  /**
+   * Moves a session to the target's id in one step with its new data. Returns false if the session is gone.
+   * @type {(source: Snapshot, target: Snapshot, session: Data, options: Options) => Promise<boolean>}
+   */
+  async #replace(source, target, session, options) {
+    const { visit } = target;
+    const mine = source.serialize(session);
+    let { version } = source;
+    let data = mine;
+    for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
+      const isMoved = await this.#client
+        .regenerate(source.id, { id: target.id, version, data, token: visit?.lock?.token, ...options })
+        .catch(ignoring('CONFLICT'));
+      if (isMoved === false) return false;
+      if (isMoved) {
+        if (data !== mine) copyData(JSON.parse(merge(source.serialize(session), mine, data)), session);
+        if (visit?.lock) visit.lock.id = target.id;
+        target.user = source.user;
+        this.#saved(target, data, version + 1);
+        return true;
+      }
+      const stored = await this.#client.get(source.id, { ip: visit?.ip });
+      if (typeof stored !== 'object' || !parseObject(stored.data)) return false;
+      ({ version } = stored);
+      data = merge(mine, source.text, stored.data);
+    }
+    throw new HoldfastError('CONFLICT too many requests are writing this session');
+  }
+
+  /** @type {(snapshot: Snapshot, text: string, version: number) => void} */
+  #saved(snapshot, text, version) {
+    snapshot.record(text, version);
+    if (snapshot.visit) snapshot.visit.hasWritten = true;
+  }
+
+  /** @type {(key: string, id: string, visit?: Visit) => Promise<void>} */
+  async #import(key, id, visit) {
+    if (!/^[!-~]{16,256}$/.test(id)) return;
+    const text = await this.#client.getKey(key);
+    const session = text && this.#decode(text, 'a connect-redis session');
+    if (!session) return;
+    const user = this.#userIn(session);
+    await this.#client.import(key, { id, data: text, user, ...this.#attributes(session, visit) });
+  }
+
+  /** @type {(text: string, what: string) => Data | undefined} */
+  #decode(text, what) {
+    const session = parseObject(text);
+    if (!session) this.#client.channel.log(`${what} is not a JSON object; leaving it unchanged and starting a new one`);
+    return session;
+  }
+
+  /** @param {Data} session */
+  #idle(session) {
+    const { idleSeconds, absoluteSeconds } = this.#store;
+    return Math.ceil(Math.min(idleSeconds ?? cookieAge(session.cookie) ?? DEFAULT_IDLE_SECONDS, absoluteSeconds));
+  }
+
+  /** @type {(session: Data, visit?: Visit) => Options} */
+  #attributes(session, visit) {
+    const absolute = Math.ceil(this.#store.absoluteSeconds);
+    return { idle: this.#idle(session), absolute, ip: visit?.ip, meta: visit?.meta };
+  }
+}
+
+module.exports = { Lifecycle };

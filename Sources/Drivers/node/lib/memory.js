@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+const crypto = require('node:crypto');
+const { merge } = require('./data');
+
+/**
+ * @typedef {object} Entry
+ * @property {string} data
+ * @property {number} version
+ * @property {string} handle
+ * @property {number} created
+ * @property {number} seen
+ * @property {number} idle
+ * @property {number} deadline
+ * @property {string} [user]
+ * @property {string} [ip]
+ * @property {string} [meta]
+ * @property {string} [boundTo]
+ */
+/** @typedef {Record<string, string[] | undefined>} Options */
+
+/** @type {Record<string, number>} */
+const VALUE_COUNTS = { REASON: 0, NOTOUCH: 0, FULL: 0, LOGIN: 0, BIND: 2, LIMIT: 2 };
+const TOMBSTONE_MILLISECONDS = 60_000;
+
+/** @param {string[]} words */
+function parseOptions(words) {
+  /** @type {Options} */
+  const options = {};
+  while (words.length > 0) {
+    const [name] = words.splice(0, 1);
+    options[name] = words.splice(0, VALUE_COUNTS[name] ?? 1);
+  }
+  return options;
+}
+
+/** @param {Entry} entry */
+const timeLeft = (entry) => Math.min(entry.seen + entry.idle, entry.deadline) - Date.now();
+const randomToken = () => crypto.randomBytes(12).toString('hex');
+
+/** The `memory://` backend: the session commands that this package sends, within one process. */
+class MemoryBackend {
+  name = 'memory://';
+  /** @type {Map<string, Entry>} */
+  #sessions = new Map();
+  /** @type {Map<string, { reason: string, until: number }>} */
+  #tombstones = new Map();
+  /** @type {Map<string, { token: string, until: number }>} */
+  #locks = new Map();
+  #failures = { day: '', counts: new Map() };
+  #nextSweep = 0;
+
+  /** @param {string[]} command */
+  async send([name, first, ...rest]) {
+    this.#sweep();
+    switch (name) {
+      case 'SESSION.CREATE': return this.#create(first, parseOptions(rest));
+      case 'SESSION.GET': return this.#get(first, parseOptions(rest));
+      case 'SESSION.SET': return this.#set(first, rest[0], parseOptions(rest.slice(1)));
+      case 'SESSION.TOUCH': return timeLeft(this.#apply(this.#find(first), parseOptions(rest)));
+      case 'SESSION.REGENERATE': return this.#regenerate(first, parseOptions(rest));
+      case 'SESSION.DESTROY': return this.#revoke(this.#sessions.has(first) ? [first] : []);
+      case 'SESSION.LIST':
+        return ['0', this.#of(first).map(([, e]) => [e.handle, e.created, e.seen, timeLeft(e), e.ip, e.meta])];
+      case 'SESSION.KILL':
+        return this.#revoke(this.#of(first).filter(([, e]) => e.handle === rest[0]).map(([id]) => id));
+      case 'SESSION.LOGOUTALL': return this.#revoke(this.#of(first).map(([id]) => id).filter((id) => id !== rest[1]));
+      case 'SESSION.LOGIN': return ['ok', 0, 'fail', this.#countFailure(first)];
+      case 'SESSION.LOCK': return this.#lock(first, parseOptions(rest));
+      case 'SESSION.UNLOCK': return Number(this.#locks.get(first)?.token === rest[0] && this.#locks.delete(first));
+      // There is no previous store to migrate from.
+      case 'GET': return null;
+      default: throw new Error(`ERR memory:// does not implement ${name}`);
+    }
+  }
+
+  /** @type {(id: string, options?: Options) => Entry} */
+  #find(id, options) {
+    const entry = this.#sessions.get(id);
+    if (!entry || timeLeft(entry) <= 0) throw new Error(`NOSESSION ${this.#tombstones.get(id)?.reason ?? 'unknown'}`);
+    if (options && entry.boundTo && entry.boundTo !== options.IP?.[0]) {
+      throw new Error('BINDMISMATCH the session is bound to another address');
+    }
+    return entry;
+  }
+
+  /** @param {string} user */
+  #of(user) {
+    return [...this.#sessions].filter(([, entry]) => entry.user === user && timeLeft(entry) > 0);
+  }
+
+  /** @type {(entry: Entry, options: Options) => Entry} */
+  #apply(entry, { USER, IDLE, ABSOLUTE, IP, META, BIND }) {
+    entry.seen = Date.now();
+    if (USER && USER[0] !== entry.user) [entry.user, entry.created] = [USER[0], entry.seen];
+    if (IDLE) entry.idle = Number(IDLE[0]) * 1000;
+    if (ABSOLUTE) entry.deadline = entry.seen + Number(ABSOLUTE[0]) * 1000;
+    if (IP) [entry.ip] = IP;
+    if (META) [entry.meta] = META;
+    if (BIND) entry.boundTo = BIND[1] === 'ENFORCE' ? BIND[0] : undefined;
+    return entry;
+  }
+
+  /** @type {(entry: Entry, options: Options, replaced?: string) => string} */
+  #insert(entry, options, replaced) {
+    const { ID: [id] = [randomToken()], USER, LIMIT } = options;
+    if (this.#sessions.has(id) || this.#tombstones.has(id)) throw new Error('IDTAKEN the id is or was in use');
+    if (USER && LIMIT) {
+      const others = this.#of(USER[0]).map(([each]) => each).filter((each) => each !== replaced);
+      const excess = others.slice(0, Math.max(0, others.length + 1 - Number(LIMIT[0])));
+      if (excess.length > 0 && LIMIT[1] === 'REJECT') throw new Error('SESSIONLIMIT the user has too many sessions');
+      this.#revoke(excess);
+    }
+    this.#sessions.set(id, this.#apply({ ...entry, handle: randomToken() }, options));
+    return id;
+  }
+
+  /** @type {(data: string, options: Options) => unknown} */
+  #create(data, options) {
+    const entry = { data, version: 1, handle: '', created: Date.now(), seen: 0, idle: 0, deadline: 0 };
+    return [this.#insert(entry, options), 1];
+  }
+
+  /** @type {(id: string, options: Options) => unknown} */
+  #get(id, options) {
+    const e = this.#find(id, options);
+    if (!options.NOTOUCH) this.#apply(e, options);
+    return [e.data, e.version, e.user, timeLeft(e), null, e.created, e.seen, e.deadline, null, e.ip, e.meta, e.handle];
+  }
+
+  /** @type {(id: string, entry: Entry, options: Options) => boolean} */
+  #hasConflict(id, entry, { VERSION, TOKEN, MERGE }) {
+    if (TOKEN && this.#locks.get(id)?.token !== TOKEN[0]) throw new Error('LOCKLOST the lock has expired');
+    const hasConflict = VERSION !== undefined && Number(VERSION[0]) !== entry.version;
+    if (hasConflict && !MERGE) throw new Error(`CONFLICT ${entry.version} is the current version`);
+    return hasConflict;
+  }
+
+  /** @type {(id: string, data: string, options: Options) => number} */
+  #set(id, data, options) {
+    const entry = this.#find(id);
+    const base = this.#hasConflict(id, entry, options) && options.MERGE?.[0];
+    entry.data = base ? merge(data, base, entry.data) : data;
+    entry.version += 1;
+    return this.#apply(entry, {}).version;
+  }
+
+  /** @type {(id: string, options: Options) => unknown} */
+  #regenerate(id, options) {
+    const entry = this.#find(id, options);
+    this.#hasConflict(id, entry, options);
+    const changes = options.DATA && { data: options.DATA[0], version: entry.version + 1 };
+    const successor = this.#insert({ ...entry, ...changes }, options, id);
+    this.#revoke([id], 'regenerated');
+    const lock = this.#locks.get(id);
+    if (lock) this.#locks.set(successor, lock);
+    this.#locks.delete(id);
+    return [successor];
+  }
+
+  /** @param {string[]} ids */
+  #revoke(ids, reason = 'revoked') {
+    for (const id of ids) {
+      this.#sessions.delete(id);
+      this.#tombstones.set(id, { reason, until: Date.now() + TOMBSTONE_MILLISECONDS });
+    }
+    return [ids.length, 'confirmed'];
+  }
+
+  /** @type {(id: string, options: Options) => unknown} */
+  #lock(id, { TTL }) {
+    if ((this.#locks.get(id)?.until ?? 0) > Date.now()) throw new Error('LOCKBUSY the session is locked');
+    const token = randomToken();
+    this.#locks.set(id, { token, until: Date.now() + Number(TTL?.[0]) });
+    return [token];
+  }
+
+  /** @param {string} user */
+  #countFailure(user) {
+    const day = new Date().toISOString().slice(0, 10);
+    if (day !== this.#failures.day) this.#failures = { day, counts: new Map() };
+    const { counts } = this.#failures;
+    return counts.set(user, (counts.get(user) ?? 0) + 1).get(user);
+  }
+
+  #sweep() {
+    const now = Date.now();
+    if (now < this.#nextSweep) return;
+    this.#nextSweep = now + TOMBSTONE_MILLISECONDS;
+    for (const [id, entry] of this.#sessions) if (timeLeft(entry) <= 0) this.#sessions.delete(id);
+    for (const map of [this.#tombstones, this.#locks]) {
+      for (const [id, { until }] of map) if (until <= now) map.delete(id);
+    }
+  }
+}
+
+module.exports = { MemoryBackend };

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+const { dataKeys } = require('./data');
+const { holdOutput } = require('./output');
+const { Snapshot } = require('./snapshot');
+
+/** @typedef {import('./visit').Visit} Visit */
+
+/** Follows each request from its read to its response: the lock, the save before the headers, and the cookies. */
+class Requests {
+  #client;
+  #lifecycle;
+  #settings;
+  /** @type {Map<string, Visit>} Open requests by the id that `regenerate()` gave them, which may not be stored yet. */
+  regenerated = new Map();
+
+  /**
+   * @param {import('./client').Client} client
+   * @param {import('./lifecycle').Lifecycle} lifecycle
+   * @param {import('./settings').Settings} settings
+   */
+  constructor(client, lifecycle, settings) {
+    this.#client = client;
+    this.#lifecycle = lifecycle;
+    this.#settings = settings;
+  }
+
+  /** @type {(id: string, visit?: Visit) => Promise<import('./data').Data | undefined>} */
+  async load(id, visit) {
+    if (!visit || !this.#settings.lock || visit.isWatched) return this.#lifecycle.load(id, visit);
+    const token = await this.#client.lock(id);
+    visit.lock = token ? { id, token } : undefined;
+    let session;
+    try {
+      session = await this.#lifecycle.load(id, visit);
+      return session;
+    } finally {
+      if (!session || visit.isClosed) await this.unlock(visit);
+    }
+  }
+
+  /** @param {Visit} visit */
+  async unlock(visit) {
+    const { lock } = visit;
+    visit.lock = undefined;
+    if (lock) await this.#client.unlock(lock.id, lock.token);
+  }
+
+  /** @type {(id: string, visit: Visit) => void} */
+  remember(id, visit) {
+    if (visit.response.destroyed) return;
+    this.regenerated.set(id, visit);
+    visit.response.once('close', () => this.regenerated.delete(id));
+  }
+
+  /** @param {Visit} visit */
+  watch(visit) {
+    const { request, response } = visit;
+    if (visit.isWatched || !response || response.headersSent) return;
+    visit.isWatched = true;
+    visit.watchPassport();
+    holdOutput(response, {
+      save: () => (this.#hasWork(visit) ? this.#commit(visit) : undefined),
+      finish: () => this.#finish(visit),
+      errorHandler: () => request.next,
+    });
+  }
+
+  /**
+   * Stores the request's current session.
+   * @param {Visit} visit
+   */
+  flush(visit) {
+    return visit.enqueue(async () => {
+      const { request } = visit;
+      // A logout replaces the session object, and the second pass stores what is left.
+      for (let pass = 0; pass < 2 && request.session && visit.snapshot; pass += 1) {
+        const { snapshot } = visit;
+        await this.#lifecycle.save(snapshot, request.session);
+        if (visit.snapshot === snapshot) return;
+      }
+    });
+  }
+
+  /** @param {Visit} visit */
+  #isDirty({ request: { session, sessionID }, snapshot, options }) {
+    if (!session || !snapshot || snapshot.isRetired || snapshot !== Snapshot.of(session, sessionID)) return false;
+    if (snapshot.predecessor) return true;
+    if (!snapshot.isStored) return dataKeys(session).length > 0 || options?.saveUninitialized === true;
+    try {
+      return snapshot.serialize(session) !== snapshot.text;
+    } catch {
+      // The save reports the value that cannot be serialized.
+      return true;
+    }
+  }
+
+  /** @param {Visit} visit */
+  #hasWork(visit) {
+    return Boolean(visit.pendingCount || visit.lock || visit.snapshot?.predecessor || this.#isDirty(visit)
+      || this.#resendsUnverifiedCookie(visit));
+  }
+
+  /**
+   * With `rolling`, even a request that only reads sends the cookie, which could replace that of a concurrent login.
+   * @param {Visit} visit
+   */
+  #resendsUnverifiedCookie({ options, snapshot, hasWritten }) {
+    return options?.rolling && snapshot?.isStored && !snapshot.isGone && !hasWritten;
+  }
+
+  /** @param {Visit} visit */
+  async #commit(visit) {
+    let isSaved = false;
+    try {
+      // The app is reporting a failed save. Another attempt would only delay the response.
+      if (visit.hasFailed && visit.response.statusCode >= 500) return;
+      if (visit.pendingCount || this.#isDirty(visit)) await this.flush(visit);
+      isSaved = true;
+      const { snapshot } = visit;
+      if (snapshot?.predecessor && !this.#isDirty(visit)) await this.#lifecycle.destroy(snapshot);
+      if (snapshot && this.#resendsUnverifiedCookie(visit)) {
+        const stored = await this.#client.get(snapshot.id, { ip: visit.ip, notouch: true }).catch(() => undefined);
+        snapshot.isGone = typeof stored !== 'object';
+      }
+    } finally {
+      // Keeps express-session from trying again after the headers are sent.
+      if (!isSaved && visit.snapshot) visit.snapshot.isRetired = true;
+      await this.unlock(visit);
+    }
+  }
+
+  /** @param {Visit} visit */
+  #finish({ request, response, snapshot, hasLoggedOut }) {
+    for (const cookie of hasLoggedOut ? this.#settings.rememberCookies : []) {
+      const { name, ...options } = typeof cookie === 'string' ? { name: cookie } : cookie;
+      response.clearCookie(name, options);
+    }
+    if (!snapshot || !request.session) return;
+    const isUnsaved = !snapshot.isStored && (snapshot.needsData || snapshot.isRetired || snapshot.predecessor);
+    // express-session sends no cookie for a request without an id.
+    if (snapshot.isGone || isUnsaved) request.sessionID = undefined;
+  }
+}
+
+module.exports = { Requests };

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+
+/** @typedef {import('../index').Options} Options */
+/**
+ * @typedef {{ path?: string, host?: string, port?: number, isTLS?: boolean, password?: string, name: string }} Address
+ */
+/** @typedef {[string, (value: any) => boolean]} Rule */
+
+/** @type {(...values: unknown[]) => Rule} */
+const oneOf = (...values) => [`one of ${values.join(', ')}`, (value) => values.includes(value)];
+/** @type {(type: string) => Rule} */
+const ofType = (type) => [`of type ${type}`, (value) => typeof value === type];
+/** @type {Rule} */
+const positive = ['a positive number', (value) => Number(value) > 0 && Number.isFinite(Number(value))];
+
+/** @type {Record<string, Rule>} */
+const RULES = {
+  url: ofType('string'),
+  client: ['a node-redis or ioredis client', (value) => typeof (value.call ?? value.sendCommand) === 'function'],
+  password: ofType('string'),
+  protocol: oneOf(2, 3),
+  tls: ofType('object'),
+  timeoutSeconds: positive,
+  idleSeconds: positive,
+  days: positive,
+  lock: ofType('boolean'),
+  limit: ['an integer from 1 to 10000', (value) => Number.isInteger(value) && value >= 1 && value <= 10_000],
+  limitPolicy: oneOf('evict', 'reject'),
+  bind: oneOf('off', 'report', 'enforce'),
+  userFrom: ofType('function'),
+  rememberCookies: ['an array', Array.isArray],
+  onRevoke: ofType('function'),
+  migrate: ['true or { prefix, database }', (value) => ['boolean', 'object'].includes(typeof value)],
+  logger: ['an object with an error method', (value) => typeof value.error === 'function'],
+};
+
+/** @param {Record<string, any>} session */
+function passportUser(session) {
+  const user = session.passport?.user;
+  return typeof user === 'object' ? user?.id ?? user?._id : user;
+}
+
+/**
+ * Validates the options and fills in the defaults.
+ * @param {Options} options
+ */
+function settingsFrom(options) {
+  const given = Object.entries(options).filter(([, value]) => value !== undefined && value !== null);
+  for (const [name, value] of given) {
+    if (!Object.hasOwn(RULES, name)) {
+      (options.logger ?? console).error(`holdfast-sessions: ignoring the unknown option ${name}; check its spelling`);
+    } else if (!RULES[name][1](value)) {
+      throw new TypeError(`holdfast-sessions: the option ${name} must be ${RULES[name][0]}`);
+    }
+  }
+  const { migrate, ...rest } = /** @type {Options} */ (Object.fromEntries(given));
+  return {
+    url: '/run/holdfast/holdfast.sock',
+    days: 30,
+    limitPolicy: 'evict',
+    bind: 'off',
+    userFrom: passportUser,
+    rememberCookies: [],
+    logger: console,
+    ...rest,
+    migrate: migrate ? { prefix: 'sess:', database: 0, ...(migrate === true ? {} : migrate) } : undefined,
+  };
+}
+
+/**
+ * Parses a socket path or URL. The error does not quote the URL, which may contain a password.
+ * @param {string} text
+ * @returns {Address}
+ */
+function parseAddress(text) {
+  if (text && !text.includes(':/')) return { path: text, name: text };
+  try {
+    const url = new URL(text);
+    const password = decodeURIComponent(url.password) || undefined;
+    if (url.protocol === 'unix:' && !url.host && url.pathname.length > 1) {
+      const path = decodeURIComponent(url.pathname);
+      return { path, name: path };
+    }
+    if (['redis:', 'rediss:'].includes(url.protocol) && url.hostname) {
+      const [host, port] = [url.hostname.replace(/^\[|\]$/g, ''), Number(url.port || 6379)];
+      return { host, port, password, isTLS: url.protocol === 'rediss:', name: `${url.hostname}:${port}` };
+    }
+  } catch {
+    // Reported below.
+  }
+  throw new TypeError('holdfast-sessions: the option url must be a socket path, unix:///path, '
+    + 'redis://host:port, rediss://host:port or memory://');
+}
+
+/** @typedef {ReturnType<typeof settingsFrom>} Settings */
+
+module.exports = { parseAddress, settingsFrom };

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+const { cookieAge, serialize } = require('./data');
+
+/** @typedef {import('./data').Data} Data */
+
+/** @type {WeakMap<object, Snapshot>} */
+const snapshots = new WeakMap();
+
+/** What Holdfast had for a session object when it was last read or saved. */
+class Snapshot {
+  /** The version to send with a write. Zero means that the session is not stored. */
+  version = 0;
+  text = '{}';
+  /** @type {Data} */
+  data = {};
+  /** @type {string | undefined} The user that Holdfast has recorded. */
+  user;
+  /** @type {Snapshot | undefined} The session that `regenerate()` replaces at the next save. */
+  predecessor;
+  /** @type {import('./visit').Visit | undefined} */
+  visit;
+  /** The session was revoked or superseded, so only a login may store anything. */
+  isGone = false;
+  /** The request has moved on to another session object, or has given up saving this one. */
+  isRetired = false;
+  /** Passport called `regenerate()` for a login. */
+  isLogin = false;
+  /** The session follows a logout or a failed login, so it is stored only if it has data. */
+  needsData = false;
+
+  /** @param {string} id */
+  constructor(id) { this.id = id; }
+
+  /**
+   * Finds the snapshot of a session object, or of the object that it was copied from.
+   * @param {Data} session
+   * @param {string} id
+   * @returns {Snapshot}
+   */
+  static of(session, id) {
+    const found = [snapshots.get(session), session.cookie?.holdfast].find((each) => each?.id === id);
+    return found ?? new Snapshot(id).attach(session);
+  }
+
+  /** @param {Data} session */
+  attach(session) {
+    snapshots.set(session, this);
+    if (session.cookie) Object.defineProperty(session.cookie, 'holdfast', { value: this, configurable: true });
+    return this;
+  }
+
+  /**
+   * @param {string} text
+   * @param {number} version
+   */
+  record(text, version) {
+    Object.assign(this, { text, version, data: JSON.parse(text), predecessor: undefined, isLogin: false });
+  }
+
+  get isStored() { return this.version > 0; }
+
+  get age() { return cookieAge(this.data.cookie); }
+
+  /** @param {Data} session */
+  serialize(session) { return serialize(session, this.data.cookie); }
+}
+
+module.exports = { Snapshot };

@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+const { Channel } = require('./channel');
+const { Client } = require('./client');
+const { Lifecycle } = require('./lifecycle');
+const { Requests } = require('./requests');
+const { settingsFrom } = require('./settings');
+const { Snapshot } = require('./snapshot');
+const { Visit } = require('./visit');
+
+/** @typedef {import('./data').Data} Data */
+/** @typedef {import('../index').User} User */
+/** @typedef {(error?: any, session?: Data) => void} Callback */
+
+/** @type {(promise: Promise<any>, done?: Callback) => void} */
+function callBack(promise, done = () => {}) {
+  promise.then((value) => done(null, value), done);
+}
+
+/** @param {unknown} user */
+function userName(user) {
+  if (user === undefined || user === null || user === '') throw new TypeError('holdfast-sessions: the user is missing');
+  return `${user}`;
+}
+
+/**
+ * Returns the store class for a copy of express-session. index.d.ts documents the public methods.
+ * @param {any} expressSession
+ * @returns {any}
+ */
+module.exports = (expressSession) => class HoldfastStore extends expressSession.Store {
+  static MERGES_MAX = 200;
+  static ANSWER_MILLISECONDS = 25_000;
+
+  #settings;
+  #client;
+  #lifecycle;
+  #requests;
+  /** @type {((request: object) => void) | undefined} */
+  #generate;
+  /** @type {Visit | undefined} The request that is calling `get()`, to which express-session passes only an id. */
+  #reader;
+
+  /**
+   * @param {any} [target]
+   * @param {import('../index').Options} [options]
+   */
+  constructor(target = {}, options = {}) {
+    super();
+    const isClient = typeof target.sendCommand === 'function' || typeof target.call === 'function';
+    const first = typeof target === 'string' ? { url: target } : isClient ? { client: target } : target;
+    const settings = settingsFrom({ ...first, ...options });
+    this.client = settings.client;
+    this.idleSeconds = settings.idleSeconds;
+    this.absoluteSeconds = settings.days * 86_400;
+    const { timeoutSeconds } = settings;
+    const timeout = () => (timeoutSeconds ? timeoutSeconds * 1000 : HoldfastStore.ANSWER_MILLISECONDS);
+    this.#settings = settings;
+    this.#client = new Client(new Channel(settings, timeout));
+    this.#lifecycle = new Lifecycle(this, this.#client, settings);
+    this.#requests = new Requests(this.#client, this.#lifecycle, settings);
+  }
+
+  /** @param {object} options */
+  middleware(options) {
+    const all = { resave: false, saveUninitialized: false, ...options, store: this };
+    const middleware = expressSession(all);
+    return (/** @type {any} */ request, /** @type {any} */ response, /** @type {Callback} */ next) => {
+      if (request.session) return next();
+      const visit = Object.assign(Visit.of(request), { response, options: all });
+      response.once('close', () => {
+        visit.isClosed = true;
+        this.#requests.unlock(visit);
+      });
+      return this.#asReader(visit, () => middleware(request, response, (/** @type {any} */ error) => {
+        if (error?.status === 503 && error.headers) response.setHeader('Retry-After', error.headers['Retry-After']);
+        next(error);
+      }));
+    };
+  }
+
+  // The interface that express-session calls.
+
+  /** @type {(id: string, done: Callback) => void} */
+  get(id, done) {
+    const visit = this.#reader?.request.sessionID === id ? this.#reader : undefined;
+    callBack(this.#requests.load(id, visit), done);
+  }
+
+  /** @type {(id: string, session: Data, done?: Callback) => void} */
+  set(id, session, done) {
+    const snapshot = Snapshot.of(session, id);
+    const { visit } = snapshot;
+    const save = () => this.#lifecycle.save(snapshot, session);
+    callBack(visit ? visit.enqueue(() => save().finally(() => this.#requests.unlock(visit))) : save(), done);
+  }
+
+  /**
+   * The read has already extended the session. What remains is a new `maxAge`, which express-session does not save.
+   * @type {(id: string, session: Data, done?: Callback) => void}
+   */
+  touch(id, session, done) {
+    const { isStored, isGone } = Snapshot.of(session, id);
+    if (isStored || isGone) this.set(id, session, done);
+    else callBack(this.#client.touch(id, {}), done);
+  }
+
+  /** @type {(id: string, done?: Callback) => void} */
+  destroy(id, done) {
+    const visit = this.#reader?.snapshot?.id === id ? this.#reader : this.#requests.regenerated.get(id);
+    const snapshot = visit?.snapshot;
+    if (!visit || snapshot?.id !== id) return callBack(this.#client.destroy(id), done);
+    return callBack(visit.enqueue(async () => {
+      await this.#lifecycle.destroy(snapshot);
+      snapshot.isRetired = true;
+    }), done);
+  }
+
+  /**
+   * Leaves the old id to the next save, which is the first to know whether this is a login, a rotation or a logout.
+   * @type {(request: any, done: Callback) => void}
+   */
+  regenerate(request, done) {
+    const visit = Visit.of(request);
+    if (!visit.isWatched || visit.response.headersSent) {
+      // No save is certain to follow, so the old id must be revoked now.
+      super.regenerate(request, done);
+      return;
+    }
+    const isLogin = visit.isInPassportLogin;
+    callBack(visit.enqueue(async () => {
+      const { session } = request;
+      const former = session && Snapshot.of(session, request.sessionID);
+      this.generate(request);
+      const next = Object.assign(Snapshot.of(request.session, request.sessionID), { isLogin });
+      if (!former || former.isRetired) return;
+      // A superseded session has a placeholder cookie, which the app may copy along with the data.
+      if (former.isGone && !former.isStored) Object.assign(session.cookie, request.session.cookie);
+      Object.assign(next, { predecessor: former.predecessor ?? former, needsData: former.needsData });
+      former.isRetired = true;
+      this.#requests.remember(next.id, visit);
+    }), done);
+  }
+
+  /** @type {(request: any, data: Data) => Data} */
+  createSession(request, data) {
+    const snapshot = Snapshot.of(data, request.sessionID);
+    super.createSession(request, data);
+    this.#adopt(request, snapshot);
+    return request.session;
+  }
+
+  /** express-session assigns this method, and calls it for every new session. */
+  set generate(generate) { this.#generate = generate; }
+
+  get generate() {
+    return (/** @type {any} */ request) => {
+      (this.#generate ?? super.generate).call(this, request);
+      this.#adopt(request, new Snapshot(request.sessionID));
+    };
+  }
+
+  // The interface that apps call.
+
+  /** @type {(request: any, user: User) => Promise<void>} */
+  async login(request, user) {
+    const name = userName(user);
+    await Visit.of(request).enqueue(() => {
+      const { session } = request;
+      const snapshot = this.#snapshotOf(request);
+      if (snapshot.isGone && !snapshot.isStored) {
+        // Replaces the placeholder cookie of a superseded session with one that has the app's settings.
+        const scratch = Object.create(request);
+        (this.#generate ?? super.generate).call(this, scratch);
+        session.cookie = scratch.session.cookie;
+      }
+      return this.#lifecycle.login(snapshot, session, name);
+    });
+  }
+
+  /** @type {(request: any, change: (data: Data) => void) => Promise<void>} */
+  async update(request, change) {
+    const visit = Visit.of(request);
+    await visit.enqueue(async () => {
+      await this.#lifecycle.save(this.#snapshotOf(request), request.session, true);
+      await this.#lifecycle.update(this.#snapshotOf(request), request.session, change);
+    });
+  }
+
+  /** @type {(user: User, request?: any) => Promise<import('../index').Device[]>} */
+  async devices(user, request) {
+    const id = request && await this.#storedID(request);
+    const current = id && await this.#client.get(id, { ip: Visit.of(request).ip, notouch: true, full: true });
+    return this.#client.list(userName(user), current?.handle);
+  }
+
+  /** @type {(user: User, handle: string) => Promise<boolean>} */
+  async end(user, handle) {
+    await this.#settings.onRevoke?.(userName(user));
+    return await this.#client.kill(userName(user), handle) === 1;
+  }
+
+  /** @type {(user: User, except?: any) => Promise<number>} */
+  async logOutEverywhere(user, except) {
+    const request = typeof except === 'string' ? this.#requests.regenerated.get(except)?.request : except;
+    const id = request ? await this.#storedID(request) : except;
+    await this.#settings.onRevoke?.(userName(user));
+    return this.#client.logOutAll(userName(user), id || undefined);
+  }
+
+  /** @type {(user: User, request?: any) => Promise<number>} */
+  async loginFailed(user, request) {
+    return this.#client.countFailure(userName(user), request && Visit.of(request).ip);
+  }
+
+  close() { this.#client.channel.close(); }
+
+  /** @param {any} request */
+  #snapshotOf(request) {
+    return Object.assign(Snapshot.of(request.session, request.sessionID), { visit: Visit.of(request) });
+  }
+
+  /**
+   * Completes a pending login or rotation, so that Holdfast knows the request's id.
+   * @param {any} request
+   * @returns {Promise<string | undefined>}
+   */
+  async #storedID(request) {
+    if (!request.session) return undefined;
+    await this.#requests.flush(Visit.of(request));
+    const snapshot = this.#snapshotOf(request);
+    return snapshot.isStored && !snapshot.isGone ? snapshot.id : undefined;
+  }
+
+  /** @type {(request: any, snapshot: Snapshot) => void} */
+  #adopt(request, snapshot) {
+    const visit = Visit.of(request);
+    const { session } = request;
+    if (request.res && !visit.options && (this.#settings.lock || this.#settings.bind !== 'off')) {
+      throw new TypeError('holdfast-sessions: the options lock and bind require store.middleware(), not session()');
+    }
+    visit.snapshot = Object.assign(snapshot.attach(session), { visit });
+    this.#requests.watch(visit);
+    for (const name of ['reload', 'destroy'].filter((each) => typeof session[each] === 'function')) {
+      const method = session[name];
+      const value = (/** @type {Callback} */ done) => this.#asReader(visit, () => method.call(session, done));
+      Object.defineProperty(session, name, { value, configurable: true, writable: true });
+    }
+  }
+
+  /** @type {<T>(visit: Visit, work: () => T) => T} */
+  #asReader(visit, work) {
+    const outer = this.#reader;
+    this.#reader = visit;
+    try {
+      return work();
+    } finally {
+      this.#reader = outer;
+    }
+  }
+};

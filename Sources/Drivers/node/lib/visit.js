@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+const net = require('node:net');
+
+const USER_AGENT_LENGTH_MAX = 256;
+
+/** @type {WeakMap<object, Visit>} */
+const visits = new WeakMap();
+
+/** The state of one request, which outlives the session objects that logins and logouts replace. */
+class Visit {
+  /** @type {{ rolling?: boolean, saveUninitialized?: boolean } | undefined} Known only to `store.middleware()`. */
+  options;
+  /** @type {import('./snapshot').Snapshot | undefined} The snapshot of the newest session object. */
+  snapshot;
+  /** @type {{ id: string, token: string } | undefined} */
+  lock;
+  isInPassportLogin = false;
+  isWatched = false;
+  isClosed = false;
+  hasWritten = false;
+  hasFailed = false;
+  hasLoggedOut = false;
+  pendingCount = 0;
+  /** @type {Promise<unknown>} */
+  #queue = Promise.resolve();
+
+  /** @param {any} request */
+  constructor(request) {
+    this.request = request;
+    this.response = request.res;
+  }
+
+  /** @param {object} request */
+  static of(request) {
+    const visit = visits.get(request) ?? new Visit(request);
+    visits.set(request, visit);
+    return visit;
+  }
+
+  /** @returns {string | undefined} The client address according to Express's `trust proxy` setting. */
+  get ip() {
+    const [address] = `${this.request.ip ?? this.request.socket?.remoteAddress}`.split('%');
+    return net.isIP(address) ? address : undefined;
+  }
+
+  get meta() {
+    const userAgent = this.request.headers?.['user-agent'];
+    return userAgent ? JSON.stringify({ userAgent: userAgent.slice(0, USER_AGENT_LENGTH_MAX) }) : undefined;
+  }
+
+  /**
+   * Runs the request's writes in order, because an app need not wait for one save before it starts another.
+   * @template T
+   * @param {() => Promise<T>} work
+   */
+  enqueue(work) {
+    this.pendingCount += 1;
+    const result = this.#queue.then(work).finally(() => { this.pendingCount -= 1; });
+    this.#queue = result.catch(() => { this.hasFailed = true; });
+    return result;
+  }
+
+  /**
+   * Tracks calls of Passport's `req.login()`. From the data alone, a second login of the same user looks like an id
+   * rotation, which must fail after a revocation.
+   */
+  watchPassport() {
+    for (const name of ['login', 'logIn']) {
+      /** @type {unknown} */
+      let current;
+      /** @param {any} method */
+      const set = (method) => {
+        current = typeof method !== 'function' || method === current ? method : (/** @type {unknown[]} */ ...args) => {
+          this.isInPassportLogin = true;
+          try {
+            return method.apply(this.request, args);
+          } finally {
+            this.isInPassportLogin = false;
+          }
+        };
+      };
+      set(this.request[name]);
+      Object.defineProperty(this.request, name, { get: () => current, set, configurable: true });
+    }
+  }
+}
+
+module.exports = { Visit };

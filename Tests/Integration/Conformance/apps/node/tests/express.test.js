@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+'use strict';
+const assert = require('node:assert/strict');
+const { Readable } = require('node:stream');
+const { test } = require('node:test');
+const { HoldfastStore } = require('holdfast-sessions');
+const { call, connect, site, unique } = require('./support');
+
+const put = (key, value) => (request) => { request.session[key] = value; };
+const who = (request) => [request.user ?? null, request.session.cart ?? null];
+const logIn = (user, options = {}) => (request) => call(request, 'login', user, options);
+
+async function rotate(request) {
+  const former = request.session;
+  await call(former, 'regenerate');
+  Object.assign(request.session, former);
+}
+
+/** A store whose commands fail while their name is in `failing`. */
+async function flakyStore(t) {
+  const [client, failing] = [await connect(t), new Set()];
+  const sendCommand = async (command) => {
+    if (failing.has(command[0])) throw new Error('NOMASTER there is no master');
+    return client.sendCommand(command);
+  };
+  return { failing, store: new HoldfastStore({ sendCommand }, { logger: { error() {} } }) };
+}
+
+for (const isBare of [false, true]) {
+  const setup = isBare ? 'session({ store })' : 'store.middleware()';
+
+  test(`${setup}: Passport keeps the data only with keepSessionInfo`, async (t) => {
+    const { store, browser } = await site(t, { isBare });
+    for (const keepSessionInfo of [true, false]) {
+      const [user, visitor] = [unique(), browser()];
+      await visitor.visit(put('cart', 7));
+      await visitor.visit(logIn(user, { keepSessionInfo }));
+      assert.deepEqual(await visitor.read(who), [user, keepSessionInfo ? 7 : null]);
+      assert.equal(await store.logOutEverywhere(user), 1);
+    }
+  });
+
+  test(`${setup}: regenerate() keeps the user of store.login(), unless the data is discarded`, async (t) => {
+    const { store, browser } = await site(t, { isBare });
+    const [user, visitor] = [unique(), browser()];
+    await visitor.visit((request) => store.login(request, user));
+    await visitor.visit(put('cart', 7));
+    await visitor.visit(rotate);
+    assert.deepEqual([await visitor.read(who), (await store.devices(user)).length], [[null, 7], 1]);
+    const { cookies } = await visitor.visit((request) => call(request.session, 'regenerate'));
+    assert.deepEqual([cookies, await visitor.read(who), await store.devices(user)], [[], [null, null], []]);
+  });
+
+  test(`${setup}: a failed write gives 503, with the new id if a login came first`, async (t) => {
+    const { store, failing } = await flakyStore(t);
+    const [user, visitor] = [unique(), (await site(t, { isBare, store })).browser()];
+    await visitor.visit(put('cart', 7));
+    failing.add('SESSION.SET');
+    const { status, headers } = await visitor.visit(async (request, response) => {
+      await logIn(user, { keepSessionInfo: true })(request);
+      request.session.cart = 8;
+      response.redirect('/done');
+    });
+    assert.deepEqual([status, headers['retry-after'], headers.location], [503, '2', undefined]);
+    assert.deepEqual(await visitor.read(who), [user, 7]);
+  });
+}
+
+test('a failed rotation or login leaves the old cookie valid', async (t) => {
+  const { store, failing } = await flakyStore(t);
+  const [user, visitor] = [unique(), (await site(t, { store })).browser()];
+  await visitor.visit(logIn(user));
+  failing.add('SESSION.REGENERATE');
+  for (const page of [rotate, logIn(unique(), { keepSessionInfo: true })]) {
+    const { status, cookies } = await visitor.visit(page);
+    assert.deepEqual([status, cookies, await visitor.read(who)], [503, [], [user, null]]);
+  }
+});
+
+test('the old id is revoked if a regenerated session is never saved', async (t) => {
+  const { store, browser } = await site(t);
+  for (const discard of [(request) => call(request.session, 'destroy'), (request) => { request.session = null; },
+    (request) => call(store, 'destroy', request.sessionID)]) {
+    const [user, visitor] = [unique(), browser()];
+    await visitor.visit(logIn(user));
+    await visitor.visit(async (request) => { await rotate(request); await discard(request); });
+    assert.deepEqual(await store.devices(user), []);
+  }
+});
+
+test('a user can log in again in the request that logs them out everywhere', async (t) => {
+  const { store, browser } = await site(t);
+  const [user, visitor] = [unique(), browser()];
+  await visitor.visit(logIn(user));
+  await visitor.visit(async (request) => { await store.logOutEverywhere(user); await logIn(user)(request); });
+  assert.deepEqual(await visitor.read(who), [user, null]);
+});
+
+test('logOutEverywhere() spares an id that regenerate() has not stored yet', async (t) => {
+  const { store, browser } = await site(t);
+  const [user, visitor] = [unique(), browser()];
+  await visitor.visit(logIn(user));
+  await visitor.visit(async (request) => {
+    await rotate(request);
+    await store.logOutEverywhere(user, request.sessionID);
+  });
+  assert.deepEqual(await visitor.read(who), [user, null]);
+  await assert.rejects(store.logOutEverywhere('*'), TypeError);
+});
+
+test('userFrom turns an assignment into a login with a new id', async (t) => {
+  const { store, browser } = await site(t, { userFrom: (data) => data.userID });
+  const [user, visitor] = [unique(), browser()];
+  await visitor.visit(put('cart', 7));
+  const planted = visitor.copy();
+  await visitor.visit(put('userID', user));
+  const userID = (request) => request.session.userID;
+  assert.deepEqual([await visitor.read(userID), await planted.read(userID)], [user, undefined]);
+  assert.equal(await store.logOutEverywhere(user), 1);
+});
+
+test('a rejected login does not store the identity under the old id', async (t) => {
+  const { store, browser } = await site(t, { limit: 1, limitPolicy: 'reject' });
+  const [user, visitor] = [unique(), browser()];
+  await browser().visit(logIn(user));
+  await visitor.visit(put('cart', 7));
+  assert.equal(await visitor.read((request) => {
+    request.session.name = user;
+    return store.login(request, user).catch((error) => error.name);
+  }), 'SessionLimitError');
+  assert.deepEqual(await visitor.read(({ session }) => Object.keys(session).sort()), ['cart', 'cookie']);
+});
+
+test('a rolling cookie does not replace the cookie of a concurrent login', async (t) => {
+  const visitor = (await site(t, { middleware: { rolling: true } })).browser();
+  await visitor.visit(put('cart', 7));
+  assert.equal((await visitor.visit(who)).cookies.length, 1);
+  assert.deepEqual((await visitor.copy().visit(() => visitor.visit(logIn(unique())))).cookies, []);
+});
+
+test('a login with a superseded id gets a cookie with the configured attributes', async (t) => {
+  const { store, browser } = await site(t);
+  for (const page of [logIn(unique(), { keepSessionInfo: true }), (request) => store.login(request, unique())]) {
+    const visitor = browser();
+    await visitor.visit(put('cart', 7));
+    await visitor.copy().visit(logIn(unique()));
+    assert.match((await visitor.visit(page)).cookies[0], /Expires=.*SameSite=lax/i);
+  }
+});
+
+test('a logout deletes the remember-me cookies, and onRevoke runs before a revocation', async (t) => {
+  const counts = [];
+  const onRevoke = async (user) => counts.push((await store.devices(user)).length);
+  const { store, browser } = await site(t, { rememberCookies: ['remember'], onRevoke });
+  const [user, visitor] = [unique(), browser()];
+  for (const logOut of [(request) => call(request, 'logout'), (request) => call(request.session, 'destroy')]) {
+    await visitor.visit(logIn(user));
+    assert.match((await visitor.visit(logOut)).cookies.join(), /^remember=;.*1970[^,]*$/);
+  }
+  await visitor.visit(logIn(user));
+  await store.logOutEverywhere(user);
+  assert.deepEqual(counts, [1]);
+});
+
+test('reload() and update() work on a bound session', async (t) => {
+  const { store, browser } = await site(t, { bind: 'enforce' });
+  const [user, visitor] = [unique(), browser()];
+  await visitor.visit(logIn(user));
+  const increment = (request) => store.update(request, (data) => { data.cart = (data.cart ?? 0) + 1; });
+  await Promise.all(Array.from({ length: 8 }, () => visitor.visit(increment)));
+  assert.deepEqual(await visitor.read(async (request) => {
+    await visitor.visit(increment);
+    await call(request.session, 'reload');
+    return who(request);
+  }), [user, 9]);
+});
+
+test('a response that waits for its save is sent unchanged', async (t) => {
+  const visitor = (await site(t)).browser();
+  const chunks = Array.from({ length: 50 }, (_, index) => `${index}`.repeat(5000));
+  const piped = await visitor.visit((request, response) => new Promise((resolve) => {
+    request.session.cart = 1;
+    Readable.from(chunks).on('end', resolve).pipe(response);
+  }));
+  assert.equal(piped.text, chunks.join(''));
+  const { status, text } = await visitor.visit((request, response) => {
+    request.session.cart = 2;
+    response.writeHead(201).writeHead(201).end('first');
+    response.status(404).send('a second, longer page');
+  });
+  assert.deepEqual([status, text, await visitor.read(who)], [201, 'first', [null, 2]]);
+});
+
+test('a stream whose save fails gives 503', async (t) => {
+  const { store, failing } = await flakyStore(t);
+  failing.add('SESSION.CREATE');
+  const { status, cookies, text } = await (await site(t, { store })).browser().visit((request, response) => {
+    request.session.cart = 1;
+    response.write('a');
+    setImmediate(() => response.end('b'));
+  });
+  assert.deepEqual([status, cookies, text], [503, [], 'Service Unavailable']);
+});
+
+test('migration leaves a key that it cannot decode', async (t) => {
+  const [client, id] = [await connect(t), unique()];
+  await client.sendCommand(['SET', `app:${id}`, 'not JSON', 'EX', '600']);
+  const store = new HoldfastStore(client, { migrate: { prefix: 'app:' }, logger: { error() {} } });
+  assert.deepEqual([await call(store, 'get', id), await client.get(`app:${id}`)], [undefined, 'not JSON']);
+});
