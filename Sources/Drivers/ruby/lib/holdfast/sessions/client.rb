@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+module Holdfast
+  module Sessions
+    # The SESSION.* commands, over a connection or the in-memory backend.
+    class Client
+      # These replies are part of normal operation, so they are not logged.
+      EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT UNREPLICATED].freeze
+      DEVICE_FIELDS = %i[handle created seen ttl ip meta].freeze
+      HANDLE_INDEX = 11
+      LOCK_TTL_MILLISECONDS = 30_000
+      LOCK_WAIT_MILLISECONDS_MAX = 600_000
+
+      # `id` is set if the session was regenerated within a grace period.
+      Stored = Struct.new(:data, :version, :user, :id, :handle)
+
+      attr_reader :settings
+
+      def initialize(settings, backend = settings.memory? ? MemoryBackend::SHARED : Connection.for(settings))
+        @settings = settings
+        @backend = backend
+      end
+
+      # Sends any command. Returns the reply in its RESP2 shape, and raises redis-rb's errors.
+      def ask(*command)
+        name = command.first.to_s.upcase
+        flatten(@backend.call(command.map(&:to_s)), keeps_names: !name.match?(/\ASESSION\.(?!LOGIN|STATS)/))
+      end
+
+      # Returns the session, :superseded or nil.
+      def get(id, **options)
+        reply = call('SESSION.GET', id, reason: true, **options)
+        Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), reply[4], reply[HANDLE_INDEX])
+      rescue Error => e
+        raise unless %w[NOSESSION BINDMISMATCH].include?(e.code)
+
+        :superseded if e.message.start_with?('NOSESSION regenerated')
+      end
+
+      # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
+      def create(data, **options)
+        ignoring('IDTAKEN') { call('SESSION.CREATE', data, **options) }
+      end
+
+      # Returns false if the session is gone.
+      def set(id, data, **options)
+        ignoring('NOSESSION') { ignoring('UNREPLICATED') { call('SESSION.SET', id, data, **options) } || true } || false
+      end
+
+      def touch(id, **options)
+        ignoring('UNREPLICATED', 'NOSESSION', 'BINDMISMATCH') { call('SESSION.TOUCH', id, **options) }
+      end
+
+      # Returns :moved, :conflict or :gone.
+      def regenerate(former_id, **options)
+        ignoring('NOSESSION', 'BINDMISMATCH') do
+          ignoring('CONFLICT') { call('SESSION.REGENERATE', former_id, grace: 0, **options) } ? :moved : :conflict
+        end || :gone
+      end
+
+      def destroy(id) = call('SESSION.DESTROY', id)
+
+      def get_key(key) = ignoring('WRONGTYPE') { call('GET', key) }
+
+      def import(key, **options)
+        ignoring('NOKEY', 'IDTAKEN') { call('SESSION.IMPORT', key, **options, ifnotrevoked: true) }
+      end
+
+      def list(user)
+        rows = []
+        cursor = '0'
+        loop do
+          cursor, page = call('SESSION.LIST', user, cursor:)
+          rows.concat(page.map { |row| DEVICE_FIELDS.zip(row).to_h })
+          break if cursor == '0'
+        end
+        rows.map { |row| row.merge(user_agent: Payload.parse(utf8(row[:meta]))&.fetch('userAgent', nil)) }
+      end
+
+      def kill(user, handle) = call('SESSION.KILL', user, handle).first
+
+      def log_out_all(user, except: nil)
+        # The daemon reads * as every user, which a user's name must never trigger.
+        raise ArgumentError, 'holdfast-sessions: * is not a valid user name' if user.to_s == '*'
+
+        call('SESSION.LOGOUTALL', user, except:).first
+      end
+
+      def count_failure(user, ip: nil) = Hash[*call('SESSION.LOGIN', user, 'FAIL', ip:)].fetch('fail')
+
+      # Returns the token, or nil if the id has no session. The wait ends before the connection would time out.
+      def lock(id)
+        wait = [(settings[:timeout].to_f * 900).to_i, LOCK_WAIT_MILLISECONDS_MAX].min
+        ignoring('NOSESSION') { call('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait:).first }
+      end
+
+      # Never fails: the error is logged, and the lock expires by its TTL.
+      def unlock(id, token)
+        call('SESSION.UNLOCK', id, token)
+      rescue Error
+        nil
+      end
+
+      private
+
+      # Turns `ip: '::1', login: true, user: nil` into `IP ::1 LOGIN`.
+      def call(*command, **options)
+        words = options.compact.flat_map { |name, value| value == true ? [name.upcase] : [name.upcase, *value] }
+        ask(*command, *words)
+      rescue Redis::BaseError, *Connection::NETWORK_ERRORS, *tls_errors => e
+        error = translate(e)
+        settings.log("#{command[0]} failed on #{settings.name}: #{error.message}") unless expected?(error)
+        raise error, cause: nil
+      end
+
+      def tls_errors = defined?(OpenSSL::SSL::SSLError) ? [OpenSSL::SSL::SSLError] : []
+
+      def expected?(error) = EXPECTED_CODES.include?(error.code)
+
+      def translate(error)
+        case error
+        when Redis::TimeoutError
+          UnavailableError.new("TIMEOUT Holdfast did not reply within #{settings[:timeout]} s")
+        when Redis::CommandError then Error.for(error.message)
+        else
+          UnavailableError.new("CONNECTION cannot reach Holdfast (#{error.message}); " \
+                               'check the address and that holdfastd is running')
+        end
+      end
+
+      def ignoring(*codes)
+        yield
+      rescue Error => e
+        raise unless codes.include?(e.code)
+      end
+
+      # RESP3 names the fields that RESP2 sends as a list of values.
+      def flatten(reply, keeps_names:)
+        reply = keeps_names ? reply.flatten : reply.values if reply.is_a?(Hash)
+        reply.is_a?(Array) ? reply.map { |element| flatten(element, keeps_names:) } : reply
+      end
+
+      # redis-rb labels strings with the locale's encoding.
+      def utf8(text) = text&.dup&.force_encoding(Encoding::UTF_8)
+    end
+  end
+end

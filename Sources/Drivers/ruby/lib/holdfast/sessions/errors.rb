@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+module Holdfast
+  module Sessions
+    # A command failed. The message starts with the error code.
+    class Error < Redis::CommandError
+      OUTAGE_CODES = %w[NOMASTER OVERLOADED UNCERTAIN UNREPLICATED LOCKBUSY].freeze
+
+      # Converts an error reply. Redis quotes the arguments of an unknown command, which include the session id.
+      def self.for(reply)
+        case reply
+        when /\AERR unknown command/
+          Error.new('ERR the server has no session commands; connect to holdfastd instead of Redis')
+        when /\ANOAUTH/ then Error.new('NOAUTH Holdfast requires a password; set the password option')
+        when /\ASESSIONLIMIT/ then SessionLimitError.new(reply)
+        else (OUTAGE_CODES.include?(reply[/\A\w+/]) ? UnavailableError : Error).new(reply)
+        end
+      end
+
+      # Holdfast's error code, TIMEOUT or CONNECTION.
+      def code = message[/\A\w*/]
+    end
+
+    # Sessions are temporarily unavailable. The middleware responds with status 503.
+    class UnavailableError < Error; end
+
+    # A login was rejected because the user has too many sessions.
+    class SessionLimitError < Error; end
+  end
+end

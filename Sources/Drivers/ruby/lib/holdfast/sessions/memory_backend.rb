@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'securerandom'
+
+module Holdfast
+  module Sessions
+    # The memory:// backend: the session commands that this gem sends, within one process.
+    class MemoryBackend
+      VALUE_COUNTS = { 'REASON' => 0, 'NOTOUCH' => 0, 'FULL' => 0, 'LOGIN' => 0, 'BIND' => 2, 'LIMIT' => 2 }.freeze
+      TOMBSTONE_MILLISECONDS = 60_000
+
+      Entry = Struct.new(:data, :version, :handle, :created, :seen, :idle, :deadline, :user, :ip, :meta, :bound_to)
+
+      def initialize
+        @sessions = {}
+        @tombstones = {}
+        @locks = {}
+        @failures = {}
+        @next_sweep = 0
+        @mutex = Mutex.new
+        @unlocked = ConditionVariable.new
+      end
+
+      SHARED = new
+
+      def call(command)
+        name, first, *rest = command
+        @mutex.synchronize do
+          sweep
+          run(name.upcase, first, rest)
+        end
+      end
+
+      private
+
+      def run(name, first, rest)
+        case name
+        when 'SESSION.CREATE' then [insert(Entry.new(first, 1, nil, now), parse(rest)), 1]
+        when 'SESSION.GET' then get(first, parse(rest))
+        when 'SESSION.SET' then set(first, rest.first, parse(rest.drop(1)))
+        when 'SESSION.TOUCH' then time_left(apply(find(first), parse(rest)))
+        when 'SESSION.REGENERATE' then regenerate(first, parse(rest))
+        when 'SESSION.DESTROY' then revoke(@sessions.slice(first).keys)
+        when 'SESSION.LIST' then ['0', sessions_of(first).values.map { |entry| row(entry) }]
+        when 'SESSION.KILL' then revoke(sessions_of(first).select { |_, entry| entry.handle == rest.first }.keys)
+        when 'SESSION.LOGOUTALL' then revoke(sessions_of(first).keys - rest.drop(1))
+        when 'SESSION.LOGIN' then ['ok', 0, 'fail', count_failure(first)]
+        when 'SESSION.LOCK' then lock(first, parse(rest))
+        when 'SESSION.UNLOCK' then unlock(first, rest.first)
+        when 'GET' then nil # There is no previous store to migrate from.
+        else refuse("ERR memory:// does not implement #{name}")
+        end
+      end
+
+      def parse(words)
+        options = {}
+        until words.empty?
+          name = words.shift
+          values = words.shift(VALUE_COUNTS.fetch(name, 1))
+          options[name.downcase.to_sym] = values.size == 1 ? values.first : values
+        end
+        options
+      end
+
+      def refuse(message) = raise(Redis::CommandError, message)
+
+      def now = Process.clock_gettime(Process::CLOCK_REALTIME, :millisecond)
+
+      def time_left(entry) = [entry.seen + entry.idle, entry.deadline].min - now
+
+      def row(entry) = [entry.handle, entry.created, entry.seen, time_left(entry), entry.ip, entry.meta]
+
+      def sessions_of(user) = @sessions.select { |_, entry| entry.user == user && time_left(entry).positive? }
+
+      def find(id, options = nil)
+        entry = @sessions[id]
+        refuse("NOSESSION #{@tombstones.dig(id, 0) || 'unknown'}") unless entry && time_left(entry).positive?
+        is_elsewhere = options && entry.bound_to && entry.bound_to != options[:ip]
+        refuse('BINDMISMATCH the session is bound to another address') if is_elsewhere
+        entry
+      end
+
+      def apply(entry, options)
+        entry.seen = now
+        entry.created = now if options[:user] && options[:user] != entry.user
+        options.slice(:user, :ip, :meta).each { |name, value| entry[name] = value }
+        entry.idle = options[:idle].to_i * 1000 if options[:idle]
+        entry.deadline = now + (options[:absolute].to_i * 1000) if options[:absolute]
+        entry.bound_to = (options[:bind].first if options[:bind].last == 'ENFORCE') if options[:bind]
+        entry
+      end
+
+      def insert(entry, options, replaced = nil)
+        id = options[:id] || SecureRandom.hex(32)
+        refuse('IDTAKEN the id is or was in use') if @sessions.key?(id) || @tombstones.key?(id)
+        if options[:limit]
+          others = sessions_of(options[:user]).keys - [replaced]
+          excess = others - others.last(options[:limit].first.to_i - 1)
+          refuse('SESSIONLIMIT the user has too many sessions') if excess.any? && options[:limit].last == 'REJECT'
+          revoke(excess)
+        end
+        entry.handle = SecureRandom.hex(12)
+        @sessions[id] = apply(entry, options)
+        id
+      end
+
+      def get(id, options)
+        entry = find(id, options)
+        apply(entry, options) unless options[:notouch]
+        [entry.data, entry.version, entry.user, time_left(entry), nil,
+         entry.created, entry.seen, entry.deadline, nil, entry.ip, entry.meta, entry.handle]
+      end
+
+      def conflict?(id, entry, options)
+        refuse('LOCKLOST the lock has expired') if options[:token] && options[:token] != @locks.dig(id, 0)
+        return false if options[:version].nil? || options[:version].to_i == entry.version
+
+        options.key?(:merge) or refuse("CONFLICT #{entry.version} is the current version")
+      end
+
+      def set(id, data, options)
+        entry = find(id)
+        entry.data = conflict?(id, entry, options) ? Payload.merge(data, options[:merge], entry.data) : data
+        apply(entry, {}).version += 1
+      end
+
+      def regenerate(id, options)
+        entry = find(id, options).dup
+        conflict?(id, entry, options)
+        if options[:data]
+          entry.data = options[:data]
+          entry.version += 1
+        end
+        successor = insert(entry, options, id)
+        revoke([id], 'regenerated')
+        @locks[successor] = @locks.delete(id) if @locks.key?(id)
+        @unlocked.broadcast
+        [successor]
+      end
+
+      def revoke(ids, reason = 'revoked')
+        ids.each do |id|
+          @sessions.delete(id)
+          @tombstones[id] = [reason, now + TOMBSTONE_MILLISECONDS]
+        end
+        [ids.size, 'confirmed']
+      end
+
+      def lock(id, options)
+        deadline = now + options[:wait].to_i
+        while (expiry = @locks.dig(id, 1)) && expiry > now
+          refuse('LOCKBUSY the session is locked') if now >= deadline
+          @unlocked.wait(@mutex, [[expiry, deadline].min - now, 1].max / 1000.0)
+        end
+        @locks[id] = [SecureRandom.hex(12), now + options[:ttl].to_i]
+      end
+
+      def unlock(id, token)
+        return 0 unless @locks.dig(id, 0) == token
+
+        @locks.delete(id)
+        @unlocked.broadcast
+        1
+      end
+
+      def count_failure(user)
+        day = now / 86_400_000
+        @failures = { day => Hash.new(0) } unless @failures.key?(day)
+        @failures[day][user] += 1
+      end
+
+      def sweep
+        return if now < @next_sweep
+
+        @next_sweep = now + TOMBSTONE_MILLISECONDS
+        @sessions.keep_if { |_, entry| time_left(entry).positive? }
+        [@tombstones, @locks].each { |table| table.keep_if { |_, (_, expiry)| expiry > now } }
+      end
+    end
+  end
+end

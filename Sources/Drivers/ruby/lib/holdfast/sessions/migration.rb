@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+module Holdfast
+  module Sessions
+    # Adopts the sessions of redis-rack and redis-actionpack.
+    class Migration
+      def initialize(client)
+        @client = client
+        @settings = client.settings
+      end
+
+      # Only the private id is used. It is a hash, so a browser cannot choose which key is unmarshaled.
+      def import(id, **attributes)
+        key = [@settings.migration[:namespace], Rack::Session::SessionId.new(id).private_id].compact.join(':')
+        bytes = @client.get_key(key) or return
+        text = convert(bytes) or return
+        @client.import(key, id:, data: text, user: @settings.user_in(JSON.parse(text)), **attributes)
+      end
+
+      private
+
+      def convert(bytes)
+        data = Marshal.load(bytes.b) # rubocop:disable Security/MarshalLoad -- The previous store loaded the same key.
+        raise TypeError unless data.is_a?(Hash)
+
+        JSON.generate(data.compact)
+      rescue StandardError => e
+        # The error's message could quote the session's data.
+        @settings.log("cannot decode a session of the previous store (#{e.class}); leaving it unchanged")
+        nil
+      end
+    end
+  end
+end

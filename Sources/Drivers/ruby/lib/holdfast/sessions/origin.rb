@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'ipaddr'
+
+module Holdfast
+  module Sessions
+    # What a device list shows about a request.
+    module Origin
+      USER_AGENT_LENGTH_MAX = 256
+
+      # The client address according to the framework's trusted proxies, or nil if it is not an address.
+      def self.ip(request)
+        address = (request.respond_to?(:remote_ip) ? request.remote_ip : request.ip).to_s[/\A[\h:.]+(?=%|\z)/]
+        IPAddr.new(address).to_s if address
+      rescue IPAddr::Error
+        nil
+      end
+
+      def self.meta(request)
+        agent = request.user_agent or return
+        JSON.generate(userAgent: agent.dup.force_encoding(Encoding::UTF_8).scrub[0, USER_AGENT_LENGTH_MAX])
+      end
+    end
+  end
+end

@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+# Rack middleware for Holdfast's native sessions. It takes Rack's cookie options and those in README.md.
+#
+#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', secure: true, same_site: :lax
+class HoldfastSession < Rack::Session::Abstract::PersistedSecure
+  extend Holdfast::Sessions::Helpers
+
+  # The maximum attempts of a login or an id rotation that conflicts with other writes.
+  MERGES_MAX = 200
+  RETRY_AFTER_SECONDS = 2
+
+  # Rack does not tell a store about `clear`, after which apps expect a new id.
+  module ClearRevokesId
+    def clear
+      @req.get_header(Holdfast::Sessions::Visit::KEY)&.log_out
+      super
+    end
+  end
+  private_constant :ClearRevokesId
+
+  def initialize(app, options = {})
+    @client = Holdfast::Sessions::Client.new(Holdfast::Sessions::Settings.new(options))
+    Holdfast::Sessions::Helpers.client = @client
+    super(app, options.except(*Holdfast::Sessions::Settings::OPTIONS.keys))
+  end
+
+  def context(env, app = @app)
+    Holdfast::Sessions::WardenSupport.install
+    request = make_request(env)
+    lifetime = (default_options[:max_age] || default_options[:expire_after])&.to_i
+    visit = Holdfast::Sessions::Visit.new(@client, request, lifetime) { generate_sid.public_id }
+    request.set_header(Holdfast::Sessions::Visit::KEY, visit)
+    respond(request, app, visit)
+  ensure
+    visit&.finish
+  end
+
+  # The interface that Rack calls.
+
+  def find_session(request, session_id)
+    data = visit_of(request).load(session_id&.public_id)
+    [visit_of(request).id, data]
+  end
+
+  def write_session(request, _session_id, _data, _options)
+    visit_of(request).save
+    visit_of(request).id
+  end
+
+  def delete_session(request, _session_id, options)
+    visit_of(request).log_out
+    visit_of(request).id unless options[:drop]
+  end
+
+  def commit_session(request, response)
+    session = request.get_header('rack.session')
+    # Rack renews an id by deleting the session and writing another, which would undo a concurrent revocation.
+    visit_of(request).save if session.options[:renew] && !session.options[:drop]
+    super
+  end
+
+  private
+
+  def visit_of(request) = request.get_header(Holdfast::Sessions::Visit::KEY)
+
+  def respond(request, app, visit)
+    prepare_session(request)
+    request.get_header('rack.session').extend(ClearRevokesId)
+    status, headers, body = app.call(request.env)
+    raise visit.outage if status == 500 && visit.outage
+
+    response = Rack::Response::Raw.new(status, headers)
+    commit_session(request, response)
+    delete_remember_cookies(request, response) if visit.logged_out?
+    [status, headers, body]
+  rescue StandardError => e
+    body.close if body.respond_to?(:close)
+    # Rails wraps an error that a template raises.
+    raise unless [e, e.cause].any?(Holdfast::Sessions::UnavailableError)
+
+    unavailable(request, visit)
+  end
+
+  def unavailable(request, visit)
+    response = Rack::Response.new(request.head? ? [] : ["Service Unavailable\n"], 503,
+                                  { 'content-type' => 'text/plain', 'retry-after' => RETRY_AFTER_SECONDS.to_s })
+    set_cookie(request, response, cookie_after_failure(request, response, visit)) if visit.new_id?
+    response.finish
+  end
+
+  def cookie_after_failure(request, response, visit)
+    options = request.get_header('rack.session').options.to_hash
+    lifetime = options[:max_age] || options[:expire_after]
+    same_site = @same_site.respond_to?(:call) ? @same_site.call(request, response) : @same_site
+    { value: visit.id.cookie_value, expires: (Time.now + lifetime if lifetime), same_site: }.merge(options)
+  end
+
+  def delete_remember_cookies(request, response)
+    @client.settings[:remember_cookies].each do |cookie|
+      options = { path: '/' }.merge(cookie.is_a?(Hash) ? cookie : { name: cookie })
+      delete_cookie(request, response, options[:name].to_s, options.except(:name))
+    end
+  end
+
+  def delete_cookie(_request, response, name, options) = response.delete_cookie(name, options)
+
+  def set_cookie(request, response, cookie)
+    super if visit_of(request).sends_cookie?
+  end
+end

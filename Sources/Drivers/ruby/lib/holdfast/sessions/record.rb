@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+module Holdfast
+  module Sessions
+    # One session in Holdfast, as a request last read or wrote it.
+    class Record
+      ID_FORMAT = /\A[!-~]{16,256}\z/
+      SLIDE_SECONDS = 60
+
+      # `user` is the one that Holdfast has recorded, and `text` the JSON from which `data` was parsed.
+      attr_reader :id, :user, :text, :data
+
+      # `state` is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
+      def initialize(client, id, state = :new)
+        @client = client
+        @id = id
+        @state = state
+        remember('{}')
+      end
+
+      def stored? = @state == :stored
+
+      def superseded? = @state == :superseded
+
+      # Whether only a login may store anything.
+      def gone? = @state == :gone || superseded?
+
+      def written? = @is_written == true
+
+      # Reads the session that a cookie names. Unless it exists, the record keeps its own, fresh id.
+      def load(cookie_id, attributes)
+        return unless ID_FORMAT.match?(cookie_id.to_s.b)
+
+        lock(cookie_id) if attributes[:lock]
+        stored = read(cookie_id, attributes.except(:lock))
+        @state = :superseded if stored == :superseded
+        adopt(stored, cookie_id) if stored.is_a?(Client::Stored)
+      ensure
+        unlock unless stored?
+      end
+
+      def create(text, **options)
+        @client.create(text, id:, **options)
+        @user = options[:user]
+        saved(text, 1)
+      end
+
+      # The version stays, because Holdfast may have merged changes that this request has not seen.
+      def write(text)
+        return @state = :gone unless @client.set(id, text, version: @version, merge: @text, token: @token)
+
+        saved(text, @version)
+      end
+
+      # Changes the id and the data in one step. The record is gone afterward if the session was revoked.
+      def regenerate(new_id, text, **options)
+        version = @version
+        data = text
+        HoldfastSession::MERGES_MAX.times do
+          changes = text == @text ? {} : { version:, data: }
+          result = @client.regenerate(id, id: new_id, token: @token, **changes, **options)
+          return moved(new_id, text, options[:user], changes[:version] == @version) if result == :moved
+
+          stored = @client.get(id, ip: options[:ip]) if result == :conflict
+          return @state = :gone unless stored.is_a?(Client::Stored) && Payload.parse(stored.data)
+
+          version = stored.version
+          data = Payload.merge(text, @text, stored.data)
+        end
+        raise Error, 'CONFLICT too many requests are writing this session'
+      end
+
+      def destroy
+        @client.destroy(id) if stored?
+        unlock
+      end
+
+      def unlock
+        @client.unlock(@locked_id, @token) if @token
+        @token = nil
+      end
+
+      private
+
+      def lock(id)
+        @locked_id = id
+        @token = @client.lock(id)
+      end
+
+      def read(id, attributes)
+        stored = @client.get(id, ip: attributes[:ip], slide: SLIDE_SECONDS)
+        return stored if stored || !@client.settings.migration
+
+        Migration.new(@client).import(id, **attributes)
+        # Also without an import, because a concurrent request may have been faster.
+        @client.get(id, ip: attributes[:ip])
+      end
+
+      def adopt(stored, cookie_id)
+        data = Payload.parse(stored.data)
+        unless data
+          return @client.settings.log('a stored session is not a JSON object; leaving it unchanged and ignoring it')
+        end
+
+        @id = stored.id || cookie_id
+        @version = stored.version
+        @user = stored.user
+        @state = :stored
+        remember(JSON.generate(data.compact))
+      end
+
+      # After a merge the version stays outdated, so that a later write is merged too.
+      def moved(new_id, text, user, is_exact)
+        @id = @locked_id = new_id
+        @user = user || @user
+        saved(text, is_exact ? @version + 1 : @version)
+      end
+
+      def saved(text, version)
+        @version = version
+        @state = :stored
+        @is_written = true
+        remember(text)
+      end
+
+      def remember(text)
+        @text = text
+        @data = JSON.parse(text)
+      end
+    end
+  end
+end

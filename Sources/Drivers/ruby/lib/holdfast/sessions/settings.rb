@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'uri'
+
+module Holdfast
+  module Sessions
+    # The middleware's own options, validated and with their defaults. README.md describes them.
+    class Settings
+      DEFAULT_SOCKET = '/run/holdfast/holdfast.sock'
+      DEFAULT_IDLE_SECONDS = 7200
+      MEMORY_URL = 'memory://'
+
+      positive = ['a positive number', ->(value) { value.respond_to?(:to_f) && value.to_f.positive? }]
+      text = ['a string', ->(value) { value.is_a?(String) || value.respond_to?(:to_path) }]
+      callable = ['a lambda', ->(value) { value.respond_to?(:call) }]
+      one_of = ->(*values) { ["one of #{values.join(', ')}", ->(value) { values.include?(value.to_s) }] }
+
+      # Each option's default, its description for an error message, and its check.
+      OPTIONS = {
+        url: [nil, *text],
+        socket: [DEFAULT_SOCKET, *text],
+        password: [nil, *text],
+        protocol: [2, *one_of.call('2', '3')],
+        ssl_params: [nil, 'a hash', ->(value) { value.is_a?(Hash) }],
+        timeout: [25, *positive],
+        idle_seconds: [nil, *positive],
+        days: [30, *positive],
+        lock: [false, *one_of.call('true', 'false')],
+        limit: [nil, 'an integer from 1 to 10000', ->(value) { value.is_a?(Integer) && value.between?(1, 10_000) }],
+        limit_policy: [:evict, *one_of.call('evict', 'reject')],
+        bind: [:off, *one_of.call('off', 'report', 'enforce')],
+        user_from: [nil, *callable],
+        failed_login_user: [nil, *callable],
+        remember_cookies: [[], 'an array', ->(value) { value.is_a?(Array) }],
+        on_revoke: [nil, *callable],
+        migrate: [false, 'true or a hash with namespace and database', lambda { |value|
+          value.is_a?(Hash) ? (value.keys - %i[namespace database]).empty? : [true, false].include?(value)
+        }],
+        logger: [nil, 'a logger', ->(value) { value.respond_to?(:error) }]
+      }.freeze
+
+      def initialize(options = {})
+        @values = OPTIONS.to_h do |name, (default, description, check)|
+          value = options[name]
+          next [name, default] if value.nil?
+          raise ArgumentError, "holdfast-sessions: the option #{name} must be #{description}" unless check.call(value)
+
+          [name, value]
+        end
+        @endpoint = parse_address unless memory?
+      end
+
+      def [](name) = @values.fetch(name)
+
+      # Returns a copy with some options changed.
+      def merge(options) = Settings.new(@values.merge(options))
+
+      # The default would print the password.
+      def inspect = "#<#{self.class} #{name}>"
+
+      def address = (self[:url] || self[:socket]).to_s
+
+      def memory? = address == MEMORY_URL
+
+      # The address without credentials, for log messages.
+      def name = memory? ? MEMORY_URL : @endpoint[:path] || "#{@endpoint[:host]}:#{@endpoint[:port]}"
+
+      def lock? = self[:lock].to_s == 'true'
+
+      def rejects? = !self[:limit].nil? && self[:limit_policy].to_s == 'reject'
+
+      def absolute_seconds = (self[:days].to_f * 86_400).ceil
+
+      # The previous store's namespace and database, or nil. The defaults are those of redis-rack.
+      def migration
+        return unless self[:migrate]
+
+        { namespace: 'rack:session', database: 0 }.merge(self[:migrate] == true ? {} : self[:migrate])
+      end
+
+      # The options for Redis.new. Giving a URL keeps redis-rb from taking a password or database from REDIS_URL.
+      def redis_options
+        { url: 'redis://localhost', timeout: self[:timeout].to_f, reconnect_attempts: 0, **@endpoint,
+          password: self[:password] || @endpoint[:password], db: migration&.fetch(:database),
+          ssl_params: self[:ssl_params] }.compact
+      end
+
+      # The user who is logged in according to a session's data.
+      def user_in(data)
+        user = self[:user_from] ? self[:user_from].call(data) : WardenSupport.user_in(data)
+        user.to_s unless user.to_s.empty?
+      end
+
+      def log(message)
+        logger = self[:logger] || (Rails.logger if defined?(Rails.logger))
+        line = "holdfast-sessions: #{message}"
+        logger ? logger.error(line) : warn(line)
+      end
+
+      private
+
+      def parse_address
+        return { path: address } unless address.empty? || address.include?(':/')
+
+        uri = URI.parse(address)
+        return { path: unescape(uri.path) } if uri.scheme == 'unix' && uri.host.to_s.empty? && uri.path.size > 1
+        raise URI::InvalidURIError unless %w[redis rediss].include?(uri.scheme) && !uri.hostname.to_s.empty?
+
+        password = unescape(uri.password) unless uri.password.to_s.empty?
+        { host: uri.hostname, port: uri.port || 6379, ssl: uri.scheme == 'rediss', password: }
+      rescue URI::Error, ArgumentError
+        # The original error quotes the URL, which may contain a password.
+        raise ArgumentError, 'holdfast-sessions: the option url must be a socket path, unix:///path, ' \
+                             'redis://host:port, rediss://host:port or memory://', cause: nil
+      end
+
+      def unescape(text) = URI.decode_www_form_component(text.gsub('+', '%2B'))
+    end
+  end
+end

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+module Holdfast
+  module Sessions
+    VERSION = '0.2.0'
+  end
+end

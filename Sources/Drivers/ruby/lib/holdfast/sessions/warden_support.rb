@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+module Holdfast
+  module Sessions
+    # Recognizes the logins and logouts of Warden, and therefore of Devise.
+    module WardenSupport
+      KEY = /\Awarden\.user\.(.+)\.key\z/
+      MAIN_SCOPES = %w[default user].freeze
+
+      class << self
+        # The user of the first scope that logged in. Ids in other scopes, such as admin:7, may repeat a user's id.
+        def user_in(data)
+          key, value = data.find { |name, each| KEY.match?(name) && each }
+          return unless key
+
+          scope = key[KEY, 1]
+          id = id_in(value) or return
+          MAIN_SCOPES.include?(scope) ? id : "#{scope}:#{id}"
+        end
+
+        def install
+          return if @is_installed || !defined?(::Warden::Manager)
+
+          @is_installed = true
+          ::Warden::Manager.after_set_user(except: :fetch) { |_, proxy, options| logged_in(proxy, options) }
+          ::Warden::Manager.before_logout { |_, proxy, options| logging_out(proxy, options) }
+          ::Warden::Manager.before_failure { |env, _| failed(env) }
+        end
+
+        private
+
+        # Devise stores [[id], salt]. Other apps store an id or a hash.
+        def id_in(value)
+          case value
+          when Hash then value['id']
+          when Array then value.find { |each| each.is_a?(Array) }&.join(',') || id_in_pair(value)
+          else value
+          end
+        end
+
+        # A class name may precede the id.
+        def id_in_pair(pair) = pair.size > 1 && pair.first.to_s.match?(/\A[A-Z][\w:]*\z/) ? pair[1] : pair.first
+
+        def key_for(options) = "warden.user.#{options[:scope]}.key"
+
+        def logged_in(proxy, options)
+          proxy.env[Visit::KEY]&.note_login(key_for(options)) unless options[:store] == false
+        rescue Error
+          proxy.set_user(nil, scope: options[:scope], store: false, run_callbacks: false)
+          raise
+        end
+
+        def logging_out(proxy, options)
+          proxy.env[Visit::KEY]&.note_removal(key_for(options))
+        end
+
+        def failed(env)
+          visit = env[Visit::KEY] or return
+          user = visit.settings[:failed_login_user]&.call(env)
+          visit.client.count_failure(user, ip: visit.ip) unless user.to_s.empty?
+        rescue Error
+          # The client has logged it, for example a name that is too long. The app's failure page matters more.
+          nil
+        end
+      end
+    end
+  end
+end

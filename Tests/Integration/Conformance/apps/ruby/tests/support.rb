@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'minitest/autorun'
+require 'securerandom'
+require 'stringio'
+require 'logger'
+require 'action_dispatch'
+require 'warden'
+require 'holdfast/sessions'
+require 'rack/mock'
+
+# Runs blocks as requests, and keeps the session cookie.
+class Visitor
+  Result = Struct.new(:status, :headers, :cookies, :value)
+
+  attr_reader :id
+
+  def initialize(app, id = nil)
+    @app = app
+    @id = id
+  end
+
+  def copy(app = @app) = Visitor.new(app, id)
+
+  def visit(headers = {}, &page)
+    env = Rack::MockRequest.env_for('/', 'HTTP_COOKIE' => id ? "sid=#{id}" : '', 'REMOTE_ADDR' => '127.0.0.1')
+    status, response_headers, = @app.call(env.merge!(headers, 'test.page' => page))
+    response_headers = response_headers.to_h.transform_keys(&:downcase)
+    cookies = Array(response_headers['set-cookie']).flat_map { _1.split("\n") }
+    @id = cookies.grep(/\Asid=/).first&.slice(/=(\w+)/, 1) || id
+    Result.new(status, response_headers, cookies, env['test.value'])
+  end
+
+  def data = visit(&:to_hash).value
+
+  def user = visit { |_, env| env['warden'].user }.value
+end
+
+# Builds apps on the daemon that the suite has started.
+module Support
+  PAGE = lambda do |env|
+    page = env['test.page']
+    env['test.value'] = page.call(*[env['rack.session'], env].first(page.arity == 2 ? 2 : 1))
+    [env.fetch('test.status', 200), {}, []]
+  end
+
+  def log = @log ||= StringIO.new
+
+  def unique = SecureRandom.hex(16)
+
+  def store_class = HoldfastSession
+
+  def app(**options)
+    warden = Warden::Manager.new(PAGE) { |config| config.failure_app = ->(_) { [401, {}, []] } }
+    store = store_class.new(warden, { url: ENV.fetch('APP_URL'), key: 'sid', same_site: :lax,
+                                      logger: Logger.new(log), **options })
+    store_class == HoldfastSession ? store : ActionDispatch::Cookies.new(store)
+  end
+
+  def visitor(**options) = Visitor.new(app(**options))
+
+  def logged_in(user, **options) = visitor(**options).tap { _1.visit { |_, env| env['warden'].set_user(user) } }
+
+  def seconds_left(visitor) = HoldfastSession.ask('SESSION.GET', visitor.id, 'NOTOUCH')[3] / 1000.0
+
+  # Makes one command fail as it does without a master.
+  def failing(name, &)
+    connection = Holdfast::Sessions::Connection.for(Holdfast::Sessions::Helpers.client.settings)
+    original = connection.method(:call)
+    failure = ->(command) { command.first == name ? raise(Redis::CommandError, 'NOMASTER x') : original.call(command) }
+    connection.stub(:call, failure, &)
+  end
+end
