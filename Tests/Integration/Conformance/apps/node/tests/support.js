@@ -41,7 +41,10 @@ async function site(t, { store: given, isBare = false, middleware = {}, ...optio
   });
   const server = app.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  t.after(() => server.close().closeAllConnections());
+  t.after(() => {
+    server.close();
+    server.closeAllConnections();
+  });
 
   const browser = (cookie = '') => ({
     cookie,
