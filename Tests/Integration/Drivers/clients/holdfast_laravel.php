@@ -80,7 +80,8 @@ function session(string $socket, string $name): void
     try {
         page($one, $shared, function ($session) use ($other, $shared) {
             // The lock ends with its connection, as at a restart of the daemon.
-            (fn () => $this->redis = null)->call($session->getHandler());
+            $backend = (fn () => $this->backend)->call($session->getHandler());
+            (fn () => $this->socket = null)->call((fn () => $this->connection)->call($backend));
             page($other, $shared, fn ($session) => $session->put('theirs', 3));
             $session->put('b', 4);
         });

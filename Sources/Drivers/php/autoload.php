@@ -1,0 +1,15 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+// Loads the package in apps that do not use Composer.
+spl_autoload_register(static function (string $class): void {
+    if (str_starts_with($class, 'Holdfast\\')) {
+        $file = __DIR__ . '/src/' . strtr(substr($class, strlen('Holdfast\\')), '\\', '/') . '.php';
+        if (is_file($file)) {
+            require $file;
+        }
+    }
+});

@@ -1,0 +1,12 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+// Laravel's configuration. The package's README lists all settings. Null selects the default.
+return [
+    'url' => env('HOLDFAST_URL'),
+    'password' => env('HOLDFAST_PASSWORD'),
+    'migrate' => env('HOLDFAST_MIGRATE'),
+];

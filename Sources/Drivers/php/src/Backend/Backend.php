@@ -1,0 +1,81 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Backend;
+
+use Holdfast\Exception\HoldfastException;
+
+/**
+ * Where sessions are stored. The methods correspond to the `SESSION.*` commands.
+ *
+ * `$options` maps a command's option names to their arguments, such as `['USER' => ['ann'], 'LOGIN' => []]`.
+ */
+interface Backend
+{
+    /** No session has this id, and a previous store may have it. */
+    public const UNKNOWN = 'unknown';
+    /** Another request gave the session a new id. */
+    public const SUPERSEDED = 'superseded';
+    /** The session was revoked or is bound to another address. */
+    public const REFUSED = 'refused';
+
+    /** Returns the session and extends its idle timeout, or returns one of the constants. */
+    public function get(string $id, ?string $ip): Record|string;
+
+    /** Returns the session's handle, or null if there is no such session. */
+    public function handle(string $id, ?string $ip): ?string;
+
+    /**
+     * Returns false if the id is or was in use.
+     *
+     * @param array<string, list<string|int>> $options
+     */
+    public function create(string $id, string $data, array $options): bool;
+
+    /**
+     * Returns the new version, or null if the session no longer exists.
+     *
+     * @throws HoldfastException with the code `CONFLICT` if the session does not have the given version.
+     */
+    public function set(string $id, string $data, ?int $version): ?int;
+
+    /**
+     * Returns false if the session no longer exists. The option `DATA` increments the version.
+     *
+     * @param array<string, list<string|int>> $options
+     */
+    public function regenerate(string $id, string $newId, array $options): bool;
+
+    public function setIdleTimeout(string $id, int $seconds, ?string $ip): void;
+
+    public function destroy(string $id): void;
+
+    /** Returns the lock's token, or null if another request still holds the lock after the wait. */
+    public function lock(string $id, float $waitSeconds): ?string;
+
+    public function unlock(string $id, string $token): void;
+
+    /** @return list<array{handle: string, created: int, seen: ?int, ttl: int, ip: ?string, meta: ?string}> */
+    public function sessionsOf(string $user): array;
+
+    public function kill(string $user, string $handle): bool;
+
+    /** Returns the number of revoked sessions. */
+    public function logoutAll(string $user, ?string $exceptId): int;
+
+    /** Returns the user's failed logins today, including this one. */
+    public function countFailedLogin(string $user, ?string $ip): int;
+
+    /** Returns the value of a previous store's key, or null. */
+    public function readKey(int $database, string $key): ?string;
+
+    /**
+     * Replaces a previous store's key with a session. Does nothing if the key is gone or the id is taken.
+     *
+     * @param array<string, list<string|int>> $options
+     */
+    public function import(int $database, string $key, array $options): void;
+}

@@ -1,0 +1,24 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Backend;
+
+use Holdfast\Settings;
+
+/** Selects the backend for the `url` setting. */
+final class Backends
+{
+    /** Does not connect yet. */
+    public static function open(Settings $settings): Backend
+    {
+        return match (true) {
+            $settings->url === 'memory://' => new LocalBackend(new MemoryState()),
+            str_starts_with($settings->url, 'file:///')
+                => new LocalBackend(new FileState(substr($settings->url, strlen('file://')))),
+            default => new DaemonBackend(new Connection(new Address($settings->url), $settings)),
+        };
+    }
+}

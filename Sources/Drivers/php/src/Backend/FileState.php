@@ -1,0 +1,82 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Backend;
+
+use Closure;
+use Holdfast\Exception\HoldfastException;
+use Holdfast\PhpSerializer;
+
+/** @internal The state of `file:///directory`. All sessions share one file, which is only suitable for development. */
+final class FileState implements State
+{
+    private const POLL_MICROSECONDS = 10000;
+
+    /** @var array<string, resource> The held lock files by name. */
+    private array $locks = [];
+
+    public function __construct(private string $directory)
+    {
+    }
+
+    public function transact(Closure $body): mixed
+    {
+        $file = $this->open('sessions');
+        try {
+            flock($file, LOCK_EX);
+            $before = (string) stream_get_contents($file);
+            $state = PhpSerializer::unserializeArray($before, false) ?? [];
+            $result = $body($state);
+            $after = serialize($state);
+            if ($after !== $before) {
+                rewind($file);
+                if (@fwrite($file, $after) !== strlen($after) || !ftruncate($file, strlen($after))) {
+                    throw $this->failure();
+                }
+            }
+            return $result;
+        } finally {
+            fclose($file);
+        }
+    }
+
+    public function lock(string $id, float $waitSeconds): ?string
+    {
+        $name = hash('sha256', $id) . '.lock';
+        for ($deadline = microtime(true) + $waitSeconds; microtime(true) < $deadline; usleep(self::POLL_MICROSECONDS)) {
+            $file = $this->open($name);
+            // The previous holder may have deleted the file since it was opened.
+            if (flock($file, LOCK_EX | LOCK_NB) && fstat($file)['nlink'] > 0) {
+                $this->locks[$name] = $file;
+                return $name;
+            }
+            fclose($file);
+        }
+        return null;
+    }
+
+    public function unlock(string $token): void
+    {
+        @unlink("$this->directory/$token");
+        unset($this->locks[$token]);
+    }
+
+    /** @return resource */
+    private function open(string $name)
+    {
+        if (!is_dir($this->directory)) {
+            @mkdir($this->directory, 0700, true);
+        }
+        $file = @fopen("$this->directory/$name", 'c+') ?: throw $this->failure();
+        @chmod("$this->directory/$name", 0600);
+        return $file;
+    }
+
+    private function failure(): HoldfastException
+    {
+        return new HoldfastException("Cannot write sessions to $this->directory. Check the Holdfast setting \"url\".");
+    }
+}

@@ -1,0 +1,243 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Backend;
+
+use Closure;
+use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionLimitException;
+
+/** Imitates the daemon for tests and development. It has no failover and no migration. */
+final class LocalBackend implements Backend
+{
+    private const TOMBSTONE_MILLISECONDS = 3600000;
+
+    /** @var array<string, array<string, mixed>> Live sessions by the hash of their id, oldest first. */
+    private array $sessions = [];
+    /** @var array<string, array{string, int}> The reason and the end of each revoked id, by its hash. */
+    private array $tombstones = [];
+
+    public function __construct(private State $state)
+    {
+    }
+
+    public function get(string $id, ?string $ip): Record|string
+    {
+        return $this->transact(function () use ($id, $ip): Record|string {
+            $key = self::key($id);
+            $session = $this->sessions[$key] ?? null;
+            if ($session === null) {
+                return $this->tombstones[$key][0] ?? self::UNKNOWN;
+            }
+            [$boundTo, $mode] = $session['bind'];
+            $isMismatch = $boundTo !== null && $boundTo !== $ip;
+            if ($isMismatch && $mode === 'ENFORCE') {
+                return self::REFUSED;
+            }
+            $this->sessions[$key] = ['seen' => self::now(), 'ip' => $ip ?? $session['ip']] + $session;
+            return new Record($session['data'], $session['version'], $session['user'], $isMismatch);
+        });
+    }
+
+    public function handle(string $id, ?string $ip): ?string
+    {
+        return $this->transact(fn (): ?string => $this->sessions[self::key($id)]['handle'] ?? null);
+    }
+
+    public function create(string $id, string $data, array $options): bool
+    {
+        return $this->transact(function () use ($id, $data, $options): bool {
+            $key = self::key($id);
+            if (isset($this->sessions[$key]) || isset($this->tombstones[$key])) {
+                return false;
+            }
+            $this->admit($options, null);
+            $this->sessions[$key] = self::apply($options, [
+                'data' => $data, 'version' => 1, 'handle' => bin2hex(random_bytes(12)), 'created' => self::now(),
+                'user' => null, 'ip' => null, 'meta' => null, 'bind' => [null, null],
+            ]);
+            return true;
+        });
+    }
+
+    public function set(string $id, string $data, ?int $version): ?int
+    {
+        return $this->transact(function () use ($id, $data, $version): ?int {
+            $key = self::key($id);
+            $current = $this->sessions[$key]['version'] ?? null;
+            if ($current === null) {
+                return null;
+            }
+            if ($version !== null && $version !== $current) {
+                throw new HoldfastException("CONFLICT $current is the current version of the session");
+            }
+            $this->sessions[$key] = ['data' => $data, 'version' => $current + 1] + $this->sessions[$key];
+            return $current + 1;
+        });
+    }
+
+    public function regenerate(string $id, string $newId, array $options): bool
+    {
+        return $this->transact(function () use ($id, $newId, $options): bool {
+            $key = self::key($id);
+            $session = $this->sessions[$key] ?? null;
+            if ($session === null) {
+                return false;
+            }
+            $this->admit($options, $key);
+            if (isset($options['DATA'])) {
+                $session = ['data' => $options['DATA'][0], 'version' => $session['version'] + 1] + $session;
+            }
+            $this->revoke([$key], self::SUPERSEDED);
+            $this->sessions[self::key($newId)] = self::apply($options, $session);
+            return true;
+        });
+    }
+
+    public function setIdleTimeout(string $id, int $seconds, ?string $ip): void
+    {
+        $this->transact(function () use ($id, $seconds): void {
+            if (isset($this->sessions[$key = self::key($id)])) {
+                $this->sessions[$key] = self::apply(['IDLE' => [$seconds]], $this->sessions[$key]);
+            }
+        });
+    }
+
+    public function destroy(string $id): void
+    {
+        $this->transact(fn (): int => $this->revoke([self::key($id)]));
+    }
+
+    public function lock(string $id, float $waitSeconds): ?string
+    {
+        return $this->state->lock($id, $waitSeconds);
+    }
+
+    public function unlock(string $id, string $token): void
+    {
+        $this->state->unlock($token);
+    }
+
+    public function sessionsOf(string $user): array
+    {
+        return $this->transact(fn (): array => array_values(array_map(fn (array $session): array => [
+            'handle' => $session['handle'], 'created' => $session['created'], 'seen' => $session['seen'],
+            'ttl' => self::expiry($session) - self::now(), 'ip' => $session['ip'], 'meta' => $session['meta'],
+        ], $this->ownedBy($user))));
+    }
+
+    public function kill(string $user, string $handle): bool
+    {
+        $matches = fn (array $session): bool => $session['handle'] === $handle;
+        return $this->transact(fn (): int => $this->revoke(array_keys(array_filter($this->ownedBy($user), $matches))))
+            > 0;
+    }
+
+    public function logoutAll(string $user, ?string $exceptId): int
+    {
+        $except = $exceptId === null ? null : self::key($exceptId);
+        return $this->transact(fn (): int => $this->revoke(array_keys($this->ownedBy($user, $except))));
+    }
+
+    public function countFailedLogin(string $user, ?string $ip): int
+    {
+        return $this->state->transact(static function (array &$state) use ($user): int {
+            $today = gmdate('Y-m-d');
+            $state['failures'] = [$today => $state['failures'][$today] ?? []];
+            return $state['failures'][$today][$user] = ($state['failures'][$today][$user] ?? 0) + 1;
+        });
+    }
+
+    public function readKey(int $database, string $key): ?string
+    {
+        return null;
+    }
+
+    public function import(int $database, string $key, array $options): void
+    {
+        throw new HoldfastException('Migration needs the Holdfast daemon. Check the "url" setting.');
+    }
+
+    /** Runs the closure on the entries that have not expired. If it throws, nothing changes. */
+    private function transact(Closure $body): mixed
+    {
+        return $this->state->transact(function (array &$state) use ($body): mixed {
+            $now = self::now();
+            $this->sessions = array_filter($state['sessions'] ?? [], fn (array $each) => self::expiry($each) > $now);
+            $this->tombstones = array_filter($state['tombstones'] ?? [], fn (array $each) => $each[1] > $now);
+            $result = $body();
+            [$state['sessions'], $state['tombstones']] = [$this->sessions, $this->tombstones];
+            return $result;
+        });
+    }
+
+    /** @param array<string, list<string|int>> $options */
+    private function admit(array $options, ?string $replacedKey): void
+    {
+        if (!isset($options['LIMIT'])) {
+            return;
+        }
+        [$limit, $policy] = $options['LIMIT'];
+        $others = $this->ownedBy($options['USER'][0], $replacedKey);
+        uasort($others, fn (array $left, array $right): int => $left['ends'] <=> $right['ends']);
+        $excess = array_slice(array_keys($others), 0, max(0, count($others) + 1 - $limit));
+        if ($excess !== [] && $policy === 'REJECT') {
+            throw new SessionLimitException('SESSIONLIMIT the user has reached the session limit');
+        }
+        $this->revoke($excess);
+    }
+
+    /** @return array<string, array<string, mixed>> */
+    private function ownedBy(string $user, ?string $exceptKey = null): array
+    {
+        $matches = fn (array $session, string $key): bool => $session['user'] === $user && $key !== $exceptKey;
+        return array_filter($this->sessions, $matches, ARRAY_FILTER_USE_BOTH);
+    }
+
+    /** @param list<string> $keys */
+    private function revoke(array $keys, string $reason = self::REFUSED): int
+    {
+        $live = array_filter($keys, fn (string $key): bool => isset($this->sessions[$key]));
+        foreach ($live as $key) {
+            unset($this->sessions[$key]);
+            $this->tombstones[$key] = [$reason, self::now() + self::TOMBSTONE_MILLISECONDS];
+        }
+        return count($live);
+    }
+
+    /**
+     * @param array<string, list<string|int>> $options
+     * @param array<string, mixed> $session
+     * @return array<string, mixed>
+     */
+    private static function apply(array $options, array $session): array
+    {
+        foreach (['USER', 'IP', 'META', 'IDLE'] as $name) {
+            $session[strtolower($name)] = $options[$name][0] ?? $session[strtolower($name)];
+        }
+        $session['bind'] = $options['BIND'] ?? $session['bind'];
+        $session['ends'] = isset($options['ABSOLUTE'])
+            ? self::now() + 1000 * $options['ABSOLUTE'][0]
+            : $session['ends'];
+        return ['seen' => self::now()] + $session;
+    }
+
+    /** @param array<string, mixed> $session */
+    private static function expiry(array $session): int
+    {
+        return min($session['seen'] + 1000 * $session['idle'], $session['ends']);
+    }
+
+    private static function key(string $id): string
+    {
+        return hash('sha256', $id);
+    }
+
+    private static function now(): int
+    {
+        return (int) (microtime(true) * 1000);
+    }
+}

@@ -1,0 +1,20 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Backend;
+
+/** A stored session. */
+final class Record
+{
+    /** @param bool $isMismatch Whether the session has a reporting IP binding that the address does not match. */
+    public function __construct(
+        public string $data,
+        public int $version,
+        public ?string $user,
+        public bool $isMismatch = false,
+    ) {
+    }
+}

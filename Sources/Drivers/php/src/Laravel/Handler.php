@@ -1,0 +1,77 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Laravel;
+
+use Holdfast\Backend\Backend;
+use Holdfast\Session;
+use Holdfast\Settings;
+use Holdfast\Visitor;
+use SessionHandlerInterface;
+
+/** @internal Reads and writes for the Store. Apps can also reach other sessions by id through it. */
+final class Handler implements SessionHandlerInterface
+{
+    /** The Store's session and its current id. */
+    public ?Session $session = null;
+    public ?string $id = null;
+
+    public function __construct(private Backend $backend, public Settings $settings, public LaravelFormat $format)
+    {
+    }
+
+    public function newSession(Visitor $visitor): Session
+    {
+        return new Session($this->backend, $this->settings, $this->format, $visitor);
+    }
+
+    public function read(#[\SensitiveParameter] string $id): string
+    {
+        $session = $this->sessionOf($id);
+        try {
+            return $session->load($id) === null ? '' : $this->format->decrypt($session->data());
+        } finally {
+            $session === $this->session || $session->release();
+        }
+    }
+
+    public function write(#[\SensitiveParameter] string $id, string $data): bool
+    {
+        $session = $this->sessionOf($id);
+        $session === $this->session || $session->load($id);
+        // Encryption is randomized, so only the plain text shows whether anything changed.
+        $isUnchanged = $session->data() !== '' && $this->format->decrypt($session->data()) === $data;
+        $session->save($id, $isUnchanged ? $session->data() : $this->format->encrypt($data));
+        return true;
+    }
+
+    public function destroy(#[\SensitiveParameter] string $id): bool
+    {
+        $this->backend->destroy($id);
+        return true;
+    }
+
+    public function open(string $path, string $name): bool
+    {
+        return true;
+    }
+
+    public function close(): bool
+    {
+        $this->session?->release();
+        return true;
+    }
+
+    public function gc(int $seconds): int
+    {
+        return 0;
+    }
+
+    private function sessionOf(string $id): Session
+    {
+        return ($id === $this->id ? $this->session : null) ?? $this->newSession(new Visitor());
+    }
+}

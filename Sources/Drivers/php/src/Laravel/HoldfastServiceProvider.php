@@ -1,0 +1,63 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Laravel;
+
+use Holdfast\Backend\Backend;
+use Holdfast\Backend\Backends;
+use Holdfast\Exception\UnavailableException;
+use Holdfast\Sessions;
+use Holdfast\Settings;
+use Illuminate\Auth\Events;
+use Illuminate\Contracts\Container\Container;
+use Illuminate\Contracts\Debug\ExceptionHandler;
+use Illuminate\Foundation\Http\Events\RequestHandled;
+use Illuminate\Session\SessionManager as BaseManager;
+use Illuminate\Support\ServiceProvider;
+use Symfony\Component\HttpKernel\Exception\ServiceUnavailableHttpException;
+
+/** Registers the session driver `holdfast` and the service `Holdfast\Sessions`. Laravel discovers it automatically. */
+final class HoldfastServiceProvider extends ServiceProvider
+{
+    private const CONFIG = __DIR__ . '/../../config/holdfast.php';
+
+    public function register(): void
+    {
+        $this->mergeConfigFrom(self::CONFIG, 'holdfast');
+        // Auth::shouldUse() changes the default guard during a request.
+        $guard = $this->app['config']->get('auth.defaults.guard', 'web');
+        $this->app->singleton(Settings::class, static function (Container $app) use ($guard): Settings {
+            $settings = new Settings($app['config']->get('holdfast', []));
+            $settings->guard ??= $guard;
+            $settings->logger ??= static fn (string $message) => app('log')->error($message);
+            return $settings;
+        });
+        $this->app->singleton(Backend::class, static fn (Container $app) => Backends::open($app[Settings::class]));
+        $this->app->singleton(Sessions::class, LaravelSessions::class);
+        $this->app->extend('session', static fn (BaseManager $manager, Container $app): BaseManager =>
+            $manager::class === BaseManager::class ? new SessionManager($app) : $manager);
+    }
+
+    public function boot(): void
+    {
+        $this->publishes([self::CONFIG => $this->app->configPath('holdfast.php')], 'holdfast');
+        $events = $this->app['events'];
+        $events->listen(Events\Login::class, [AuthListener::class, 'onLogin']);
+        $events->listen([Events\Logout::class, Events\CurrentDeviceLogout::class], [AuthListener::class, 'onLogout']);
+        $events->listen(Events\Failed::class, [AuthListener::class, 'onFailure']);
+        $events->listen(RequestHandled::class, static function (RequestHandled $event): void {
+            LaravelSessions::openStore()?->finishRequest($event->response);
+        });
+        $this->callAfterResolving(ExceptionHandler::class, static function (ExceptionHandler $handler): void {
+            if (method_exists($handler, 'map')) {
+                $handler->map(UnavailableException::class, static fn () => new ServiceUnavailableHttpException(
+                    UnavailableException::RETRY_AFTER_SECONDS,
+                    UnavailableException::PUBLIC_MESSAGE,
+                ));
+            }
+        });
+    }
+}

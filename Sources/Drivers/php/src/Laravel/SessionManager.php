@@ -1,0 +1,40 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Laravel;
+
+use Holdfast\Backend\Backend;
+use Holdfast\Settings;
+use Illuminate\Session\SessionManager as BaseManager;
+
+/** @internal Adds the driver `holdfast`. A driver that is registered with extend() cannot supply its own Store. */
+final class SessionManager extends BaseManager
+{
+    protected function createHoldfastDriver(): Store
+    {
+        $settings = clone $this->container->make(Settings::class);
+        if ($settings->migrate) {
+            $connection = 'database.redis.' . ($this->config->get('session.connection') ?? 'default');
+            $settings->migrateDatabase ??= (int) $this->config->get("$connection.database", 0);
+            $settings->migratePrefix ??= $this->redisDriverPrefix($connection);
+        }
+        $format = new LaravelFormat(
+            $settings->guard,
+            property_exists(Store::class, 'serialization') ? $this->config->get('session.serialization', 'php') : 'php',
+            $this->config->get('session.encrypt') ? $this->container->make('encrypter') : null,
+        );
+        $handler = new Handler($this->container->make(Backend::class), $settings, $format);
+        return new Store($this->config->get('session.cookie'), $handler);
+    }
+
+    private function redisDriverPrefix(string $connection): string
+    {
+        // Building the driver does not connect, and applies the prefix rules of this Laravel version.
+        return ($this->config->get("$connection.options.prefix") ?? $this->config->get("$connection.prefix")
+            ?? $this->config->get('database.redis.options.prefix'))
+            . $this->createRedisDriver()->getHandler()->getCache()->getStore()->getPrefix();
+    }
+}

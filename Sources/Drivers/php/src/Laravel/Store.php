@@ -1,0 +1,195 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Laravel;
+
+use Holdfast\Session;
+use Holdfast\Visitor;
+use Illuminate\Http\Request;
+use Illuminate\Session\Store as BaseStore;
+use Symfony\Component\HttpFoundation\Response;
+
+/**
+ * Laravel's session, with id rotation, login and clearing carried out in Holdfast.
+ *
+ * Octane reuses this object, and calls flush() and regenerate() between requests. Those calls must not touch the
+ * previous visitor's session, so they reach Holdfast only while a request is open.
+ *
+ * @property Handler $handler
+ */
+final class Store extends BaseStore
+{
+    private ?Request $request = null;
+    /** Whether the id was generated here and is not stored yet. */
+    private bool $isNew = true;
+    /** The user that the data named when it was read, or at the last login or logout. */
+    private ?string $knownUser = null;
+    private mixed $configuredMinutes = null;
+
+    public function __construct(string $name, Handler $handler)
+    {
+        $this->handler = $handler;
+        parent::__construct($name, $handler, null, $handler->format->serialization);
+    }
+
+    public function setId($id): void
+    {
+        if ($this->request !== null && $id === $this->id) {
+            return;
+        }
+        $this->handler->close();
+        $this->handler->session = $this->knownUser = null;
+        parent::setId($id);
+        [$this->handler->id, $this->isNew] = [$this->id, $this->id !== $id];
+    }
+
+    public function setRequestOnHandler($request): void
+    {
+        $this->request = $request;
+    }
+
+    public function migrate($destroy = false): bool
+    {
+        if ($this->request === null) {
+            return parent::migrate($destroy);
+        }
+        $id = $this->generateSessionId();
+        $this->session()->rotate($id);
+        $this->useId($id);
+        return true;
+    }
+
+    public function flush(): void
+    {
+        parent::flush();
+        if ($this->request !== null) {
+            $this->endSession();
+        }
+    }
+
+    public function save(): void
+    {
+        [$session, $cookieId, $isSaved] = [$this->session(), $this->id, false];
+        try {
+            // The app may have changed the guard's key or the configured lifetime directly.
+            $user = $this->handler->format->userOf($this->attributes);
+            if ($user !== $this->knownUser) {
+                $user === null ? $this->endSession() : $this->login($user);
+            }
+            if (config('session.lifetime') !== $this->configuredMinutes) {
+                $this->expireAfter(self::configuredSeconds());
+            }
+            parent::save();
+            [$this->isNew, $isSaved] = [false, true];
+        } finally {
+            // The middleware has already set its cookie, on a response that an exception discards.
+            if ($this->request !== null && $session->id() !== null && (!$isSaved || $this->id !== $cookieId)) {
+                $minutes = config('session.expire_on_close') ? 0 : (int) ceil(self::configuredSeconds() / 60);
+                cookie()->queue($this->name, $this->id, $minutes, null, null, null, config('session.http_only', true));
+            }
+        }
+    }
+
+    /** @internal */
+    public function session(): Session
+    {
+        if ($this->handler->session === null) {
+            $visitor = new Visitor($this->request?->ip(), $this->request?->userAgent());
+            $this->handler->session = $this->handler->newSession($visitor);
+            $this->configuredMinutes = config('session.lifetime');
+            $this->resetIdleTimeout();
+        }
+        return $this->handler->session;
+    }
+
+    /** @internal */
+    public function login(string $user): void
+    {
+        $id = $this->generateSessionId();
+        $this->session()->login($user, $id);
+        $this->knownUser = $this->handler->format->userOf($this->attributes);
+        $this->useId($id);
+    }
+
+    /** @internal Revokes the stored session. Attributes that remain are saved as an anonymous session. */
+    public function endSession(): void
+    {
+        $this->session()->destroy();
+        $this->forget(Session::LIFETIME_KEY);
+        $this->resetIdleTimeout();
+        $this->knownUser = null;
+        $this->useId($this->generateSessionId());
+    }
+
+    /** @internal */
+    public function expireAfter(int $seconds): void
+    {
+        if ($this->get(Session::LIFETIME_KEY) !== $seconds) {
+            $this->session()->expireAfter($seconds);
+            $this->put(Session::LIFETIME_KEY, $seconds);
+        }
+    }
+
+    /** @internal Whether the session middleware is handling a request. */
+    public function isOpen(): bool
+    {
+        return $this->request !== null;
+    }
+
+    /** @internal Releases the lock, and makes the response's cookie agree with what is stored. */
+    public function finishRequest(Response $response): void
+    {
+        $this->request = null;
+        $this->handler->close();
+        $lifetime = $this->get(Session::LIFETIME_KEY);
+        foreach ($response->headers->getCookies() as $cookie) {
+            if ($cookie->getName() !== $this->name || $cookie->isCleared()) {
+                continue;
+            }
+            if ($this->handler->session?->id() === null) {
+                $response->headers->removeCookie($this->name, $cookie->getPath(), $cookie->getDomain());
+            } elseif (is_int($lifetime)) {
+                $response->headers->setCookie($cookie->withExpires(time() + $lifetime));
+            }
+        }
+    }
+
+    /** @return array<mixed> */
+    protected function readFromHandler(): array
+    {
+        $session = $this->session();
+        if ($this->isNew) {
+            return [];
+        }
+        $values = parent::readFromHandler();
+        if ($session->id() !== null) {
+            $this->knownUser = $this->handler->format->userOf($values);
+            $session->idle = $values[Session::LIFETIME_KEY] ?? $session->idle;
+        } elseif (!$session->isEnded()) {
+            $this->useId($this->generateSessionId());
+        }
+        return $values;
+    }
+
+    private function useId(#[\SensitiveParameter] string $id): void
+    {
+        $this->id = $this->handler->id = $id;
+        $this->isNew = $this->session()->id() === null;
+        if ($this->request !== null) {
+            cookie()->unqueue($this->name);
+        }
+    }
+
+    private function resetIdleTimeout(): void
+    {
+        $this->session()->idle = $this->handler->settings->idle ?? self::configuredSeconds();
+    }
+
+    private static function configuredSeconds(): int
+    {
+        return max(1, (int) (60 * config('session.lifetime', 120)));
+    }
+}

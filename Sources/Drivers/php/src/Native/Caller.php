@@ -1,0 +1,49 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Native;
+
+/**
+ * PHP calls the same handler methods for a logout and for an id rotation. Only the call stack tells them apart.
+ *
+ * @internal
+ */
+final class Caller
+{
+    private const MAX_FRAMES = 16;
+
+    public static function isFunction(string $name): bool
+    {
+        return in_array($name, self::frames(), true);
+    }
+
+    /** Whether the session continues under another id. An emptied session that gets a new id is a logout. */
+    public static function isRotating(): bool
+    {
+        $frames = self::frames();
+        if (preg_grep('/\\\\Session\\\\(Store|Session)::invalidate$/', $frames)) {
+            return false;
+        }
+        return in_array('session_regenerate_id', $frames, true)
+            ? !empty($_SESSION)
+            : in_array('Illuminate\Session\Store::migrate', $frames, true);
+    }
+
+    /** Whether session_start() calls this package without a framework or another handler in between. */
+    public static function isDirect(): bool
+    {
+        return current(preg_grep('/^Holdfast/', self::frames(), PREG_GREP_INVERT)) === 'session_start';
+    }
+
+    /** @return list<string> */
+    private static function frames(): array
+    {
+        return array_map(
+            static fn (array $frame): string => (isset($frame['class']) ? "$frame[class]::" : '') . $frame['function'],
+            debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, self::MAX_FRAMES)
+        );
+    }
+}

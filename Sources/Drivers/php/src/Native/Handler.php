@@ -1,0 +1,291 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Native;
+
+use Closure;
+use Holdfast\Backend\Backend;
+use Holdfast\Exception\HoldfastException;
+use Holdfast\PhpSerializer;
+use Holdfast\Session;
+use Holdfast\Settings;
+use Holdfast\Visitor;
+
+/**
+ * Translates the calls of PHP's session extension into the session lifecycle.
+ *
+ * A rotation moves the stored session to a new id immediately. If the caller then picks another id, as frameworks
+ * do, the next write moves the session again. So a session is never re-created, and a revocation is never undone.
+ *
+ * @internal
+ */
+final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \SessionUpdateTimestampHandlerInterface
+{
+    private ?Session $session = null;
+    /** Whether PHP's extension drives the handler. Laravel never calls open(). */
+    private bool $isNative = false;
+    /** The id that PHP currently uses. */
+    private ?string $phpId = null;
+    /** An id that is or was stored, and so cannot be given to a new session. */
+    private ?string $usedId = null;
+    /** The id that validateId() has loaded for the read() that follows. */
+    private ?string $validatedId = null;
+    /** The last result of create_sid(), which needs no lookup. */
+    private ?string $createdId = null;
+    /** The id for the next create_sid(). */
+    private ?string $nextId = null;
+    /** The last id that this request knew to be stored. */
+    private ?string $storedId = null;
+    /** @var ?array{string, string} PHP's id and its replacement, if a write changed the id. */
+    private ?array $replacement = null;
+    /** The user as of the last read or login, and the user as of now. */
+    private ?string $knownUser = null;
+    private ?string $owner = null;
+    private bool $isAnnouncing = false;
+    private bool $hasNewLifetime = false;
+
+    /** @param ?string $userKey The session key that names the user. Without it, the app calls setOwner(). */
+    public function __construct(
+        private Backend $backend,
+        private Settings $settings,
+        private ?string $userKey,
+        private ?Closure $onUnknownId = null,
+    ) {
+    }
+
+    public function open(string $path, string $name): bool
+    {
+        return $this->isNative = true;
+    }
+
+    // phpcs:ignore PSR1.Methods.CamelCapsMethodName.NotCamelCaps
+    public function create_sid(): string
+    {
+        [$id, $this->nextId] = [$this->nextId, null];
+        return $id ?? $this->createdId = Session::generateId();
+    }
+
+    public function validateId(#[\SensitiveParameter] string $id): bool
+    {
+        // These two functions ask whether a new id collides, while the current session stays open.
+        if (Caller::isFunction('session_regenerate_id') || Caller::isFunction('session_create_id')) {
+            return false;
+        }
+        if ($id === ($this->replacement[0] ?? null)) {
+            $this->nextId = $this->replacement[1];
+            return false;
+        }
+        try {
+            $this->load($id);
+        } catch (HoldfastException) {
+            // False would replace the visitor's cookie. read() throws the exception again.
+        }
+        $this->validatedId = $id;
+        return $this->session->id() !== null || $this->session->isEnded() || $this->session->hasFailed();
+    }
+
+    public function read(#[\SensitiveParameter] string $id): string
+    {
+        [$isLoaded, $this->validatedId, $this->phpId] = [$this->validatedId === $id, null, $id];
+        if (Caller::isFunction('session_regenerate_id')) {
+            return '';
+        }
+        try {
+            if (!$isLoaded) {
+                $this->load($id);
+            } elseif ($this->session->hasFailed()) {
+                $this->session->load($id);
+            }
+        } catch (HoldfastException $error) {
+            $this->finish();
+            throw $error;
+        }
+        if ($this->session->id() === null && $this->onUnknownId !== null) {
+            // Such a framework always sends its cookie, so even a superseded id needs a new session.
+            $this->begin();
+            ($this->onUnknownId)();
+        }
+        return $this->session->data();
+    }
+
+    public function write(#[\SensitiveParameter] string $id, string $data): bool
+    {
+        if (Caller::isFunction('session_regenerate_id')) {
+            return $this->destroy($id);
+        }
+        try {
+            $this->store($id, $data);
+        } finally {
+            // PHP does not call close() after an exception.
+            $this->finish();
+        }
+        return true;
+    }
+
+    public function updateTimestamp(#[\SensitiveParameter] string $id, string $data): bool
+    {
+        return $this->write($id, $data);
+    }
+
+    public function destroy(#[\SensitiveParameter] string $id): bool
+    {
+        $session = $this->session();
+        if ($this->isAnnouncing) {
+            return true;
+        }
+        if (Caller::isRotating()) {
+            $session->rotate(Session::generateId());
+            $this->announceNext($this->userKey === null ? null : $session->id());
+        } elseif ($id === $this->phpId || $id === $session->id()) {
+            $session->destroy();
+            $this->knownUser = $this->owner = $this->storedId = null;
+        } else {
+            $this->backend->destroy($id);
+        }
+        return true;
+    }
+
+    public function close(): bool
+    {
+        if (!Caller::isFunction('session_regenerate_id')) {
+            $this->finish();
+        }
+        return true;
+    }
+
+    public function gc(int $seconds): int
+    {
+        return 0;
+    }
+
+    public function session(): Session
+    {
+        return $this->session ?? $this->begin();
+    }
+
+    /** Logs the user in with the current contents of `$_SESSION`, and makes PHP adopt the new id. */
+    public function login(string $user): void
+    {
+        self::requireHeaders();
+        if (session_status() !== PHP_SESSION_ACTIVE) {
+            throw new \LogicException('Cannot log in without an active session. Call session_start() first.');
+        }
+        $this->session()->login($user, Session::generateId(), (string) session_encode());
+        $this->knownUser = $this->owner = $user;
+        $this->announceNext($this->session->id());
+        $this->isAnnouncing = true;
+        try {
+            session_regenerate_id(true);
+        } finally {
+            [$this->isAnnouncing, $this->nextId] = [false, null];
+        }
+    }
+
+    /** Sets the user of the session that the next write stores under a new id. */
+    public function setOwner(?string $user): void
+    {
+        $this->owner = $user;
+    }
+
+    /** Returns the id under which the caller's id is stored, which differs between a rotation and the next write. */
+    public function storedIdOf(#[\SensitiveParameter] string $id): string
+    {
+        $stored = $this->session?->id();
+        return $stored !== null && $stored !== $this->usedId && $id !== $this->usedId ? $stored : $id;
+    }
+
+    public function expireAfter(int $seconds): void
+    {
+        $this->session()->expireAfter($seconds);
+        [$_SESSION[Session::LIFETIME_KEY], $this->hasNewLifetime] = [$seconds, true];
+    }
+
+    public function visitor(): Visitor
+    {
+        $ip = $this->settings->clientIp ?? $_SERVER['REMOTE_ADDR'] ?? null;
+        return new Visitor($ip, $_SERVER['HTTP_USER_AGENT'] ?? null);
+    }
+
+    private function begin(): Session
+    {
+        $this->session?->release();
+        $this->usedId = $this->knownUser = $this->owner = null;
+        $isOpaque = !$this->isNative || !PhpSerializer::isSupported() || !Caller::isDirect();
+        $format = new NativeFormat($this->userKey, $isOpaque);
+        return $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
+    }
+
+    private function load(#[\SensitiveParameter] string $id): void
+    {
+        $session = $this->begin();
+        [$isNew, $this->createdId] = [$id === $this->createdId, null];
+        $values = $isNew ? null : $session->load($id);
+        $this->usedId = $values !== null || $session->isEnded() ? $id : null;
+        $this->knownUser = $this->owner = $this->userKey === null ? $session->user() : $this->userOf($values ?? []);
+        $session->idle = $values[Session::LIFETIME_KEY] ?? $session->idle;
+    }
+
+    private function store(#[\SensitiveParameter] string $id, string $data): void
+    {
+        [$session, $this->phpId] = [$this->session(), $id];
+        $owner = $this->userKey === null ? $this->owner : $this->userOf($_SESSION);
+        if ($owner !== $this->knownUser && ($id !== $this->usedId || $this->userKey !== null)) {
+            if ($id === $this->usedId) {
+                $owner === null || self::requireHeaders();
+                $this->replacement = [$id, $id = Session::generateId()];
+            }
+            $owner === null ? $session->destroy() : $session->login($owner, $id, $data);
+            $this->knownUser = $owner;
+        }
+        if ($session->id() !== null && $session->id() !== $id) {
+            $session->rotate($id, $data);
+        }
+        if ($session->id() !== null || !in_array($data, ['', 'a:0:{}'], true)) {
+            $session->save($id, $data);
+            $this->usedId = $id;
+        } elseif ($this->isNative && headers_sent() && Cookie::carries($id)) {
+            // An unknown id would get a new cookie with every page, which could replace that of a concurrent login.
+            $session->reserve($id);
+        }
+    }
+
+    /** Releases the lock, and makes the response's cookie agree with what is stored. */
+    private function finish(): void
+    {
+        $session = $this->session();
+        $session->release();
+        if (!$this->isNative || $this->phpId === null) {
+            return;
+        }
+        $id = $this->storedId = $session->id() ?? ($session->hasFailed() ? $this->storedId : null);
+        if ($id !== $this->phpId) {
+            Cookie::withdraw($this->phpId);
+        }
+        $lifetime = $_SESSION[Session::LIFETIME_KEY] ?? null;
+        if ($id !== null && ($id !== $this->phpId || $this->hasNewLifetime || $lifetime && Cookie::carries($id))) {
+            Cookie::send($id, $lifetime);
+        }
+    }
+
+    private function announceNext(?string $id): void
+    {
+        $this->nextId = $id;
+        $this->usedId = $id ?? $this->usedId;
+    }
+
+    /** @param array<mixed> $values */
+    private function userOf(array $values): ?string
+    {
+        return (new NativeFormat($this->userKey))->userOf($values);
+    }
+
+    private static function requireHeaders(): void
+    {
+        if (headers_sent($file, $line)) {
+            throw new HoldfastException("Cannot log in after output has started at $file:$line. Log in earlier.");
+        }
+    }
+}

@@ -1,0 +1,104 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast;
+
+use Holdfast\Backend\Backends;
+use Holdfast\Exception\SessionLimitException;
+use Holdfast\Native\Cookie;
+use Holdfast\Native\Handler;
+use Holdfast\Native\ResponseGuard;
+use InvalidArgumentException;
+
+/** Stores PHP's `$_SESSION` in Holdfast. */
+final class PhpSessions extends Sessions
+{
+    private Handler $handler;
+
+    /**
+     * Installs the session handler without starting a session. Most apps call `start()` instead.
+     *
+     * @param array<string, mixed> $settings See README.md.
+     * @throws InvalidArgumentException if a setting is invalid.
+     */
+    public function __construct(#[\SensitiveParameter] array $settings = [])
+    {
+        if (!PhpSerializer::isSupported()) {
+            throw new InvalidArgumentException('Holdfast needs session.serialize_handler = php or php_serialize.');
+        }
+        $parsed = new Settings($settings);
+        $parsed->idle ??= session_get_cookie_params()['lifetime'] ?: null;
+        $parsed->migratePrefix ??= 'PHPREDIS_SESSION:';
+        parent::__construct(Backends::open($parsed), $parsed);
+        $this->handler = new Handler($this->backend, $parsed, $parsed->userKey);
+        ini_set('session.use_strict_mode', '1');
+        session_set_save_handler($this->handler, false);
+    }
+
+    /**
+     * Replaces `session_start()`. It also buffers the output until the session is saved, and answers an uncaught
+     * `UnavailableException` with status 503.
+     *
+     * @param array<string, mixed> $settings See README.md.
+     * @param array<string, mixed> $options The options of `session_start()`.
+     */
+    public static function start(#[\SensitiveParameter] array $settings = [], array $options = []): self
+    {
+        $settings['idle'] ??= ($options['cookie_lifetime'] ?? 0) ?: null;
+        $sessions = new self($settings);
+        ResponseGuard::install($sessions->settings);
+        session_start($options);
+        return $sessions;
+    }
+
+    /**
+     * Stores the user in `$_SESSION` under the `user_key` setting, and gives the session a new id.
+     *
+     * @throws SessionLimitException if the login is rejected. The visitor is logged out then.
+     */
+    public function login(int|string $user): void
+    {
+        $_SESSION[$this->settings->userKey] = $user;
+        try {
+            $this->handler->login((string) $user);
+        } catch (\Throwable $error) {
+            unset($_SESSION[$this->settings->userKey]);
+            throw $error;
+        }
+    }
+
+    /** Revokes the session and deletes its cookies. Later writes to `$_SESSION` start an anonymous session. */
+    public function logout(): void
+    {
+        $isStored = $this->handler->session()->id() !== null;
+        $_SESSION = [];
+        if (headers_sent()) {
+            session_destroy();
+            return;
+        }
+        session_regenerate_id(true);
+        foreach ([...($isStored ? [session_name()] : []), ...$this->settings->rememberCookies] as $name) {
+            Cookie::delete($name);
+        }
+        // The deletion must precede the new id, which is withdrawn if nothing is stored under it.
+        Cookie::send(session_id(), null);
+    }
+
+    public function expireAfter(int $seconds): void
+    {
+        $this->handler->expireAfter($seconds);
+    }
+
+    protected function session(): Session
+    {
+        return $this->handler->session();
+    }
+
+    protected function visitor(): Visitor
+    {
+        return $this->handler->visitor();
+    }
+}

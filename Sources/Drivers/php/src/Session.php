@@ -1,0 +1,313 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast;
+
+use Closure;
+use Holdfast\Backend\Backend;
+use Holdfast\Backend\Record;
+use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionLimitException;
+
+/**
+ * The lifecycle of one request's session. The framework adapters translate their events into these methods.
+ *
+ * @internal
+ */
+final class Session
+{
+    /** The session key under which the adapters keep a lifetime that the app has set. */
+    public const LIFETIME_KEY = '_holdfast_lifetime';
+    /** After this long, a request continues without the lock and relies on the version check. */
+    private const LOCK_TIMEOUT_SECONDS = 45;
+    private const LOCK_ATTEMPT_SECONDS = 15;
+    private const PLACEHOLDER_IDLE_SECONDS = 600;
+
+    /** The idle timeout for a session that this request creates or logs in. */
+    public int $idle;
+    private ?string $id = null;
+    private string $data = '';
+    /** Null means that the next write is unconditional. */
+    private ?int $version = null;
+    private ?string $user = null;
+    private ?string $lockToken = null;
+    private ?string $lockedId = null;
+    private bool $isEnded = false;
+    private ?HoldfastException $failure = null;
+
+    public function __construct(
+        private Backend $backend,
+        private Settings $settings,
+        private Format $format,
+        private Visitor $visitor,
+    ) {
+        $this->idle = $settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
+    }
+
+    public static function generateId(): string
+    {
+        return bin2hex(random_bytes(32));
+    }
+
+    /** The id under which the session is stored, or null. No other id may be sent as a cookie. */
+    public function id(): ?string
+    {
+        return $this->id;
+    }
+
+    public function data(): string
+    {
+        return $this->data;
+    }
+
+    public function user(): ?string
+    {
+        return $this->user;
+    }
+
+    /** Whether the session was superseded, or revoked during this request. Only a login stores anything then. */
+    public function isEnded(): bool
+    {
+        return $this->isEnded;
+    }
+
+    public function hasFailed(): bool
+    {
+        return $this->failure !== null;
+    }
+
+    public function handle(): ?string
+    {
+        return $this->id === null ? null : $this->backend->handle($this->id, $this->visitor->ip);
+    }
+
+    /**
+     * Locks and reads the session. A request may do that again after `save()`.
+     *
+     * @return ?array<mixed> The session's values, or null if there is no usable session.
+     */
+    public function load(#[\SensitiveParameter] string $id): ?array
+    {
+        if ($this->isEnded || !preg_match('/^[!-~]{16,256}$/D', $id)) {
+            return null;
+        }
+        return $this->attempt(function () use ($id): ?array {
+            $this->lock($id);
+            $record = $this->backend->get($id, $this->visitor->ip);
+            if ($record === Backend::UNKNOWN && $this->settings->migrate) {
+                $this->import($id);
+                $record = $this->backend->get($id, $this->visitor->ip);
+            }
+            $values = $record instanceof Record ? $this->accept($id, $record) : null;
+            if ($values === null) {
+                $this->forget($record === Backend::SUPERSEDED || $this->id !== null);
+            }
+            return $values;
+        });
+    }
+
+    /** Writes the data if it changed, and releases the lock. The id is used only if the session is new. */
+    public function save(#[\SensitiveParameter] string $newId, string $data): void
+    {
+        $this->attempt(function () use ($newId, $data): void {
+            if ($this->id === null) {
+                $this->isEnded || $this->create($newId, $data, $this->options());
+            } elseif ($data !== $this->data) {
+                $this->update($data);
+            }
+        });
+        $this->release();
+        // A request that continues after saving has given up the lock, so its later writes win.
+        $this->version = null;
+    }
+
+    /** Stores an empty session for a short time, so that the id is recognized when the browser sends it back. */
+    public function reserve(#[\SensitiveParameter] string $newId): void
+    {
+        $options = ['IDLE' => [min($this->idle, self::PLACEHOLDER_IDLE_SECONDS)]] + $this->options();
+        $this->attempt(fn (): bool => $this->isEnded || $this->create($newId, '', $options));
+    }
+
+    /** Moves a stored session to a new id. If it was revoked in the meantime, it stays revoked. */
+    public function rotate(#[\SensitiveParameter] string $newId, ?string $data = null): void
+    {
+        $this->attempt(function () use ($newId, $data): void {
+            if ($this->id !== null && !$this->move($newId, $data, array_intersect_key($this->options(), ['IP' => 0]))) {
+                $this->forget(true);
+            }
+        });
+    }
+
+    /**
+     * Stores the session for a user under a new id.
+     *
+     * @param ?string $data Null keeps the stored data.
+     * @throws SessionLimitException if the login is rejected. The session is unchanged then.
+     */
+    public function login(string $user, #[\SensitiveParameter] string $newId, ?string $data = null): void
+    {
+        $this->attempt(function () use ($user, $newId, $data): void {
+            $options = $this->options($user) + ['LOGIN' => []];
+            if ($this->settings->limit !== null) {
+                $options['LIMIT'] = [$this->settings->limit, strtoupper($this->settings->limitPolicy)];
+            }
+            if ($this->id === null || !$this->move($newId, $data, $options)) {
+                $this->forget($this->isEnded || $this->id !== null);
+                $this->create($newId, $data ?? '', $options);
+            }
+            $this->user = $user;
+        });
+    }
+
+    /** Revokes the session. A later `save()` starts an anonymous one. */
+    public function destroy(): void
+    {
+        $this->attempt(function (): void {
+            if ($this->id !== null) {
+                $this->backend->destroy($this->id);
+            }
+            $this->forget($this->isEnded);
+        });
+        $this->idle = $this->settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
+    }
+
+    public function expireAfter(int $seconds): void
+    {
+        if ($seconds < 1) {
+            throw new \InvalidArgumentException("A session's lifetime must be at least 1 second.");
+        }
+        $this->idle = $seconds;
+        if ($this->id !== null) {
+            $this->attempt(fn () => $this->backend->setIdleTimeout($this->id, $seconds, $this->visitor->ip));
+        }
+    }
+
+    /** Releases the lock, if it is held. */
+    public function release(): void
+    {
+        [$token, $this->lockToken] = [$this->lockToken, null];
+        try {
+            $token === null || $this->backend->unlock($this->lockedId, $token);
+        } catch (HoldfastException) {
+            // The request's work is done, and the lock also ends with its connection or its TTL.
+        }
+    }
+
+    /** After a failure, the stored session is unknown, so every later step fails too instead of writing to it. */
+    private function attempt(Closure $step): mixed
+    {
+        if ($this->failure !== null) {
+            throw $this->failure;
+        }
+        try {
+            return $step();
+        } catch (SessionLimitException $rejection) {
+            throw $rejection;
+        } catch (HoldfastException $failure) {
+            $this->release();
+            throw $this->failure = $failure;
+        }
+    }
+
+    private function lock(#[\SensitiveParameter] string $id): void
+    {
+        $wait = min(self::LOCK_ATTEMPT_SECONDS, $this->settings->timeout * 0.6);
+        $deadline = microtime(true) + self::LOCK_TIMEOUT_SECONDS;
+        while ($this->settings->lock && $this->lockToken === null && microtime(true) < $deadline) {
+            [$this->lockToken, $this->lockedId] = [$this->backend->lock($id, $wait), $id];
+        }
+    }
+
+    /** @return ?array<mixed> */
+    private function accept(#[\SensitiveParameter] string $id, Record $record): ?array
+    {
+        $values = $record->data === '' ? [] : $this->format->decode($record->data);
+        if ($values === null) {
+            $this->settings->log("a session's data is unreadable. It was left unchanged, and a new session starts.");
+            return null;
+        }
+        if ($record->isMismatch) {
+            $this->settings->log("a session that is bound to another address was used from {$this->visitor->ip}.");
+        }
+        [$this->id, $this->data, $this->user] = [$id, $record->data, $record->user];
+        $this->version = $this->settings->lock ? $record->version : null;
+        return $values;
+    }
+
+    private function import(#[\SensitiveParameter] string $id): void
+    {
+        [$database, $key] = [$this->settings->migrateDatabase ?? 0, $this->settings->migratePrefix . $id];
+        $value = preg_match('/^[A-Za-z0-9,-]+$/D', $id) ? $this->backend->readKey($database, $key) : null;
+        $data = $value === null ? null : $this->format->unwrap($value);
+        $values = $data === null ? null : $this->format->decode($data);
+        if ($values) {
+            $options = $this->options($this->format->userOf($values));
+            $this->backend->import($database, $key, ['ID' => [$id], 'DATA' => [$data], 'IFNOTREVOKED' => []] + $options);
+        }
+    }
+
+    /** @param array<string, list<string|int>> $options */
+    private function create(#[\SensitiveParameter] string $id, string $data, array $options): bool
+    {
+        $this->isEnded = !$this->backend->create($id, $data, $options);
+        if (!$this->isEnded) {
+            [$this->id, $this->data, $this->version] = [$id, $data, $this->settings->lock ? 1 : null];
+        }
+        return !$this->isEnded;
+    }
+
+    private function update(string $data): void
+    {
+        if ($this->data === '' && $this->user === null) {
+            // The session may be a placeholder from reserve().
+            $this->backend->setIdleTimeout($this->id, $this->idle, $this->visitor->ip);
+        }
+        try {
+            $isStored = $this->backend->set($this->id, $data, $this->version) !== null;
+        } catch (HoldfastException $error) {
+            // A write that was retried after a lost reply conflicts with itself.
+            $record = $error->errorCode() === 'CONFLICT' ? $this->backend->get($this->id, $this->visitor->ip) : null;
+            $isStored = $record instanceof Record && $record->data === $data ?: throw $error;
+        }
+        $this->data = $data;
+        $isStored || $this->forget(true);
+    }
+
+    /** @param array<string, list<string|int>> $options */
+    private function move(#[\SensitiveParameter] string $newId, ?string $data, array $options): bool
+    {
+        $hasChanged = $data !== null && $data !== $this->data;
+        if (!$this->backend->regenerate($this->id, $newId, $options + ($hasChanged ? ['DATA' => [$data]] : []))) {
+            return false;
+        }
+        // The lock moves with the session.
+        $this->id = $this->lockedId = $newId;
+        if ($hasChanged) {
+            [$this->data, $this->version] = [$data, $this->version === null ? null : $this->version + 1];
+        }
+        return true;
+    }
+
+    private function forget(bool $isEnded): void
+    {
+        $this->release();
+        [$this->id, $this->data, $this->user, $this->isEnded] = [null, '', null, $isEnded];
+    }
+
+    /** @return array<string, list<string|int>> */
+    private function options(?string $user = null): array
+    {
+        $ip = $this->visitor->ip;
+        $options = ['IDLE' => [$this->idle], 'ABSOLUTE' => [$this->settings->absolute]];
+        $options += ['META' => [$this->visitor->meta()]] + ($ip === null ? [] : ['IP' => [$ip]]);
+        if ($user !== null && $this->settings->bind !== 'off') {
+            $options['BIND'] = [$ip ?? throw new HoldfastException(
+                'The Holdfast setting "bind" needs the IP address of the client, but this request has none.'
+            ), strtoupper($this->settings->bind)];
+        }
+        return $options + ($user === null ? [] : ['USER' => [$user]]);
+    }
+}

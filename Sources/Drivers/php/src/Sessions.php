@@ -1,0 +1,103 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast;
+
+use Holdfast\Backend\Backend;
+use InvalidArgumentException;
+
+/**
+ * Device lists, revocation and failed logins. Laravel and Symfony inject it; plain PHP has `PhpSessions::start()`.
+ *
+ * Methods that talk to the daemon throw `Holdfast\Exception\UnavailableException` during an outage.
+ */
+abstract class Sessions
+{
+    public function __construct(protected Backend $backend, protected Settings $settings)
+    {
+    }
+
+    /**
+     * Lists a user's sessions. The default is the current user, and a visitor who is not logged in has none.
+     *
+     * @return list<Device>
+     */
+    public function devices(int|string|null $user = null): array
+    {
+        $session = $this->session();
+        $user ??= $session?->user();
+        if ($user === null) {
+            return [];
+        }
+        $current = $session?->user() === (string) $user ? $session->handle() : null;
+        return array_map(static function (array $row) use ($current): Device {
+            $agent = json_decode($row['meta'] ?? '', true)['userAgent'] ?? null;
+            return new Device(
+                $row['handle'],
+                $row['ip'] ?: null,
+                is_string($agent) ? $agent : null,
+                (int) $row['created'],
+                $row['seen'] === null ? null : (int) $row['seen'],
+                $row['handle'] === $current,
+            );
+        }, $this->backend->sessionsOf((string) $user));
+    }
+
+    /** Revokes one session of a user, by default of the current user. Returns whether it existed. */
+    public function revoke(string $handle, int|string|null $user = null): bool
+    {
+        $user ??= $this->session()?->user();
+        if ($user === null || !preg_match('/^[0-9a-f]{24}$/D', $handle)) {
+            return false;
+        }
+        $this->invalidateRememberTokens((string) $user);
+        return $this->backend->kill((string) $user, $handle);
+    }
+
+    /** Revokes the current user's other sessions, and returns their number. */
+    public function logoutOthers(): int
+    {
+        $session = $this->session();
+        return $session?->user() === null ? 0 : $this->logoutAll($session->user(), $session->id());
+    }
+
+    /** Revokes all of a user's sessions, and returns their number. */
+    public function logoutEverywhere(int|string $user): int
+    {
+        return $this->logoutAll((string) $user, null);
+    }
+
+    /** Counts a failed login, and returns the user's failures today (UTC). */
+    public function loginFailed(int|string $user): int
+    {
+        // The name comes from a form, so it may be empty or longer than the daemon accepts.
+        $name = substr((string) $user, 0, 256);
+        return $name === '' ? 0 : $this->backend->countFailedLogin($name, $this->visitor()->ip);
+    }
+
+    /** Sets the idle timeout and the cookie lifetime of the current session. */
+    abstract public function expireAfter(int $seconds): void;
+
+    /** Returns the current request's session, if there is one. */
+    abstract protected function session(): ?Session;
+
+    abstract protected function visitor(): Visitor;
+
+    /** Runs before sessions are revoked, so that no remember-me cookie can replace them. */
+    protected function invalidateRememberTokens(string $user): void
+    {
+        $this->settings->onRevoke?->__invoke($user);
+    }
+
+    private function logoutAll(string $user, ?string $exceptId): int
+    {
+        if ($user === '*') {
+            throw new InvalidArgumentException('"*" is not a valid user: Holdfast would log out all users.');
+        }
+        $this->invalidateRememberTokens($user);
+        return $this->backend->logoutAll($user, $exceptId);
+    }
+}

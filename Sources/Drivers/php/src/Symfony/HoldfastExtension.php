@@ -1,0 +1,70 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Symfony;
+
+use Holdfast\Backend\Backend;
+use Holdfast\Backend\Backends;
+use Holdfast\Sessions;
+use Holdfast\Settings;
+use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
+use Symfony\Component\DependencyInjection\ContainerBuilder;
+use Symfony\Component\DependencyInjection\ContainerInterface;
+use Symfony\Component\DependencyInjection\Extension\Extension;
+use Symfony\Component\DependencyInjection\Reference;
+
+/** @internal Registers the services. Settings validates the configuration, after environment variables are resolved. */
+final class HoldfastExtension extends Extension implements CompilerPassInterface
+{
+    private const STORAGE_FACTORY = 'holdfast.storage_factory';
+    private const OPTIONS = '%session.storage.options%';
+
+    public function load(array $configs, ContainerBuilder $container): void
+    {
+        [$settings, $backend] = [new Reference(Settings::class), new Reference(Backend::class)];
+        $requests = new Reference('request_stack');
+        $container->register(Settings::class, Settings::class)
+            ->setFactory([StorageFactory::class, 'settings'])
+            ->setArguments([array_replace([], ...$configs), self::OPTIONS, self::optional('logger')]);
+        $container->register(Backend::class, Backend::class)
+            ->setFactory([Backends::class, 'open'])
+            ->setArguments([$settings]);
+        $container->register(self::STORAGE_FACTORY, StorageFactory::class)
+            ->setArguments([
+                $backend, $settings, $requests, self::OPTIONS,
+                '%session.metadata.storage_key%', '%session.metadata.update_threshold%',
+            ])
+            ->addTag('kernel.reset', ['method' => 'reset']);
+        $container->register(Sessions::class, SymfonySessions::class)
+            ->setArguments([$backend, $settings, $requests, new Reference('event_dispatcher')]);
+        $container->register(KernelListener::class, KernelListener::class)
+            ->setArguments([self::OPTIONS])
+            ->addTag('kernel.event_subscriber');
+        $container->register(SecurityListener::class, SecurityListener::class)
+            ->setArguments([$settings, new Reference(Sessions::class), self::tokens()])
+            ->addTag('kernel.event_subscriber');
+    }
+
+    public function process(ContainerBuilder $container): void
+    {
+        $alias = 'session.storage.factory';
+        if ($container->hasAlias($alias) && (string) $container->getAlias($alias) === self::STORAGE_FACTORY) {
+            $factory = $container->getDefinition('session.factory');
+            $factory->setClass(HttpSessionFactory::class)
+                ->setArguments([new Reference(self::STORAGE_FACTORY), $factory->getArgument(2), self::tokens()]);
+        }
+    }
+
+    private static function tokens(): Reference
+    {
+        return self::optional('security.untracked_token_storage');
+    }
+
+    private static function optional(string $service): Reference
+    {
+        return new Reference($service, ContainerInterface::NULL_ON_INVALID_REFERENCE);
+    }
+}

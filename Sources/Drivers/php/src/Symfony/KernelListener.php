@@ -1,0 +1,99 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Symfony;
+
+use Holdfast\Exception\UnavailableException;
+use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\HttpFoundation\Cookie;
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpKernel\Event\ExceptionEvent;
+use Symfony\Component\HttpKernel\Event\ResponseEvent;
+use Symfony\Component\HttpKernel\Event\TerminateEvent;
+use Symfony\Component\HttpKernel\Exception\ServiceUnavailableHttpException;
+use Symfony\Component\HttpKernel\KernelEvents;
+
+/** @internal Answers an outage with 503, and makes the response's cookie agree with what is stored. */
+final class KernelListener implements EventSubscriberInterface
+{
+    /** @param array<string, mixed> $options The options of `framework.session`. */
+    public function __construct(private array $options)
+    {
+    }
+
+    public static function getSubscribedEvents(): array
+    {
+        return [
+            KernelEvents::EXCEPTION => ['onException', 256],
+            // Symfony saves the session and sets its cookie at -1000.
+            KernelEvents::RESPONSE => ['onResponse', -1001],
+            KernelEvents::TERMINATE => ['onTerminate', -1000],
+        ];
+    }
+
+    public function onException(ExceptionEvent $event): void
+    {
+        $storage = HttpSession::storageOf($event->getRequest(), true);
+        if ($storage?->usedSession()?->hasFailed()) {
+            $storage->abandon();
+        }
+        // Twig wraps the exceptions of a template.
+        for ($error = $event->getThrowable(); $error !== null; $error = $error->getPrevious()) {
+            if ($error instanceof UnavailableException) {
+                $event->setThrowable(
+                    new ServiceUnavailableHttpException($error::RETRY_AFTER_SECONDS, $error::PUBLIC_MESSAGE)
+                );
+            }
+        }
+    }
+
+    public function onResponse(ResponseEvent $event): void
+    {
+        $storage = $event->isMainRequest() ? HttpSession::storageOf($event->getRequest(), true) : null;
+        $session = $storage?->usedSession();
+        if ($session === null) {
+            return;
+        }
+        $session->release();
+        [$request, $headers, $name] = [$event->getRequest(), $event->getResponse()->headers, $storage->getName()];
+        foreach ($headers->getCookies() as $cookie) {
+            if ($cookie->getName() === $name) {
+                $headers->removeCookie($name, $cookie->getPath(), $cookie->getDomain());
+            }
+        }
+        $id = $session->id();
+        $hasChanged = $id === null
+            ? $storage->wasDestroyed
+            : $id !== ($request->cookies->all()[$name] ?? null) || $storage->hasNewLifetime;
+        if ($hasChanged && ($this->options['use_cookies'] ?? true)) {
+            $headers->setCookie($this->cookie($request, $name, $id, $storage->lifetime()));
+        }
+    }
+
+    /** A streamed response or a terminate listener may have started the session again. */
+    public function onTerminate(TerminateEvent $event): void
+    {
+        HttpSession::storageOf($event->getRequest(), true)?->save();
+    }
+
+    /** Without an id, the cookie is a deletion. */
+    private function cookie(Request $request, string $name, ?string $id, ?int $lifetime): Cookie
+    {
+        $option = fn (string $key): mixed => $this->options["cookie_$key"] ?? session_get_cookie_params()[$key];
+        $lifetime ??= (int) $option('lifetime');
+        return Cookie::create(
+            $name,
+            $id,
+            $id === null ? 1 : ($lifetime > 0 ? time() + $lifetime : 0),
+            $option('path'),
+            $option('domain') ?: null,
+            $option('secure') === 'auto' ? $request->isSecure() : (bool) $option('secure'),
+            (bool) $option('httponly'),
+            false,
+            $option('samesite') ?: null,
+        );
+    }
+}

@@ -1,0 +1,88 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Symfony;
+
+use Holdfast\Backend\Backend;
+use Holdfast\PhpSerializer;
+use Holdfast\Session;
+use Holdfast\Settings;
+use Holdfast\Visitor;
+use InvalidArgumentException;
+use Psr\Log\LoggerInterface;
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpFoundation\RequestStack;
+use Symfony\Component\HttpFoundation\Session\Storage\MetadataBag;
+use Symfony\Component\HttpFoundation\Session\Storage\SessionStorageFactoryInterface;
+use WeakMap;
+
+/** The service `holdfast.storage_factory`, for the option `framework.session.storage_factory_id`. */
+final class StorageFactory implements SessionStorageFactoryInterface
+{
+    /** With Symfony's default of 0, the time of last use would turn every read into a write. */
+    private const METADATA_THRESHOLD_SECONDS = 60;
+
+    /** @var WeakMap<Storage, true> */
+    private WeakMap $storages;
+
+    /** @param array<string, mixed> $options The options of `framework.session`. */
+    public function __construct(
+        private Backend $backend,
+        private Settings $settings,
+        private RequestStack $requests,
+        private array $options,
+        private string $metadataKey,
+        private int|string $metadataThreshold,
+    ) {
+        $this->storages = new WeakMap();
+    }
+
+    /**
+     * @internal
+     * @param array<string, mixed> $values
+     * @param array<string, mixed> $options The options of `framework.session`.
+     */
+    public static function settings(
+        #[\SensitiveParameter] array $values,
+        array $options,
+        ?LoggerInterface $logger
+    ): Settings {
+        $settings = new Settings($values);
+        $settings->idle ??= (int) (($options['cookie_lifetime'] ?? 0) ?: $options['gc_maxlifetime'] ?? 0) ?: null;
+        $settings->migratePrefix ??= 'sf_s';
+        $settings->logger ??= $logger === null ? null : static fn (string $message) => $logger->error($message);
+        return $settings;
+    }
+
+    public function createStorage(?Request $request): Storage
+    {
+        if (!PhpSerializer::isSupported()) {
+            throw new InvalidArgumentException('Holdfast needs session.serialize_handler = php or php_serialize.');
+        }
+        $storage = new Storage(
+            fn (): Session => new Session($this->backend, $this->settings, new SymfonyFormat(), $this->visitor()),
+            $this->options['name'] ?? session_name(),
+            new MetadataBag($this->metadataKey, (int) $this->metadataThreshold ?: self::METADATA_THRESHOLD_SECONDS),
+        );
+        $this->storages[$storage] = true;
+        return $storage;
+    }
+
+    /** @internal */
+    public function visitor(): Visitor
+    {
+        $request = $this->requests->getMainRequest();
+        return new Visitor($request?->getClientIp(), $request?->headers->get('User-Agent'));
+    }
+
+    /** @internal Symfony 5.4 keeps one session object for all requests of a worker. */
+    public function reset(): void
+    {
+        foreach ($this->storages as $storage => $_) {
+            $storage->reset();
+        }
+    }
+}

@@ -1,0 +1,69 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast\Symfony;
+
+use Holdfast\Format;
+use Holdfast\PhpSerializer;
+use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
+use Symfony\Component\Security\Core\Authentication\Token\TokenInterface;
+
+/** @internal Symfony's bags in the format of PHP's session extension, as its native storage writes them. */
+final class SymfonyFormat implements Format
+{
+    public const ATTRIBUTES = '_sf2_attributes';
+
+    public function decode(string $data): ?array
+    {
+        return PhpSerializer::decode($data, true);
+    }
+
+    public function userOf(array $values): ?string
+    {
+        return self::usersOf(self::tokensOf($values))[0] ?? null;
+    }
+
+    public function unwrap(string $value): ?string
+    {
+        return $value;
+    }
+
+    /**
+     * @param array<mixed> $values
+     * @return array<string, string> The serialized security token of each firewall.
+     */
+    public static function tokensOf(array $values): array
+    {
+        return array_filter(
+            (array) ($values[self::ATTRIBUTES] ?? []),
+            static fn (mixed $value, int|string $key): bool => is_string($value)
+                && str_starts_with((string) $key, '_security_'),
+            ARRAY_FILTER_USE_BOTH
+        );
+    }
+
+    /**
+     * @param array<string, string> $tokens
+     * @return list<string>
+     */
+    public static function usersOf(array $tokens): array
+    {
+        $users = [];
+        foreach ($tokens as $serialized) {
+            $token = @unserialize($serialized);
+            if ($token instanceof TokenInterface && $token->getUser() !== null) {
+                $users[] = self::userOfToken($token);
+            }
+        }
+        return $users;
+    }
+
+    /** An impersonated session still belongs to the user who logged in. */
+    public static function userOfToken(TokenInterface $token): string
+    {
+        return ($token instanceof SwitchUserToken ? $token->getOriginalToken() : $token)->getUserIdentifier();
+    }
+}

@@ -1,0 +1,29 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast;
+
+/** The client of the current request, as it appears in device lists. */
+final class Visitor
+{
+    public ?string $ip;
+    private string $userAgent;
+
+    public function __construct(?string $ip = null, ?string $userAgent = null)
+    {
+        $this->ip = filter_var($ip, FILTER_VALIDATE_IP) ?: null;
+        $this->userAgent = $userAgent ?? '';
+    }
+
+    /** Returns the value of the `META` option. */
+    public function meta(): string
+    {
+        // The header may hold any bytes. Encoding it replaces those that are not UTF-8.
+        $text = json_decode(json_encode(substr($this->userAgent, 0, 1024), JSON_INVALID_UTF8_SUBSTITUTE));
+        preg_match('/^.{0,256}/su', $text, $start);
+        return json_encode(['userAgent' => $start[0]], JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE);
+    }
+}
