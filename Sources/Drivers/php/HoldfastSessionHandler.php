@@ -116,9 +116,9 @@ final class HoldfastSessionHandler implements
     }
 
     /**
-     * Lists a user's sessions. Times are in milliseconds.
+     * Lists a user's sessions. Times are in milliseconds, and a missing value is false.
      *
-     * @return list<array{handle: string, created: int, seen: int|false, ttl: int, ip: string|false, meta: string|false}>
+     * @return list<array<'handle'|'created'|'seen'|'ttl'|'ip'|'meta', string|int|false>>
      */
     public function devices(string $user): array
     {

@@ -244,8 +244,8 @@ final class Session
         $data = $value === null ? null : $this->format->unwrap($value);
         $values = $data === null ? null : $this->format->decode($data);
         if ($values) {
-            $options = $this->options($this->format->userOf($values));
-            $this->backend->import($database, $key, ['ID' => [$id], 'DATA' => [$data], 'IFNOTREVOKED' => []] + $options);
+            $options = ['ID' => [$id], 'DATA' => [$data], 'IFNOTREVOKED' => []];
+            $this->backend->import($database, $key, $options + $this->options($this->format->userOf($values)));
         }
     }
 
