@@ -1,0 +1,40 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+use Holdfast\Exception\SessionLimitException;
+use Holdfast\PhpSessions;
+
+require __DIR__ . '/../common.php';
+
+if ($_SERVER['REQUEST_URI'] === '/ready') {
+    return;
+}
+if (getenv('APP_LEGACY')) {
+    $sessions = null;
+    ini_set('session.save_handler', 'redis');
+    session_start(['save_path' => 'unix://' . getenv('APP_URL') . '?database=2']);
+} else {
+    $sessions = PhpSessions::start(holdfastSettings() + ['migrate_database' => 2]);
+}
+
+try {
+    $respond = runSteps($_GET['steps'], [
+        'get' => fn (string $key) => $_SESSION[$key] ?? null,
+        'set' => fn (string $key, string $value) => $_SESSION[$key] = $value,
+        'delete' => function (string $key): void {
+            unset($_SESSION[$key]);
+        },
+        'user' => fn () => $_SESSION['user_id'] ?? null,
+        'login' => fn (string $user) => $sessions === null ? $_SESSION['user_id'] = $user : $sessions->login($user),
+        'logout' => fn () => $sessions->logout(),
+        'rotate' => fn () => session_regenerate_id(),
+        'clear' => fn () => session_unset(),
+        'stream' => fn () => session_write_close(),
+    ], $sessions);
+    $respond();
+} catch (SessionLimitException) {
+    http_response_code(409);
+}

@@ -1,0 +1,187 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+use Holdfast\Backend\Address;
+use Holdfast\Backend\Backend;
+use Holdfast\Backend\MemoryState;
+use Holdfast\Exception\ConnectionException;
+use Holdfast\Exception\HoldfastException;
+use Holdfast\Native\NativeFormat;
+use Holdfast\Session;
+use Holdfast\Settings;
+use Holdfast\Visitor;
+
+require __DIR__ . '/support.php';
+
+const TIMES = ['IDLE' => [600], 'ABSOLUTE' => [600]];
+
+/** @param array<string, mixed> $values */
+function session(array $values = []): Session
+{
+    return new Session(backend($values), new Settings($values), new NativeFormat('user_id'), new Visitor());
+}
+
+/** Runs the body with the path of a socket whose connections a child process passes to the closure. */
+function withServer(Closure $serve, Closure $body): void
+{
+    $path = getenv('APP_GATES') . '/' . bin2hex(random_bytes(4));
+    $listener = stream_socket_server("unix://$path");
+    $child = pcntl_fork();
+    if ($child === 0) {
+        for ($number = 0; $client = @stream_socket_accept($listener, 60); $number++) {
+            $serve($client, $number);
+            fclose($client);
+        }
+        exit(0);
+    }
+    try {
+        $body($path);
+    } finally {
+        posix_kill($child, SIGKILL);
+        pcntl_waitpid($child, $status);
+    }
+}
+
+/** A relay that closes its first connection instead of delivering the reply to a command. */
+function losingReplyTo(string $name): Closure
+{
+    return function ($client, int $number) use ($name): void {
+        $daemon = stream_socket_client('unix://' . getenv('APP_URL'));
+        while ($request = fread($client, 65536)) {
+            fwrite($daemon, $request);
+            $reply = fread($daemon, 65536);
+            if ($number === 0 && str_contains($request, $name)) {
+                return;
+            }
+            fwrite($client, $reply);
+        }
+    };
+}
+
+runTests([
+    'addresses are parsed' => function (): void {
+        $parse = fn (string $url): array => array_values((array) new Address($url));
+        same(['unix:///run/a.sock', null, null], $parse('/run/a.sock'));
+        same(['unix:///run/a.sock', null, null], $parse('unix:///run/a.sock'));
+        same(['tcp://example.invalid:6379', null, 'p@ss'], $parse('redis://:p%40ss@example.invalid'));
+        same(['tls://[::1]:7000', 'app', 'secret'], $parse('rediss://app:secret@[::1]:7000'));
+    },
+    'an invalid address is not quoted' => function (): void {
+        foreach (['', 'a.sock', 'http://:secret@h', 'redis://:secret@', 'redis://:secret@h?timeout=1'] as $url) {
+            same(false, str_contains(thrown(InvalidArgumentException::class, fn () => new Address($url)), 'secret'));
+        }
+    },
+    'an invalid setting is named' => function (): void {
+        $invalid = [
+            'idel' => 1, 'timeout' => 0, 'protocol' => 4, 'idle' => '1.5', 'limit' => true, 'limit_policy' => 'x',
+            'bind' => 'on', 'lock' => 'maybe', 'remember_cookies' => 'a', 'logger' => 7, 'url' => [],
+        ];
+        foreach ($invalid as $name => $value) {
+            $message = thrown(InvalidArgumentException::class, fn () => new Settings([$name => $value]));
+            same(true, str_contains($message, "\"$name\""));
+        }
+    },
+    'settings accept strings and null' => function (): void {
+        $settings = new Settings(['lock' => 'false', 'limit' => '3', 'timeout' => '0.5', 'protocol' => null]);
+        same([false, 3, 0.5, 2], [$settings->lock, $settings->limit, $settings->timeout, $settings->protocol]);
+    },
+    'large binary data survives in both protocols' => function (): void {
+        foreach ([2, 3] as $protocol) {
+            $backend = backend(['url' => getenv('APP_PASSWORD_URL'), 'protocol' => $protocol]);
+            [$id, $data] = [newName(), str_repeat("\0\r\n\xff$-1", 40000)];
+            $backend->create($id, $data, TIMES);
+            same(true, $backend->get($id, null)->data === $data);
+        }
+    },
+    'a missing password is explained' => function (): void {
+        $url = preg_replace('~//.*@~', '//', getenv('APP_PASSWORD_URL'));
+        $message = thrown(HoldfastException::class, fn () => backend(['url' => $url])->get(newName(), null));
+        same(true, str_contains($message, '"password"'));
+    },
+    'a forked child has its own connection' => function (): void {
+        [$backend, $id] = [backend(), newName()];
+        $backend->create($id, '', TIMES);
+        if (($child = pcntl_fork()) === 0) {
+            exit($backend->lock($id, 5) === null ? 1 : 0);
+        }
+        pcntl_waitpid($child, $status);
+        same(0, $status);
+        // On a shared connection, the child's lock would outlive the child.
+        same(true, backend()->lock($id, 15) !== null);
+        same('', $backend->get($id, null)->data);
+    },
+    'a lost reply is retried without an error' => function (): void {
+        foreach (['SESSION.CREATE', 'SESSION.GET', 'SESSION.SET', 'SESSION.REGENERATE'] as $name) {
+            withServer(losingReplyTo($name), function (string $path): void {
+                [$session, $id, $newId] = [session(['url' => $path]), newName(), newName()];
+                $session->save($id, 'a|i:1;');
+                same(['a' => 1], $session->load($id));
+                $session->rotate($newId);
+                $session->save($newId, 'a|i:2;');
+                same([$newId, 'a|i:2;'], [$session->id(), command('SESSION.GET', $newId)[0]]);
+            });
+        }
+    },
+    'a server that is not Holdfast is an outage' => function (): void {
+        foreach (["HTTP/1.1 400 Bad Request\r\n", "\$100\r\nshort", str_repeat("*1\r\n", 100)] as $reply) {
+            withServer(fn ($client) => fread($client, 4096) && fwrite($client, $reply), function (string $path): void {
+                thrown(ConnectionException::class, fn () => backend(['url' => $path])->get(newName(), null));
+            });
+        }
+    },
+    'a write after a lost lock does not overwrite another' => function (): void {
+        $id = command('SESSION.CREATE', 'a|i:1;')[0];
+        ($slow = session())->load($id);
+        command('SESSION.SET', $id, 'a|i:2;');
+        same('CONFLICT', strtok(thrown(HoldfastException::class, fn () => $slow->save($id, 'a|i:3;')), ' '));
+        same(['a|i:2;', false], [command('SESSION.GET', $id)[0], isLocked($id)]);
+    },
+    'without the lock, the last write wins' => function (): void {
+        $id = command('SESSION.CREATE', 'a|i:1;')[0];
+        ($slow = session(['lock' => false]))->load($id);
+        same(false, isLocked($id));
+        command('SESSION.SET', $id, 'a|i:2;');
+        $slow->save($id, 'a|i:3;');
+        same('a|i:3;', command('SESSION.GET', $id)[0]);
+    },
+    'the lock follows a login and ends with the write' => function (): void {
+        ($session = session())->load(command('SESSION.CREATE', 'a|i:1;')[0]);
+        $session->login(newName(), $id = newName(), 'a|i:2;');
+        same(true, isLocked($id));
+        $session->save($id, 'a|i:3;');
+        same(['a|i:3;', false], [command('SESSION.GET', $id)[0], isLocked($id)]);
+    },
+    'a reporting binding logs the address and keeps the session' => function (): void {
+        [$log, $id] = [[], newName()];
+        $settings = new Settings(['bind' => 'report', 'logger' => function (string $line) use (&$log): void {
+            $log[] = $line;
+        }]);
+        $from = fn (?string $ip) => new Session(backend(), $settings, new NativeFormat(null), new Visitor($ip));
+        $from('192.0.2.1')->login(newName(), $id, 'a|i:1;');
+        same(['a' => 1], $from('192.0.2.2')->load($id));
+        same([true], array_map(fn (string $line) => str_contains($line, '192.0.2.2'), $log));
+        thrown(HoldfastException::class, fn () => $from(null)->login(newName(), newName()));
+    },
+    'migration leaves an undecodable key alone' => function (): void {
+        command('SET', 'old:' . ($id = newName()), 'a|i:1', 'EX', 600);
+        same(null, session(['migrate' => true, 'migrate_prefix' => 'old:'])->load($id));
+        same('a|i:1', command('GET', "old:$id"));
+    },
+    'memory:// is shared within the process until it is reset' => function (): void {
+        session(['url' => 'memory://'])->login('ann', $id = newName(), 'a|i:1;');
+        same(['a' => 1], session(['url' => 'memory://'])->load($id));
+        same(null, command('SESSION.GET', $id));
+        MemoryState::reset();
+        same(Backend::UNKNOWN, backend(['url' => 'memory://'])->get($id, null));
+    },
+    'the entry file loads through a symbolic link, without Composer or extensions' => function (): void {
+        $link = getenv('APP_GATES') . '/link.php';
+        symlink(getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/HoldfastSessionHandler.php', $link);
+        $code = 'require $argv[1]; echo (new HoldfastSessionHandler($argv[2]))->logOutEverywhere("nobody");';
+        $command = [PHP_BINARY, '-n', '-r', $code, $link, getenv('APP_URL')];
+        same('0', shell_exec(implode(' ', array_map('escapeshellarg', $command))));
+    },
+]);

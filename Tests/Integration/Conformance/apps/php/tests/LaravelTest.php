@@ -1,0 +1,179 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+use Holdfast\Sessions;
+use Illuminate\Auth\Events;
+use Illuminate\Container\Container;
+use Illuminate\Contracts\Http\Kernel;
+use Illuminate\Cookie\Middleware\AddQueuedCookiesToResponse;
+use Illuminate\Http\Request;
+use Illuminate\Session\Middleware\StartSession;
+use Illuminate\Support\Facades\Auth;
+use Illuminate\Support\Facades\Facade;
+
+require __DIR__ . '/support.php';
+
+/**
+ * Boots the app once, and returns a closure that serves one request with it, as an Octane worker does.
+ *
+ * @param array<string, mixed> $config
+ */
+function worker(array $config = [], ?Closure $boot = null): Closure
+{
+    $app = require getenv('APP_DIRECTORY') . '/laravel/bootstrap/app.php';
+    $app->instance('request', Request::create('/'));
+    ($kernel = $app->make(Kernel::class))->bootstrap();
+    $app['config']->set($config);
+    $boot?->__invoke($app);
+    $app['router']->get('/page', fn (Request $request) => ['result' => $request->attributes->get('body')(session())])
+        ->middleware([AddQueuedCookiesToResponse::class, StartSession::class]);
+
+    return function (?string $id, Closure $body) use ($app, $kernel): object {
+        Container::setInstance($app);
+        Facade::clearResolvedInstances();
+        Facade::setFacadeApplication($app);
+        $app['session']->driver()->flush();
+        $app['session']->driver()->regenerate();
+        $app['auth']->forgetGuards();
+        $app['cookie']->flushQueuedCookies();
+        $request = Request::create('/page', 'GET', [], ['laravel_session' => $id]);
+        $request->attributes->set('body', $body);
+        $response = $kernel->handle($request);
+        $cookies = $response->headers->getCookies(Symfony\Component\HttpFoundation\ResponseHeaderBag::COOKIES_ARRAY);
+        $cookies = $cookies['']['/'] ?? [];
+        return (object) [
+            'status' => $response->getStatusCode(),
+            'result' => json_decode($response->getContent())->result ?? null,
+            'id' => ($cookies['laravel_session'] ?? null)?->getValue(),
+            'cookies' => $cookies,
+        ];
+    };
+}
+
+function logIn(Closure $worker, string $user): string
+{
+    return $worker(null, fn () => Auth::loginUsingId($user))->id;
+}
+
+/** The setup that the manual of earlier releases described. */
+function registerFormerHandler(Container $app): void
+{
+    $app['session']->extend('holdfast', fn () => new HoldfastSessionHandler(
+        getenv('APP_URL'),
+        onUnknownID: fn () => $app['session']->setId(null)
+    ));
+    $owner = fn (?string $user) => $app['session']->getHandler()->belongsTo($user);
+    $app['events']->listen(
+        [Events\Login::class, Events\Authenticated::class],
+        fn (object $event) => $owner($event->user->getAuthIdentifier())
+    );
+    $app['events']->listen(Events\Logout::class, fn () => $owner(null));
+}
+
+/** Laravel's middleware as it treats a precognitive request. */
+function skipSaving(Container $app): void
+{
+    $app->instance(StartSession::class, new class ($app['session']) extends StartSession {
+        protected function saveSession($request): void
+        {
+        }
+    });
+}
+
+runTests([
+    'a worker keeps its visitors apart' => function (): void {
+        [$worker, $users] = [worker(), [newName(), newName()]];
+        $ids = array_map(fn (string $user) => logIn($worker, $user), $users);
+        foreach ([0, 0, 1, 0, 1] as $index) {
+            $response = $worker($ids[$index], fn () => Auth::id());
+            same([$users[$index], $ids[$index]], [$response->result, $response->id]);
+        }
+        same(null, $worker(null, fn () => Auth::id())->result);
+    },
+    'a request that never saves releases its lock' => function (): void {
+        $id = logIn(worker(), newName());
+        foreach ([null, 'registerFormerHandler'] as $setUp) {
+            $worker = worker([], fn (Container $app) => [skipSaving($app), $setUp && $setUp($app)]);
+            same([true, false], [$worker($id, fn () => isLocked($id))->result, isLocked($id)]);
+        }
+    },
+    'sessions move between this driver and the former setup' => function (): void {
+        foreach ([false, true] as $isEncrypted) {
+            $config = ['session.encrypt' => $isEncrypted];
+            $workers = [worker($config), worker($config, Closure::fromCallable('registerFormerHandler'))];
+            foreach ([$workers, array_reverse($workers)] as [$writer, $reader]) {
+                $id = logIn($writer, $user = newName());
+                same([$user, $user], [$reader($id, fn () => Auth::id())->result, command('SESSION.GET', $id)[2]]);
+            }
+        }
+    },
+    'a rotation in the former setup does not undo a logout everywhere' => function (): void {
+        $worker = worker([], Closure::fromCallable('registerFormerHandler'));
+        foreach ([true, false] as $destroys) {
+            $id = $worker(logIn($worker, $user = newName()), fn ($session) => [
+                $session->regenerate($destroys), command('SESSION.LOGOUTALL', $user), Auth::id(),
+            ])->id;
+            same(null, $worker($id, fn () => Auth::id())->result);
+        }
+    },
+    'an encrypted session is written only if it changed' => function (): void {
+        $id = logIn($worker = worker(['session.encrypt' => true]), $user = newName());
+        [$data, $version] = command('SESSION.GET', $id);
+        $worker($id, fn () => Auth::id());
+        same([false, $version], [str_contains($data, $user), command('SESSION.GET', $id)[1]]);
+    },
+    'a failed write carries the new id' => function (): void {
+        $id = logIn($worker = worker(), $user = newName());
+        $response = $worker($id, fn ($session) => [$session->regenerate(), $session->put('a', oversized())]);
+        same([500, $user], [$response->status, $worker($response->id, fn () => Auth::id())->result]);
+    },
+    'restarting a saved session does not undo a logout everywhere' => function (): void {
+        $response = ($worker = worker())(logIn($worker, $user = newName()), fn ($session) => [
+            $session->save(), command('SESSION.LOGOUTALL', $user), $session->start(), $session->regenerate(),
+        ]);
+        same([200, null, []], [$response->status, $response->id, command('SESSION.LIST', $user)[1]]);
+    },
+    'changing the key of the guard is a login or a logout' => function (): void {
+        [$worker, $user] = [worker(), newName()];
+        $old = $worker(null, fn () => null)->id;
+        $id = $worker($old, fn ($session) => $session->put(Auth::getName(), $user))->id;
+        same([null, $user], [command('SESSION.GET', $old), command('SESSION.GET', $id)[2]]);
+        $worker($id, fn ($session) => $session->forget(Auth::getName()));
+        same([], command('SESSION.LIST', $user)[1]);
+    },
+    'a logout without invalidate() revokes the id and deletes configured cookies' => function (): void {
+        $id = logIn($worker = worker(['holdfast.remember_cookies' => ['extra']]), newName());
+        $response = $worker($id, fn () => Auth::logout());
+        same([null, true], [command('SESSION.GET', $id), $response->cookies['extra']->isCleared()]);
+    },
+    'a lifetime that a request configures lasts' => function (): void {
+        $id = logIn($worker = worker(), newName());
+        $worker($id, fn () => config(['session.lifetime' => 14 * 1440]));
+        $cookie = worker()($id, fn () => null)->cookies['laravel_session'];
+        same([14.0, 14.0], [round($cookie->getMaxAge() / 86400), round(command('SESSION.GET', $id)[3] / 86400e3)]);
+    },
+    'failed attempts are counted if the setting says so' => function (): void {
+        foreach ([2 => true, 1 => false] as $expected => $counts) {
+            $user = newName();
+            same([false, $expected], worker(['holdfast.count_failed_logins' => $counts])(null, fn () => [
+                Auth::attempt(['username' => $user]), app(Sessions::class)->loginFailed($user),
+            ])->result);
+        }
+    },
+    'the handler reaches other sessions by id' => function (): void {
+        [$id, $other] = [logIn($worker = worker(), newName()), logIn($worker, $user = newName())];
+        same([true, false, true], $worker($id, fn ($session) => [
+            str_contains($session->getHandler()->read($other), $user), isLocked($other),
+            $session->getHandler()->destroy($other),
+        ])->result);
+        same([null, true], [command('SESSION.GET', $other), command('SESSION.GET', $id) !== null]);
+    },
+    'memory:// needs no daemon' => function (): void {
+        $id = logIn($worker = worker(['holdfast.url' => 'memory://']), newName());
+        same(1, $worker($id, fn () => count(app(Sessions::class)->devices()))->result);
+        same(null, command('SESSION.GET', $id));
+    },
+]);

@@ -1,0 +1,119 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+require __DIR__ . '/support.php';
+
+$log = getenv('APP_GATES') . '/server.log';
+$server = proc_open(
+    [PHP_BINARY, '-q', '-doutput_buffering=0', '-ddisplay_errors=0', '-S', '127.0.0.1:0', __DIR__ . '/page.php'],
+    [1 => ['file', $log, 'a'], 2 => ['file', $log, 'a']],
+    $pipes
+);
+register_shutdown_function(fn () => proc_terminate($server));
+for ($deadline = time() + 60; !preg_match('~http://127\.0\.0\.1:\d+~', file_get_contents($log), $url); usleep(20000)) {
+    time() < $deadline || throw new RuntimeException('The server did not start: ' . file_get_contents($log));
+}
+define('URL', $url[0]);
+
+/** Runs code in a page. Returns its status, its body, its last session cookie or null, and all its cookie headers. */
+function page(?string $id, string $code, bool $isFormer = false): object
+{
+    $body = file_get_contents(URL . ($isFormer ? '/?former' : '/'), false, stream_context_create(['http' => [
+        'method' => 'POST', 'content' => $code, 'ignore_errors' => true,
+        'header' => ['Content-Type: text/plain', ...($id === null ? [] : ["Cookie: PHPSESSID=$id"])],
+    ]]));
+    $cookies = implode("\n", preg_grep('/^Set-Cookie:/', $http_response_header));
+    preg_match_all('/PHPSESSID=(\w+)/', $cookies, $ids);
+    $status = (int) substr($http_response_header[0], 9, 3);
+    return (object) ['status' => $status, 'body' => $body, 'id' => array_pop($ids[1]), 'cookies' => $cookies];
+}
+
+function loggedIn(string $user): string
+{
+    return page(null, "\$sessions->login('$user');")->id;
+}
+
+runTests([
+    'HoldfastSessionHandler sends no cookie for an empty session' => function (): void {
+        $response = page(newName(), 'setcookie("other", "1");', true);
+        same([null, 'Set-Cookie: other=1'], [$response->id, $response->cookies]);
+    },
+    'an empty session keeps a cookie that output has already sent' => function (): void {
+        $id = page(null, 'echo "page";', true)->id;
+        same(null, page($id, 'echo "page";', true)->id);
+        same(true, command('SESSION.GET', $id)[3] <= 600000);
+        same(null, page($id, 'echo "page"; $_SESSION["a"] = 1;', true)->id);
+        [$data, , , $ttl] = command('SESSION.GET', $id);
+        same(['a|i:1;', true], [$data, $ttl > 600000]);
+    },
+    'HoldfastSessionHandler does not adopt a planted id' => function (): void {
+        page($id = newName(), '$_SESSION["a"] = 1;', true);
+        same(null, command('SESSION.GET', $id));
+    },
+    'a rotation does not undo a logout everywhere' => function (): void {
+        foreach ([true, false] as $isFormer) {
+            foreach (['true', 'false'] as $deletes) {
+                $user = newName();
+                $steps = ["session_regenerate_id($deletes);", "command('SESSION.LOGOUTALL', '$user');"];
+                foreach ([$steps, array_reverse($steps)] as $order) {
+                    $response = page(loggedIn($user), implode($order) . '$_SESSION["a"] = 1;', $isFormer);
+                    same([200, null, []], [$response->status, $response->id, command('SESSION.LIST', $user)[1]]);
+                }
+            }
+        }
+    },
+    'a failed write fails the request and carries the new id' => function (): void {
+        foreach ([true, false] as $isFormer) {
+            $old = loggedIn($user = newName());
+            $response = page($old, 'session_regenerate_id(); $_SESSION["a"] = oversized();', $isFormer);
+            same([500, $user], [$response->status, page($response->id, 'echo $_SESSION["user_id"];')->body]);
+        }
+        $response = page(null, 'echo "saved"; $_SESSION["a"] = oversized();');
+        same([500, false, null], [$response->status, $response->body === 'saved', $response->id]);
+    },
+    'HoldfastSessionHandler leaves unreadable data unchanged' => function (): void {
+        $id = command('SESSION.CREATE', 'a|broken')[0];
+        same(['a|i:1;', 'a|broken'], [
+            command('SESSION.GET', page($id, '$_SESSION["a"] = 1;', true)->id)[0], command('SESSION.GET', $id)[0],
+        ]);
+    },
+    'HoldfastSessionHandler can spare a session that it has just rotated' => function (): void {
+        [$id, $other] = [loggedIn($user = newName()), loggedIn($user)];
+        $response = page($id, "session_regenerate_id(); \$sessions->logOutEverywhere('$user', session_id());", true);
+        same([$user, null], [command('SESSION.GET', $response->id)[2], command('SESSION.GET', $other)]);
+    },
+    'setting the user key is a login' => function (): void {
+        [$old, $user] = [page(null, '$_SESSION["a"] = 1;')->id, newName()];
+        $restart = 'session_write_close(); session_start(); $_SESSION["a"]++;';
+        $id = page($old, "\$_SESSION['user_id'] = '$user'; $restart")->id;
+        [$data, , $owner] = command('SESSION.GET', $id);
+        same([null, $user, true], [command('SESSION.GET', $old), $owner, str_starts_with($data, 'a|i:2;')]);
+    },
+    'a login after output stores no identity under the old id' => function (): void {
+        $id = page(null, '$_SESSION["a"] = 1;')->id;
+        page($id, 'ob_end_flush(); echo "page"; $_SESSION["user_id"] = 7;');
+        same('a|i:1;', command('SESSION.GET', $id)[0]);
+    },
+    'logout deletes the session cookie and the remember-me cookie' => function (): void {
+        $response = page(loggedIn(newName()), '$sessions->logout();');
+        same(['deleted', true], [$response->id, str_contains($response->cookies, 'remember=deleted')]);
+    },
+    'the revocation hook runs before the sessions are revoked' => function (): void {
+        loggedIn($user = newName());
+        same('11', page(null, "echo \$sessions->logoutEverywhere('$user');")->body);
+    },
+    'the cookie follows the lifetime of its session' => function (): void {
+        $response = page(null, '$_SESSION["a"] = 1; $sessions->expireAfter(1000000);');
+        foreach ([$response, page($response->id, 'session_regenerate_id();')] as $each) {
+            same(1, preg_match_all('/Max-Age=(1000000|99\d{4})\b/', $each->cookies));
+        }
+    },
+    'an aborted session is unchanged and unlocked' => function (): void {
+        $id = page(null, '$_SESSION["a"] = 1;')->id;
+        same('false', page($id, '$_SESSION["a"] = 2; session_abort(); var_export(isLocked(session_id()));')->body);
+        same('a|i:1;', command('SESSION.GET', $id)[0]);
+    },
+]);

@@ -1,0 +1,113 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpFoundation\Session\Session;
+use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
+use Symfony\Component\HttpFoundation\StreamedResponse;
+use Symfony\Component\Security\Core\Authentication\Token\UsernamePasswordToken;
+
+require __DIR__ . '/support.php';
+require getenv('APP_DIRECTORY') . '/symfony/autoload.php';
+
+/** One kernel serves all requests, as in a long-lived worker. */
+function get(?string $id, string $path): object
+{
+    static $kernel;
+    $kernel ??= new SymfonyApp\Kernel('prod', false);
+    $request = Request::create($path, 'GET', [], $id === null ? [] : ['PHPSESSID' => $id]);
+    ob_start();
+    $response = $kernel->handle($request);
+    $response instanceof StreamedResponse && $response->sendContent();
+    $results = json_decode(ob_get_clean());
+    $kernel->terminate($request, $response);
+    $cookie = current(array_filter($response->headers->getCookies(), fn ($each) => $each->getName() === 'PHPSESSID'));
+    return (object) [
+        'status' => $response->getStatusCode(), 'results' => $results, 'cookie' => $cookie,
+        'id' => $cookie ? $cookie->getValue() : null,
+    ];
+}
+
+function steps(?string $id, array ...$steps): object
+{
+    return get($id, '/do?steps=' . urlencode(json_encode($steps)));
+}
+
+/** Runs the body with Symfony's native storage and HoldfastSessionHandler, as earlier releases did. */
+function former(?string $id, Closure $body): string
+{
+    $handler = new HoldfastSessionHandler(getenv('APP_URL'));
+    $session = new Session(new NativeSessionStorage(['use_cookies' => 0], $handler));
+    session_id($id ?? '');
+    $session->start();
+    $body($session, $handler);
+    $session->save();
+    $_SESSION = [];
+    return $session->getId();
+}
+
+runTests([
+    'a worker keeps its visitors apart' => function (): void {
+        $users = [newName(), newName()];
+        $ids = array_map(fn (string $user) => steps(null, ['login', $user])->id, $users);
+        foreach ([0, 0, 1, 0, 1] as $index) {
+            same([[$users[$index]], false], [steps($ids[$index], ['user'])->results, isLocked($ids[$index])]);
+        }
+        same([null], steps(null, ['user'])->results);
+    },
+    'an authenticator and the logout path work' => function (): void {
+        $user = newName();
+        $id = get(null, "/ready?user=$user&password=right")->id;
+        same($user, command('SESSION.GET', $id)[2]);
+        same(false, get($id, "/ready?user=$user&password=right")->cookie);
+        same([true, null], [get($id, '/logout')->cookie->isCleared(), command('SESSION.GET', $id)]);
+    },
+    'a failed login is counted' => function (): void {
+        same(401, get(null, '/ready?password=wrong&user=' . $user = newName())->status);
+        same([2], steps(null, ['loginFailed', $user])->results);
+    },
+    'an early save does not undo a logout everywhere' => function (): void {
+        $id = steps(null, ['login', $user = newName()])->id;
+        $response = steps($id, ['user'], ['save'], ['logoutEverywhere', $user], ['rotate']);
+        same([200, false, []], [$response->status, $response->cookie, command('SESSION.LIST', $user)[1]]);
+    },
+    'invalidate() does not carry the login into a new session' => function (): void {
+        $id = steps(null, ['login', $user = newName()])->id;
+        $id = steps($id, ['user'], ['invalidate'], ['set', 'a', '1'])->id;
+        same([[null, '1'], []], [steps($id, ['user'], ['get', 'a'])->results, command('SESSION.LIST', $user)[1]]);
+    },
+    'a failed write carries the new id' => function (): void {
+        $id = steps(null, ['login', $user = newName()])->id;
+        $response = steps($id, ['rotate'], ['set', 'a', oversized()]);
+        same([500, [$user]], [$response->status, steps($response->id, ['user'])->results]);
+    },
+    'the cookie follows the lifetime of its session' => function (): void {
+        $response = steps(null, ['set', 'a', '1'], ['expire', 14 * 86400]);
+        foreach ([$response, steps($response->id, ['rotate'])] as $each) {
+            same(14.0, round($each->cookie->getMaxAge() / 86400));
+        }
+    },
+    'a token that the app stores is a login' => function (): void {
+        $token = serialize(new UsernamePasswordToken(new SymfonyApp\User($user = newName()), 'other', ['ROLE_USER']));
+        $old = steps(null, ['set', 'a', '1'])->id;
+        $id = steps($old, ['set', '_security_other', $token])->id;
+        same([null, $user], [command('SESSION.GET', $old), command('SESSION.GET', $id)[2]]);
+        steps($id, ['delete', '_security_other']);
+        same([], command('SESSION.LIST', $user)[1]);
+    },
+    'sessions move between this driver and the former setup' => function (): void {
+        $id = former(null, fn (Session $session) => $session->set('a', '1'));
+        same(['1', null], steps($id, ['get', 'a'], ['set', 'b', '2'])->results);
+        former($id, fn (Session $session) => same(['a' => '1', 'b' => '2'], $session->all()));
+    },
+    'the former setup logs in, and its rotation does not undo a logout everywhere' => function (): void {
+        [$id, $user] = [former(null, fn (Session $session) => $session->set('a', '1')), newName()];
+        $id = former($id, fn (Session $session, $handler) => [$session->migrate(true), $handler->belongsTo($user)]);
+        same($user, command('SESSION.GET', $id)[2]);
+        $id = former($id, fn (Session $session) => [$session->migrate(true), command('SESSION.LOGOUTALL', $user)]);
+        same(null, command('SESSION.GET', $id));
+    },
+]);

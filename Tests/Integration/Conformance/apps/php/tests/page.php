@@ -1,0 +1,21 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+// The page that NativeTest.php requests. It runs the PHP code in the request's body.
+
+require __DIR__ . '/support.php';
+
+if (isset($_GET['former'])) {
+    session_set_save_handler($sessions = new HoldfastSessionHandler(getenv('APP_URL')), true);
+    session_start();
+} else {
+    $sessions = Holdfast\PhpSessions::start([
+        'url' => getenv('APP_URL'),
+        'remember_cookies' => ['remember'],
+        'on_revoke' => fn (string $user) => print(count(command('SESSION.LIST', $user)[1])),
+    ]);
+}
+eval(file_get_contents('php://input'));
