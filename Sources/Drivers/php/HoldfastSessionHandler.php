@@ -68,27 +68,27 @@ final class HoldfastSessionHandler implements
         return $this->handler->create_sid();
     }
 
-    public function validateId(string $id): bool
+    public function validateId(#[\SensitiveParameter] string $id): bool
     {
         return $this->handler->validateId($id);
     }
 
-    public function read(string $id): string
+    public function read(#[\SensitiveParameter] string $id): string
     {
         return self::translate(fn () => $this->handler->read($id));
     }
 
-    public function write(string $id, string $data): bool
+    public function write(#[\SensitiveParameter] string $id, string $data): bool
     {
         return self::translate(fn () => $this->handler->write($id, $data));
     }
 
-    public function updateTimestamp(string $id, string $data): bool
+    public function updateTimestamp(#[\SensitiveParameter] string $id, string $data): bool
     {
         return self::translate(fn () => $this->handler->updateTimestamp($id, $data));
     }
 
-    public function destroy(string $id): bool
+    public function destroy(#[\SensitiveParameter] string $id): bool
     {
         return self::translate(fn () => $this->handler->destroy($id));
     }
@@ -135,7 +135,7 @@ final class HoldfastSessionHandler implements
     }
 
     /** Revokes a user's sessions, optionally except one, and returns their number. */
-    public function logOutEverywhere(string $user, ?string $exceptID = null): int
+    public function logOutEverywhere(string $user, #[\SensitiveParameter] ?string $exceptID = null): int
     {
         // After a rotation, the session moves to the caller's new id only with the next write.
         $exceptID = $exceptID === null ? null : $this->handler->storedIdOf($exceptID);

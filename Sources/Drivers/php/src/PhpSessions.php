@@ -35,7 +35,7 @@ final class PhpSessions extends Sessions
         parent::__construct(Backends::open($parsed), $parsed);
         $this->handler = new Handler($this->backend, $parsed, $parsed->userKey);
         ini_set('session.use_strict_mode', '1');
-        session_set_save_handler($this->handler, false);
+        session_set_save_handler($this->handler, true);
     }
 
     /**
@@ -48,8 +48,9 @@ final class PhpSessions extends Sessions
     public static function start(#[\SensitiveParameter] array $settings = [], array $options = []): self
     {
         $settings['idle'] ??= ($options['cookie_lifetime'] ?? 0) ?: null;
+        // The guard's shutdown function must save the session before PHP's own does.
+        ResponseGuard::install(new Settings($settings));
         $sessions = new self($settings);
-        ResponseGuard::install($sessions->settings);
         session_start($options);
         return $sessions;
     }

@@ -37,8 +37,8 @@ final class HoldfastServiceProvider extends ServiceProvider
         });
         $this->app->singleton(Backend::class, static fn (Container $app) => Backends::open($app[Settings::class]));
         $this->app->singleton(Sessions::class, LaravelSessions::class);
-        $this->app->extend('session', static fn (BaseManager $manager, Container $app): BaseManager =>
-            $manager::class === BaseManager::class ? new SessionManager($app) : $manager);
+        $this->app->extend('session', static fn (BaseManager $manager): BaseManager =>
+            $manager::class === BaseManager::class ? SessionManager::replacing($manager) : $manager);
     }
 
     public function boot(): void

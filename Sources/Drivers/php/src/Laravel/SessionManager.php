@@ -13,6 +13,14 @@ use Illuminate\Session\SessionManager as BaseManager;
 /** @internal Adds the driver `holdfast`. A driver that is registered with extend() cannot supply its own Store. */
 final class SessionManager extends BaseManager
 {
+    /** Takes over the drivers that other providers have already registered. */
+    public static function replacing(BaseManager $original): self
+    {
+        $manager = new self($original->container);
+        $manager->customCreators = $original->customCreators;
+        return $manager;
+    }
+
     protected function createHoldfastDriver(): Store
     {
         $settings = clone $this->container->make(Settings::class);

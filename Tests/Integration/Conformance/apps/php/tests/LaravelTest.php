@@ -11,6 +11,7 @@ use Illuminate\Contracts\Http\Kernel;
 use Illuminate\Cookie\Middleware\AddQueuedCookiesToResponse;
 use Illuminate\Http\Request;
 use Illuminate\Session\Middleware\StartSession;
+use Illuminate\Session\NullSessionHandler;
 use Illuminate\Support\Facades\Auth;
 use Illuminate\Support\Facades\Facade;
 
@@ -170,6 +171,15 @@ runTests([
             $session->getHandler()->destroy($other),
         ])->result);
         same([null, true], [command('SESSION.GET', $other), command('SESSION.GET', $id) !== null]);
+    },
+    'a driver that an earlier provider registered survives' => function (): void {
+        worker([], function (Container $app): void {
+            $manager = new Illuminate\Session\SessionManager($app);
+            $app->instance('session', $manager->extend('other', fn () => new NullSessionHandler()));
+            (new Holdfast\Laravel\HoldfastServiceProvider($app))->register();
+            same(NullSessionHandler::class, $app['session']->driver('other')->getHandler()::class);
+            same(Holdfast\Laravel\Store::class, $app['session']->driver()::class);
+        });
     },
     'memory:// needs no daemon' => function (): void {
         $id = logIn($worker = worker(['holdfast.url' => 'memory://']), newName());
