@@ -131,7 +131,7 @@ extension KeyTable {
       "commandTimeoutMilliseconds", \.proxy.commandTimeoutMilliseconds,
       .milliseconds(100...600_000), unit: "milliseconds",
       "Close a connection if a reply takes longer. Keep it above your slowest command. Blocking "
-        + "commands are exempt."
+        + "commands add their own timeout."
     ),
   ]
 
