@@ -11,7 +11,8 @@ extension Doctor {
     + "+acl|dryrun"
 
   static let createUser =
-    "Create the user `holdfast` from redis.conf.example on every node, and set redis.username"
+    "Create the user `holdfast` on every node (see guides/security.md in the manual), and set "
+    + "redis.username"
 
   /// The rules for its user on the sentinels. `failover.fastFailover` needs `+sentinel|failover`,
   /// too.

@@ -56,7 +56,7 @@ struct Discovery {
     }
     try await check(master: first)
     warnings.append(
-      "This is a single Redis without Sentinel, so Holdfast cannot fail over by itself. If the "
+      "This configuration uses a single Redis without Sentinel, so it cannot fail over. If the "
         + "deployment has sentinels, run this command with their addresses.")
   }
 
@@ -69,6 +69,9 @@ struct Discovery {
         answers.append((address, try await masters(at: address)))
         progress("  \(address): ok")
       } catch {
+        // A sentinel that is down may come back, but a Redis server never becomes one.
+        guard !error.isWrongServer else { throw error }
+        progress("  \(address): failed")
         failures.append(error.description)
       }
     }
@@ -113,7 +116,7 @@ struct Discovery {
     guard hello["mode"]?.text == "sentinel" else {
       throw SetupError(
         "\(address): this is a Redis server, not a sentinel. Sentinels usually listen on port "
-          + "26379. For a single Redis, use --redis.")
+          + "26379. For a single Redis, use --redis.", isWrongServer: true)
     }
     if let report = replies.dropFirst().first.flatMap(Report.init) { return [report] }
     guard case .error(let text)? = replies.first else {

@@ -67,8 +67,13 @@ package struct SetupRequest: Sendable {
 /// Why `holdfast init` stopped. The text states the problem and the fix, and contains no secret.
 package struct SetupError: Error, CustomStringConvertible {
   package let description: String
+  /// Whether the address answered, but as another kind of server.
+  let isWrongServer: Bool
 
-  init(_ description: String) { self.description = description }
+  init(_ description: String, isWrongServer: Bool = false) {
+    self.description = description
+    self.isWrongServer = isWrongServer
+  }
 }
 
 /// The daemon has a different working directory, so the configuration needs absolute paths.

@@ -48,8 +48,8 @@ extension SetupRequest {
 
   /// Whether the systemd unit keeps the daemon out of the file's directory, whatever its mode.
   private static func isHidden(_ file: String) -> Bool {
-    ["/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/", "/etc/credstore/"]
-      .contains(where: file.hasPrefix)
+    ["home", "root", "run/user", "tmp", "var/tmp", "etc/credstore"]
+      .contains { file.hasPrefix("/\($0)/") }
   }
 
   var sandboxWarnings: [String] {

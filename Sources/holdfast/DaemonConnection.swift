@@ -55,8 +55,8 @@ final class DaemonConnection {
   private static func advice(_ path: String, _ code: Int32) -> String {
     switch code {
     case ENOENT:
-      "The socket \(path) does not exist. Start the daemon with 'systemctl start "
-        + "holdfastd.socket', or name another socket with --socket."
+      "The socket \(path) does not exist. Start the daemon (under systemd: 'systemctl start "
+        + "holdfastd.socket'), or name another socket with --socket."
     case EACCES:
       "Permission denied for the socket \(path). Use sudo, or join the socket's group "
         + "(usually holdfast-clients)."

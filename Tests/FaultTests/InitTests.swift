@@ -54,6 +54,8 @@ struct InitTests {
       try await Self.run([list, "--master", "x"], in: folder, status: 1, "They monitor: shop.")
       try await Self.run(
         ["--sentinels", "\(lab.initialMaster.endpoint)"], in: folder, status: 1, "not a sentinel")
+      try await Self.run(
+        [list, "\(lab.initialMaster.endpoint)"], in: folder, status: 1, "not a sentinel")
       try await Self.run(["--redis", first], in: folder, status: 1, "is a sentinel")
       try await Self.run(["\(lab.nodes[1].endpoint)"], in: folder, status: 1, "is not a master")
       try await Self.run(

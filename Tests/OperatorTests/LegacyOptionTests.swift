@@ -37,7 +37,8 @@ extension CommandLineTests {
     #expect(Holdfast.exitCode(for: exit) == .success)
     let packaged = try Project.text("systemd/completions/holdfast.\(shell)").split(separator: "\n")
       .filter { !$0.hasPrefix("# SPDX-License-Identifier:") }
-    let isCurrent = Holdfast.message(for: exit).split(separator: "\n") == packaged
+    let generated = Holdfast.message(for: exit).split(separator: "\n")
+    let isCurrent = generated.filter { $0 != "#!/bin/bash" } == packaged
     #expect(isCurrent, "run Tests/Tools/completions")
   }
 

@@ -1,4 +1,3 @@
-#!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 
 __holdfast_cursor_index_in_current_word() {

@@ -16,7 +16,8 @@ struct Init: AsyncParsableCommand {
         holdfast init redis://10.0.0.1:6379
 
       To try Holdfast without root, add '--output holdfastd.yaml --listen /tmp/holdfast.sock'. \
-      Exits with 1, and writes nothing, if a check fails.
+      Exits with 1, and writes nothing, if a check fails. An unreachable sentinel is only a \
+      warning while another one answers.
       """)
 
   struct Logins: ParsableArguments {

@@ -9,7 +9,8 @@ struct Sessions: ParsableCommand {
     abstract: "Inspect, revoke and maintain sessions.",
     discussion: """
       A session id is a secret, so it is read from standard input: other users of the host can see \
-      command lines. A handle identifies one of a user's sessions and is not secret.
+      command lines. A handle identifies one of a user's sessions and is not secret. A user is \
+      named by the id that the app logs in with, which is often a primary key.
 
         holdfast sessions list alice
         holdfast sessions kill alice <handle>

@@ -138,7 +138,7 @@ struct StatusScreen {
 
   /// Display names for the values of `sees-it`, which are part of the JSON interface.
   private static let masterStates = [
-    "silent, not down yet": "not replying", "down": "down (s_down)",
+    "silent, not down yet": "master is silent", "down": "down (s_down)",
     "down for a quorum": "down (o_down)", "leads a failover": "failing over",
     "nothing, in TILT": "unknown (TILT)",
   ]
