@@ -9,6 +9,7 @@ Django's session settings and `django.contrib.auth` work as usual. The package's
 """
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import importlib.util
 import os
@@ -221,6 +222,21 @@ class SessionStore(SessionBase):
 class SessionMiddleware(DjangoMiddleware):
     """Replaces Django's middleware, under WSGI and ASGI. Responds with 503 in an outage and 409 to a rejected login."""
 
+    def __call__(self, request: HttpRequest) -> Any:
+        try:
+            return super().__call__(request)
+        except BaseException:
+            _release_lock(request)
+            raise
+
+    async def __acall__(self, request: HttpRequest) -> Any:
+        try:
+            return await super().__acall__(request)
+        except BaseException:
+            # When the client disconnects, Django cancels the request without calling process_response.
+            await asyncio.shield(sync_to_async(_release_lock)(request))
+            raise
+
     def process_request(self, request: HttpRequest) -> None:
         super().process_request(request)
         if isinstance(session := request.session, SessionStore):
@@ -336,6 +352,11 @@ async def alog_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
 async def alogin_failed(user: Any, request: HttpRequest | None = None) -> int:
     """The asynchronous version of `login_failed`."""
     return int(await sync_to_async(login_failed)(user, request))
+
+
+def _release_lock(request: HttpRequest) -> None:
+    if isinstance(session := getattr(request, "session", None), SessionStore):
+        session.release()
 
 
 def _user_model() -> Any:

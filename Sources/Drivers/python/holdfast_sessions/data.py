@@ -44,7 +44,7 @@ class DataFormat:
         if self.user_key is None:
             return None
         user = self.user_key(data) if callable(self.user_key) else data.get(self.user_key)
-        return None if user is None or user == "" else str(user)
+        return None if user is None or user is False or user == "" else str(user)
 
     def rebase(self, data: Data, base: Data, stored: Data) -> None:
         """Updates `data` with the changes from `base` to `stored`, except for keys that `data` has changed too."""

@@ -173,9 +173,11 @@ class Lifecycle:
         yield from self._create(data, user, self._login_arguments(data) if user else self._new_session_arguments(data))
 
     def _create(self, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
-        encoded = self._format.dumps(data)
-        reply = yield from self._admit("SESSION.CREATE", encoded, *(["USER", user] if user else []), *arguments)
-        self.id, self._version, self.user = text(fields(reply)[0]), 1, user
+        encoded, session_id = self._format.dumps(data), secrets.token_hex(32)
+        owner = ["USER", user] if user else []
+        # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
+        yield from self._admit("SESSION.CREATE", encoded, "ID", session_id, *owner, *arguments, ignore=("IDTAKEN",))
+        self.id, self._version, self.user = session_id, 1, user
         self.is_detached, self._is_loaded = False, True
         self._note_stored(data, encoded)
 
@@ -276,9 +278,9 @@ class Lifecycle:
             self.lock.follow(session_id)
 
     @staticmethod
-    def _admit(*arguments: Any) -> Operation[Any]:
+    def _admit(*arguments: Any, ignore: tuple[str, ...] = ()) -> Operation[Any]:
         try:
-            return (yield from send(*arguments))
+            return (yield from send(*arguments, ignore=ignore))
         except redis.ResponseError as error:
             if error_code(error) != "SESSIONLIMIT":
                 raise

@@ -103,7 +103,7 @@ class MemoryBackend:
         options, session = _parse(arguments), _Session(_checked(data))
         evicted = self._make_room(session, options)
         session.touch(options)
-        session_id = secrets.token_hex(32).encode()
+        session_id = options.get("ID") or secrets.token_hex(32).encode()
         self._sessions[session_id] = session
         return [session_id, 1, evicted, session.handle]
 

@@ -12,6 +12,8 @@ import redis
 
 from .errors import error_code
 
+_NOT_HOLDFAST = "the server has no session commands; connect to holdfastd instead of Redis"
+
 
 class Command(NamedTuple):
     arguments: tuple[Any, ...]
@@ -30,6 +32,9 @@ def send(*arguments: Any, database: int = 0, ignore: tuple[str, ...] = ()) -> Op
     except redis.ResponseError as error:
         if error_code(error) in ignore:
             return None
+        if str(error).startswith("unknown command"):
+            # Redis quotes the command's arguments, which include the session id.
+            raise redis.ResponseError(_NOT_HOLDFAST) from None
         raise
 
 

@@ -56,6 +56,7 @@ class Relay:
 
     def __init__(self, test, tls=None):
         self.names, self.lose, self.reject, self._tls = [], None, None, tls
+        self.error = "NOMASTER no verified master"
         if tls:
             self._listener = socket.create_server(("127.0.0.1", 0))
             self.port = self._listener.getsockname()[1]
@@ -83,7 +84,7 @@ class Relay:
                     name = request.split(b"\r\n")[2].decode()
                     self.names.append(name)
                     if name == self.reject:
-                        client.sendall(b"-NOMASTER no verified master\r\n")
+                        client.sendall(f"-{self.error}\r\n".encode())
                         continue
                     server.sendall(request)
                     reply = _read(replies)

@@ -88,6 +88,17 @@ class ConnectionTests(unittest.TestCase):
                 self.assertIn("check the password setting", log.output[0])
                 self.assertNotIn(password, log.output[0])
 
+    def test_a_plain_redis_is_reported_without_the_session_id(self):
+        relay, session_id = support.Relay(self), support.unique()
+        relay.reject = "SESSION.GET"
+        relay.error = f"ERR unknown command 'SESSION.GET', with args beginning with: '{session_id}'"
+        for run in (run_blocking, run_async):
+            with self.subTest(run.__name__):
+                with self.assertLogs("holdfast_sessions") as log, self.assertRaises(redis.ResponseError) as raised:
+                    run(Options(relay.path), "SESSION.GET", session_id)
+                self.assertNotIn(session_id, log.output[0] + "".join(traceback.format_exception(raised.exception)))
+                self.assertIn("connect to holdfastd", log.output[0])
+
     def test_tls_verifies_the_certificate_and_the_host_name(self):
         key, certificate = (os.path.join(support.FOLDER.name, name) for name in ("key.pem", "certificate.pem"))
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",

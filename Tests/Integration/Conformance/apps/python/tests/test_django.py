@@ -9,11 +9,12 @@ from unittest import mock
 import django
 import django_site
 import support
+from asgiref.sync import sync_to_async
 from django.contrib import auth
 from django.contrib.sessions.backends.base import UpdateError
 from django.core import checks
 from django.http import StreamingHttpResponse
-from django.test import AsyncClient, override_settings
+from django.test import AsyncClient, RequestFactory, override_settings
 from django_site import Browser, new_user
 
 import holdfast_django
@@ -269,6 +270,25 @@ class AsgiTests(unittest.TestCase):
             return [(await client.get("/async")).content for _ in range(3)]
         self.assertEqual(asyncio.run(visit()), [b"1", b"(1, [True])", b"None"])
         self.assertEqual(holdfast_django.devices(user), [])
+
+    @override_settings(HOLDFAST_SESSION_LOCK=True)
+    def test_a_canceled_request_releases_the_lock(self):
+        """Django cancels an ASGI request when the client disconnects."""
+        def blocking_view(request):
+            request.session.get("a")
+            raise asyncio.CancelledError
+
+        async def asynchronous_view(request):
+            await sync_to_async(request.session.get)("a")
+            asyncio.current_task().cancel()
+            await asyncio.Event().wait()
+        for view, finish in ((blocking_view, str), (asynchronous_view, asyncio.run)):
+            with self.subTest(view.__name__):
+                request = RequestFactory().get("/")
+                request.COOKIES["sessionid"] = session_id = support.create('{"a":1}')
+                with self.assertRaises(asyncio.CancelledError):
+                    finish(holdfast_django.SessionMiddleware(view)(request))
+                self.assertFalse(support.is_locked(session_id))
 
     @override_settings(HOLDFAST_URL=support.MISSING_SOCKET)
     def test_an_outage_under_asgi(self):

@@ -81,6 +81,20 @@ class SessionTests(unittest.TestCase):
         self.assertEqual(site.visit(lambda: site.holdfast.login(second)).status_code, 409)
         self.assertEqual((site.cookies, site.holdfast.devices(first)), ({}, []))
 
+    def test_a_lost_reply_does_not_create_a_second_session(self):
+        relay, user = support.Relay(self), support.unique()
+        relay.lose = "SESSION.CREATE"
+        site = Site(HOLDFAST_URL=relay.path, HOLDFAST_SESSION_LIMIT=1, HOLDFAST_SESSION_LIMIT_POLICY="reject")
+        site.text(lambda: site.holdfast.login(user))
+        self.assertEqual((relay.lose, site.text(lambda: site.holdfast.user)), (None, user))
+        self.assertEqual(len(site.holdfast.devices(user)), 1)
+
+    def test_false_is_not_a_user(self):
+        site = Site(HOLDFAST_USER_KEY=lambda data: "name" in data and data["name"])
+        site.text(lambda: session.update(name=support.unique()))
+        site.text(lambda: (session.pop("name"), session.update(cart=1)))
+        self.assertEqual(site.text(lambda: site.holdfast.user), "None")
+
     def test_the_cookie_follows_the_sessions_lifetime(self):
         site = Site(SESSION_REFRESH_EACH_REQUEST=False)
         site.text(lambda: session.update(a=1))
