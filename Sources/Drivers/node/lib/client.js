@@ -11,6 +11,7 @@ const SESSION_FIELDS = [
   'data', 'version', 'user', 'ttl', 'id', 'created', 'seen', 'absolute', 'authenticated', 'ip', 'meta', 'handle',
 ];
 const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
+const USER_BYTES_MAX = 256;
 const LOCK_TTL_MILLISECONDS = 30_000;
 const LOCK_POLL_MILLISECONDS_MAX = 100;
 
@@ -90,10 +91,13 @@ class Client {
   /** @type {(key: string) => Promise<string | null | undefined>} */
   getKey(key) { return this.channel.send(['GET', key]).catch(ignoring('WRONGTYPE')); }
 
+  /** @param {string} key */
+  async deleteKey(key) { await this.channel.send(['DEL', key]).catch(ignoring('UNREPLICATED')); }
+
   /** @type {(key: string, options: Options) => Promise<void>} */
   async import(key, options) {
     await this.channel.send(['SESSION.IMPORT', key, ...words(options), 'IFNOTREVOKED'])
-      .catch(ignoring('NOKEY', 'IDTAKEN'));
+      .catch(ignoring('NOKEY', 'IDTAKEN', 'TOOBIG'));
   }
 
   /** @type {(user: string, currentHandle?: string) => Promise<import('../index').Device[]>} */
@@ -125,9 +129,12 @@ class Client {
     return Number(fields(reply, ['count', 'state']).count);
   }
 
-  /** @type {(user: string, ip?: string) => Promise<number>} */
+  /** @type {(user: unknown, ip?: string) => Promise<number>} The name comes from a form, so it can be anything. */
   async countFailure(user, ip) {
-    const reply = await this.channel.send(['SESSION.LOGIN', user, 'FAIL', ...words({ ip })]);
+    const text = typeof user === 'object' && typeof user?.toString !== 'function' ? '' : `${user ?? ''}`;
+    const name = text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(USER_BYTES_MAX)).read);
+    if (name === '' || name === '*') return 0;
+    const reply = await this.channel.send(['SESSION.LOGIN', name, 'FAIL', ...words({ ip })]);
     return Number(fields(reply, ['ok', 'fail']).fail);
   }
 

@@ -77,4 +77,15 @@ function serialize(session, storedCookie) {
   return JSON.stringify({ ...session, cookie: isSame ? storedCookie : cookie });
 }
 
-module.exports = { cookieAge, copyData, dataKeys, merge, parseObject, serialize };
+/**
+ * @param {unknown} user
+ * @returns {string | undefined} The user's id as text, or undefined if there is no user.
+ */
+function userID(user) {
+  if (user === undefined || user === null || user === false || user === '') return undefined;
+  // All users would share this name, and with it their device lists and limits.
+  if (`${user}` === '[object Object]') throw new TypeError('holdfast-sessions: the user must be an id, not an object');
+  return `${user}`;
+}
+
+module.exports = { cookieAge, copyData, dataKeys, merge, parseObject, serialize, userID };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const crypto = require('node:crypto');
-const { cookieAge, copyData, dataKeys, merge, parseObject } = require('./data');
+const { cookieAge, copyData, dataKeys, merge, parseObject, userID } = require('./data');
 const { HoldfastError, hasCode, ignoring } = require('./errors');
 const { Snapshot } = require('./snapshot');
 
@@ -147,11 +147,17 @@ class Lifecycle {
     if (snapshot.visit) snapshot.visit.hasLoggedOut = true;
   }
 
-  /** @param {Data} data */
-  #userIn(data) {
-    const user = this.#settings.userFrom(data);
-    return user === undefined || user === null || user === '' ? undefined : `${user}`;
+  /**
+   * Revokes a session that this request has not read, so a migration may not have adopted it yet.
+   * @param {string} id
+   */
+  async destroyByID(id) {
+    if (this.#settings.migrate) await this.#client.deleteKey(this.#settings.migrate.prefix + id);
+    await this.#client.destroy(id);
   }
+
+  /** @param {Data} data */
+  #userIn(data) { return userID(this.#settings.userFrom(data)); }
 
   /** @type {(source: Snapshot, session: Data) => boolean} */
   #hasLostUser(source, session) {

@@ -69,7 +69,7 @@ class MemoryBackend {
       case 'SESSION.LOCK': return this.#lock(first, parseOptions(rest));
       case 'SESSION.UNLOCK': return Number(this.#locks.get(first)?.token === rest[0] && this.#locks.delete(first));
       // There is no previous store to migrate from.
-      case 'GET': return null;
+      case 'GET': case 'DEL': return null;
       default: throw new Error(`ERR memory:// does not implement ${name}`);
     }
   }

@@ -37,8 +37,11 @@ const RULES = {
 
 /** @param {Record<string, any>} session */
 function passportUser(session) {
-  const user = session.passport?.user;
-  return typeof user === 'object' ? user?.id ?? user?._id : user;
+  const idIn = (/** @type {any} */ user) => (typeof user === 'object' ? user?.id ?? user?._id : user);
+  // The stored form comes first: the `id` of a MongoDB ObjectId is a buffer, but its JSON is a string.
+  const id = idIn(session.passport?.user?.toJSON?.()) ?? idIn(session.passport?.user);
+  // A composite id needs `userFrom`.
+  return `${id}` === '[object Object]' ? undefined : id;
 }
 
 /**

@@ -2,6 +2,7 @@
 'use strict';
 const { Channel } = require('./channel');
 const { Client } = require('./client');
+const { userID } = require('./data');
 const { Lifecycle } = require('./lifecycle');
 const { Requests } = require('./requests');
 const { settingsFrom } = require('./settings');
@@ -19,8 +20,9 @@ function callBack(promise, done = () => {}) {
 
 /** @param {unknown} user */
 function userName(user) {
-  if (user === undefined || user === null || user === '') throw new TypeError('holdfast-sessions: the user is missing');
-  return `${user}`;
+  const name = userID(user);
+  if (name === undefined) throw new TypeError('holdfast-sessions: the user is missing');
+  return name;
 }
 
 /**
@@ -67,13 +69,17 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     const middleware = expressSession(all);
     return (/** @type {any} */ request, /** @type {any} */ response, /** @type {Callback} */ next) => {
       if (request.session) return next();
-      const visit = Object.assign(Visit.of(request), { response, options: all });
-      response.once('close', () => {
+      // WebSocket servers pass a placeholder response. Nothing would release a lock, so it ends with the read.
+      const isClosed = typeof response.once !== 'function';
+      const visit = Object.assign(Visit.of(request), { options: all, isClosed });
+      visit.response = isClosed ? undefined : response;
+      visit.response?.once('close', () => {
         visit.isClosed = true;
         this.#requests.unlock(visit);
       });
       return this.#asReader(visit, () => middleware(request, response, (/** @type {any} */ error) => {
-        if (error?.status === 503 && error.headers) response.setHeader('Retry-After', error.headers['Retry-After']);
+        const retryAfter = error?.status === 503 && error.headers?.['Retry-After'];
+        if (retryAfter) visit.response?.setHeader('Retry-After', retryAfter);
         next(error);
       }));
     };
@@ -109,7 +115,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   destroy(id, done) {
     const visit = this.#reader?.snapshot?.id === id ? this.#reader : this.#requests.regenerated.get(id);
     const snapshot = visit?.snapshot;
-    if (!visit || snapshot?.id !== id) return callBack(this.#client.destroy(id), done);
+    if (!visit || snapshot?.id !== id) return callBack(this.#lifecycle.destroyByID(id), done);
     return callBack(visit.enqueue(async () => {
       await this.#lifecycle.destroy(snapshot);
       snapshot.isRetired = true;
@@ -210,7 +216,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
 
   /** @type {(user: User, request?: any) => Promise<number>} */
   async loginFailed(user, request) {
-    return this.#client.countFailure(userName(user), request && Visit.of(request).ip);
+    return this.#client.countFailure(user, request && Visit.of(request).ip);
   }
 
   close() { this.#client.channel.close(); }

@@ -3,6 +3,7 @@
 const assert = require('node:assert/strict');
 const { Readable } = require('node:stream');
 const { test } = require('node:test');
+const { promisify } = require('node:util');
 const { HoldfastStore } = require('holdfast-sessions');
 const { call, connect, site, unique } = require('./support');
 
@@ -207,4 +208,51 @@ test('migration leaves a key that it cannot decode', async (t) => {
   await client.sendCommand(['SET', `app:${id}`, 'not JSON', 'EX', '600']);
   const store = new HoldfastStore(client, { migrate: { prefix: 'app:' }, logger: { error() {} } });
   assert.deepEqual([await call(store, 'get', id), await client.get(`app:${id}`)], [undefined, 'not JSON']);
+});
+
+test('migration leaves a key that is too large, and destroy() deletes one that is not adopted yet', async (t) => {
+  const [client, large, revoked] = [await connect(t), unique(), unique()];
+  for (const [id, cart] of [[large, 'x'.repeat(600_000)], [revoked, 'x']]) {
+    await client.sendCommand(['SET', `app:${id}`, JSON.stringify({ cookie: {}, cart }), 'EX', '600']);
+  }
+  const store = new HoldfastStore(client, { migrate: { prefix: 'app:' }, logger: { error() {} } });
+  await call(store, 'destroy', revoked);
+  assert.equal(await call(store, 'get', revoked), undefined);
+  assert.deepEqual([await call(store, 'get', large), await client.exists(`app:${large}`)], [undefined, 1]);
+});
+
+test('a Passport user that serializes to a string, like an ObjectId, is indexed under that string', async (t) => {
+  const { store, browser } = await site(t);
+  const user = unique();
+  const objectID = { id: Buffer.from(user, 'hex'), toJSON: () => user, toString: () => user };
+  for (const serialized of [objectID, { _id: objectID }]) await browser().visit(logIn(serialized));
+  assert.equal(await store.logOutEverywhere(objectID), 2);
+  assert.equal((await browser().visit(logIn({ id: { tenant: 1, number: 7 } }))).status, 200);
+});
+
+test('neither false nor a plain object names a user', async (t) => {
+  const { store, browser } = await site(t, { userFrom: (data) => 'name' in data && data.name });
+  const visitor = browser();
+  await visitor.visit(put('name', unique()));
+  await visitor.visit(put('name', false));
+  assert.deepEqual(await store.devices('false'), []);
+  assert.equal((await visitor.visit(put('name', { id: 7 }))).status, 500);
+  await assert.rejects(store.logOutEverywhere({ id: 7 }), TypeError);
+  assert.equal(await visitor.read((request) => store.login(request, { id: 7 }).catch(({ name }) => name)), 'TypeError');
+});
+
+test('loginFailed() accepts any name from a form', async (t) => {
+  const { store } = await site(t);
+  const names = [undefined, '', '*', Object.create(null), unique() + '€'.repeat(300)];
+  assert.deepEqual(await Promise.all(names.map((name) => store.loginFailed(name))), [0, 0, 0, 0, 1]);
+});
+
+test('the middleware reads the session for a WebSocket upgrade, which has no response', async (t) => {
+  const { store, browser } = await site(t, { lock: true });
+  const visitor = browser();
+  await visitor.visit(put('cart', 7));
+  const request = { url: '/', headers: { cookie: visitor.cookie } };
+  await promisify(store.middleware({ secret: 'test' }))(request, {});
+  assert.equal(request.session.cart, 7);
+  assert.ok(await (await connect(t)).sendCommand(['SESSION.LOCK', request.sessionID]));
 });
