@@ -9,6 +9,7 @@ module Holdfast
       EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT UNREPLICATED].freeze
       DEVICE_FIELDS = %i[handle created seen ttl ip meta].freeze
       HANDLE_INDEX = 11
+      USER_BYTES_MAX = 256
       LOCK_TTL_MILLISECONDS = 30_000
       LOCK_WAIT_MILLISECONDS_MAX = 600_000
 
@@ -64,7 +65,7 @@ module Holdfast
       def get_key(key) = ignoring('WRONGTYPE') { call('GET', key) }
 
       def import(key, **options)
-        ignoring('NOKEY', 'IDTAKEN') { call('SESSION.IMPORT', key, **options, ifnotrevoked: true) }
+        ignoring('NOKEY', 'IDTAKEN', 'TOOBIG') { call('SESSION.IMPORT', key, **options, ifnotrevoked: true) }
       end
 
       def list(user)
@@ -87,7 +88,11 @@ module Holdfast
         call('SESSION.LOGOUTALL', user, except:).first
       end
 
-      def count_failure(user, ip: nil) = Hash[*call('SESSION.LOGIN', user, 'FAIL', ip:)].fetch('fail')
+      # The name comes from a login form, so it can be anything.
+      def count_failure(user, ip: nil)
+        name = user.to_s.byteslice(0, USER_BYTES_MAX)
+        ['', '*'].include?(name) ? 0 : Hash[*call('SESSION.LOGIN', name, 'FAIL', ip:)].fetch('fail')
+      end
 
       # Returns the token, or nil if the id has no session. The wait ends before the connection would time out.
       def lock(id)

@@ -13,7 +13,8 @@ module Holdfast
       def self.ip(request)
         address = (request.respond_to?(:remote_ip) ? request.remote_ip : request.ip).to_s[/\A[\h:.]+(?=%|\z)/]
         IPAddr.new(address).to_s if address
-      rescue IPAddr::Error
+      rescue StandardError
+        # Besides IPAddr's errors, Rails raises IpSpoofAttackError if forwarding headers contradict each other.
         nil
       end
 

@@ -89,7 +89,7 @@ module Holdfast
       # The user who is logged in according to a session's data.
       def user_in(data)
         user = self[:user_from] ? self[:user_from].call(data) : WardenSupport.user_in(data)
-        user.to_s unless user.to_s.empty?
+        user.to_s if user && !user.to_s.empty?
       end
 
       def log(message)

@@ -58,9 +58,9 @@ module Holdfast
         def failed(env)
           visit = env[Visit::KEY] or return
           user = visit.settings[:failed_login_user]&.call(env)
-          visit.client.count_failure(user, ip: visit.ip) unless user.to_s.empty?
+          visit.client.count_failure(user, ip: visit.ip)
         rescue Error
-          # The client has logged it, for example a name that is too long. The app's failure page matters more.
+          # The client has logged the error, and the login fails either way.
           nil
         end
       end

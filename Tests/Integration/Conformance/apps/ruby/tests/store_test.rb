@@ -151,6 +151,32 @@ class RackStoreTest < Minitest::Test
     assert_equal 200, visitor.visit('REMOTE_ADDR' => '1.2.3') { |session| session['a'] = 1 }.status
   end
 
+  def test_contradictory_forwarding_headers_are_ignored
+    browser = Visitor.new(ActionDispatch::RemoteIp.new(app))
+    headers = { 'HTTP_CLIENT_IP' => '192.0.2.1', 'HTTP_X_FORWARDED_FOR' => '192.0.2.2' }
+    assert_equal 200, browser.visit(headers) { |session| session['a'] = 1 }.status
+  end
+
+  def test_login_failed_accepts_any_name_from_a_form
+    app
+    assert_equal([0, 0, 0, 1], [nil, '', '*', unique + ('€' * 300)].map { HoldfastSession.login_failed(_1) })
+  end
+
+  def test_false_is_not_a_user
+    browser = visitor(user_from: ->(data) { data.key?('name') && data['name'] })
+    browser.visit { |session| session.update(name: unique, a: 1) }
+    browser.visit { |session| session.delete('name') }
+    assert_empty HoldfastSession.devices('false')
+  end
+
+  def test_migration_leaves_a_session_that_is_too_large
+    migrating = app(migrate: { namespace: 'old' })
+    id = Rack::Session::SessionId.new(unique)
+    HoldfastSession.ask('SET', "old:#{id.private_id}", Marshal.dump({ a: 'x' * 600_000 }), 'EX', 600)
+    assert_empty Visitor.new(migrating, id.public_id).data
+    assert_equal 1, HoldfastSession.ask('EXISTS', "old:#{id.private_id}")
+  end
+
   def test_migration_loads_only_the_private_id_and_leaves_what_it_cannot_decode
     migrating = app(migrate: { namespace: 'old' })
     good, bad, public_id = Array.new(3) { Rack::Session::SessionId.new(unique) }
