@@ -301,6 +301,8 @@ class SessionMiddleware(DjangoMiddleware):
 
 def devices(user: Any, current: SessionBase | None = None) -> list[Device]:
     """Lists the sessions of a user or primary key. Pass `request.session` as `current` to mark the current device."""
+    if _primary_key(user) is None:
+        return []
     handle = None
     if isinstance(current, SessionStore):
         current._settle()
@@ -310,11 +312,13 @@ def devices(user: Any, current: SessionBase | None = None) -> list[Device]:
 
 def end(user: Any, handle: str) -> bool:
     """Revokes one of the user's sessions by its handle. Returns whether it existed."""
-    return _run(users.revoke(_primary_key(user), handle))
+    return _primary_key(user) is not None and _run(users.revoke(_primary_key(user), handle))
 
 
 def log_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
     """Revokes all of the user's sessions except `but`, such as `request.session`, and returns how many there were."""
+    if getattr(user, "is_anonymous", False):
+        return 0
     name = users.user_id(_primary_key(user))
     kept_id = None if but is None else but.session_key
     if isinstance(but, SessionStore):

@@ -38,6 +38,12 @@ def store(request, **values):
 
 
 class LoginTests(unittest.TestCase):
+    def test_an_anonymous_user_has_no_sessions(self):
+        user = auth.models.AnonymousUser()
+        results = [holdfast_django.devices(user), holdfast_django.end(user, "0" * 24),
+                   holdfast_django.log_out_everywhere(user)]
+        self.assertEqual(results, [[], False, 0])
+
     def test_the_signal_sees_the_final_id(self):
         seen = []
 
