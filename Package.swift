@@ -49,7 +49,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
     .package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"),
     .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
-    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
+    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
     .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
     .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
     .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
@@ -167,6 +167,8 @@ let package = Package(
         .product(
           name: "HTTPTypes", package: "swift-http-types",
           condition: .when(traits: ["Hummingbird"])),
+        .product(name: "Logging", package: "swift-log", condition: .when(traits: ["Hummingbird"])),
+        .product(name: "NIOCore", package: "swift-nio"),
       ],
       swiftSettings: strict),
     .target(
@@ -247,6 +249,7 @@ let package = Package(
       name: "HoldfastClientTests",
       dependencies: [
         "HoldfastClient", "HoldfastClientCodable", "RESP", "RedisLab", "TestSupport",
+        .product(name: "NIOCore", package: "swift-nio"), nioTLS,
       ],
       swiftSettings: strict),
     .testTarget(

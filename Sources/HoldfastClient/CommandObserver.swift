@@ -1,27 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Is told of every command once it is over, in the task that asked: for logs, metrics and traces.
+/// Receives a report of each completed command, for logs, metrics or traces.
 public struct CommandObserver: Sendable {
   let note: @Sendable (CommandReport) -> Void
 
-  /// `note` holds up the task that asked: it must not wait.
+  /// Creates an observer.
+  ///
+  /// - Parameter note: Receives each report. It runs in the task that sent the command, so it must
+  ///   not block.
   public init(_ note: @escaping @Sendable (CommandReport) -> Void) { self.note = note }
 }
 
-/// How a command went. It holds no id, no secret and no data.
+/// The outcome of a command. It contains no session id, secret or data.
 public struct CommandReport: Sendable, Equatable {
-  /// Its name, such as `SESSION.GET`.
+  /// The command's name, such as `SESSION.GET`.
   public let name: String
-  /// How long it took, waits for a connection and for a master included.
+  /// The command's duration, including any wait for a connection or a master.
   public let duration: Duration
-  /// `OK`, `CANCELLED`, or ``HoldfastError/word``.
+  /// `OK`, `CANCELLED`, or the error code (``HoldfastError/word``).
   public let outcome: String
-  /// Whether something is broken or forbidden; false for answers such as `NOSESSION`.
+  /// Whether the command failed. Expected outcomes such as `NOSESSION` are not failures.
   public let isFailure: Bool
 
   init(_ command: [UInt8], _ duration: Duration, _ error: (any Error)?) {
-    // Whoever puts a whole line into the first word is not to find its arguments in a log.
+    // Keeps arguments out of logs even if the caller passed a whole command line as the name.
     name = String(decoding: command.prefix { $0 == 0x2e || $0 >= 0x41 }.prefix(32), as: UTF8.self)
       .uppercased()
     self.duration = duration
@@ -34,7 +37,7 @@ public struct CommandReport: Sendable, Equatable {
 }
 
 extension HoldfastClient {
-  /// A reply that is no error; the observers are told, where there are any.
+  /// Runs a command, reports it to the observers and throws if the reply is an error.
   func observed(
     _ command: [[UInt8]], _ ask: () async throws -> RESPValue
   ) async throws -> RESPValue {

@@ -4,12 +4,12 @@ import NIOPosix
 import RESP
 import RESPClient
 
-/// One connection: commands go out as they come, replies come back in order.
+/// A pipelined connection to the daemon.
 struct Connection: Sendable {
   private let client: PipelinedClient
   private let replyMilliseconds: Int64
 
-  /// Connects and asks for RESP3.
+  /// Connects, authenticates and selects the protocol version.
   static func open(
     _ configuration: HoldfastClient.Configuration, _ group: any EventLoopGroup
   ) async throws -> Connection {
@@ -17,16 +17,18 @@ struct Connection: Sendable {
     do {
       connection = try await connect(configuration, group)
     } catch {
-      throw HoldfastError.unreachable("\(configuration.path): \(error)")
+      throw HoldfastError.unreachable("\(configuration.location): \(error)")
     }
     let credentials = configuration.password.map { ["AUTH", "default", $0] } ?? []
-    let words = (["HELLO", "3"] + credentials).map { Array($0.utf8) }
+    let words = (["HELLO", "\(configuration.protocolVersion.rawValue)"] + credentials).map {
+      Array($0.utf8)
+    }
     let reply: RESPValue
     do {
       reply = try await connection.send(words)
     } catch {
       connection.close()
-      // Nothing else was sent yet, whatever waits for this connection.
+      // Only the handshake was sent, so the caller's command cannot have run.
       throw HoldfastError.connectionLost(mayHaveRun: false)
     }
     if case .error(let text) = reply {
@@ -42,14 +44,25 @@ struct Connection: Sendable {
     let setup = PipelineSetup(
       limits: ScanLimits(bulkBytesMax: configuration.replyBytesMax),
       waitingMax: configuration.requestsMax)
-    let channel = try await ClientBootstrap(group: group)
+    let bootstrap = ClientBootstrap(group: group)
       .connectTimeout(.milliseconds(configuration.connectTimeout.milliseconds))
       .channelInitializer { channel in
         channel.eventLoop.makeCompletedFuture {
+          if let tcp = configuration.tcp, tcp.usesTLS {
+            guard let make = configuration.makeTLSHandler else {
+              throw WebSessionError.missingTLSHandler
+            }
+            try channel.pipeline.syncOperations.addHandler(make(tcp.host))
+          }
           try setup.prepare(channel)
         }
       }
-      .connect(unixDomainSocketPath: configuration.path).get()
+    let channel: any Channel
+    if let tcp = configuration.tcp {
+      channel = try await bootstrap.connect(host: tcp.host, port: tcp.port).get()
+    } else {
+      channel = try await bootstrap.connect(unixDomainSocketPath: configuration.path).get()
+    }
     return Connection(
       client: PipelinedClient(channel, setup),
       replyMilliseconds: configuration.replyTimeout.milliseconds)
@@ -57,9 +70,7 @@ struct Connection: Sendable {
 
   var isOpen: Bool { client.isOpen }
 
-  /// A reply; error replies are values.
-  ///
-  /// - Parameter wait: How much longer than usual the daemon may take.
+  /// Sends a command and returns its reply, even an error reply. `wait` extends the reply timeout.
   func send(_ words: [[UInt8]], waiting wait: Duration = .zero) async throws -> RESPValue {
     try await answered(words, wait) {
       try await client.askOrLeave($0, timeoutMilliseconds: $1)
@@ -67,7 +78,7 @@ struct Connection: Sendable {
   }
 
   /// Like ``send(_:waiting:)``, but closes the connection if the task is cancelled. A reply that
-  /// has come by then is returned; the daemon frees a lock whose answer was left unread.
+  /// has already arrived is returned. The daemon releases a lock whose reply was not read.
   func sendOrClose(_ words: [[UInt8]], waiting wait: Duration) async throws -> RESPValue {
     try await answered(words, wait) { request, timeout in
       try await withTaskCancellationHandler {
@@ -93,7 +104,8 @@ struct Connection: Sendable {
 
   private static func error(_ failure: RequestFailure) -> HoldfastError {
     switch failure {
-    case .tooMany(let count): .overloaded("\(count) requests are under way on this connection")
+    case .tooMany(let count):
+      .overloaded("\(count) requests are in flight; raise Configuration.requestsMax")
     case .closed(_, _, let wasSent): .connectionLost(mayHaveRun: wasSent)
     case .timedOut, .malformed: .connectionLost(mayHaveRun: true)
     }

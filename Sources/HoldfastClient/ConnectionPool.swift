@@ -2,7 +2,7 @@
 import NIOCore
 import RESP
 
-/// Connections that one command has to itself: behind it, other tasks would wait.
+/// Lends a connection to one command at a time, for commands that would delay others.
 actor ConnectionPool {
   private let configuration: HoldfastClient.Configuration
   private let group: any EventLoopGroup
@@ -12,7 +12,7 @@ actor ConnectionPool {
   private var used = 0
   private var count = 0
   private var isClosed = false
-  /// Tasks that wait for a connection, by the order in which they came.
+  /// The tasks that wait for a connection, keyed by arrival order.
   private var waiters: [Int: CheckedContinuation<Void, any Error>] = [:]
   private var firstWaiter = 0
 
@@ -24,10 +24,10 @@ actor ConnectionPool {
     self.group = group
   }
 
-  /// A reply to a command that may take so much longer than usual.
+  /// Sends a command on a dedicated connection. `wait` extends the reply timeout.
   func send(_ words: [[UInt8]], waiting wait: Duration) async throws -> RESPValue {
-    try await takePlace(within: wait + configuration.replyTimeout)
-    defer { freePlace() }
+    try await reserve(within: wait + configuration.replyTimeout)
+    defer { release() }
     let connection = try await connection()
     count += 1
     let number = count
@@ -37,7 +37,7 @@ actor ConnectionPool {
     do {
       reply = try await connection.sendOrClose(words, waiting: wait)
     } catch {
-      // The next task must not wait for a late answer to this one.
+      // The next task must not receive this command's late reply.
       connection.close()
       throw Task.isCancelled ? CancellationError() : error
     }
@@ -57,39 +57,41 @@ actor ConnectionPool {
     return connection
   }
 
-  // MARK: Places
+  // MARK: Admission
 
-  private func takePlace(within patience: Duration) async throws {
+  private func reserve(within limit: Duration) async throws {
     guard !isClosed else { throw configuration.closedError }
     guard used >= countMax else {
       used += 1
       return
     }
     guard waiters.count < configuration.requestsMax else {
-      throw HoldfastError.overloaded("\(waiters.count) tasks wait for a connection")
+      throw HoldfastError.overloaded(
+        "\(waiters.count) tasks are waiting for a connection; raise Configuration.requestsMax")
     }
     count += 1
     let number = count
     let timeout = Task {
-      try await Task.sleep(for: patience)
-      giveUp(
-        number, HoldfastError.overloaded("all \(countMax) connections are used")
+      try await Task.sleep(for: limit)
+      fail(
+        number,
+        HoldfastError.overloaded("timed out waiting for one of \(countMax) busy connections")
       )
     }
     defer { timeout.cancel() }
     try await withTaskCancellationHandler {
       try await withCheckedThrowingContinuation { waiters[number] = $0 }
     } onCancel: {
-      Task { await giveUp(number, CancellationError()) }
+      Task { await fail(number, CancellationError()) }
     }
   }
 
-  private func giveUp(_ number: Int, _ error: any Error) {
+  private func fail(_ number: Int, _ error: any Error) {
     waiters.removeValue(forKey: number)?.resume(throwing: error)
   }
 
-  /// Leaves a place to whoever has waited longest.
-  private func freePlace() {
+  /// Passes the reservation to the task that has waited longest, if there is one.
+  private func release() {
     while !waiters.isEmpty {
       firstWaiter += 1
       if let waiter = waiters.removeValue(forKey: firstWaiter) { return waiter.resume() }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import NIOCore
 
-/// Keeps one connection, and makes another when it is gone.
+/// Maintains the shared connection and reopens it when it is lost.
 actor Connector {
   private enum State {
     case none
@@ -14,6 +14,7 @@ actor Connector {
   private let group: any EventLoopGroup
   private var state = State.none
   private var failures = 0
+  private var lastError = ""
   private var failedAt = ContinuousClock.now
 
   init(_ configuration: HoldfastClient.Configuration, _ group: any EventLoopGroup) {
@@ -21,8 +22,8 @@ actor Connector {
     self.group = group
   }
 
-  /// An open connection. All callers share one attempt to connect, and a cancelled caller leaves it
-  /// at once.
+  /// Returns an open connection. Concurrent callers share one connection attempt, which continues
+  /// if one of them is cancelled.
   func connection() async throws -> Connection {
     switch state {
     case .connected(let connection) where connection.isOpen: connection
@@ -32,18 +33,18 @@ actor Connector {
     }
   }
 
-  /// Begins an attempt to connect. Throws where the last one failed a moment ago; the pause grows
-  /// with each failure.
+  /// Starts a connection attempt. Throws during the exponential backoff after a failure.
   private func begin() throws -> Task<Connection, any Error> {
     let pause = failures == 0 ? 0 : min(1000, 10 << min(failures, 7))
     guard failures == 0 || failedAt.duration(to: .now) >= .milliseconds(pause) else {
-      throw HoldfastError.unreachable("\(configuration.path): the last attempt failed just now")
+      throw HoldfastError.unreachable(
+        "\(configuration.location): waiting to reconnect after this error: \(lastError)")
     }
     let attempt = Task {
       do {
-        return try take(try await Connection.open(configuration, group))
+        return try adopt(try await Connection.open(configuration, group))
       } catch {
-        noteFailure()
+        noteFailure(error)
         throw error
       }
     }
@@ -51,7 +52,7 @@ actor Connector {
     return attempt
   }
 
-  private func take(_ connection: Connection) throws -> Connection {
+  private func adopt(_ connection: Connection) throws -> Connection {
     if case .closed = state {
       connection.close()
       throw configuration.closedError
@@ -61,11 +62,12 @@ actor Connector {
     return connection
   }
 
-  private func noteFailure() {
+  private func noteFailure(_ error: any Error) {
     if case .closed = state { return }
     state = .none
     failures += 1
     failedAt = .now
+    lastError = "\(error)"
   }
 
   func close() {

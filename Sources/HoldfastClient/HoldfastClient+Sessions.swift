@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Words of a command.
+/// Builds a command's arguments.
 struct Words {
   var all: [[UInt8]]
 
@@ -15,7 +15,7 @@ struct Words {
   mutating func add(_ bytes: [UInt8]) { all.append(bytes) }
   mutating func add(_ flag: String, if isSet: Bool) { if isSet { all.append(Array(flag.utf8)) } }
 
-  /// What a new session and a login have in common.
+  /// Adds the options that `SESSION.CREATE` and `SESSION.REGENERATE` share.
   mutating func add(_ options: SessionOptions) {
     add("USER", options.user)
     add("IDLE", options.idle.map { "\($0.wholeSeconds)" })
@@ -32,7 +32,7 @@ struct Words {
 }
 
 extension HoldfastClient {
-  /// See ``SessionStore/create(_:id:_:)``.
+  /// Creates a session with `SESSION.CREATE`. See ``SessionStore/create(_:id:_:)``.
   public func create(
     _ data: [UInt8], id: SessionID?, _ options: SessionOptions
   ) async throws -> NewSession {
@@ -40,20 +40,26 @@ extension HoldfastClient {
     words.add(data)
     words.add("ID", id?.text)
     words.add(options)
-    return try Self.new(try await command(words.all))
+    return try Self.new(try await command(words.all), ReplyFields.create)
   }
 
-  /// Makes a session of a framework's own session key, with its data and time to live, and deletes
-  /// the key.
+  /// Converts a framework's session key into a session and deletes the key.
+  ///
+  /// - Parameters:
+  ///   - key: The Redis key. The session gets its value and its time to live.
+  ///   - options: The session's user, lifetime and other properties.
+  /// - Returns: The new session's id and handle.
+  /// - Throws: ``HoldfastError/other(word:message:)`` with the code `NOKEY` if the key does not
+  ///   exist, or ``HoldfastError/sessionLimit``.
   public func create(
     importing key: String, _ options: SessionOptions = SessionOptions()
   ) async throws -> NewSession {
     var words = Words("SESSION.IMPORT", key)
     words.add(options)
-    return try Self.new(try await command(words.all))
+    return try Self.new(try await command(words.all), ReplyFields.create)
   }
 
-  /// See ``SessionStore/get(_:address:isTouching:)``.
+  /// Reads a session with `SESSION.GET`. See ``SessionStore/get(_:address:isTouching:)``.
   public func get(
     _ id: SessionID, address: String? = nil, isTouching: Bool = true
   ) async throws -> Session? {
@@ -61,22 +67,16 @@ extension HoldfastClient {
     words.add("IP", address)
     words.add("NOTOUCH", if: !isTouching)
     let reply = try await command(words.all, isRepeatable: true)
-    guard reply != .null else { return nil }
-    guard let fields = reply.dictionary, case .bulk(let data)? = fields["data"],
-      let version = fields["version"]?.integerValue, let ttl = fields["ttl"]?.integerValue
-    else { throw HoldfastError.unexpectedAnswer }
-    return Session(
-      data: data, version: version, user: fields["user"]?.text, ttlMilliseconds: ttl,
-      newID: fields["id"]?.text.flatMap { SessionID($0) })
+    return reply == .null ? nil : try Self.session(reply)
   }
 
-  /// What is known of a session; nil if there is none. Its expiry does not move.
+  /// Reads a session's properties. See ``WebSessionStore/details(of:address:)``.
   public func details(of id: SessionID, address: String? = nil) async throws -> SessionDetails? {
     var words = Words("SESSION.GET", id.text, "NOTOUCH", "FULL")
     words.add("IP", address)
     let reply = try await command(words.all, isRepeatable: true)
     guard reply != .null else { return nil }
-    guard let fields = reply.dictionary, let handle = fields["handle"]?.text else {
+    guard let fields = reply.fields(ReplyFields.full), let handle = fields["handle"]?.text else {
       throw HoldfastError.unexpectedAnswer
     }
     return SessionDetails(
@@ -88,7 +88,7 @@ extension HoldfastClient {
       meta: fields["meta"]?.text)
   }
 
-  /// See ``SessionStore/end(of:)``.
+  /// Returns the reason why a session ended. See ``SessionStore/end(of:)``.
   public func end(of id: SessionID) async throws -> SessionEnd? {
     do {
       try await command(Words("SESSION.GET", id.text, "NOTOUCH", "REASON").all, isRepeatable: true)
@@ -98,7 +98,8 @@ extension HoldfastClient {
     }
   }
 
-  /// See ``SessionStore/set(_:_:version:token:keepingTTL:)``.
+  /// Replaces a session's data with `SESSION.SET`. See
+  /// ``SessionStore/set(_:_:version:token:keepingTTL:)``.
   @discardableResult
   public func set(
     _ id: SessionID, _ data: [UInt8], version: Int64? = nil, token: LockToken? = nil,
@@ -115,8 +116,8 @@ extension HoldfastClient {
     return version
   }
 
-  /// Slides its expiry, and changes what is given; `absolute` counts from now. Answers the time to
-  /// live in milliseconds, nil if there is no such session.
+  /// Extends a session with `SESSION.TOUCH`. See
+  /// ``WebSessionStore/touch(_:address:idle:absolute:meta:)``.
   @discardableResult
   public func touch(
     _ id: SessionID, address: String? = nil, idle: Duration? = nil, absolute: Duration? = nil,
@@ -130,7 +131,8 @@ extension HoldfastClient {
     return try await command(words.all, isRepeatable: true).integerValue
   }
 
-  /// See ``SessionStore/regenerate(_:data:grace:countsLogin:_:)``.
+  /// Changes a session's id with `SESSION.REGENERATE`. See
+  /// ``SessionStore/regenerate(_:data:grace:countsLogin:_:)``.
   public func regenerate(
     _ id: SessionID, data: [UInt8]?, grace: Duration?, countsLogin: Bool, _ options: SessionOptions
   ) async throws -> NewSession {
@@ -142,21 +144,22 @@ extension HoldfastClient {
       words.add(data)
     }
     words.add(options)
-    return try Self.new(try await command(words.all))
+    return try Self.new(try await command(words.all), ReplyFields.regenerate)
   }
 
-  /// See ``SessionStore/destroy(_:)``.
+  /// Revokes a session with `SESSION.DESTROY`. See ``SessionStore/destroy(_:)``.
   @discardableResult public func destroy(_ id: SessionID) async throws -> Ended {
     try Self.ended(try await command(Words("SESSION.DESTROY", id.text).all, isRepeatable: true))
   }
 
-  /// Ends one session of a user by its handle.
+  /// Revokes one session with `SESSION.KILL`. See ``WebSessionStore/kill(_:of:)``.
   @discardableResult public func kill(_ handle: String, of user: String) async throws -> Ended {
     try Self.ended(
       try await command(Words("SESSION.KILL", user, handle).all, isRepeatable: true))
   }
 
-  /// Ends all sessions of a user, but for one.
+  /// Revokes a user's sessions with `SESSION.LOGOUTALL`. See
+  /// ``WebSessionStore/logoutAll(_:except:)``.
   @discardableResult
   public func logoutAll(_ user: String, except id: SessionID? = nil) async throws -> Ended {
     var words = Words("SESSION.LOGOUTALL", user)
@@ -164,8 +167,13 @@ extension HoldfastClient {
     return try Self.ended(try await command(words.all, isRepeatable: true))
   }
 
-  /// Binds it to an address or network, or to none. Uses from elsewhere are refused, or only
-  /// reported.
+  /// Binds a session to an IP address or network, or removes its binding.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - network: An address or CIDR range, or `nil` to remove the binding.
+  ///   - isEnforced: Whether use from another address is refused. If `false`, it is only reported.
+  /// - Throws: ``HoldfastError/noSession(_:)`` if the session does not exist.
   public func bind(
     _ id: SessionID, to network: String?, isEnforced: Bool = true
   ) async throws {
@@ -174,19 +182,27 @@ extension HoldfastClient {
     try await command(words.all)
   }
 
-  /// A user's sessions, some at a time; begin with cursor `0`, go on until it is `0` again.
+  /// Lists a user's sessions with `SESSION.LIST`. See ``WebSessionStore/list(_:cursor:count:)``.
   public func list(
     _ user: String, cursor: String = "0", count: Int = 100
   ) async throws -> (cursor: String, rows: [SessionRow]) {
     let words = Words("SESSION.LIST", user, "CURSOR", cursor, "COUNT", "\(count)")
-    let fields = try await command(words.all, isRepeatable: true).dictionary
+    let fields = try await command(words.all, isRepeatable: true).fields(ReplyFields.list)
     guard let next = fields?["cursor"]?.text, let rows = fields?["rows"]?.elements else {
       throw HoldfastError.unexpectedAnswer
     }
     return (next, try rows.map(Self.row))
   }
 
-  /// Counts a framework's own session key among a user's sessions.
+  /// Adds a framework's session key to a user's sessions, so that it can be listed and revoked.
+  ///
+  /// - Parameters:
+  ///   - key: The Redis key.
+  ///   - user: The user's id.
+  ///   - address: The IP address to show in session lists.
+  ///   - meta: JSON metadata to show in session lists.
+  /// - Throws: ``HoldfastError/other(word:message:)`` with the code `NOKEY` if the key does not
+  ///   exist.
   public func attach(
     _ key: String, to user: String, address: String? = nil, meta: String? = nil
   ) async throws {
@@ -196,7 +212,7 @@ extension HoldfastClient {
     try await command(words.all)
   }
 
-  /// See ``SessionStore/countLogin(of:isGood:address:)``.
+  /// Counts a login with `SESSION.LOGIN`. See ``SessionStore/countLogin(of:isGood:address:)``.
   @discardableResult
   public func countLogin(
     of user: String, isGood: Bool, address: String? = nil
@@ -210,7 +226,10 @@ extension HoldfastClient {
     )
   }
 
-  /// How many sessions live.
+  /// Counts the live sessions of all users and anonymous visitors.
+  ///
+  /// - Returns: The number of sessions.
+  /// - Throws: ``HoldfastError`` if the command fails.
   public func activeCount() async throws -> Int {
     let reply = try await command(Words("SESSION.STATS", "ACTIVE").all, isRepeatable: true)
     guard let count = reply.dictionary?["active"]?.integerValue else {
@@ -221,11 +240,20 @@ extension HoldfastClient {
 
   // MARK: Replies
 
-  private static func new(_ reply: RESPValue) throws -> NewSession {
-    guard let fields = reply.dictionary, let id = fields["id"]?.text.flatMap({ SessionID($0) }),
+  static func session(_ reply: RESPValue) throws -> Session {
+    guard let fields = reply.fields(ReplyFields.get), case .bulk(let data)? = fields["data"],
+      let version = fields["version"]?.integerValue, let ttl = fields["ttl"]?.integerValue
+    else { throw HoldfastError.unexpectedAnswer }
+    return Session(
+      data: data, version: version, user: fields["user"]?.text, ttlMilliseconds: ttl,
+      newID: fields["id"]?.text.flatMap { SessionID($0) })
+  }
+
+  static func new(_ reply: RESPValue, _ names: [String]) throws -> NewSession {
+    guard let fields = reply.fields(names), let id = fields["id"]?.text.flatMap({ SessionID($0) }),
       let handle = fields["handle"]?.text
     else { throw HoldfastError.unexpectedAnswer }
-    // Only a regeneration says who won, and whether a replica has it.
+    // Only the reply to `SESSION.REGENERATE` has `won` and `state`.
     return NewSession(
       id: id, handle: handle, ended: fields["evicted"]?.elements?.compactMap(\.text) ?? [],
       hasWon: fields["won"]?.integerValue != 0,
@@ -233,14 +261,14 @@ extension HoldfastClient {
   }
 
   static func ended(_ reply: RESPValue) throws -> Ended {
-    guard let fields = reply.dictionary, let count = fields["count"]?.integerValue,
+    guard let fields = reply.fields(ReplyFields.ended), let count = fields["count"]?.integerValue,
       let state = fields["state"]?.text.flatMap({ Confirmation(rawValue: $0) })
     else { throw HoldfastError.unexpectedAnswer }
     return Ended(count: Int(count), confirmation: state)
   }
 
   private static func row(_ value: RESPValue) throws -> SessionRow {
-    guard let fields = value.dictionary, let handle = fields["handle"]?.text else {
+    guard let fields = value.fields(ReplyFields.row), let handle = fields["handle"]?.text else {
       throw HoldfastError.unexpectedAnswer
     }
     return SessionRow(

@@ -3,10 +3,14 @@ import NIOCore
 import NIOPosix
 import RESP
 
-/// Sessions of a Holdfast daemon on this host. All tasks share one connection for reads; a command
-/// that the daemon answers step by step has a connection to itself meanwhile.
+/// A client for the session commands of a Holdfast daemon.
 ///
-/// A task that is cancelled ends at once; what it has sent may be done all the same.
+/// Create one client and share it among all tasks. It connects on first use and reconnects as
+/// needed. Reads share one connection; every other session command borrows one from a pool.
+///
+/// Every command throws ``HoldfastError`` if the daemon cannot be reached or replies with an error.
+/// A cancelled task gets a `CancellationError` immediately, but a command that was already sent may
+/// still run.
 ///
 /// ```swift
 /// let holdfast = HoldfastClient()
@@ -14,42 +18,65 @@ import RESP
 /// var cart = try await scope.data() ?? []
 /// ```
 public final class HoldfastClient: SessionStore {
-  /// Where the daemon is, and what may be under way at a time.
+  /// The daemon's address, and the client's timeouts and limits.
   public struct Configuration: Sendable {
-    /// The daemon's socket.
+    /// The path of the daemon's Unix socket. For TCP, call ``setURL(_:)``.
     public var path = "/run/holdfast/holdfast.sock"
-    /// The password, where the daemon asks for one (`listen.passwordFile`).
+    /// The password, if the daemon requires one (`listen.passwordFile` or `tcp.passwordFile`).
     public var password: String?
-    /// How long a connection may take.
+    /// The time limit for opening a connection. The default is 2 seconds.
     public var connectTimeout = Duration.seconds(2)
-    /// How long a reply may take: longer than the daemon waits for a master
-    /// (`failover.waitMilliseconds`). A daemon that is silent for longer is taken for hung, and its
-    /// connection closed.
+    /// The time limit for a reply, after which the connection is closed. The default is 25 seconds.
+    ///
+    /// Keep it above the daemon's `failover.waitMilliseconds`, so that requests survive a failover.
     public var replyTimeout = Duration.seconds(25)
-    /// Requests under way on the shared connection, and tasks that wait for one of their own.
+    /// The maximum number of requests in flight on the shared connection, and of tasks that wait
+    /// for a pooled one. Further commands throw ``HoldfastError/overloaded(_:)``.
     public var requestsMax = 10_000
-    /// Connections for changes of sessions: each has one to itself.
+    /// The maximum number of pooled connections for session commands other than reads.
     public var connectionsMax = 96
-    /// Connections for tasks that wait for locks.
+    /// The maximum number of connections for tasks that wait for a lock.
     public var lockWaitersMax = 64
-    /// Largest value in a reply.
+    /// The maximum size of a value in a reply, in bytes. The default is 64 MiB.
     public var replyBytesMax = 64 << 20
-    /// Functions that are told how each command went. Without any nothing is measured.
+    /// The observers that receive a report of each command.
     public var observers: [CommandObserver] = []
 
-    /// The defaults.
+    /// The protocol version to request. The default is RESP3.
+    public var protocolVersion = ProtocolVersion.resp3
+    /// Creates the TLS handler for each connection to a `rediss://` address, given the host.
+    ///
+    /// The client does not link a TLS library. With `swift-nio-ssl`, return an
+    /// `NIOSSLClientHandler`.
+    public var makeTLSHandler: (@Sendable (_ host: String) throws -> any ChannelHandler)?
+    /// Takes precedence over ``path``.
+    var tcp: TCPAddress?
+
+    /// Creates the default configuration.
     public init() {}
 
-    var closedError: HoldfastError { .unreachable("\(path): the client is closed") }
+    var closedError: HoldfastError { .unreachable("\(location): the client is closed") }
+  }
+
+  /// A version of the Redis protocol.
+  public enum ProtocolVersion: Int, Sendable {
+    /// RESP2, in which a reply with several fields is an array.
+    case resp2 = 2
+    /// RESP3, in which a reply with several fields is a map.
+    case resp3 = 3
   }
 
   let configuration: Configuration
   private let connector: Connector
   private let changes: ConnectionPool
-  /// Apart, so that whoever holds a lock can free it however many wait.
+  /// A separate pool, so that waiters cannot keep a lock's holder from releasing it.
   private let lockWaits: ConnectionPool
 
-  /// A client that connects when it is first used.
+  /// Creates a client. It connects on first use.
+  ///
+  /// - Parameters:
+  ///   - configuration: The daemon's address, and the timeouts and limits.
+  ///   - group: The event loops that run the connections.
   public init(
     _ configuration: Configuration = Configuration(),
     group: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton
@@ -60,19 +87,23 @@ public final class HoldfastClient: SessionStore {
     lockWaits = ConnectionPool(configuration, group, countMax: configuration.lockWaitersMax)
   }
 
-  /// Sends any command that has one reply; throws ``HoldfastError`` for an error reply.
+  /// Sends a command that has exactly one reply.
   ///
-  /// Other tasks use the same connections: none that changes one (`SELECT`, `MULTI`, `SUBSCRIBE`,
-  /// `CLIENT REPLY`), and none that waits (`BLPOP`).
+  /// Connections are shared with other tasks. Do not send commands that change a connection's state
+  /// (`SELECT`, `MULTI`, `SUBSCRIBE`, `CLIENT REPLY`) or that block (`BLPOP`).
   ///
-  /// - Parameter isRepeatable: Whether it may be sent once more where the connection broke before
-  ///   the reply.
+  /// - Parameters:
+  ///   - words: The command's name and arguments.
+  ///   - isRepeatable: Whether the command is idempotent, so that it can be retried once if the
+  ///     connection is lost before the reply.
+  /// - Returns: The reply, which is never an error reply.
+  /// - Throws: ``HoldfastError`` for an error reply or a connection failure.
   @discardableResult
   public func command(_ words: [[UInt8]], isRepeatable: Bool = false) async throws -> RESPValue {
     try await observed(words) { try await send(words, isRepeatable) }
   }
 
-  /// A reply. `wait` is how much longer than usual the daemon may take.
+  /// Sends a command and retries it once if that is safe. `wait` extends the reply timeout.
   func send(
     _ words: [[UInt8]], _ isRepeatable: Bool, waiting wait: Duration = .zero
   ) async throws -> RESPValue {
@@ -87,13 +118,12 @@ public final class HoldfastClient: SessionStore {
   }
 
   private func ask(_ words: [[UInt8]], _ wait: Duration) async throws -> RESPValue {
-    guard isAnsweredInSteps(words) else { return try await connector.connection().send(words) }
+    guard needsOwnConnection(words) else { return try await connector.connection().send(words) }
     return try await (wait > .zero ? lockWaits : changes).send(words, waiting: wait)
   }
 
-  /// Whether the daemon answers what comes behind the command on its connection only after it: all
-  /// other tasks would wait.
-  private func isAnsweredInSteps(_ words: [[UInt8]]) -> Bool {
+  /// Whether the command delays later commands on its connection, and with them other tasks.
+  private func needsOwnConnection(_ words: [[UInt8]]) -> Bool {
     guard let name = words.first else { return false }
     return name.starts(with: "SESSION.".utf8) && !name.elementsEqual("SESSION.GET".utf8)
   }
@@ -103,7 +133,7 @@ public final class HoldfastClient: SessionStore {
     return reply
   }
 
-  /// Closes its connections, for good. What is under way fails.
+  /// Closes all connections permanently. Commands in flight and later commands fail.
   public func close() async {
     await connector.close()
     await changes.close()

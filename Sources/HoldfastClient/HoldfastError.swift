@@ -1,44 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Why a command failed. No case holds an id, a token or data.
+/// The reason why a command failed. No case contains a session id, a lock token or session data.
 public enum HoldfastError: Error, Sendable, Equatable {
-  /// There is no such session (any more); why, where the daemon says it.
+  /// The session does not exist. The value is the reason, if the daemon reported one.
   case noSession(SessionEnd)
-  /// Somebody else has written since this version was read; the version is this one now.
+  /// The session was changed after it was read. The value is its current version, if known.
   case conflict(version: Int64?)
-  /// The lock is no longer held; nothing was written.
+  /// The lock is no longer held, so nothing was written.
   case lockLost
-  /// Another holds the lock, as far as is known for so many milliseconds more.
+  /// Another client holds the lock. The value is the lock's remaining time, if known.
   case lockBusy(remainingMilliseconds: Int64?)
-  /// The session is bound to other addresses.
+  /// The session is bound to another IP address or network.
   case bindingMismatch
-  /// The user has as many sessions as allowed.
+  /// The user has reached the session limit, and the policy rejects new sessions.
   case sessionLimit
-  /// The id that the app made is or was another session's.
+  /// The id that the app generated belongs or belonged to another session.
   case idTaken
-  /// The data or the reply is too large. If it is the reply, ``mayHaveRun`` is true.
+  /// The data or the reply is too large. For a reply, ``mayHaveRun`` is `true`.
   case tooBig(String)
-  /// No master within the daemon's wait: nothing was done. Try again, or answer 503.
+  /// No master became available in time, and the command did not run.
   case noMaster(String)
-  /// It was sent, and nobody knows whether it was done.
+  /// The command was sent to Redis, but its outcome is unknown.
   case uncertain(String)
-  /// It was done, but not confirmed by enough replicas in time.
+  /// The command ran, but too few replicas acknowledged it in time.
   case unreplicated(String)
-  /// Too much at a time, here or in the daemon; nothing was done.
+  /// A limit of the client or the daemon was reached, and the command did not run.
   case overloaded(String)
-  /// Not allowed.
+  /// The daemon does not allow this client to run the command.
   case denied(String)
-  /// Any other error of the daemon or of Redis.
+  /// Any other error reply from the daemon or Redis, with its error code and message.
   case other(word: String, message: String)
-  /// The daemon cannot be reached.
+  /// The client cannot connect to the daemon. The value names the address and the cause.
   case unreachable(String)
-  /// The connection broke before the reply; whether the command may have been done.
+  /// The connection was lost or timed out before the reply arrived.
   case connectionLost(mayHaveRun: Bool)
-  /// The daemon's answer is not what was asked for.
+  /// The reply does not have the form that the command specifies.
   case unexpectedAnswer
 
-  /// Whether it passes by itself: the app answers 503, and nobody is logged out.
+  /// Whether the error is transient. Respond with status 503 and keep the visitor's cookie.
   public var isTemporary: Bool {
     switch self {
     case .noMaster, .uncertain, .overloaded, .unreachable, .connectionLost: true
@@ -48,7 +48,7 @@ public enum HoldfastError: Error, Sendable, Equatable {
     }
   }
 
-  /// Whether the command may have been done: whoever repeats it may do it twice.
+  /// Whether the command may have run, so that a retry could apply it twice.
   public var mayHaveRun: Bool {
     switch self {
     case .uncertain, .unreplicated, .connectionLost(mayHaveRun: true), .unexpectedAnswer: true
@@ -59,7 +59,7 @@ public enum HoldfastError: Error, Sendable, Equatable {
     }
   }
 
-  /// Whether something is broken or forbidden, and not just an answer about a session.
+  /// False for expected outcomes, such as a missing session or a conflict.
   var isFailure: Bool {
     switch self {
     case .noSession, .conflict, .lockLost, .lockBusy, .bindingMismatch, .sessionLimit, .idTaken:
@@ -70,8 +70,8 @@ public enum HoldfastError: Error, Sendable, Equatable {
     }
   }
 
-  /// Its first word, as the daemon says it; `UNREACHABLE`, `CONNECTIONLOST` and `UNEXPECTED` are
-  /// this library's own.
+  /// The error code, such as `NOMASTER`. The codes `UNREACHABLE`, `CONNECTIONLOST` and `UNEXPECTED`
+  /// come from this library rather than the daemon.
   public var word: String {
     switch self {
     case .noSession: ErrorWord.noSession.rawValue
@@ -87,7 +87,7 @@ public enum HoldfastError: Error, Sendable, Equatable {
     case .unreplicated: ErrorWord.unreplicated.rawValue
     case .overloaded: ErrorWord.overloaded.rawValue
     case .denied: ErrorWord.denied.rawValue
-    // A script may begin its errors with anything.
+    // A script's error can start with any text, including user data.
     case .other(let word, _): word.utf8.allSatisfy { (0x41...0x5a).contains($0) } ? word : "ERR"
     case .unreachable: "UNREACHABLE"
     case .connectionLost: "CONNECTIONLOST"
@@ -95,7 +95,7 @@ public enum HoldfastError: Error, Sendable, Equatable {
     }
   }
 
-  /// Reads an error reply.
+  /// Parses an error reply.
   init(reply text: String) {
     let word = text.prefix { $0 != " " }
     let message = String(text.dropFirst(word.count + 1))
@@ -117,6 +117,42 @@ public enum HoldfastError: Error, Sendable, Equatable {
     case .overloaded: self = .overloaded(message)
     case .denied: self = .denied(message)
     case .noKey, nil: self = .other(word: String(word), message: message)
+    }
+  }
+}
+
+extension HoldfastError: CustomStringConvertible {
+  /// The error code, the problem and, if there is one, the fix.
+  public var description: String {
+    let detail =
+      switch self {
+      case .noSession(let end): "the session does not exist (\(end.rawValue))"
+      case .conflict: "another request changed the session; read it again and retry"
+      case .lockLost: "the session lock is no longer held, so nothing was written"
+      case .lockBusy: "another request holds the session lock"
+      case .bindingMismatch: "the session is bound to another IP address"
+      case .sessionLimit: "the user has reached the session limit"
+      case .idTaken: "the session id is or was in use; generate another one"
+      case .other(let word, let message) where word == "NOAUTH" || word == "WRONGPASS":
+        "\(message) (check the password in the URL or in Configuration.password)"
+      case .tooBig(let message), .noMaster(let message), .uncertain(let message),
+        .unreplicated(let message), .overloaded(let message), .denied(let message),
+        .other(_, let message):
+        message
+      case .unreachable(let message): "cannot connect to holdfastd at \(message)"
+      case .connectionLost(let mayHaveRun):
+        "the connection to holdfastd was lost or timed out, and the command "
+          + (mayHaveRun ? "may have run" : "did not run")
+      case .unexpectedAnswer: "the reply has an unexpected form; check that the server is holdfastd"
+      }
+    return "\(word) \(detail)"
+  }
+
+  /// Whether a middleware answers with status 503. This includes a lock that was not acquired.
+  package var isUnavailable: Bool {
+    switch self {
+    case .lockBusy, .unreplicated: true
+    default: isTemporary
     }
   }
 }

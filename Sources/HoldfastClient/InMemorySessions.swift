@@ -1,70 +1,171 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Sessions in this process' memory, for apps' unit tests: they answer as a daemon does, and end
-/// with the process. Nothing of them expires, and neither addresses nor sizes are checked.
+/// A session store in this process's memory, for tests and development.
+///
+/// It behaves like the daemon, with these exceptions: only sessions that ``WebSession`` creates
+/// expire or are bound to an address, locks do not expire, login counts are not reset daily, and
+/// sizes are not limited. It remembers every id until the process exits, so do not use it in
+/// production.
 public actor InMemorySessions: SessionStore {
-  private struct Entry {
+  struct Entry {
     var data: [UInt8]
     var version: Int64 = 1
     var user: String?
+    /// The position in creation order.
     let number: UInt64
-  }
+    let created = WallClock.milliseconds
+    var seen = WallClock.milliseconds
+    var authenticated: Int64?
+    var idle: Duration?
+    var deadline: Int64?
+    var address: String?
+    var boundAddress: String?
+    var meta: String?
 
-  private var entries: [SessionID: Entry] = [:]
-  private var ends: [SessionID: SessionEnd] = [:]
-  private var locks: [SessionID: LockToken] = [:]
-  /// Where sessions with another id are.
-  private var successors: [SessionID: SessionID] = [:]
-  /// Former ids that still lead to their sessions.
-  private var graces: Set<SessionID> = []
-  private var logins: [String: (good: Int, failed: Int)] = [:]
-  private var made: UInt64 = 0
+    var handle: String { "00000000" + number.paddedHex }
 
-  /// None yet.
-  public init() {}
-
-  /// How many there are: a visitor who has nothing to keep must have none.
-  public var count: Int { entries.count }
-
-  /// The session's user; nil: there is none, or nobody has logged in.
-  public func user(of id: SessionID) -> String? { entries[id]?.user }
-
-  /// See ``SessionStore/create(_:id:_:)``.
-  public func create(
-    _ data: [UInt8], id: SessionID?, _ options: SessionOptions
-  ) async throws -> NewSession {
-    let new = try id ?? nextID()
-    guard entries[new] == nil, ends[new] == nil else { throw HoldfastError.idTaken }
-    let ended = try makeRoom(options)
-    made += 1
-    entries[new] = Entry(data: data, user: options.user, number: made)
-    return session(new, ended)
-  }
-
-  /// See ``SessionStore/get(_:address:isTouching:)``.
-  public func get(
-    _ id: SessionID, address: String? = nil, isTouching: Bool = true
-  ) async throws -> Session? {
-    let now = living(id)
-    return entries[now].map {
-      Session(
-        data: $0.data, version: $0.version, user: $0.user, ttlMilliseconds: 7_200_000,
-        newID: now == id ? nil : now)
+    /// A session without an idle timeout always reports the daemon's default.
+    var ttlMilliseconds: Int64 {
+      let now = WallClock.milliseconds
+      return min(idle.map { seen + $0.milliseconds } ?? now + 7_200_000, deadline ?? .max) - now
     }
   }
 
-  /// See ``SessionStore/end(of:)``.
+  var entries: [SessionID: Entry] = [:]
+  private(set) var ends: [SessionID: SessionEnd] = [:]
+  private var locks: [SessionID: LockToken] = [:]
+  /// Maps each regenerated id to the id that replaced it.
+  private var successors: [SessionID: SessionID] = [:]
+  /// The regenerated ids that still lead to their sessions.
+  private var graces: Set<SessionID> = []
+  private var logins: [String: (good: Int, failed: Int)] = [:]
+  private var counter: UInt64 = 0
+
+  /// Creates an empty store.
+  public init() {}
+
+  /// The number of live sessions.
+  public var count: Int { entries.values.count { $0.ttlMilliseconds > 0 } }
+
+  /// Returns a session's user.
+  ///
+  /// - Parameter id: The session's current id.
+  /// - Returns: The user, or `nil` if the session does not exist or is anonymous.
+  public func user(of id: SessionID) -> String? {
+    resolve(id) == id ? entries[id]?.user : nil
+  }
+
+  /// Creates a session. See ``SessionStore/create(_:id:_:)``.
+  public func create(
+    _ data: [UInt8], id: SessionID?, _ options: SessionOptions
+  ) async throws -> NewSession {
+    try insert(data, id ?? nextID(), options)
+  }
+
+  /// Reads a session. See ``SessionStore/get(_:address:isTouching:)``.
+  public func get(
+    _ id: SessionID, address: String? = nil, isTouching: Bool = true
+  ) async throws -> Session? {
+    let current = resolve(id)
+    if isTouching { entries[current]?.seen = WallClock.milliseconds }
+    return entries[current].map {
+      Session(
+        data: $0.data, version: $0.version, user: $0.user, ttlMilliseconds: $0.ttlMilliseconds,
+        newID: current == id ? nil : current)
+    }
+  }
+
+  /// Returns the reason why a session ended. See ``SessionStore/end(of:)``.
   public func end(of id: SessionID) async throws -> SessionEnd? {
-    let id = living(id)
+    let id = resolve(id)
     return entries[id] == nil ? ends[id] ?? .unknown : nil
   }
 
-  /// See ``SessionStore/set(_:_:version:token:keepingTTL:)``.
+  /// Replaces a session's data. See ``SessionStore/set(_:_:version:token:keepingTTL:)``.
   @discardableResult
   public func set(
     _ id: SessionID, _ data: [UInt8], version: Int64?, token: LockToken?, keepingTTL: Bool
   ) async throws -> Int64 {
-    let id = living(id)
+    try write(resolve(id), data, version: version, token: token)
+  }
+
+  /// Changes a session's id. See ``SessionStore/regenerate(_:data:grace:countsLogin:_:)``.
+  public func regenerate(
+    _ id: SessionID, data: [UInt8]?, grace: Duration?, countsLogin: Bool, _ options: SessionOptions
+  ) async throws -> NewSession {
+    guard !countsLogin || options.user != nil else {
+      throw HoldfastError.other(word: "ERR", message: "countsLogin requires a user in the options")
+    }
+    let old = resolve(id)
+    if old != id, let entry = entries[old], options.user == nil {
+      return NewSession(id: old, handle: entry.handle, ended: [], hasWon: false)
+    }
+    let session = try move(old, to: nextID(), options)
+    if let data { entries[session.id]?.data = data }
+    if countsLogin, let user = options.user { _ = recordLogin(of: user, isGood: true) }
+    // A login has no grace period.
+    if options.user == nil, grace != .zero { graces.insert(old) }
+    return session
+  }
+
+  /// Revokes a session. See ``SessionStore/destroy(_:)``.
+  @discardableResult public func destroy(_ id: SessionID) async throws -> Ended {
+    let id = resolve(id)
+    return revoke(entries[id] == nil ? [] : [id], .destroyed)
+  }
+
+  /// Acquires a session's lock. See ``SessionStore/lock(_:ttl:wait:)``.
+  public func lock(
+    _ id: SessionID, ttl: Duration = .seconds(10), wait: Duration = .zero
+  ) async throws -> SessionLock {
+    if ends[resolve(id)] == .regenerated { throw HoldfastError.noSession(.regenerated) }
+    let end = ContinuousClock.now + wait
+    while locks[latest(id)] != nil {
+      guard ContinuousClock.now < end else {
+        throw HoldfastError.lockBusy(remainingMilliseconds: nil)
+      }
+      try await Task.sleep(for: .milliseconds(1))
+    }
+    counter += 1
+    let token = LockToken(text: "\(counter)")
+    locks[latest(id)] = token
+    return SessionLock(token: token, fencing: Int64(counter))
+  }
+
+  /// Returns whether a lock is still held. See ``SessionStore/extend(_:_:ttl:)``.
+  public func extend(_ id: SessionID, _ token: LockToken, ttl: Duration) async throws -> Bool {
+    locks[latest(id)] == token
+  }
+
+  /// Releases a lock. See ``SessionStore/unlock(_:_:)``.
+  @discardableResult
+  public func unlock(_ id: SessionID, _ token: LockToken) async throws -> Bool {
+    let id = latest(id)
+    guard locks[id] == token else { return false }
+    locks[id] = nil
+    return true
+  }
+
+  /// Counts a login. See ``SessionStore/countLogin(of:isGood:address:)``.
+  @discardableResult
+  public func countLogin(
+    of user: String, isGood: Bool, address: String? = nil
+  ) async throws -> (good: Int, failed: Int) {
+    recordLogin(of: user, isGood: isGood)
+  }
+
+  // MARK: Atomic steps
+
+  func insert(_ data: [UInt8], _ id: SessionID, _ options: SessionOptions) throws -> NewSession {
+    guard entries[id] == nil, ends[id] == nil else { throw HoldfastError.idTaken }
+    let evicted = try enforceLimit(options)
+    counter += 1
+    let entry = Entry(data: data, user: options.user, number: counter)
+    entries[id] = entry
+    return NewSession(id: id, handle: entry.handle, ended: evicted)
+  }
+
+  func write(_ id: SessionID, _ data: [UInt8], version: Int64?, token: LockToken?) throws -> Int64 {
     guard var entry = entries[id] else { throw HoldfastError.noSession(.unknown) }
     if let token, locks[id] != token { throw HoldfastError.lockLost }
     if let version, version != entry.version {
@@ -78,130 +179,69 @@ public actor InMemorySessions: SessionStore {
     return entry.version
   }
 
-  /// See ``SessionStore/regenerate(_:data:grace:countsLogin:_:)``.
-  public func regenerate(
-    _ id: SessionID, data: [UInt8]?, grace: Duration?, countsLogin: Bool, _ options: SessionOptions
-  ) async throws -> NewSession {
-    guard !countsLogin || options.user != nil else {
-      throw HoldfastError.other(word: "ERR", message: "a login that is counted needs its user")
-    }
-    let old = living(id)
-    if old != id, entries[old] != nil, options.user == nil {
-      var winner = session(old)
-      winner.hasWon = false
-      return winner
-    }
+  func move(_ old: SessionID, to new: SessionID, _ options: SessionOptions) throws -> NewSession {
     guard var entry = entries[old] else { throw HoldfastError.noSession(.unknown) }
-    let ended = try makeRoom(options, besides: old)
-    entries[old] = nil
-    if countsLogin, let user = options.user { _ = try await countLogin(of: user, isGood: true) }
-    let new = try nextID()
-    entry.data = data ?? entry.data
+    let evicted = try enforceLimit(options, besides: old)
     entry.user = options.user ?? entry.user
+    entries[old] = nil
     entries[new] = entry
     locks[new] = locks.removeValue(forKey: old)
     ends[old] = .regenerated
     successors[old] = new
-    // After a login the old id leads nowhere.
-    if options.user == nil, grace != .zero { graces.insert(old) }
-    return session(new, ended)
+    return NewSession(id: new, handle: entry.handle, ended: evicted)
   }
 
-  /// See ``SessionStore/destroy(_:)``.
-  @discardableResult public func destroy(_ id: SessionID) async throws -> Ended {
-    let id = living(id)
-    guard entries.removeValue(forKey: id) != nil else {
-      return Ended(count: 0, confirmation: .confirmed)
+  @discardableResult func revoke(_ ids: [SessionID], _ reason: SessionEnd) -> Ended {
+    for id in ids {
+      entries[id] = nil
+      ends[id] = reason
     }
-    ends[id] = .destroyed
-    return Ended(count: 1, confirmation: .confirmed)
+    return Ended(count: ids.count, confirmation: .confirmed)
   }
 
-  /// See ``SessionStore/lock(_:ttl:wait:)``.
-  public func lock(
-    _ id: SessionID, ttl: Duration = .seconds(10), wait: Duration = .zero
-  ) async throws -> SessionLock {
-    // After a login the old id leads nowhere.
-    if ends[living(id)] == .regenerated { throw HoldfastError.noSession(.regenerated) }
-    let end = ContinuousClock.now + wait
-    while locks[latest(id)] != nil {
-      guard ContinuousClock.now < end else {
-        throw HoldfastError.lockBusy(remainingMilliseconds: nil)
-      }
-      try await Task.sleep(for: .milliseconds(1))
-    }
-    made += 1
-    let token = LockToken(text: "\(made)")
-    locks[latest(id)] = token
-    return SessionLock(token: token, fencing: Int64(made))
-  }
-
-  /// See ``SessionStore/extend(_:_:ttl:)``.
-  public func extend(_ id: SessionID, _ token: LockToken, ttl: Duration) async throws -> Bool {
-    locks[latest(id)] == token
-  }
-
-  /// See ``SessionStore/unlock(_:_:)``.
-  @discardableResult
-  public func unlock(_ id: SessionID, _ token: LockToken) async throws -> Bool {
-    let id = latest(id)
-    guard locks[id] == token else { return false }
-    locks[id] = nil
-    return true
-  }
-
-  /// See ``SessionStore/countLogin(of:isGood:address:)``.
-  @discardableResult
-  public func countLogin(
-    of user: String, isGood: Bool, address: String? = nil
-  ) async throws -> (good: Int, failed: Int) {
+  func recordLogin(of user: String, isGood: Bool) -> (good: Int, failed: Int) {
     var count = logins[user] ?? (0, 0)
     if isGood { count.good += 1 } else { count.failed += 1 }
     logins[user] = count
     return count
   }
 
-  private func living(_ id: SessionID) -> SessionID {
+  /// Follows grace periods to the session's current id, and removes the session if it has expired.
+  func resolve(_ id: SessionID) -> SessionID {
     var id = id
     while graces.contains(id), let next = successors[id] { id = next }
+    if let entry = entries[id], entry.ttlMilliseconds <= 0 { revoke([id], .expired) }
     return id
   }
 
-  /// A lock moves with its session.
+  /// A user's live sessions, oldest first.
+  func sessions(of user: String) -> [SessionID] {
+    entries.filter { $0.value.user == user && $0.value.ttlMilliseconds > 0 }
+      .sorted { $0.value.number < $1.value.number }.map(\.key)
+  }
+
+  /// The id that holds the lock, which moves with a regenerated session.
   private func latest(_ id: SessionID) -> SessionID {
     var id = id
     while let next = successors[id] { id = next }
     return id
   }
 
-  private func nextID() throws -> SessionID {
-    made += 1
-    let digits = String(made, radix: 16)
-    guard let id = SessionID(String(repeating: "0", count: 64 - digits.count) + digits) else {
-      throw HoldfastError.unexpectedAnswer
-    }
-    return id
+  private func nextID() -> SessionID {
+    counter += 1
+    return SessionID(words: [0, 0, 0, counter])
   }
 
-  /// Ends a user's oldest sessions, or refuses another one, as the options say.
-  private func makeRoom(
+  /// Evicts the user's oldest sessions and returns their handles, or rejects another session.
+  private func enforceLimit(
     _ options: SessionOptions, besides known: SessionID? = nil
   ) throws -> [String] {
     guard let limit = options.limit, let user = options.user else { return [] }
-    let others = entries.filter { $0.value.user == user && $0.key != known }
-      .sorted { $0.value.number < $1.value.number }.map(\.key)
+    let others = sessions(of: user).filter { $0 != known }
     guard others.count >= limit.count else { return [] }
     guard limit.policy == .evict else { throw HoldfastError.sessionLimit }
-    return others.prefix(others.count - max(0, limit.count - 1)).map { id in
-      entries[id] = nil
-      ends[id] = .evicted
-      return handle(of: id)
-    }
+    let evicted = Array(others.dropLast(max(0, limit.count - 1)))
+    defer { revoke(evicted, .evicted) }
+    return evicted.compactMap { entries[$0]?.handle }
   }
-
-  private func session(_ id: SessionID, _ ended: [String] = []) -> NewSession {
-    NewSession(id: id, handle: handle(of: id), ended: ended)
-  }
-
-  private func handle(of id: SessionID) -> String { String(id.text.suffix(24)) }
 }

@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A session for the length of one request of the app: read at its first use and not before, kept,
-/// and written once, at the end, if it changed. An empty session is never created.
+/// The session of one request, as opaque bytes.
+///
+/// The session is read on first use and written once, at the end, if it changed. A visitor with
+/// nothing to store gets no session. For key-value data, device lists and login policies, use
+/// ``WebSession``.
 public actor RequestScope {
-  /// Resolves a conflict. Takes what was read, what is to be written and what somebody else has
-  /// written since; returns what is to be written instead.
+  /// A function that resolves a write conflict.
+  ///
+  /// It receives the data that this request read, the data that it wants to write, and the data
+  /// that another request has written since. It returns the data to write instead.
   public typealias Merge =
     @Sendable (
       _ read: [UInt8], _ mine: [UInt8], _ theirs: [UInt8]
     ) throws -> [UInt8]
 
-  /// The session of the request that the present task is about (`run`).
+  /// The scope of the current task's request, or `nil` outside ``run(isolation:_:)``.
   @TaskLocal public static var current: RequestScope?
 
   private enum Loaded {
@@ -26,23 +31,30 @@ public actor RequestScope {
   private var loading: Task<Session, any Error>?
   private var change: [UInt8]?
   private var token: LockToken?
-  /// The session got another id by a login, or ended, while this request went on: the browser has
-  /// another cookie by now, which this request must not replace.
+  /// Another request replaced or revoked the session. The browser may have a newer cookie, which
+  /// this request must not overwrite.
   private var isOver = false
-  /// The request itself has ended the session.
+  /// This request destroyed the session.
   private var isDestroyed = false
-  /// The id is one that this request was given for the session, not one that it has learnt.
+  /// This request created the id, rather than following another request's regeneration.
   private var isOwnID = false
-  /// The id that the cookie should carry; nil: there is no session.
+  /// Another request revoked or replaced the session, so only a login may force a new one.
+  private var isRevoked = false
+  /// The id that the cookie should contain, or `nil` if there is no session.
   public private(set) var id: SessionID?
-  /// The id that the request came with.
+  /// The id in the request's cookie, if any.
   public nonisolated let givenID: SessionID?
 
-  /// How often a conflict is merged before it is given up.
-  static let mergesMax = 5
+  /// The daemon's own limit. Each conflict means that another request has succeeded.
+  static let mergesMax = 512
 
-  /// A request that came with this id. `address` is the app user's, where sessions are bound to
-  /// addresses.
+  /// Creates the scope of a request without reading its session.
+  ///
+  /// - Parameters:
+  ///   - store: The store that holds the sessions.
+  ///   - id: The id in the request's cookie, if any.
+  ///   - address: The visitor's IP address. It is required if sessions are bound to addresses.
+  ///   - merge: Resolves write conflicts. If `nil`, a conflict fails the write.
   public init(
     _ store: any SessionStore, id: SessionID?, address: String? = nil, merge: Merge? = nil
   ) {
@@ -53,8 +65,15 @@ public actor RequestScope {
     givenID = id
   }
 
-  /// Runs a request, in which ``current`` is this scope; then writes what it has changed. Where the
-  /// request throws nothing is written.
+  /// Runs a request handler with this scope as ``current``, then writes its changes.
+  ///
+  /// If the handler throws, nothing is written.
+  ///
+  /// - Parameters:
+  ///   - isolation: The actor on which `request` runs. The default is the caller's.
+  ///   - request: The request handler.
+  /// - Returns: The handler's result.
+  /// - Throws: The handler's error, or an error of ``finish()``.
   public func run<Result>(
     isolation: isolated (any Actor)? = #isolation, _ request: () async throws -> Result
   ) async throws -> Result {
@@ -63,28 +82,27 @@ public actor RequestScope {
     return result
   }
 
-  /// What becomes of the browser's cookie.
+  /// How the response changes the browser's cookie.
   enum CookieChange {
     case none
     case new(SessionID)
-    /// A parallel request has given the session this id.
-    case learnt(SessionID)
-    /// The session was used, so that it lives longer.
+    /// A concurrent request gave the session this id.
+    case followed(SessionID)
+    /// The session was used, which extended its idle timeout.
     case renewal(SessionID)
     case deletion
   }
 
   var cookieChange: CookieChange {
     if isOver { return .none }
-    // Where the session has ended by itself, a parallel request may have logged in.
+    // An expired cookie is not deleted, because a concurrent login may have replaced it.
     guard let id else { return isDestroyed && givenID != nil ? .deletion : .none }
-    if id != givenID { return isOwnID ? .new(id) : .learnt(id) }
-    // A session that this request did not read may have another id by now.
+    if id != givenID { return isOwnID ? .new(id) : .followed(id) }
+    // If the session was not read, its id may have changed.
     return if case .session = loaded { .renewal(id) } else { .none }
   }
 
-  /// Whether the session still has this id: a login in a parallel request may have given it another
-  /// one.
+  /// Whether the session still has this id, which a concurrent login may have replaced.
   func isCurrent(_ id: SessionID) async -> Bool {
     guard let now = try? await store.get(id, address: address, isTouching: false) else {
       return false
@@ -92,14 +110,19 @@ public actor RequestScope {
     return now.newID == nil
   }
 
-  /// The data; nil where there is no session. The first call reads them, later ones and parallel
-  /// ones do not.
+  /// Returns the session's data, including this request's changes.
+  ///
+  /// - Returns: The data, or `nil` if there is no session and nothing has been set.
+  /// - Throws: ``HoldfastError`` if the session cannot be read.
   public func data() async throws -> [UInt8]? {
     if let change { return change }
     return try await session()?.data
   }
 
-  /// The session as it was read.
+  /// Returns the stored session, without unsaved changes. Only the first call reads the store.
+  ///
+  /// - Returns: The session, or `nil` if it does not exist or is bound to another address.
+  /// - Throws: ``HoldfastError`` if the session cannot be read.
   public func session() async throws -> Session? {
     switch loaded {
     case .session(let session): return session
@@ -126,14 +149,13 @@ public actor RequestScope {
     } catch HoldfastError.noSession(let why) {
       end = why
     } catch HoldfastError.bindingMismatch {
-      // Used from elsewhere it is no session: its user can log in again.
+      // Treated as a missing session, so that the user can log in again.
     } catch {
-      // Where only this caller was cancelled, others still wait for the session.
+      // If only this caller was cancelled, others may still be waiting for the read.
       if loading == task, !Task.isCancelled { loading = nil }
       throw error
     }
-    // Another caller was first; or the session has got another id or a lock meanwhile, and what was
-    // read is out of date.
+    // Another caller has already stored the result, or a regeneration or lock has made it stale.
     guard loading == task else { return try await self.session() }
     loading = nil
     if let found {
@@ -141,11 +163,12 @@ public actor RequestScope {
       follow(found.newID)
     } else {
       loseSession(isOver: end == .regenerated)
+      isRevoked = end != .unknown && end != .expired
     }
     return found
   }
 
-  /// A parallel request has given the session another id.
+  /// Adopts the id that a concurrent request gave the session.
   private func follow(_ newID: SessionID?) {
     guard let newID else { return }
     id = newID
@@ -158,16 +181,28 @@ public actor RequestScope {
     id = nil
   }
 
-  /// What is to be in the session from now on. Written by ``finish()``.
+  /// Replaces the session's data. ``finish()`` writes it.
+  ///
+  /// - Parameter data: The new data.
   public func set(_ data: [UInt8]) { change = data }
 
-  /// Gives the session another id: at each login, with its user among the options.
+  /// Gives the session a new id. Call this with a user at every login.
+  ///
+  /// If the visitor has no session, one is created. If the session was revoked, that happens only
+  /// if `options` has a user. Otherwise, a request that had already read the session stores
+  /// nothing.
+  ///
+  /// - Parameters:
+  ///   - options: The properties to change, such as the user.
+  ///   - countsLogin: Whether to count a successful login of the user.
+  /// - Throws: ``HoldfastError/sessionLimit``, or another ``HoldfastError`` if the store fails.
   public func regenerate(
     _ options: SessionOptions = SessionOptions(), countsLogin: Bool = false
   ) async throws {
     var options = options
     options.address = options.address ?? address
     guard let result = try await renewed(options, countsLogin) else {
+      guard options.user != nil || !(isRevoked || isOver) else { return }
       // A new session has a new id anyway.
       try await write(isForced: true, options)
       guard countsLogin, let user = options.user else { return }
@@ -177,26 +212,28 @@ public actor RequestScope {
     id = result.id
     isOwnID = true
     loading = nil
-    // Data and version stay: what others write meanwhile is still a conflict.
+    // The version is kept, so that a concurrent write is still detected as a conflict.
     guard case .session(var known) = loaded else { return }
     known.user = options.user ?? known.user
     known.newID = nil
     loaded = .session(known)
   }
 
-  /// Nil: there is no session, or none any more.
+  /// Regenerates the session. Returns nil if it does not exist.
   private func renewed(
     _ options: SessionOptions, _ countsLogin: Bool
   ) async throws -> NewSession? {
-    // A parallel login may end the session in the next step: what a visitor had stays. Only at a
-    // login, since otherwise the data may be all that says who was logged in before a logout.
+    // If a concurrent login replaces the id first, this login keeps the anonymous visitor's data. A
+    // rotation must not, because the data may record a login that has been revoked.
     let data = try await session().flatMap { $0.user == nil && options.user != nil ? $0.data : nil }
     guard let id else { return nil }
     do {
       return try await store.regenerate(
         id, data: nil, grace: nil, countsLogin: countsLogin, options)
     } catch HoldfastError.noSession {
-      change = change ?? data
+      // Without a user, pending data could carry a revoked login into a new session.
+      isOver = options.user == nil
+      change = isOver ? nil : change ?? data
     } catch HoldfastError.bindingMismatch {}
     self.id = nil
     loaded = .none
@@ -204,7 +241,9 @@ public actor RequestScope {
     return nil
   }
 
-  /// Ends the session.
+  /// Revokes the session and discards unsaved changes.
+  ///
+  /// - Throws: ``HoldfastError`` if the store fails.
   public func destroy() async throws {
     if let id { try await store.destroy(id) }
     id = nil
@@ -214,20 +253,31 @@ public actor RequestScope {
     loading = nil
   }
 
-  /// Runs a body under the session's lock; what is set in it is written in it, and what was set
-  /// before is written first.
+  /// Runs a closure while holding the session's lock.
+  ///
+  /// Earlier changes are written first. The closure sees the current data, and its changes are
+  /// written before the lock is released, or discarded if it throws.
+  ///
+  /// - Parameters:
+  ///   - ttl: How long the lock lasts after each automatic extension.
+  ///   - wait: How long to wait if another request holds the lock.
+  ///   - body: The closure to run.
+  /// - Returns: The closure's result.
+  /// - Throws: The closure's error, ``HoldfastError/lockBusy(remainingMilliseconds:)``,
+  ///   ``HoldfastError/lockLost``, or ``HoldfastError/noSession(_:)`` if the session ends before
+  ///   the write.
   public func withLock<Value: Sendable>(
     ttl: Duration = .seconds(10), wait: Duration = .seconds(10),
     _ body: @escaping @Sendable (RequestScope) async throws -> Value
   ) async throws -> Value {
     try await finish()
     guard let id else {
-      // A first visitor's session does not exist before it is written: nobody else can change it.
+      // A session that does not exist yet needs no lock.
       guard !isOver else { throw HoldfastError.noSession(.regenerated) }
       return try await outcome(of: body).get()
     }
     return try await store.withLock(id, ttl: ttl, wait: wait) { lock in
-      // What was read before may be old.
+      // Setting the token also discards data that was read without the lock.
       await self.setLockToken(lock.token)
       let result = await self.outcome(of: body)
       await self.setLockToken(nil)
@@ -243,7 +293,7 @@ public actor RequestScope {
       try await finish()
       return .success(value)
     } catch {
-      // Without the lock it must not be written later.
+      // The change must not be written after the lock is released.
       change = nil
       return .failure(error)
     }
@@ -257,7 +307,11 @@ public actor RequestScope {
     }
   }
 
-  /// Writes what changed; answers the id for the cookie, nil where there is no session.
+  /// Writes the session if it changed. If another request has ended it, the changes are discarded.
+  ///
+  /// - Returns: The id for the cookie, or `nil` if there is no session.
+  /// - Throws: ``HoldfastError/conflict(version:)`` if a conflict cannot be merged, the merge
+  ///   function's error, or another ``HoldfastError`` if the store fails.
   @discardableResult public func finish() async throws -> SessionID? {
     try await write(isForced: false, SessionOptions(address: address))
     return id
@@ -272,16 +326,15 @@ public actor RequestScope {
     } else if isOver, token != nil {
       throw HoldfastError.noSession(.regenerated)
     }
-    // What was set meanwhile is written by the next call.
+    // Data that was set during this write is left for the next one.
     if change == data { change = nil }
   }
 
-  /// Writes data over what was read. Where others have written since, both changes are merged if
-  /// the app can do that.
+  /// Writes with a version check, and resolves conflicts with `merge` if there is one.
   private func overwrite(_ read: Session, with asked: [UInt8]) async throws {
     var (known, data) = (read, asked)
     for _ in 0..<Self.mergesMax {
-      // Nil: the request itself has ended the session meanwhile.
+      // This request may have destroyed the session in the meantime.
       guard let id else { return }
       guard data != known.data else { break }
       do {
@@ -290,7 +343,7 @@ public actor RequestScope {
         known.data = data
       } catch HoldfastError.noSession(let end) {
         loseSession(isOver: true)
-        // Under a lock the caller relies on its write.
+        // A caller that holds the lock relies on the write, so it must not be dropped silently.
         guard token == nil else { throw HoldfastError.noSession(end) }
         return
       } catch HoldfastError.conflict where merge != nil {
@@ -309,7 +362,8 @@ public actor RequestScope {
     id = try await store.create(data, options).id
     isOwnID = true
     isDestroyed = false
-    // A lock that is held belongs to the session before this one.
+    isRevoked = false
+    // Any lock belongs to the previous session.
     token = nil
     isOver = false
     loaded = .session(

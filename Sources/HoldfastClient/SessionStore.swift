@@ -1,101 +1,200 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Where sessions are: a ``HoldfastClient``, or in an app's unit tests ``InMemorySessions``.
+/// The operations of a session store: the daemon's client, or ``InMemorySessions`` in tests.
+///
+/// In addition to the errors that it lists, every method throws ``HoldfastError`` if the store
+/// cannot be reached or refuses the command.
 public protocol SessionStore: Sendable {
-  /// Makes a session.
+  /// Creates a session.
   ///
-  /// - Parameter id: One that the app made itself; ``HoldfastError/idTaken`` if a session has it
-  ///   or had it. Never what a browser sent. Nil: the store makes one.
+  /// - Parameters:
+  ///   - data: The session's data.
+  ///   - id: An id that the app generated, or `nil` to let the store generate one. Never pass an id
+  ///     that a browser sent.
+  ///   - options: The session's user, lifetime and other properties.
+  /// - Returns: The new session's id and handle.
+  /// - Throws: ``HoldfastError/idTaken``, ``HoldfastError/sessionLimit`` or
+  ///   ``HoldfastError/tooBig(_:)``.
   func create(
     _ data: [UInt8], id: SessionID?, _ options: SessionOptions
   ) async throws -> NewSession
 
-  /// Reads a session, and slides its expiry unless `isTouching` is false. Nil if there is none.
+  /// Reads a session.
   ///
-  /// - Parameter address: The app user's, where sessions are bound to addresses.
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - address: The visitor's IP address. It is required if the session is bound to an address.
+  ///   - isTouching: Whether the read extends the idle timeout.
+  /// - Returns: The session, or `nil` if it does not exist.
+  /// - Throws: ``HoldfastError/bindingMismatch`` if the session is bound to another address.
   func get(_ id: SessionID, address: String?, isTouching: Bool) async throws -> Session?
 
-  /// Why there is no such session, for a page that tells its user; nil: there is one.
+  /// Returns the reason why a session ended, so that the app can tell its user.
+  ///
+  /// - Parameter id: The session's id.
+  /// - Returns: The reason, or `nil` if the session is live.
   func end(of id: SessionID) async throws -> SessionEnd?
 
-  /// Writes a session that lives: if it still has this version, if this lock is still held.
-  /// Returns the new version.
+  /// Replaces a session's data. This never creates a session.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - data: The new data.
+  ///   - version: The version that the session must have, or `nil` to write unconditionally.
+  ///   - token: The token of a lock that must still be held, or `nil`.
+  ///   - keepingTTL: If `true`, the write does not extend the idle timeout.
+  /// - Returns: The session's version, which changes only if the data did.
+  /// - Throws: ``HoldfastError/noSession(_:)``, ``HoldfastError/conflict(version:)``,
+  ///   ``HoldfastError/lockLost`` or ``HoldfastError/tooBig(_:)``.
   @discardableResult func set(
     _ id: SessionID, _ data: [UInt8], version: Int64?, token: LockToken?, keepingTTL: Bool
   ) async throws -> Int64
 
-  /// Gives a session another id: at each login, with a user among the options. What they name
-  /// changes in the same step, the rest stays.
+  /// Gives a session a new id and atomically applies the options. Call this with a user at every
+  /// login.
   ///
   /// - Parameters:
-  ///   - grace: How long the old id still leads to the new one; nil: as the settings say. Never at
-  ///     a login.
-  ///   - countsLogin: Whether this counts as a good login of the user.
+  ///   - id: The session's current id.
+  ///   - data: New data, or `nil` to keep the data.
+  ///   - grace: How long the old id still leads to the session, or `nil` for the daemon's default.
+  ///     A change of user has no grace period.
+  ///   - countsLogin: Whether to count a successful login of the user in `options`.
+  ///   - options: The properties to change. Those that are `nil` keep their values.
+  /// - Returns: The session's new id and handle.
+  /// - Throws: ``HoldfastError/noSession(_:)``, ``HoldfastError/sessionLimit`` or
+  ///   ``HoldfastError/bindingMismatch``.
   func regenerate(
     _ id: SessionID, data: [UInt8]?, grace: Duration?, countsLogin: Bool, _ options: SessionOptions
   ) async throws -> NewSession
 
-  /// Ends a session.
+  /// Revokes a session.
+  ///
+  /// - Parameter id: The session's id.
+  /// - Returns: The number of revoked sessions (0 or 1), and whether the revocation survives a
+  ///   failover.
   @discardableResult func destroy(_ id: SessionID) async throws -> Ended
 
-  /// Counts a login, and a failed one by its address too. Returns the user's logins of today: a
-  /// lockout can be built on them.
+  /// Counts a successful or failed login, for statistics or a lockout.
+  ///
+  /// - Parameters:
+  ///   - user: The user's id.
+  ///   - isGood: Whether the login succeeded.
+  ///   - address: The visitor's IP address, by which failures are also counted.
+  /// - Returns: The user's successful and failed logins today (UTC).
   @discardableResult func countLogin(
     of user: String, isGood: Bool, address: String?
   ) async throws -> (good: Int, failed: Int)
 
-  /// Takes a session's lock, which belongs to this process; waits for it for so long
-  /// (``HoldfastError/lockBusy(remainingMilliseconds:)`` after that).
+  /// Acquires a session's lock for this process.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - ttl: The time after which the lock expires, unless it is extended.
+  ///   - wait: How long to wait if another client holds the lock.
+  /// - Returns: The lock's token and fencing number.
+  /// - Throws: ``HoldfastError/lockBusy(remainingMilliseconds:)`` if the wait times out, or
+  ///   ``HoldfastError/noSession(_:)`` if a login has replaced the id.
   func lock(_ id: SessionID, ttl: Duration, wait: Duration) async throws -> SessionLock
 
-  /// Holds a lock for so long from now on. False: it is no longer held.
+  /// Extends a lock.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - token: The lock's token.
+  ///   - ttl: The lock's new time to live, counted from now.
+  /// - Returns: `false` if the lock is no longer held.
   func extend(_ id: SessionID, _ token: LockToken, ttl: Duration) async throws -> Bool
 
-  /// Frees a lock. False: it was no longer held.
+  /// Releases a lock.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - token: The lock's token.
+  /// - Returns: `false` if the lock was no longer held.
   @discardableResult func unlock(_ id: SessionID, _ token: LockToken) async throws -> Bool
 }
 
 extension SessionStore {
-  /// Makes a session with these data.
+  /// Creates a session with an id that the store generates.
+  ///
+  /// - Parameters:
+  ///   - data: The session's data.
+  ///   - options: The session's user, lifetime and other properties.
+  /// - Returns: The new session's id and handle.
+  /// - Throws: ``HoldfastError/sessionLimit`` or ``HoldfastError/tooBig(_:)``.
   public func create(
     _ data: [UInt8], _ options: SessionOptions = SessionOptions()
   ) async throws -> NewSession {
     try await create(data, id: nil, options)
   }
 
-  /// Reads a session and slides its expiry.
+  /// Reads a session and extends its idle timeout.
+  ///
+  /// - Parameter id: The session's id.
+  /// - Returns: The session, or `nil` if it does not exist.
+  /// - Throws: ``HoldfastError/bindingMismatch`` if the session is bound to an address.
   public func get(_ id: SessionID) async throws -> Session? {
     try await get(id, address: nil, isTouching: true)
   }
 
-  /// Writes a session that lives, whoever has written since it was read.
+  /// Replaces a session's data, overwriting any concurrent change.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - data: The new data.
+  /// - Returns: The session's version.
+  /// - Throws: ``HoldfastError/noSession(_:)`` if the session does not exist.
   @discardableResult public func set(_ id: SessionID, _ data: [UInt8]) async throws -> Int64 {
     try await set(id, data, version: nil, token: nil, keepingTTL: false)
   }
 
-  /// Writes a session if it still has this version; ``HoldfastError/conflict(version:)`` if not.
+  /// Replaces a session's data if it has not changed since it was read.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - data: The new data.
+  ///   - version: The version that was read.
+  /// - Returns: The session's version.
+  /// - Throws: ``HoldfastError/conflict(version:)`` or ``HoldfastError/noSession(_:)``.
   @discardableResult
   public func set(_ id: SessionID, _ data: [UInt8], version: Int64) async throws -> Int64 {
     try await set(id, data, version: version, token: nil, keepingTTL: false)
   }
 
-  /// Writes a session while its lock is held; ``HoldfastError/lockLost`` if it is not.
+  /// Replaces a session's data if its lock is still held.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - data: The new data.
+  ///   - token: The lock's token.
+  /// - Returns: The session's version.
+  /// - Throws: ``HoldfastError/lockLost`` or ``HoldfastError/noSession(_:)``.
   @discardableResult
   public func set(_ id: SessionID, _ data: [UInt8], token: LockToken) async throws -> Int64 {
     try await set(id, data, version: nil, token: token, keepingTTL: false)
   }
 
-  /// Gives a session another id and, at a login, its user.
+  /// Gives a session a new id, with the default grace period, and keeps its data.
+  ///
+  /// - Parameters:
+  ///   - id: The session's current id.
+  ///   - options: The properties to change, such as the user at a login.
+  /// - Returns: The session's new id and handle.
+  /// - Throws: ``HoldfastError/noSession(_:)``, ``HoldfastError/sessionLimit`` or
+  ///   ``HoldfastError/bindingMismatch``.
   public func regenerate(
     _ id: SessionID, _ options: SessionOptions = SessionOptions()
   ) async throws -> NewSession {
     try await regenerate(id, data: nil, grace: nil, countsLogin: false, options)
   }
 
-  /// Changes a session's data. Where others have written meanwhile, `change` is called again with
-  /// their data. Returns what was written; nil: there is no such session.
+  /// Reads, changes and writes a session's data, and starts over after a conflict.
   ///
-  /// - Throws: ``HoldfastError/conflict(version:)`` where others were faster 21 times.
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - change: Changes the data. It is called again with the current data after each conflict.
+  /// - Returns: The data that was written, or `nil` if the session does not exist.
+  /// - Throws: The error of `change`, or ``HoldfastError/conflict(version:)`` after 20 retries.
   @discardableResult
   public func update(
     _ id: SessionID, _ change: (inout [UInt8]) throws -> Void
@@ -114,10 +213,19 @@ extension SessionStore {
     }
   }
 
-  /// Runs a body under the lock, which is held for as long as it runs, and freed whatever happens.
-  /// Where the lock is lost the body is cancelled: another may hold it by then.
+  /// Runs a closure while holding a session's lock.
   ///
-  /// - Throws: What the body throws; ``HoldfastError/lockLost``.
+  /// The lock is extended while the closure runs, and released however it ends. If the lock is
+  /// lost, the closure is cancelled.
+  ///
+  /// - Parameters:
+  ///   - id: The session's id.
+  ///   - ttl: How long the lock lasts after each extension.
+  ///   - wait: How long to wait if another client holds the lock.
+  ///   - body: The closure to run.
+  /// - Returns: The closure's result.
+  /// - Throws: The closure's error, ``HoldfastError/lockBusy(remainingMilliseconds:)`` or
+  ///   ``HoldfastError/lockLost``.
   public func withLock<Result: Sendable>(
     _ id: SessionID, ttl: Duration = .seconds(10), wait: Duration = .seconds(10),
     _ body: @escaping @Sendable (SessionLock) async throws -> Result
@@ -136,27 +244,26 @@ extension SessionStore {
     } catch {
       outcome = .failure(error)
     }
-    // The lock is freed also where the task was cancelled: others would wait until its time is
-    // over.
+    // An unstructured task releases the lock even after a cancellation.
     _ = try? await Task { try await unlock(id, lock.token) }.valueOrLeave
     return try outcome.get()
   }
 
-  /// Extends a lock again and again; ends only by throwing.
+  /// Keeps extending a lock until it is lost or the task is cancelled.
   private func hold(_ id: SessionID, _ token: LockToken, _ ttl: Duration) async throws -> Never {
     var heldUntil = ContinuousClock.now + ttl
     while true {
       try await Task.sleep(until: min(.now + ttl / 3, heldUntil), clock: .continuous)
       let now = ContinuousClock.now
       guard now < heldUntil else { throw HoldfastError.lockLost }
-      // In a failover the daemon cannot extend it: the lock is held until its time is over.
+      // An extension can fail during a failover, but the lock remains valid until it expires.
       if try await tryExtend(id, token, ttl, before: heldUntil) { heldUntil = now + ttl }
     }
   }
 
-  /// Extends a lock. False: the daemon could not be asked.
+  /// Extends a lock. Returns false if the store was unavailable.
   ///
-  /// - Throws: ``HoldfastError/lockLost``, at the latest when the lock's time is over.
+  /// - Throws: ``HoldfastError/lockLost`` if the lock is no longer held or `end` passes.
   private func tryExtend(
     _ id: SessionID, _ token: LockToken, _ ttl: Duration, before end: ContinuousClock.Instant
   ) async throws -> Bool {

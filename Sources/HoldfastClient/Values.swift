@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A session's id, which the cookie carries. Its description does not contain it.
+/// A session's id, which is the secret in its cookie. Printing or dumping it does not reveal it.
 public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomReflectable {
-  /// The id as text.
+  /// The id as 64 lowercase hex digits. Never log it.
   public let text: String
 
-  /// Nil for what Holdfast cannot have made: 64 lower-case hex digits are an id.
+  /// Parses an id, or returns `nil` if the text is not one.
+  ///
+  /// - Parameter text: 64 lowercase hex digits.
   public init?(_ text: String) {
     guard text.utf8.count == 64,
       text.utf8.allSatisfy({ (0x30...0x39).contains($0) || (0x61...0x66).contains($0) })
@@ -14,51 +16,63 @@ public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomRefl
     self.text = text
   }
 
-  /// Says what it is, and no more.
+  /// The type's name, without the id.
   public var description: String { "SessionID" }
-  /// No children.
+  /// An empty mirror, which hides the id from `dump` and debuggers.
   public var customMirror: Mirror { Mirror(self, children: [:]) }
 }
 
-/// Proves that a lock is held. Its description does not contain it.
+/// Proof that a lock is held. Printing or dumping it does not reveal it.
 public struct LockToken: Sendable, Hashable, CustomStringConvertible, CustomReflectable {
   let text: String
 
-  /// Says what it is, and no more.
+  /// The type's name, without the token.
   public var description: String { "LockToken" }
-  /// No children.
+  /// An empty mirror, which hides the token from `dump` and debuggers.
   public var customMirror: Mirror { Mirror(self, children: [:]) }
 }
 
-/// Properties of a new session, or of a session at a login; nil: as the daemon's settings say, or
-/// as before.
+/// The properties of a new or regenerated session.
+///
+/// A property that is `nil` gets the daemon's default in a new session, and keeps its value in a
+/// regenerated one.
 public struct SessionOptions: Sendable {
-  /// What happens to a user's other sessions when there are too many.
+  /// What happens when a user exceeds the session limit.
   public enum LimitPolicy: String, Sendable {
-    /// The oldest sessions are ended.
+    /// The user's oldest sessions are revoked.
     case evict = "EVICT"
-    /// The new session is refused: ``HoldfastError/sessionLimit``.
+    /// The new session is rejected with ``HoldfastError/sessionLimit``.
     case reject = "REJECT"
   }
 
-  /// The user whose session it is.
+  /// The id of the session's user.
   public var user: String?
-  /// How long the session lives without being used.
+  /// The idle timeout, which is rounded up to seconds.
   public var idle: Duration?
-  /// How long the session lives at most.
+  /// The maximum lifetime, which is rounded up to seconds.
   public var absolute: Duration?
-  /// The address of the app's user, for lists.
+  /// The visitor's IP address, for session lists and the binding check.
   public var address: String?
-  /// The address or network that the session may be used from.
+  /// The IP address or CIDR range to which the session is bound.
   public var network: String?
-  /// Whether uses from elsewhere are refused; if not they are reported.
+  /// Whether use from outside ``network`` is refused. If `false`, it is only reported.
   public var isBindingEnforced = true
-  /// A text of the app's for lists, such as the browser's name.
+  /// JSON metadata for session lists, such as the user agent.
   public var meta: String?
-  /// How many sessions the user may have.
+  /// The maximum number of the user's sessions, and the policy that enforces it.
   public var limit: (count: Int, policy: LimitPolicy)?
 
-  /// Options with these properties.
+  /// Creates session options.
+  ///
+  /// - Parameters:
+  ///   - user: The id of the session's user.
+  ///   - idle: The idle timeout.
+  ///   - absolute: The maximum lifetime.
+  ///   - address: The visitor's IP address.
+  ///   - network: The IP address or CIDR range to bind the session to.
+  ///   - isBindingEnforced: Whether use from outside `network` is refused or only reported.
+  ///   - meta: JSON metadata for session lists.
+  ///   - limit: The maximum number of the user's sessions, and the policy that enforces it.
   public init(
     user: String? = nil, idle: Duration? = nil, absolute: Duration? = nil, address: String? = nil,
     network: String? = nil, isBindingEnforced: Bool = true, meta: String? = nil,
@@ -75,109 +89,108 @@ public struct SessionOptions: Sendable {
   }
 }
 
-/// A session that was created, or got another id.
+/// The result of creating or regenerating a session.
 public struct NewSession: Sendable, Equatable {
-  /// The id that the cookie must carry.
+  /// The id to send in the cookie.
   public var id: SessionID
-  /// Names it in lists and for `kill`; no credential.
+  /// Identifies the session in lists and for revocation, without granting access to it.
   public var handle: String
-  /// Handles of the user's sessions that were ended to make room.
+  /// The handles of the sessions that the session limit evicted.
   public var ended: [String]
-  /// Whether this call chose the id; false: a parallel call was faster, and the id is from that
-  /// one.
+  /// Whether this call generated the id. If `false`, a concurrent regeneration did.
   public var hasWon = true
-  /// Whether the end of the old id survives a failover.
+  /// Whether the revocation of the old id survives a failover.
   public var confirmation = Confirmation.confirmed
 }
 
-/// A lock on a session.
+/// A lock that is held on a session.
 public struct SessionLock: Sendable {
-  /// Needed for `set`, `extend` and `unlock`.
+  /// The token for writing under the lock, extending it and releasing it.
   public let token: LockToken
-  /// The fencing number: it rises with each grant of this lock, across failovers too.
+  /// The fencing number, which increases each time the lock is granted, even across failovers.
   public let fencing: Int64
 }
 
 /// A session as it was read.
 public struct Session: Sendable, Equatable {
-  /// What the app keeps in the session.
+  /// The app's data.
   public var data: [UInt8]
-  /// The version of the data. Each write that changes them makes a new one.
+  /// The version of the data, which changes whenever the data does.
   public var version: Int64
-  /// Whose it is, once logged in.
+  /// The logged-in user, or `nil` for an anonymous session.
   public var user: String?
-  /// How long the session still lives if it is not used, in milliseconds.
+  /// The time until the session expires if it is not used, in milliseconds.
   public var ttlMilliseconds: Int64
-  /// The id to use from now on, if the session got another one a moment ago.
+  /// The session's new id, if it was read by an old id during the grace period.
   public var newID: SessionID?
 }
 
-/// All that is known of a session but its data.
+/// A session's properties, without its data.
 public struct SessionDetails: Sendable, Equatable {
-  /// Names it in lists and for `kill`; no credential.
+  /// Identifies the session in lists and for revocation, without granting access to it.
   public var handle: String
-  /// Whose it is, once logged in.
+  /// The logged-in user, or `nil` for an anonymous session.
   public var user: String?
-  /// When it was made, in milliseconds since 1970.
+  /// The creation time, in milliseconds since 1970.
   public var createdMilliseconds: Int64
-  /// When its user logged in; nil: nobody has.
+  /// The login time in milliseconds since 1970, or `nil` for an anonymous session.
   public var authenticatedMilliseconds: Int64?
-  /// When the session was last used. Reads update it only now and then.
+  /// When the idle timeout was last extended, in milliseconds since 1970.
   public var seenMilliseconds: Int64
-  /// When the session ends at the latest, in milliseconds since 1970.
+  /// The end of the maximum lifetime, in milliseconds since 1970.
   public var absoluteMilliseconds: Int64
-  /// The address that the session was used from, if the app told it.
+  /// The visitor's last recorded IP address, if the app provided one.
   public var address: String?
-  /// What the app said of it.
+  /// The app's JSON metadata, if any.
   public var meta: String?
 }
 
-/// Why a session has ended.
+/// The reason why a session ended.
 public enum SessionEnd: String, Sendable {
-  /// The session was destroyed.
+  /// The session was revoked by its id, as at a logout.
   case destroyed
-  /// The session was ended by its handle, as from a list of devices.
+  /// The session was revoked by its handle, as from a device list.
   case killed
-  /// All sessions of its user were ended.
+  /// All of the user's sessions were revoked.
   case logout
-  /// A newer session of the same user needed its place.
+  /// The session limit evicted the session in favor of a newer one.
   case evicted
-  /// The session lives on under another id.
+  /// The session continues under a new id.
   case regenerated
-  /// The session reached its greatest age.
+  /// The session reached its maximum lifetime.
   case expired
-  /// The session was not used for too long, or there never was one.
+  /// The idle timeout passed, the session never existed, or no reason was reported.
   case unknown
 }
 
-/// A session in a user's list.
+/// An entry in the list of a user's sessions.
 public struct SessionRow: Sendable, Equatable {
-  /// Names the session for `kill`; no credential.
+  /// Identifies the session for revocation, without granting access to it.
   public var handle: String
-  /// When it was made, in milliseconds since 1970.
+  /// The creation time, in milliseconds since 1970.
   public var createdMilliseconds: Int64
-  /// When the session was last used, in milliseconds since 1970.
+  /// When the idle timeout was last extended, in milliseconds since 1970.
   public var seenMilliseconds: Int64
-  /// How long the session still lives if it is not used, in milliseconds.
+  /// The time until the session expires if it is not used, in milliseconds.
   public var ttlMilliseconds: Int64
-  /// The address that the session was created from, if the app told it.
+  /// The visitor's last recorded IP address, if the app provided one.
   public var address: String?
-  /// What the app said of it.
+  /// The app's JSON metadata, if any.
   public var meta: String?
 }
 
-/// Whether the end of a session survives a failover.
+/// Whether a revocation survives a failover.
 public enum Confirmation: String, Sendable {
-  /// A replica has it.
+  /// The revocation has been replicated and survives a failover.
   case confirmed
-  /// No replica has it yet. This host denies the session meanwhile, and goes on trying.
+  /// The revocation applies on this host, and the daemon retries it until it is confirmed.
   case pending
 }
 
-/// The result of ending sessions.
+/// The result of revoking sessions.
 public struct Ended: Sendable, Equatable {
-  /// How many sessions were ended.
+  /// The number of revoked sessions.
   public var count: Int
-  /// Whether the end survives a failover.
+  /// Whether the revocation survives a failover.
   public var confirmation: Confirmation
 }

@@ -3,8 +3,10 @@ import Foundation
 import HoldfastClient
 
 extension RequestScope {
-  /// Puts the changes of two requests together, key by key, where both are JSON objects: of what
-  /// both have changed this request's counts.
+  /// A merge function that combines two requests' changes to a JSON object, key by key.
+  ///
+  /// If both changed the same key, this request's value wins. It throws if the data is not a JSON
+  /// object.
   public static let mergingJSONKeys: Merge = { read, mine, theirs in
     func object(_ data: [UInt8]) throws -> [String: Any] {
       guard !data.isEmpty else { return [:] }
@@ -26,17 +28,22 @@ extension RequestScope {
     return [UInt8](try JSONSerialization.data(withJSONObject: merged, options: .sortedKeys))
   }
 
-  /// The session's data as a value; nil where there is no session.
+  /// Returns the session's data, decoded from JSON.
+  ///
+  /// - Parameter type: The data's type.
+  /// - Returns: The value, or `nil` if there is no session and nothing has been set.
+  /// - Throws: `DecodingError` if the data has another type, or `HoldfastError` if the session
+  ///   cannot be read.
   public func value<Value: Decodable & Sendable>(_ type: Value.Type) async throws -> Value? {
     guard let data = try await data() else { return nil }
     return try JSONDecoder().decode(type, from: Data(data))
   }
 
-  /// What is to be in the session from now on, as JSON with sorted keys, so that what did not
-  /// change looks the same.
+  /// Replaces the session's data with a value, encoded as JSON. `finish()` writes it.
+  ///
+  /// - Parameter value: The new data.
+  /// - Throws: `EncodingError` if the value cannot be encoded.
   public func setValue(_ value: some Encodable & Sendable) async throws {
-    let encoder = JSONEncoder()
-    encoder.outputFormatting = .sortedKeys
-    set([UInt8](try encoder.encode(value)))
+    set(try stableJSON(value))
   }
 }

@@ -4,20 +4,26 @@
   import HoldfastClient
   import Hummingbird
 
-  /// Gives each request its session as `RequestScope.current`: read at its first use, written once
-  /// if it changed, before the response's body is sent. The cookie is set where it has to be.
+  /// A middleware that gives each request its session, as opaque bytes, in `RequestScope.current`.
   ///
-  /// Where sessions cannot be reached the answer is 503, and nobody is logged out.
+  /// The session is read on first use and written before the response's body is sent. An outage is
+  /// answered with status 503 and keeps the cookie. For key-value data, device lists and login
+  /// policies, use ``WebSessionMiddleware``.
   public struct HoldfastSessionMiddleware<Context: RequestContext>: RouterMiddleware {
     private let store: any SessionStore
     private let cookie: SessionCookie
     private let merge: RequestScope.Merge?
     private let address: (@Sendable (Request, Context) -> String?)?
 
+    /// Creates the middleware.
+    ///
     /// - Parameters:
-    ///   - store: A `HoldfastClient`; `InMemorySessions` in the app's tests.
-    ///   - merge: Puts changes of parallel requests together; nil: the slower one fails.
-    ///   - address: The app user's address, where sessions are bound to addresses.
+    ///   - store: A `HoldfastClient`, or `InMemorySessions` in tests.
+    ///   - cookie: The session cookie.
+    ///   - merge: Resolves conflicts between concurrent requests. If `nil`, the slower request
+    ///     fails.
+    ///   - address: Returns the visitor's IP address. It is required if sessions are bound to
+    ///     addresses.
     public init(
       _ store: any SessionStore, cookie: SessionCookie, merge: RequestScope.Merge? = nil,
       address: (@Sendable (Request, Context) -> String?)? = nil
@@ -28,7 +34,15 @@
       self.address = address
     }
 
-    /// Runs the request with its session.
+    /// Handles a request with its session.
+    ///
+    /// - Parameters:
+    ///   - request: The request.
+    ///   - context: The request's context.
+    ///   - next: The next middleware or the route's handler.
+    /// - Returns: The response, with a `Set-Cookie` header if the session needs one.
+    /// - Throws: The error of `next` or of the store. It is wrapped in an `HTTPResponseError` if
+    ///   the response needs a cookie or status 503.
     public func handle(
       _ request: Request, context: Context,
       next: (Request, Context) async throws -> Response
@@ -41,11 +55,15 @@
         response.headers.append(contentsOf: await cookieHeaders(after: session))
         return response
       } catch {
-        // A login or logout before the error has changed the id all the same.
+        // A login or logout before the error has still changed the id.
         let isChanged = await session.id != session.givenID
-        let failure = SessionRequestError(
-          cause: error, headers: isChanged ? await cookieHeaders(after: session) : [:])
-        throw failure.headers.isEmpty && !failure.isTemporary ? error : failure
+        var headers = isChanged ? await cookieHeaders(after: session) : [:]
+        let failure = error as? HoldfastError
+        let isOutage = failure?.isTemporary == true
+        guard isOutage || !headers.isEmpty else { throw error }
+        // Retrying a command that may have run could apply it twice.
+        if isOutage, failure?.mayHaveRun == false { headers[.retryAfter] = "1" }
+        throw SessionRequestError(cause: error, headers: headers, isOutage: isOutage)
       }
     }
 
@@ -53,31 +71,6 @@
       var headers = HTTPFields()
       if let value = await cookie.header(after: session) { headers[.setCookie] = value }
       return headers
-    }
-  }
-
-  /// An error of a request, with what its answer needs for the session.
-  struct SessionRequestError: HTTPResponseError {
-    let cause: any Error
-    let headers: HTTPFields
-
-    var isTemporary: Bool { (cause as? HoldfastError)?.isTemporary == true }
-
-    var status: HTTPResponse.Status {
-      (cause as? any HTTPResponseError)?.status
-        ?? (isTemporary ? .serviceUnavailable : .internalServerError)
-    }
-
-    func response(from request: Request, context: some RequestContext) throws -> Response {
-      var response =
-        try (cause as? any HTTPResponseError)?.response(from: request, context: context)
-        ?? Response(status: status)
-      response.headers.append(contentsOf: headers)
-      // Whoever repeats a request that may have been done does it twice.
-      if isTemporary, (cause as? HoldfastError)?.mayHaveRun == false {
-        response.headers[.retryAfter] = "1"
-      }
-      return response
     }
   }
 #endif

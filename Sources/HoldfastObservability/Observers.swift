@@ -5,9 +5,14 @@
   import Metrics
   import Tracing
 
-  /// For `HoldfastClient.Configuration.observers`: `[.log(to: logger), .metrics, .tracing]`.
+  /// Observers for `HoldfastClient.Configuration.observers`, such as `[.log(to: logger),
+  /// .metrics]`.
   extension CommandObserver {
-    /// A line for each command: what is broken as a warning, all else at the level debug.
+    /// Creates an observer that logs failures as warnings and all other commands at the debug
+    /// level.
+    ///
+    /// - Parameter logger: The logger that receives one line per command.
+    /// - Returns: The observer.
     public static func log(to logger: Logger) -> CommandObserver {
       CommandObserver { report in
         logger.log(
@@ -16,7 +21,8 @@
       }
     }
 
-    /// The timer `holdfast.client.command`, by `command` and `outcome`.
+    /// An observer that records the timer `holdfast.client.command`, with the dimensions `command`
+    /// and `outcome`.
     public static let metrics = CommandObserver { report in
       Metrics.Timer(
         label: "holdfast.client.command",
@@ -24,7 +30,7 @@
       ).record(duration: report.duration)
     }
 
-    /// A span for each command, below that of the request.
+    /// An observer that records a client span for each command, as a child of the current span.
     public static let tracing = CommandObserver { report in
       let end = DefaultTracerClock.now
       let (seconds, attoseconds) = report.duration.components

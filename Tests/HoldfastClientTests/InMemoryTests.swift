@@ -137,8 +137,28 @@ import Testing
     let scope = RequestScope(sessions, id: id)
     _ = try await scope.data()
     try await sessions.destroy(id)
-    try await scope.regenerate()
-    #expect(try await sessions.get(#require(await scope.id))?.data == [])
+    await scope.set([1, 2])
+    for revoked in [scope, RequestScope(sessions, id: id)] {
+      try await revoked.regenerate()
+      #expect(try await revoked.finish() == nil)
+      #expect(try await SessionCookie().header(after: revoked) == nil)
+    }
+    #expect(await sessions.count == 0)
+  }
+
+  @Test func aWriteSurvivesManyConflicts() async throws {
+    let sessions = InMemorySessions()
+    let id = try await sessions.create([0]).id
+    let rivals = Lines()
+    let store = ContendedStore(base: sessions) {
+      guard rivals.all.count < 64 else { return }
+      rivals.add("write")
+      try await sessions.update(id) { $0[0] += 1 }
+    }
+    let scope = RequestScope(store, id: id) { _, _, theirs in theirs + [99] }
+    await scope.set([0, 99])
+    try await scope.finish()
+    #expect(try await sessions.get(id)?.data == [64, 99])
   }
 
   @Test func aUsersSessionsAreLimited() async throws {

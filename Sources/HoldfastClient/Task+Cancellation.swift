@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension Task where Failure == any Error {
-  /// The task's value. A caller that is cancelled gets a `CancellationError` at once; the task
-  /// itself goes on, for others.
+  /// The task's value. A cancelled caller gets a `CancellationError` immediately, while the task
+  /// keeps running for other callers.
   var valueOrLeave: Success {
     get async throws {
       let (answers, answer) = AsyncThrowingStream.makeStream(of: Success.self)

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// An error in the settings or the use of a ``WebSession``.
+///
+/// Errors of the store are thrown as ``HoldfastError``. No error contains a session id, a password
+/// or session data.
+public struct WebSessionError: Error, Sendable, Equatable, CustomStringConvertible {
+  /// The problem and how to fix it.
+  public let description: String
+
+  private init(_ description: String) { self.description = description }
+
+  /// The daemon's address has an unsupported form.
+  public static let invalidURL = Self(
+    "The Holdfast address is invalid. Use a socket path, unix:///path, "
+      + "redis://[:password@]host[:port] or rediss://[:password@]host[:port], "
+      + "and percent-encode the password.")
+  /// The address starts with `rediss://`, but no TLS handler is configured.
+  public static let missingTLSHandler = Self(
+    "A rediss:// address requires TLS. Set HoldfastClient.Configuration.makeTLSHandler first.")
+  /// IP binding is enabled, but the visitor's address is unknown.
+  public static let missingAddress = Self(
+    "IP binding is enabled, but the visitor's address is unknown. "
+      + "Use a request context that has the remote address, or pass an address function.")
+  /// The user id is empty, or is `*`, which the daemon interprets as all users.
+  public static let invalidUser = Self("The user id must not be empty or \"*\".")
+  /// The value is not valid JSON.
+  public static let invalidJSON = Self("A session value must be a single valid JSON value.")
+  /// The key is one of those in which the session stores its cookie's lifetime.
+  public static let reservedKey = Self(
+    "The session keys holdfast.lifetime and holdfast.renewed are reserved. Use another key.")
+  /// The operation requires a logged-in user.
+  public static let notLoggedIn = Self("The session has no user. Log a user in first.")
+  /// The session was changed after its request had finished.
+  public static let finished = Self(
+    "The session has already been saved. Change it before the handler returns its response.")
+  /// ``WebSession/current`` was used outside a request.
+  public static let noCurrentSession = Self(
+    "This task has no session. Add the session middleware before the routes that use it.")
+
+  static func invalidSetting(_ name: String) -> Self {
+    Self("The setting \(name) must be greater than zero.")
+  }
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The cookie, lifetimes and login policies of an app's sessions.
+public struct WebSessionSettings: Sendable {
+  /// How a session is tied to the IP address from which its user logged in.
+  public enum Binding: Sendable {
+    /// The session works from any address.
+    case off
+    /// The session works from any address, and the daemon reports use from another one.
+    case report
+    /// A request from another address is treated as having no session.
+    case enforce
+  }
+
+  /// The session cookie. The default is named `session`, is `Secure`, `HttpOnly` and
+  /// `SameSite=Lax`, and lasts until the browser closes.
+  public var cookie = SessionCookie.standard
+  /// How long an unused session lasts. If `nil`, this is the cookie's `maxAgeSeconds`, or else the
+  /// daemon's default.
+  public var idleTimeout: Duration?
+  /// The maximum lifetime of a session, however often it is used. The default is 30 days.
+  public var absoluteLifetime = Duration.seconds(30 * 86_400)
+  /// The maximum number of sessions per user, or `nil` for only the daemon's limit.
+  public var limit: Int?
+  /// What happens when a login exceeds ``limit``. The default evicts the oldest session.
+  public var limitPolicy = SessionOptions.LimitPolicy.evict
+  /// Whether a login binds the session to the visitor's IP address. The default is off.
+  public var binding = Binding.off
+  /// Whether requests of one session wait for each other. The default is `false`.
+  ///
+  /// Enable this if concurrent requests update the same key, such as a counter. The lock is
+  /// acquired on first use and expires after ``lockTimeout``.
+  public var locksSessions = false
+  /// How long a request may hold the lock, and how long it waits for it. The default is 30 seconds.
+  public var lockTimeout = Duration.seconds(30)
+  /// The app's remember-me cookies, which a logout deletes.
+  public var rememberMeCookies: [SessionCookie] = []
+  /// Invalidates a user's remember-me tokens, which would otherwise log a revoked device in again.
+  ///
+  /// It is called with the user's id before any of the user's other sessions is revoked. If it
+  /// throws, nothing is revoked.
+  public var invalidateRememberMeTokens: (@Sendable (_ user: String) async throws -> Void)?
+
+  /// Creates the default settings.
+  public init() {}
+
+  func validate() throws {
+    if let idleTimeout, idleTimeout <= .zero { throw WebSessionError.invalidSetting("idleTimeout") }
+    if absoluteLifetime <= .zero { throw WebSessionError.invalidSetting("absoluteLifetime") }
+    if let limit, limit <= 0 { throw WebSessionError.invalidSetting("limit") }
+    if lockTimeout.milliseconds <= 0 { throw WebSessionError.invalidSetting("lockTimeout") }
+  }
+
+  /// The options for a new session or a login. `lifetime` is the session's own, in seconds.
+  func options(
+    user: String?, address: String?, userAgent: String?, lifetime: Int?
+  ) throws -> SessionOptions {
+    let idle =
+      lifetime.map { Duration.seconds($0) } ?? idleTimeout
+      ?? cookie.maxAgeSeconds.map { Duration.seconds($0) }
+    var options = SessionOptions(
+      user: user, idle: idle.map { min($0, absoluteLifetime) }, absolute: absoluteLifetime,
+      address: address)
+    guard user != nil else { return options }
+    options.meta = SessionDevice.meta(userAgent: userAgent)
+    options.limit = limit.map { ($0, limitPolicy) }
+    if binding != .off {
+      guard let address else { throw WebSessionError.missingAddress }
+      options.network = address
+      options.isBindingEnforced = binding == .enforce
+    }
+    return options
+  }
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+#if Hummingbird
+  import HTTPTypes
+  import Hummingbird
+
+  /// Wraps a request's error to add the status and headers that the session requires.
+  struct SessionRequestError: HTTPResponseError {
+    let cause: any Error
+    let headers: HTTPFields
+    let isOutage: Bool
+
+    var status: HTTPResponse.Status {
+      (cause as? any HTTPResponseError)?.status
+        ?? (isOutage ? .serviceUnavailable : .internalServerError)
+    }
+
+    func response(from request: Request, context: some RequestContext) throws -> Response {
+      var response =
+        try (cause as? any HTTPResponseError)?.response(from: request, context: context)
+        ?? Response(status: status)
+      response.headers.append(contentsOf: headers)
+      return response
+    }
+  }
+#endif
