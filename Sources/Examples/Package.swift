@@ -2,18 +2,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import PackageDescription
 
+// The manifest is not in `hummingbird`, because SwiftPM identifies a package by its directory's
+// name, which would collide with the Hummingbird dependency.
 let package = Package(
-  name: "app",
+  name: "examples",
   platforms: [.macOS(.v15)],
   dependencies: [
-    // An app of your own names the repository instead: url, from, and the same traits.
-    .package(name: "holdfast", path: "../../..", traits: ["Hummingbird"]),
-    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
+    // Your own app uses the repository's URL instead; see frameworks/swift.md in the manual.
+    .package(name: "holdfast", path: "../..", traits: ["Hummingbird"]),
+    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
   ],
   targets: [
     .executableTarget(
-      name: "App",
+      name: "HummingbirdExample",
       dependencies: [
         .product(name: "HoldfastClient", package: "holdfast"),
         .product(name: "HoldfastClientCodable", package: "holdfast"),
@@ -21,6 +23,7 @@ let package = Package(
         .product(name: "HoldfastObservability", package: "holdfast"),
         .product(name: "Hummingbird", package: "hummingbird"),
         .product(name: "Logging", package: "swift-log"),
-      ])
+      ],
+      path: "hummingbird", exclude: ["try"])
   ]
 )
