@@ -51,7 +51,8 @@ def urls_passwords_and_both_protocols_work(site):
         browser = site.logged_in(user, site.app(**settings))
         browser.do(["set", "a", "1"], ["rotate"])
         browser.do(["logoutOthers"])
-        expect(browser.do(["user"], ["get", "a"], ["loginFailed", user]), [user, "1", 1], "the session")
+        expect(browser.do(["user"], ["get", "a"], ["loginFailed", user], ["loginFailed", user]), [user, "1", 1, 2],
+               "the session")
         expect([device["current"] for device in browser.devices()], [True], "the device list")
 
 
