@@ -134,7 +134,7 @@ struct SessionCreate: Procedure {
   /// The client knows a given id even if this command is interrupted, so the id is indexed first.
   /// With `REJECT` it is not, because an existing entry counts as admitted.
   private var reserving: [RedisCall] {
-    guard isGiven, !options.isRejecting else { return [] }
+    guard isGiven, !options.user.isEmpty, !options.isRejecting else { return [] }
     return [
       context.reserving(new.stored, of: options.user, lifeMilliseconds: bytes(lifeMilliseconds))
     ]
@@ -177,7 +177,11 @@ struct SessionCreate: Procedure {
         bytes(idleMilliseconds), bytes(lifeMilliseconds), isGiven ? nonce : [], options.user,
       ] + content(data), options.user.isEmpty ? .write : .aside)
     return run(call) { work, answer in
-      guard answer.word == .ok else { return answer.word == .taken ? .idTaken : .unexpected }
+      if answer.word == .taken {
+        let user = work.reserving.isEmpty ? nil : work.options.user
+        return work.refuseTakenID(work.new.stored, reservedFor: user)
+      }
+      guard answer.word == .ok else { return .unexpected }
       work.isMade = true
       // A second run, and the session has ended since.
       guard let made = answer.integer(0), let absolute = answer.integer(1) else {
@@ -245,7 +249,8 @@ struct SessionCreate: Procedure {
   private mutating func fetch() -> SessionStep {
     guard let (database, key) = imported?.attached else { return .unexpected }
     if let replacement {
-      return send([RedisCall(KeyScript.lifetime, [key], [database], .read)]) { work, replies in
+      let call = RedisCall(KeyScript.stringLifetime, [key], [database], .read)
+      return send([call]) { work, replies in
         guard let ttl = replies[0].clampedInteger else { return .unexpected }
         return ttl == -2 ? work.keyIsMissing() : work.fetched(replacement, ttl: ttl)
       }
@@ -264,7 +269,7 @@ struct SessionCreate: Procedure {
     guard isGiven else { return .reply(.noKey) }
     // Another request may have imported it a moment ago.
     return send([.command("EXISTS", movable: [keys.session(new.stored)])]) {
-      $1 == [.integer(1)] ? .idTaken : .reply(.noKey)
+      .reply($1 == [.integer(1)] ? .idTaken : .noKey)
     }
   }
 
@@ -320,7 +325,7 @@ struct SessionCreate: Procedure {
   }
 }
 
-extension SessionStep {
-  static let idTaken = SessionStep.reply(
-    .error("\(ErrorWord.idTaken) this ID is in use or was used recently; generate a new one"))
+extension SessionReply {
+  static let idTaken = SessionReply.error(
+    "\(ErrorWord.idTaken) this ID is in use or was used recently; generate a new one")
 }

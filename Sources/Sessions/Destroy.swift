@@ -106,30 +106,9 @@ struct DenialRetry: Procedure {
     return restoreMarker(of: epoch) { work in
       guard !epoch.former.isEmpty else { return work.tell(from: 0) }
       let key = work.keys.epoch(ofUser: epoch.user)
-      return work.requireEpoch(notIn: work.earlierEpochs, at: key) { $0.repeatLogout(key, epoch) }
-    }
-  }
-
-  private mutating func repeatLogout(_ key: [UInt8], _ epoch: PendingDenial.Epoch) -> SessionStep {
-    guard !epoch.spared.isEmpty else { return logOut(key, epoch) }
-    return readEpochs(of: epoch.user) { work, _ in
-      work.flow.epochs.ofUser == epoch.former ? work.spare(key, epoch) : work.tell(from: 0)
-    }
-  }
-
-  private mutating func spare(_ key: [UInt8], _ epoch: PendingDenial.Epoch) -> SessionStep {
-    let keeping = context.keeping(
-      epoch.spared, of: epoch.user, Epochs(ofUser: epoch.former), for: epoch.current, insists: true)
-    return run(keeping) { work, answer in
-      answer.word == .wait ? .contended : work.logOut(key, epoch)
-    }
-  }
-
-  private mutating func logOut(_ key: [UInt8], _ epoch: PendingDenial.Epoch) -> SessionStep {
-    let call = RedisCall(UserScript.logoutAgain, [key], [epoch.former, epoch.current, []])
-    let settling = context.settling(epoch.spared, of: epoch.user, by: epoch.current)
-    return run(call) { work, _ in
-      work.send(epoch.spared.isEmpty ? [] : [settling]) { work, _ in work.tell(from: 0) }
+      return work.requireEpoch(notIn: work.earlierEpochs, at: key) { work in
+        work.repeatLogout(epoch) { $0.tell(from: 0) }
+      }
     }
   }
 

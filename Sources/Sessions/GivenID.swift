@@ -11,7 +11,7 @@ struct GivenID: Sendable {
   /// tombstone as `nonce`.
   let fingerprint: [UInt8]
   /// Identifies this run.
-  private let run: [UInt8]
+  let run: [UInt8]
   private var writes = 0
   /// The copy's stamp when this run last saw it. The copy is replaced only while it still has that
   /// stamp, so a slow run cannot undo writes that followed another run's commit.
@@ -32,13 +32,6 @@ struct GivenID: Sendable {
     writes += 1
     return [fingerprint, run + bytes(":\(writes)"), stamp]
   }
-
-  /// See ``RegenerationScript/release``.
-  func releasing(_ stored: [UInt8], _ keys: SessionKeys) -> RedisCall {
-    RedisCall(
-      RegenerationScript.release, [keys.session(stored), keys.lock(stored)], [run], .aside
-    ).optional
-  }
 }
 
 extension Procedure {
@@ -49,9 +42,49 @@ extension Procedure {
     guard let given else {
       return send(context.discarding(stored, of: user)) { work, _ in next(&work) }
     }
-    return send([given.releasing(stored, keys)]) { work, replies in
-      guard let user, ScriptAnswer(replies[0])?.word == .ok else { return next(&work) }
-      return work.send(work.context.dropping(IndexMember.session(stored), of: user)) { work, _ in
+    return releaseCopy(stored, of: user, writtenBy: given.run, then: next)
+  }
+
+  /// Removes the copy that an interrupted run of the same command left under a given id. The caller
+  /// must know that no run has committed, and that none still can.
+  mutating func removeAbandonedCopy(
+    _ stored: [UInt8], madeBy fingerprint: [UInt8], then next: @escaping Next
+  ) -> SessionStep {
+    let fields = ["made", "draft", "user"].map { bytes($0) }
+    return send([.command("HMGET", movable: [keys.session(stored)], fields)]) { work, replies in
+      guard let found = replies[0].elements?.map(\.bulk), found.count == 3, found[0] == fingerprint,
+        let run = found[1]?.prefix(while: { $0 != UInt8(ascii: ":") })
+      else { return next(&work) }
+      return work.releaseCopy(stored, of: found[2], writtenBy: Array(run), then: next)
+    }
+  }
+
+  private mutating func releaseCopy(
+    _ stored: [UInt8], of user: [UInt8]?, writtenBy run: [UInt8], then next: @escaping Next
+  ) -> SessionStep {
+    let names = [keys.session(stored), keys.lock(stored)]
+    let release = RedisCall(RegenerationScript.release, names, [run], .aside)
+    return send([release.optional]) { work, replies in
+      guard let user, ScriptAnswer(replies[0]) != nil else { return next(&work) }
+      return work.cancelReservation(of: stored, for: user, then: next)
+    }
+  }
+
+  /// Replies `IDTAKEN`, after removing the id from the index of the user who reserved it, if any.
+  mutating func refuseTakenID(_ stored: [UInt8], reservedFor user: [UInt8]?) -> SessionStep {
+    guard let user else { return .reply(.idTaken) }
+    flow.outcome = .idTaken
+    return cancelReservation(of: stored, for: user) { _ in .reply(.idTaken) }
+  }
+
+  /// Removes an id from the user's index unless it leads to one of that user's sessions.
+  private mutating func cancelReservation(
+    of stored: [UInt8], for user: [UInt8], then next: @escaping Next
+  ) -> SessionStep {
+    let member = IndexMember.session(stored)
+    return examineWithSuccessors([IndexEntry(member: member)], of: user) { work, sightings in
+      let isOwned = sightings.contains { $0.isLiving || $0.state == .loggedOut }
+      return work.send(isOwned ? [] : work.context.dropping(member, of: user)) { work, _ in
         next(&work)
       }
     }

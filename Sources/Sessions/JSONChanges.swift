@@ -4,15 +4,18 @@
 /// members with the same name the last one counts, as it does in JSON parsers.
 struct JSONChanges: Sendable {
   private typealias Member = JSONMembers.Member
+  private typealias Name = ArraySlice<UInt8>
 
   /// The added and changed members, and their names in the order of the new object.
-  private var updates: [[UInt8]: Member] = [:]
-  private var order: [[UInt8]] = []
-  private let removed: Set<[UInt8]>
+  private var updates: [Name: Member] = [:]
+  private var order: [Name] = []
+  private let removed: Set<Name>
 
   /// Returns nil unless both are JSON objects.
-  init?(from base: [UInt8], to data: [UInt8]) {
-    guard let old = JSONMembers.split(base), let new = JSONMembers.split(data) else { return nil }
+  init?(from base: [UInt8], to data: [UInt8]) throws(JSONMembers.TooMany) {
+    guard let old = try JSONMembers.split(base), let new = try JSONMembers.split(data) else {
+      return nil
+    }
     let (before, after) = (Self.byName(old), Self.byName(new))
     removed = Set(before.keys.filter { after[$0] == nil })
     for name in new.map(\.name) where updates[name] == nil {
@@ -24,8 +27,8 @@ struct JSONChanges: Sendable {
 
   /// Returns `stored` with the changes applied, or nil if it is not a JSON object. Other members
   /// keep their text and order. If it already has the changes, it is returned byte for byte.
-  func applied(to stored: [UInt8]) -> [UInt8]? {
-    guard let members = JSONMembers.split(stored) else { return nil }
+  func applied(to stored: [UInt8]) throws(JSONMembers.TooMany) -> [UInt8]? {
+    guard let members = try JSONMembers.split(stored) else { return nil }
     let current = Self.byName(members)
     var unwritten = updates.filter { current[$0.key]?.value != $0.value.value }
     if unwritten.isEmpty, removed.allSatisfy({ current[$0] == nil }) { return stored }
@@ -48,7 +51,7 @@ struct JSONChanges: Sendable {
     return result
   }
 
-  private static func byName(_ members: [Member]) -> [[UInt8]: Member] {
+  private static func byName(_ members: [Member]) -> [Name: Member] {
     Dictionary(members.map { ($0.name, $0) }, uniquingKeysWith: { $1 })
   }
 }

@@ -5,28 +5,36 @@
 /// The input must follow the grammar of RFC 8259; its UTF-8 is not validated. Time and memory are
 /// linear in the input, whatever its nesting depth.
 struct JSONMembers {
+  /// The object has more than ``countMax`` members.
+  struct TooMany: Error {}
+
+  /// Merging runs on the event loop, and each member costs several dictionary operations.
+  static let countMax = 4096
+
   struct Member: Sendable, Equatable {
     /// The name with its escapes resolved, because serializers escape different characters.
-    let name: [UInt8]
+    let name: ArraySlice<UInt8>
     /// The original text, from the name's opening quote to the end of the value.
     let text: ArraySlice<UInt8>
     let value: ArraySlice<UInt8>
   }
 
   /// Returns the members in their order, including duplicates, or nil if `json` is not an object.
-  static func split(_ json: [UInt8]) -> [Member]? {
+  static func split(_ json: [UInt8]) throws(TooMany) -> [Member]? {
     var parser = JSONMembers(json: json)
-    return parser.readObject()
+    return try parser.readObject()
   }
 
   private let json: [UInt8]
   private var position = 0
+  /// One entry per open container of the current value, in place of recursion.
+  private var isObject: [Bool] = []
 
   private init(json: [UInt8]) { self.json = json }
 
   private var current: UInt8? { position < json.count ? json[position] : nil }
 
-  private mutating func readObject() -> [Member]? {
+  private mutating func readObject() throws(TooMany) -> [Member]? {
     guard skipToken("{") else { return nil }
     var members: [Member] = []
     while !skipToken("}") {
@@ -37,6 +45,7 @@ struct JSONMembers {
       skipWhitespace()
       let valueStart = position
       guard skipValue() else { return nil }
+      guard members.count < Self.countMax else { throw TooMany() }
       members.append(
         Member(name: name, text: json[start..<position], value: json[valueStart..<position]))
     }
@@ -45,8 +54,6 @@ struct JSONMembers {
   }
 
   private mutating func skipValue() -> Bool {
-    // One entry per open container, in place of recursion.
-    var isObject: [Bool] = []
     while true {
       if isObject.last == true, !(skipString() && skipToken(":")) { return false }
       if skipToken("{") {
@@ -103,10 +110,14 @@ struct JSONMembers {
     return false
   }
 
-  /// Reads a member's name and the colon after it.
-  private mutating func readName() -> [UInt8]? {
+  /// Reads a member's name and the colon after it. Only a name with escapes is copied.
+  private mutating func readName() -> ArraySlice<UInt8>? {
     guard skip("\"") else { return nil }
-    var name: [UInt8] = []
+    let start = position
+    while let byte = current, byte >= 0x20, byte != UInt8(ascii: "\""), byte != UInt8(ascii: "\\") {
+      position += 1
+    }
+    var name = json[start..<position]
     while let byte = current, byte >= 0x20 {
       position += 1
       if byte == UInt8(ascii: "\"") { return skipToken(":") ? name : nil }
@@ -127,11 +138,13 @@ struct JSONMembers {
 
   /// Consumes a following low surrogate if `high` is a high surrogate, and returns the code point.
   private mutating func combiningSurrogate(_ high: UInt32) -> UInt32 {
-    var ahead = self
-    guard (0xD800...0xDBFF).contains(high), ahead.skip("\\"), let low = ahead.readEscape(),
+    let start = position
+    guard (0xD800...0xDBFF).contains(high), skip("\\"), let low = readEscape(),
       (0xDC00...0xDFFF).contains(low)
-    else { return high }
-    position = ahead.position
+    else {
+      position = start
+      return high
+    }
     return 0x10000 + (high - 0xD800) << 10 + (low - 0xDC00)
   }
 

@@ -36,7 +36,12 @@ struct UserLogout: Procedure {
     guard let except else { return changeEpoch(to: nonce) }
     let (context, user, nonce) = (context, user, nonce)
     return readEpochs(of: user) { work, _ in
-      work.ask {
+      // Logins on this host already use a pending logout's epoch. That logout is applied first, so
+      // that this one replaces its epoch instead of sharing it.
+      if let earlier = context.pendingEpochs.unappliedLogout(work.flow.epochs) {
+        return work.repeatLogout(earlier) { $0.tryAgain() }
+      }
+      return work.ask {
         let epochs = context.pendingEpochs.adjust($0, for: except.stored)
         return context.keeping(
           except.stored, of: user, epochs, for: Self.epoch(after: epochs, nonce))
@@ -72,11 +77,12 @@ struct UserLogout: Procedure {
         keys.logoutMarker(ofUser: user),
       ],
       [epoch, expected, context.tombstone, except?.member ?? []])
-    return run(call) { work, answer in
-      if answer.word == .ok { return work.changedEpoch(answer) }
-      work.tries += 1
-      return work.tries < Self.asksMax ? work.begin() : .contended
-    }
+    return run(call) { $1.word == .ok ? $0.changedEpoch($1) : $0.tryAgain() }
+  }
+
+  private mutating func tryAgain() -> SessionStep {
+    tries += 1
+    return tries < Self.asksMax ? begin() : .contended
   }
 
   private mutating func changedEpoch(_ answer: ScriptAnswer) -> SessionStep {

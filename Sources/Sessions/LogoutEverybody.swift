@@ -17,7 +17,7 @@ struct EverybodyLogout: ScanningProcedure {
 
   /// Every scan also deletes the keys attached since the logout, so one that keeps failing, such as
   /// on a key that an ACL denies, must not be repeated forever.
-  private static let retriedScansMax: Int64 = 3
+  private static let failedScansMax: Int64 = 3
 
   var flow: Flow<Self>
   var scan: Scan
@@ -31,6 +31,8 @@ struct EverybodyLogout: ScanningProcedure {
   /// The epoch change to repeat, if this is the retry of a pending logout.
   private var retried: PendingDenial.Epoch?
   private var earlierEpochs: Set<[UInt8]> = []
+  /// A retry is scanning, so an error from Redis counts toward ``failedScansMax``.
+  private var countsFailure = false
 
   /// Also covers a command that ends early, such as at shutdown: the retry finishes its scan.
   var pendingDenials: [PendingDenial] { isReplicated ? [] : denial.map { [$0] } ?? [] }
@@ -38,6 +40,10 @@ struct EverybodyLogout: ScanningProcedure {
   /// Written after the scan. A master that has this key has all of the scan's deletions.
   private var completionMarker: [UInt8] {
     keys.once(nonce + bytes(":done"), beside: keys.globalEpoch)
+  }
+
+  private var failureCounter: [UInt8] {
+    keys.once(nonce + bytes(":scans"), beside: keys.globalEpoch)
   }
 
   init(_ context: SessionContext, nonce: [UInt8]) {
@@ -60,6 +66,7 @@ struct EverybodyLogout: ScanningProcedure {
   var name: String { "SESSION.LOGOUTALL" }
 
   mutating func begin() -> SessionStep {
+    countsFailure = false
     if let retried {
       return restoreMarker(of: retried) { work in
         work.requireEpoch(notIn: work.earlierEpochs, at: work.keys.globalEpoch) {
@@ -101,10 +108,9 @@ struct EverybodyLogout: ScanningProcedure {
   }
 
   private mutating func retryScan() -> SessionStep {
-    let counter = keys.once(nonce + bytes(":scans"), beside: keys.globalEpoch)
-    return run(RedisCall(RevocationScript.count, [counter], [Self.onceMilliseconds], .aside)) {
-      ($1.integer(0) ?? 0) > Self.retriedScansMax
-        ? $0.answer(hasEvicted: false) : $0.scanAfterEpochSpreads()
+    send([.command("GET", [failureCounter])]) { work, replies in
+      work.countsFailure = replies[0].clampedInteger ?? 0 < Self.failedScansMax
+      return work.countsFailure ? work.scanAfterEpochSpreads() : work.answer(hasEvicted: false)
     }
   }
 
@@ -167,7 +173,15 @@ struct EverybodyLogout: ScanningProcedure {
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
-    denial != nil && word == .noMaster ? Confirmation.interrupted : nil
+    // The daemon's own errors, such as those of a failover, have a code and do not count.
+    guard countsFailure, word == nil else {
+      return denial != nil && word == .noMaster ? Confirmation.interrupted : nil
+    }
+    countsFailure = false
+    let counting = RedisCall(
+      RevocationScript.count, [failureCounter], [Self.onceMilliseconds], .aside)
+    return send([counting]) { _, _ in .reply(.error("ERR Redis returned an error during the scan"))
+    }
   }
 
   mutating func finish() -> SessionStep {

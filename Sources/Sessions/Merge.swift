@@ -7,11 +7,15 @@ struct SessionMerge: Sendable {
   enum Outcome {
     case write(StoredData)
     case unmergeable
+    case tooManyMembers
     case refused(Refusal)
   }
 
   /// An attempt fails only if another write succeeded, so this many concurrent merges all succeed.
   static let attemptsMax = 512
+  /// No further attempt begins after this much data was processed. It allows 64 concurrent merges
+  /// of a 60 KiB session, and bounds the time that a large session takes on the event loop.
+  static let processedBytesMax = 4 << 20
   private static let attemptsPerPause = 8
 
   private let base: [UInt8]
@@ -21,6 +25,7 @@ struct SessionMerge: Sendable {
   /// Computed at the first conflict, so that a write without a conflict parses nothing.
   private var changes: JSONChanges?
   private var attempts = 0
+  private var processedBytes = 0
 
   init(base: [UInt8], data: [UInt8], stored: StoredData) {
     self.base = base
@@ -28,7 +33,7 @@ struct SessionMerge: Sendable {
     original = stored
   }
 
-  var isExhausted: Bool { attempts >= Self.attemptsMax }
+  var isExhausted: Bool { attempts >= Self.attemptsMax || processedBytes >= Self.processedBytesMax }
 
   /// The backoff before the next attempt, if one is due. The write's nonce provides the jitter.
   func backoffMilliseconds(nonce: [UInt8]) -> Int64? {
@@ -46,9 +51,19 @@ struct SessionMerge: Sendable {
     // SESSION.GET reports why data is unreadable.
     guard let current = try? configuration.encryptionKeys.open(found).unpacked(atMost: bytesMax)
     else { return .unmergeable }
+    processedBytes += current.count
     if current == base { return .write(data == base ? found : original) }
-    if changes == nil, base.count <= bytesMax { changes = JSONChanges(from: base, to: data) }
-    guard let merged = changes?.applied(to: current) else { return .unmergeable }
+    let merged: [UInt8]?
+    do {
+      if changes == nil, base.count <= bytesMax {
+        processedBytes += base.count + data.count
+        changes = try JSONChanges(from: base, to: data)
+      }
+      merged = try changes?.applied(to: current)
+    } catch {
+      return .tooManyMembers
+    }
+    guard let merged else { return .unmergeable }
     // Identical bytes leave the version unchanged, whichever key or compression level wrote them.
     if merged == current { return .write(found) }
     if let refusal = context.tooBig(merged) { return .refused(refusal) }

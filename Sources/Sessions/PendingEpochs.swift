@@ -34,6 +34,12 @@ package struct PendingEpochs: Sendable {
       || withoutEpoch.contains { $0.user == user }
   }
 
+  /// Returns the pending logout that Redis lacks if it has these epochs.
+  func unappliedLogout(_ epochs: Epochs) -> PendingDenial.Epoch? {
+    guard let user = epochs.user, let stored = epochs.storedOfUser else { return nil }
+    return changes[[user, stored]]
+  }
+
   /// Returns the epoch that is in force when Redis has `stored`.
   ///
   /// - Parameter session: The stored id that the command is about. A logout that spared this
@@ -95,6 +101,35 @@ extension Procedure {
       ],
       [!user.isEmpty && logout.former.isEmpty ? logout.current : []])
     return run(call) { work, _ in next(&work) }
+  }
+
+  /// Repeats the epoch change of a user's pending logout if Redis still has the former epoch.
+  mutating func repeatLogout(_ logout: PendingDenial.Epoch, then next: @escaping Next)
+    -> SessionStep
+  {
+    guard !logout.spared.isEmpty else { return replaceEpoch(logout, then: next) }
+    return readEpochs(of: logout.user) { work, _ in
+      let epochs = work.flow.epochs
+      guard epochs.storedOfUser ?? epochs.ofUser == logout.former else { return next(&work) }
+      let keeping = work.context.keeping(
+        logout.spared, of: logout.user, Epochs(ofUser: logout.former), for: logout.current,
+        insists: true)
+      return work.run(keeping) { work, answer in
+        answer.word == .wait ? .contended : work.replaceEpoch(logout, then: next)
+      }
+    }
+  }
+
+  private mutating func replaceEpoch(_ logout: PendingDenial.Epoch, then next: @escaping Next)
+    -> SessionStep
+  {
+    let call = RedisCall(
+      UserScript.logoutAgain, [keys.epoch(ofUser: logout.user)],
+      [logout.former, logout.current, []])
+    let settling = context.settling(logout.spared, of: logout.user, by: logout.current)
+    return run(call) { work, _ in
+      work.send(logout.spared.isEmpty ? [] : [settling]) { work, _ in next(&work) }
+    }
   }
 
   /// Continues unless Redis still has one of the `earlier` epochs. A retry that overtook an earlier

@@ -112,10 +112,12 @@ struct SessionRegenerate: Procedure {
   var isLogin: Bool { request.loginNonce != nil }
 
   var remainder: (any SessionWork)? {
-    guard !isEnrolled, let copy, let enrolment = enrolment(of: copy) else { return nil }
+    guard !isEnrolled, let copy else { return nil }
+    // The copy of an anonymous session can expire by itself, unless the client knows its id.
+    guard copy.user != nil || given != nil && !hasWon else { return nil }
     return RegenerationRemainder(
-      flow: Flow(context), former: followed.stored, new: new.stored, enrolment: enrolment.replacing,
-      hasWon: hasWon, given: given)
+      flow: Flow(context), former: followed.stored, new: new.stored, nonce: request.nonce,
+      enrolment: enrolment(of: copy)?.replacing, hasWon: hasWon, given: given)
   }
 
   /// The pending revocation may come from an earlier run of this command, which Redis can tell.
@@ -210,7 +212,7 @@ struct SessionRegenerate: Procedure {
     given?.stamp = answer.bytes(0) ?? []
     if answer.word == .taken {
       (self.copy, isCommitting, hasWon) = (nil, false, false)
-      return giveUp(.idTaken)
+      return refuseTakenID(new.stored, reservedFor: reserving(copy).isEmpty ? nil : copy.user)
     }
     guard answer.word == .ok else {
       tries += 1
@@ -256,8 +258,14 @@ struct SessionRegenerate: Procedure {
     let fields = ["nonce", "next", "grace"].map { bytes($0) }
     return send([.command("HMGET", movable: [keys.session(followed.stored)], fields)]) {
       work, replies in
-      guard let found = replies[0].elements, found.count == 3, found[0].bulk == work.request.nonce
-      else { return next(&work) }
+      guard let found = replies[0].elements, found.count == 3, let nonce = found[0].bulk else {
+        return next(&work)
+      }
+      guard nonce == work.request.nonce else {
+        // During a grace period, the earlier run may have committed against the successor.
+        guard found[2].clampedInteger ?? 0 == 0 else { return next(&work) }
+        return work.removeAbandonedCopy(work.new.stored, madeBy: work.request.nonce, then: next)
+      }
       // The copy is the live session now, and must not be cleaned up.
       work.copy = nil
       let names = [work.keys.session(work.new.stored), work.keys.lock(work.new.stored)]

@@ -16,7 +16,9 @@ struct RegenerationRemainder: Procedure {
   var flow: Flow<Self>
   let former: [UInt8]
   let new: [UInt8]
-  let enrolment: Enrolment
+  let nonce: [UInt8]
+  /// Nil for an anonymous session.
+  let enrolment: Enrolment?
   let hasWon: Bool
   let given: GivenID?
 
@@ -26,18 +28,19 @@ struct RegenerationRemainder: Procedure {
     return send([.command("HMGET", movable: [keys.session(former)], fields)]) { work, replies in
       let found = (replies[0].elements ?? []).map(\.bulk)
       // Where nothing is left of the former id, the copy may be in use.
-      if found.first == work.enrolment.nonce || found.allSatisfy({ $0 == nil }) {
+      if found.first == work.nonce || found.allSatisfy({ $0 == nil }) {
         return work.finish()
       }
-      return work.removeCopy(work.new, of: work.enrolment.user, given: work.given) { _ in
+      return work.removeCopy(work.new, of: work.enrolment?.user, given: work.given) { _ in
         .reply(.value(.null))
       }
     }
   }
 
   private mutating func finish() -> SessionStep {
-    send([context.renaming(former, to: new, of: enrolment.user)]) { work, _ in
-      work.enrol(work.enrolment) { _, _ in .reply(.value(.null)) }
+    guard let enrolment else { return .reply(.value(.null)) }
+    return send([context.renaming(former, to: new, of: enrolment.user)]) { work, _ in
+      work.enrol(enrolment) { _, _ in .reply(.value(.null)) }
     }
   }
 }

@@ -289,6 +289,13 @@ public struct PendingDenial: Sendable, Hashable {
     !members.isEmpty || epoch != nil || !user.isEmpty && !handlesAlone.isEmpty
   }
 
+  /// Whether this is the logout of a user who had no epoch and no attached keys. It only preserves
+  /// the logout marker, so a bounded list must not prefer it to other revocations.
+  package var carriesOnlyMarker: Bool {
+    guard let epoch else { return false }
+    return !epoch.user.isEmpty && epoch.former.isEmpty && members.isEmpty && handlesAlone.isEmpty
+  }
+
   /// The same as it may be written to a file: what opens a session is named by its handle. A hash
   /// opens none; a framework's own key ends in the id of its cookie.
   public var withoutIDs: PendingDenial {

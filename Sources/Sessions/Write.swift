@@ -69,6 +69,12 @@ extension SessionReply {
       "\(ErrorWord.conflict) \(version) is the current version; read the session and try again")
   }
 
+  fileprivate static func tooManyMembers(_ version: Int64) -> SessionReply {
+    .error(
+      "\(ErrorWord.conflict) \(version) is the current version, and MERGE supports at most "
+        + "\(JSONMembers.countMax) top-level members; read the session and try again")
+  }
+
   static let lockLost = SessionReply.error(
     "\(ErrorWord.lockLost) the lock is no longer held; nothing was written")
 
@@ -355,6 +361,7 @@ struct SessionSet: Procedure {
       (data, digest, version, baseVersion) = (merged, merged.digest, current, current)
       return write(heldUntil: nil)
     case .refused(let refusal): return .reply(.error(refusal.text))
+    case .tooManyMembers: return .reply(.tooManyMembers(current))
     case .unmergeable, nil: return .reply(.conflict(current))
     }
   }

@@ -39,7 +39,7 @@ enum ScriptReplies {
       LayoutScript.command, LayoutScript.move, LockScript.change, LockScript.extend,
       LockScript.release, LegacyScript.scan, LegacyScript.mirror, LegacyScript.lockExpiry,
       SessionScript.current, RegenerationScript.claim, RegenerationScript.release,
-      UserScript.markAgain,
+      UserScript.markAgain, KeyScript.stringLifetime,
     ].flatMap { [$0, $0.inTransition] }.compactMap { $0 }.map { ($0.digest, $0) })
 
   /// As the scripts are loaded, so they are named.
@@ -101,7 +101,7 @@ enum ScriptReplies {
     to command: [String], odd: Double, _ random: inout SimulationRandom
   ) -> RESPValue? {
     guard command.count > 3, let script = scripts[command[1].lowercased()] else { return nil }
-    if ["visit", "activate", "lifetime"].contains(script.name) {
+    if ["visit", "activate", "lifetime", "stringlifetime"].contains(script.name) {
       return .integer(random.chance(odd) ? random.integer(odd: odd) : 1)
     }
     let forms = forms[script.name] ?? ["OK"]

@@ -177,4 +177,57 @@ import Testing
       }
     }
   }
+
+  @Test func cleansUpTheCopyOfAnAnonymousSession() async throws {
+    try await withSessions { _, runner in
+      let old = text(try runner.create("a"))
+      runner.beforeCall = { runner.hasNoMaster = $0.script?.name == "commit" }
+      try runner.run("REGENERATE", old, "ID", Self.new)
+      try runner.run(try #require(runner.last?.remainder))
+      #expect(try runner.run("GET", Self.new).word == "nil")
+      #expect(try runner.run("GET", old)["data"] == .text("a"))
+    }
+  }
+
+  @Test(arguments: [["DESTROY"], ["REGENERATE", "GRACE", "0"]])
+  func aRepeatRemovesTheCopyOfARevokedSession(revocation: [String]) async throws {
+    try await withSessions { _, runner in
+      let old = text(try runner.create("a", "USER", "u"))
+      runner.beforeCall = { if $0.script?.name == "commit" { throw Killed() } }
+      #expect(throws: Killed.self) { try runner.run("REGENERATE", old, "ID", Self.new) }
+      runner.beforeCall = nil
+      try runner.run(([revocation[0], old] + revocation.dropFirst()).map { bytes($0) })
+      #expect(try runner.run("REGENERATE", old, "ID", Self.new).word == "NOSESSION")
+      #expect(try runner.run("GET", Self.new).word == "nil")
+      #expect(try !Self.isIndexed(for: "u", runner))
+    }
+  }
+
+  @Test func aRepeatAfterTheGracePeriodKeepsTheSession() async throws {
+    try await withSessions({ $0.graceMilliseconds = 600_000 }) { _, runner in
+      let old = try runner.create("a")
+      try runner.run("REGENERATE", text(old))
+      try runner.run("REGENERATE", text(old), "ID", Self.new)
+      _ = try runner.redis(bytes("HSET"), runner.sessionKey(old), bytes("until"), bytes(1))
+      #expect(try runner.run("REGENERATE", text(old), "ID", Self.new).word == "NOSESSION")
+      #expect(try runner.run("GET", Self.new)["data"] == .text("a"))
+    }
+  }
+
+  @Test(arguments: ["CREATE", "REGENERATE"], ["u", "other"])
+  func aTakenIDStaysOnlyInItsOwnersIndex(command: String, owner: String) async throws {
+    try await withSessions { _, runner in
+      try runner.run("CREATE", "theirs", "ID", Self.new, "USER", owner)
+      let first = command == "CREATE" ? "mine" : text(try runner.create("mine"))
+      #expect(try runner.run(command, first, "ID", Self.new, "USER", "u").word == "IDTAKEN")
+      #expect(try Self.isIndexed(for: owner, runner))
+      #expect(try Self.isIndexed(for: "u", runner) == (owner == "u"))
+    }
+  }
+
+  private static func isIndexed(for user: String, _ runner: Runner) throws -> Bool {
+    let member = IndexMember.session(try runner.stored(bytes(new)))
+    return try runner.redis(bytes("ZSCORE"), runner.keys.index(ofUser: bytes(user)), member)
+      != .null
+  }
 }

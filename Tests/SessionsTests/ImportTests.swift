@@ -133,4 +133,14 @@ import Testing
       #expect(try runner.redis(bytes("EXISTS"), Self.marker(user, runner)) == .integer(1))
     }
   }
+
+  @Test(arguments: [[], ["DATA", "x"]]) func requiresAString(options: [String]) async throws {
+    try await withSessions { _, runner in
+      let key = runner.configuration.prefix + "list"
+      _ = try runner.client.command(["RPUSH", key, "a"])
+      let reply = try runner.run((["IMPORT", key] + options).map { bytes($0) })
+      #expect(reply.word == "WRONGTYPE")
+      #expect(try runner.client.command(["DEL", key]) == .integer(1))
+    }
+  }
 }

@@ -5,16 +5,16 @@ import Testing
 @testable import Sessions
 
 @Suite struct JSONMergeTests {
-  private static func merge(_ base: String, _ data: String, into stored: String) -> String? {
-    JSONChanges(from: bytes(base), to: bytes(data))?.applied(to: bytes(stored)).map { text($0) }
+  private static func merge(_ base: String, _ data: String, into stored: String) throws -> String? {
+    try JSONChanges(from: bytes(base), to: bytes(data))?.applied(to: bytes(stored)).map { text($0) }
   }
 
   @Test func splitsMembersAndKeepsTheirText() throws {
     let texts = [#""a" : [1, {"}": "\"],"}]"#, #""b\\":-0.5e+3"#, #""":null"#, #""a":{ }"#]
     let json = " {\n" + texts.joined(separator: " ,\t") + "\r} "
-    let members = try #require(JSONMembers.split(bytes(json)))
+    let members = try #require(try JSONMembers.split(bytes(json)))
     #expect(members.map { text(Array($0.text)) } == texts)
-    #expect(members.map { text($0.name) } == ["a", "b\\", "", "a"])
+    #expect(members.map { text(Array($0.name)) } == ["a", "b\\", "", "a"])
     #expect(members.last.map { text(Array($0.value)) } == "{ }")
   }
 
@@ -24,14 +24,16 @@ import Testing
     #"{"a":{"b":1,}}"#, #"{"a":1.}"#, #"{"a":1e}"#, #"{"a":-}"#, #"{"a":tru}"#, #"{"a":NaN}"#,
     #"{"a":"\x"}"#, #"{"a":"\u12"}"#, #"{"a":"\"#, #"{"\ud83d\"#, "{\"a\":\"\n\"}", "{\"\n\":1}",
   ])
-  func rejectsInvalidInput(json: String) { #expect(JSONMembers.split(bytes(json)) == nil) }
+  func rejectsInvalidInput(json: String) throws {
+    #expect(try JSONMembers.split(bytes(json)) == nil)
+  }
 
-  @Test func deepNestingNeedsNoStack() {
+  @Test func deepNestingNeedsNoStack() throws {
     let (open, close) = (
       String(repeating: #"[{"a":"#, count: 50_000), String(repeating: "}]", count: 50_000)
     )
-    #expect(JSONMembers.split(bytes("{\"a\":\(open)1\(close)}"))?.count == 1)
-    #expect(JSONMembers.split(bytes("{\"a\":\(open)")) == nil)
+    #expect(try JSONMembers.split(bytes("{\"a\":\(open)1\(close)}"))?.count == 1)
+    #expect(try JSONMembers.split(bytes("{\"a\":\(open)")) == nil)
   }
 
   @Test(arguments: [
@@ -39,16 +41,16 @@ import Testing
     (#"\n"#, #"\u000a"#, true), (#"\ud83dx"#, #"\uD83D\u0078"#, true),
     (#"\ud83d"#, #"\ud83e"#, false), (#"\\n"#, #"\n"#, false),
   ])
-  func namesAreComparedWithoutEscapes(mine: String, stored: String, isSame: Bool) {
+  func namesAreComparedWithoutEscapes(mine: String, stored: String, isSame: Bool) throws {
     let json = "{\"\(stored)\":1}"
-    #expect(Self.merge("{\"\(mine)\":1}", "{}", into: json) == (isSame ? "{}" : json))
+    #expect(try Self.merge("{\"\(mine)\":1}", "{}", into: json) == (isSame ? "{}" : json))
   }
 
-  @Test func theLastDuplicateCounts() {
+  @Test func theLastDuplicateCounts() throws {
     let stored = #"{"a":1,"b":1,"a":2,"b":2}"#
-    #expect(Self.merge("{}", #"{"a":4,"a":1}"#, into: stored) == #"{"a":1,"b":1,"b":2}"#)
-    #expect(Self.merge("{}", #"{"a":2}"#, into: stored) == stored)
-    #expect(Self.merge(#"{"b":2}"#, "{}", into: stored) == #"{"a":1,"a":2}"#)
+    #expect(try Self.merge("{}", #"{"a":4,"a":1}"#, into: stored) == #"{"a":1,"b":1,"b":2}"#)
+    #expect(try Self.merge("{}", #"{"a":2}"#, into: stored) == stored)
+    #expect(try Self.merge(#"{"b":2}"#, "{}", into: stored) == #"{"a":1,"a":2}"#)
   }
 
   private typealias Object = [(name: String, value: String)]
@@ -71,7 +73,7 @@ import Testing
     "{" + object.map { "\"\($0.name)\": \($0.value)" }.joined(separator: ",") + "}"
   }
 
-  @Test func randomMergesMatchAModel() {
+  @Test func randomMergesMatchAModel() throws {
     var random = SeededGenerator(seed: 11)
     for _ in 0..<1000 {
       let (base, data, stored) = (Self.object(&random), Self.object(&random), Self.object(&random))
@@ -85,21 +87,21 @@ import Testing
           expected.append(member)
         }
       }
-      let merged = Self.merge(Self.json(base), Self.json(data), into: Self.json(stored))
+      let merged = try Self.merge(Self.json(base), Self.json(data), into: Self.json(stored))
       #expect(merged == Self.json(expected))
     }
   }
 
-  @Test func damagedInputIsRejectedOrSplitConsistently() {
+  @Test func damagedInputIsRejectedOrSplitConsistently() throws {
     var random = SeededGenerator(seed: 12)
     for _ in 0..<2000 {
       var json = bytes(Self.json(Self.object(&random)))
       let index = Int.random(in: json.indices, using: &random)
-      #expect(JSONMembers.split(Array(json[..<index])) == nil)
+      #expect(try JSONMembers.split(Array(json[..<index])) == nil)
       json[index] = (bytes("{}[]\",:\\u0 ") + [0, 0xFF]).randomElement(using: &random) ?? 0
-      guard let members = JSONMembers.split(json) else { continue }
+      guard let members = try JSONMembers.split(json) else { continue }
       let joined = bytes("{") + members.map(\.text).joined(separator: bytes(",")) + bytes("}")
-      #expect(JSONMembers.split(joined) == members)
+      #expect(try JSONMembers.split(joined) == members)
     }
   }
 }

@@ -117,7 +117,7 @@ import Testing
         try Self.merge(host, id, "{\"k\(index)\":\(index)}")
       }
       for version in Int64(3)...66 { #expect(versions.contains(.value(.integer(version)))) }
-      let members = JSONMembers.split(try runner.run("GET", id)["data"].bulk ?? []) ?? []
+      let members = try JSONMembers.split(runner.run("GET", id)["data"].bulk ?? []) ?? []
       #expect(Set(members.map { text(Array($0.text)) }) == Set((0..<64).map { "\"k\($0)\":\($0)" }))
     }
   }
@@ -150,6 +150,37 @@ import Testing
       let reply = try Self.merge(runner, id, #"{"a":0}"#)
       #expect(laterWrites == 7 ? reply == .value(.integer(3)) : reply.word == "UNCERTAIN")
       #expect(try other.run("GET", id)["data"] == .text("{\"a\":\(laterWrites)}"))
+    }
+  }
+
+  @Test(arguments: ["stored", "base", "data"]) func limitsTheMembers(part: String) async throws {
+    try await withSessions { _, runner in
+      for count in [JSONMembers.countMax, JSONMembers.countMax + 1] {
+        let large = "{" + (0..<count).map { "\"k\($0)\":1" }.joined(separator: ",") + "}"
+        let id = try Self.session(part == "stored" ? large : #"{"a":1}"#, runner)
+        let reply = try Self.merge(
+          runner, id, part == "data" ? large : #"{"b":1}"#, base: part == "base" ? large : "{}")
+        if count == JSONMembers.countMax {
+          #expect(reply == .value(.integer(3)))
+        } else if case .error(let message) = reply {
+          #expect(message.hasPrefix("CONFLICT 2 ") && message.contains("4096 top-level members"))
+        } else {
+          Issue.record("merged \(count) members")
+        }
+      }
+    }
+  }
+
+  @Test func givesUpAfterABoundedNumberOfBytes() async throws {
+    try await withSessions { rig, runner in
+      let other = try rig.connect()
+      let id = try Self.session("{}", other)
+      let padding = String(repeating: "x", count: SessionMerge.processedBytesMax / 16)
+      runner.beforeCall = { call in
+        if call.isWrite { try other.run("SET", id, "{\"\(runner.calls.count)\":\"\(padding)\"}") }
+      }
+      #expect(try Self.merge(runner, id, #"{"mine":1}"#).word == "CONFLICT")
+      #expect(runner.scripts.count { $0 == "current" } == 16)
     }
   }
 }

@@ -85,4 +85,71 @@ import Testing
       #expect(try runner.run("LOGOUTALL", "*")["state"] == .text("confirmed"))
     }
   }
+
+  /// The new master has the first logout's change to the spared session, but not its epoch.
+  @Test(arguments: [false, true])
+  func aSecondLogoutRevokesALoginSinceTheFirst(sparesTheLogin: Bool) async throws {
+    try await withSessions { _, runner in
+      let first = try runner.create("a", "USER", "u")
+      let keys = [runner.keys.epoch(ofUser: bytes("u")), try runner.sessionKey(first)]
+      var dumps: [[UInt8]] = []
+      runner.beforeCall = { call in
+        guard call.script?.name == "logoutall" else { return }
+        dumps = try keys.compactMap { try runner.redis(bytes("DUMP"), $0).bulk }
+      }
+      runner.isConfirming = false
+      try runner.run("LOGOUTALL", "u", "EXCEPT", text(first))
+      let denial = try #require(runner.last?.pendingDenials.first)
+      (runner.isConfirming, runner.beforeCall) = (true, nil)
+      for (key, dump) in zip(keys, dumps) {
+        _ = try runner.redis(bytes("RESTORE"), key, bytes(600_000), dump, bytes("REPLACE"))
+      }
+      runner.pendingEpochs.add(try #require(denial.epoch))
+      let login = try runner.create("b", "USER", "u")
+      let (spared, revoked) = sparesTheLogin ? (login, first) : (first, login)
+      #expect(try runner.run("LOGOUTALL", "u", "EXCEPT", text(spared))["count"] == .integer(1))
+      for _ in 0..<2 {
+        #expect(try runner.run("GET", text(spared)).word == "answer")
+        #expect(try runner.run("GET", text(revoked)).word == "nil")
+        try runner.run(.retry(denial, SessionContext(runner.configuration)))
+        runner.pendingEpochs = PendingEpochs()
+      }
+    }
+  }
+
+  @Test func interruptedScansAreNeverAbandoned() async throws {
+    try await withSessions { _, runner in
+      let key = runner.configuration.prefix + "framework"
+      _ = try runner.client.command(["SETEX", key, "600", "x"])
+      try runner.run("ATTACH", "u", key)
+      runner.beforeCall = { call in
+        guard case .command(let arguments) = call.body else { return }
+        runner.hasNoMaster = arguments[0] == bytes("SCAN")
+      }
+      try runner.run("LOGOUTALL", "*")
+      let denial = try #require(runner.last?.pendingDenials.first)
+      let retry = SessionOperation.retry(denial, SessionContext(runner.configuration))
+      for _ in 0..<4 {
+        runner.hasNoMaster = false
+        #expect(SessionOperation.isConfirmed(try runner.run(retry)) == nil)
+      }
+      (runner.hasNoMaster, runner.beforeCall) = (false, nil)
+      #expect(SessionOperation.isConfirmed(try runner.run(retry)) == true)
+      #expect(try runner.client.command(["EXISTS", key]) == .integer(0))
+    }
+  }
+
+  @Test func onlyALogoutThatRevokesNothingCarriesOnlyTheMarker() async throws {
+    try await withSessions { _, runner in
+      let key = runner.configuration.prefix + "framework"
+      _ = try runner.client.command(["SETEX", key, "600", "x"])
+      try runner.run("ATTACH", "attached", key)
+      _ = try runner.create("a", "USER", "native")
+      runner.isConfirming = false
+      for user in ["unknown", "attached", "native", "*"] {
+        try runner.run("LOGOUTALL", user)
+        #expect(runner.last?.pendingDenials.map(\.carriesOnlyMarker) == [user == "unknown"])
+      }
+    }
+  }
 }

@@ -11,6 +11,10 @@ enum KeyScript {
     return redis.call('PTTL', KEYS[1])
     """)
 
+  /// Returns the `PTTL` of a key. Like ``fetch``, it fails with `WRONGTYPE` unless that is a string.
+  static let stringLifetime = Script(
+    "stringlifetime", Fragment.select + "call('STRLEN', key) return call('PTTL', key)")
+
   /// Keeps a late write of a framework's from bringing its session back, as `Repairs` has it.
   static let mark = Script(
     "mark",
