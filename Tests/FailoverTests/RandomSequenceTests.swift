@@ -80,6 +80,7 @@ private struct RandomRun {
   }
 
   mutating func check(_ event: TrackerEvent, _ actions: [TrackerAction]) -> String? {
+    TrackerTranscript.record(actions, at: now)
     let isOld = isOfBefore(event)
     switch event {
     case .nodeProbed(let address, let identity):

@@ -73,7 +73,9 @@ final class SentinelFuzz {
 
   private func feed(_ event: TrackerEvent) {
     coverage.count(caseOf: event)
-    for action in tracker.handle(event, nowMilliseconds: now) {
+    let actions = tracker.handle(event, nowMilliseconds: now)
+    TrackerTranscript.record(actions, at: now)
+    for action in actions {
       switch action {
       case .probe(let address):
         probes.append(address)

@@ -119,7 +119,9 @@ final class Cluster {
 
   func feed(_ event: TrackerEvent) {
     eventCount += 1
-    for action in tracker.handle(event, nowMilliseconds: now) {
+    let actions = tracker.handle(event, nowMilliseconds: now)
+    TrackerTranscript.record(actions, at: now)
+    for action in actions {
       switch action {
       case .probe(let address): probe(address)
       case .pollSentinel(let address, let withLists):
