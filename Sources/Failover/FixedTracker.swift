@@ -21,10 +21,9 @@ public struct FixedTracker: Tracker {
   private var wantsProbe = true
   private var lastProbeAt: Int64?
   private var pace: PollPace?
-  /// What the log was told since the node last answered.
-  private var toldFailures: Set<ProbeFailure> = []
+  private var loggedFailures = LoggedFailures()
   /// This process has stood still since the last question: the answer to it does not count.
-  private var isAnswerOld = false
+  private var isReplyStale = false
   /// The record of the outage that goes on.
   private var timeline: FailoverTimeline?
   /// The last answer of the node in use while it was master.
@@ -50,8 +49,8 @@ public struct FixedTracker: Tracker {
     var actions: [TrackerAction] = []
     startedAt = startedAt ?? nowMilliseconds
     switch event {
-    case .nodeProbed(address, _) where isAnswerOld, .nodeFailed(address, _) where isAnswerOld:
-      (isProbing, isAnswerOld, wantsProbe) = (false, false, true)
+    case .nodeProbed(address, _) where isReplyStale, .nodeFailed(address, _) where isReplyStale:
+      (isProbing, isReplyStale, wantsProbe) = (false, false, true)
     case .nodeProbed(address, let identity):
       isProbing = false
       probed(identity, nowMilliseconds, into: &actions)
@@ -60,10 +59,11 @@ public struct FixedTracker: Tracker {
       failed(failure, nowMilliseconds, into: &actions)
     case .linkReported(let report):
       if case .stoodStill = report.event {
-        stoodStill(nowMilliseconds, into: &actions)
+        stalled(nowMilliseconds, into: &actions)
       } else if report.event == .wasQuiet {
         var next = view
-        next.heardMilliseconds = MasterView.heard(nowMilliseconds, after: view.heardMilliseconds)
+        next.heardMilliseconds = MasterView.acknowledgement(
+          at: nowMilliseconds, after: view.heardMilliseconds)
         publish(next, into: &actions)
       } else if report.generation == view.generation, report.event != .ready {
         wantsProbe = true
@@ -78,11 +78,11 @@ public struct FixedTracker: Tracker {
 
   /// This process stood still: the node is asked again, and its answer to an earlier question does
   /// not count.
-  private mutating func stoodStill(_ now: Int64, into actions: inout [TrackerAction]) {
+  private mutating func stalled(_ now: Int64, into actions: inout [TrackerAction]) {
     wantsProbe = true
-    isAnswerOld = isProbing
+    isReplyStale = isProbing
     var next = view
-    next.heardMilliseconds = MasterView.heard(now, after: view.heardMilliseconds)
+    next.heardMilliseconds = MasterView.acknowledgement(at: now, after: view.heardMilliseconds)
     if view.isServing {
       next.state = .waiting(reason: "re-verifying \(address)")
       actions.append(.note(.stoodStill))
@@ -94,7 +94,7 @@ public struct FixedTracker: Tracker {
     _ identity: NodeIdentity, _ now: Int64, into actions: inout [TrackerAction]
   ) {
     var next = view
-    toldFailures = []
+    loggedFailures = LoggedFailures()
     next.replicaCount = identity.isMaster ? identity.replicaCount : 0
     if !identity.isMaster {
       let reason = "\(address) reports the role \(identity.role), not master"
@@ -139,18 +139,7 @@ public struct FixedTracker: Tracker {
     var next = view
     next.state = .waiting(reason: "\(address): \(failure.reason)")
     beginOutage("\(address): \(failure.reason)", &next, now, into: &actions)
-    // A node that fails in two ways by turns makes two lines in the log, not one for each probe.
-    if toldFailures.insert(upTo: ProbeFailure.toldMax, failure) {
-      let note: TrackerNote =
-        switch failure {
-        case .authentication(let message):
-          .authenticationFailed(address, isSentinel: false, message: message)
-        case .tls(let message): .tlsFailed(address, isSentinel: false, message: message)
-        case .refused, .unreachable, .timedOut, .busy, .malformed:
-          .masterUnreachableFromHere(address, reason: failure.reason)
-        }
-      actions.append(.note(note))
-    }
+    if let note = loggedFailures.note(for: failure, at: address) { actions.append(.note(note)) }
     publish(next, into: &actions)
   }
 
@@ -166,7 +155,9 @@ public struct FixedTracker: Tracker {
   ) {
     let isNew = view.generation == 0
     let began = isNew ? startedAt ?? now : now
-    guard timeline == nil, !isNew || now - began >= MasterTracker.startMilliseconds else { return }
+    guard timeline == nil, !isNew || now - began >= TimelineRecorder.startupMilliseconds else {
+      return
+    }
     next.failoverNumber += 1
     var timeline = FailoverTimeline(
       number: next.failoverNumber, kind: .outage, oldAddress: address,
@@ -188,8 +179,8 @@ public struct FixedTracker: Tracker {
     timeline.outcome = .returned
     if let generation, timeline.oldGeneration > 0 {
       (timeline.kind, timeline.outcome) = (.restart, .switched)
-      timeline.history = MasterTracker.historyAfterRestart(old: lastMaster, new: identity)
-      timeline.possiblyLostBytes = MasterTracker.lostBytes(old: lastMaster, new: identity)
+      timeline.history = identity.history(afterRestartOf: lastMaster)
+      timeline.possiblyLostBytes = identity.lostBytes(since: lastMaster)
       (timeline.newAddress, timeline.newGeneration) = (address, generation)
       timeline.cutOverMilliseconds = now
       identity.move?.record(in: &timeline, old: lastMaster, new: identity)
@@ -206,8 +197,8 @@ public struct FixedTracker: Tracker {
     guard !isProbing else { return }
     let interval =
       view.isServing ? configuration.probeMilliseconds : configuration.urgentProbeMilliseconds
-    // Reports of a flapping link must not turn into a probe storm.
-    let due = lastProbeAt.map { $0 + (wantsProbe ? 20 : interval) } ?? now
+    let due =
+      lastProbeAt.map { $0 + (wantsProbe ? NodeSet.probeSpacingMilliseconds : interval) } ?? now
     guard now >= due else { return }
     isProbing = true
     wantsProbe = false

@@ -1,135 +1,285 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Follows the master that the sentinels name, once the node itself confirms it.
+/// Follows the master that the sentinels report, once the node itself confirms its role.
 ///
-/// Every event ends in the same steps, whatever it was: decide which generation holds, whether its
-/// node may be used and whether writes wait, schedule probes and polls. So no state depends on the
-/// order in which facts arrive.
+/// The tracker only composes state machines. Each one owns its state, reads a snapshot of the
+/// others' results, and returns its effects. Every event ends with the same reconciliation steps,
+/// so the outcome does not depend on the order in which facts arrive.
 public struct MasterTracker: Tracker {
-  /// What the shards were last told.
-  public internal(set) var view = MasterView.initial
+  /// While a node has this key, fast failover is suspended: Redis is being restarted on purpose.
+  public static let maintenanceKey = "holdfast:maintenance"
 
-  private(set) var configuration: TrackerConfiguration
-  var actions: [TrackerAction] = []
+  private var configuration: TrackerConfiguration
+  private var sentinels: SentinelSet
+  private var nodes = NodeSet()
+  private var quorum = QuorumWatch()
+  private var formerMaster = FormerMaster.settled
+  private var election = Election()
+  private var fence = WriteFence()
+  private var earlyCutOver = EarlyCutOverMachine()
+  private var fastFailover = FastFailover()
+  private var timeline = TimelineRecorder()
+  private var publisher = ViewPublisher()
+  private var scheduler = Scheduler()
 
-  /// Watched sentinels, seeds first.
-  var sentinels: [SentinelRecord]
-  /// Sentinels that reachable ones list; found again after the lists have changed.
-  var listedPeers: [PeerSentinel] = []
-  var nodes: [NodeAddress: NodeRecord] = [:]
-  var generation: Generation?
+  private var startedAt: Int64?
+  /// The time and the effects of the event that is being handled.
+  private var now: Int64 = 0
+  private var effects = Effects()
 
-  /// The claim being verified, and since when.
-  var candidate: (claim: Claim, since: Int64)?
-  /// A majority's claim by a lower epoch, since when, and by how many polls.
-  var reset: (claim: Claim, since: Int64, polls: Int)?
-  /// Another process answers at our address: its run_id, and since when.
-  var restart: (runID: String, since: Int64)?
-
-  /// The failover that is about to replace the generation's node: writes are fenced.
-  var failover: PendingFailover?
-  var fencesRaised: UInt64 = 0
-  var fenceLiftReason = ""
-  /// Promotions that came to nothing, the latest last: they are not followed early again.
-  var abandoned: [AbandonedPromotion] = []
-
-  /// When the master changed, the latest last.
-  var changedAt: [Int64] = []
-  /// What is known of a master that is to be replaced early.
-  var hurry = Hurry()
-
-  /// The record of the failover that goes on, and the record as handed out last.
-  var timeline: FailoverTimeline?
-  var emittedTimeline: FailoverTimeline?
-  var timelinesMade: UInt64 = 0
-  var timelineOpenedAt: Int64 = .min
-  var firstSignAt: Int64?
-
-  /// The last failover, if it was given up and no other has started since.
-  var aborted: AbortedFailover?
-  var hopelessSince: Int64?
-  var quorumShortSince: Int64?
-  var isQuorumNotedLost = false
-  var notedDisagreement: [NodeAddress] = []
-  var promotable: [NodeAddress: Bool] = [:]
-
-  /// Sentinels of another deployment, which have no vote here.
-  var strangers: Set<String> = []
-  /// When a shard last asked for all that is known by then.
-  var heardAt: Int64 = .min
-  /// When the log was last told that this process stood still.
-  var stillToldAt: Int64 = .min / 2
-  var urgentUntil: Int64 = .min
-  var pace: PollPace?
-  /// The time of the first event; nil: there was none yet.
-  var startedAt: Int64?
-  var firstAnswerAt: Int64?
-
-  /// A tracker that starts from the configured seeds.
+  /// Creates a tracker that starts from the configured seeds.
   public init(configuration: TrackerConfiguration) {
     self.configuration = configuration
-    var seen: Set<NodeAddress> = []
-    sentinels = configuration.seeds.filter { seen.insert($0).inserted }.map {
-      SentinelRecord(address: $0, isSeed: true, listedAt: .min)
-    }
+    sentinels = SentinelSet(seeds: configuration.seeds)
   }
 
-  /// Takes an event; `nowMilliseconds` is monotonic. Returns what is to be done, in order.
+  /// The last published view.
+  public var view: MasterView { publisher.view }
+
+  /// A snapshot for operators.
+  public var status: TrackerStatus {
+    TrackerStatus(
+      input(), fastFailovers: fastFailover.count, givesUpAt: publisher.givesUpAt(input()))
+  }
+
+  /// Whether the process that last answered at this address is not the one the sentinels monitor.
+  package func isForeign(_ address: NodeAddress) -> Bool { input().isForeign(address) }
+
+  /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
   public mutating func handle(
     _ event: TrackerEvent, nowMilliseconds now: Int64
   ) -> [TrackerAction] {
-    actions = []
+    self.now = now
+    defer { effects = Effects() }
     if startedAt == nil {
       startedAt = now
-      actions.append(.watchSentinels(sentinels.map(\.address)))
+      effects.append(.watchSentinels(sentinels.records.map(\.address)))
     }
     switch event {
-    case .sentinelPolled(let poll): polled(poll, now)
-    case .sentinelFailed(let address, let failure): sentinelFailed(address, failure)
-    case .subscribed(let address, let id):
-      // What happened before the subscription stood was not heard.
-      if let index = index(of: address) {
-        sentinels[index].isHeard = true
-        sentinels[index].heardID = id
-        sentinels[index].isPollWanted = true
-      }
-    case .subscriptionLost(let address):
-      if let index = index(of: address) {
-        sentinels[index].isHeard = false
-        sentinels[index].isPollWanted = true
-      }
-    case .announced(let sentinel, let name, let payload):
-      announced(by: sentinel, name: name, payload: payload, now)
-    case .nodeProbed(let address, let identity): probed(address, .identified(identity), now)
-    case .nodeFailed(let address, let failure): probed(address, .failed(failure), now)
-    case .nodeClosed(let address): nodeClosed(address)
-    case .linkReported(let report): linkReported(report, now)
+    case .sentinelPolled(let poll): polled(poll)
+    case .sentinelFailed(let address, let failure): sentinels.failed(address, failure, &effects)
+    case .subscribed(let address, let id): sentinels.subscribed(address, id: id, &effects)
+    case .subscriptionLost(let address): sentinels.subscriptionLost(address, &effects)
+    case .announced(let sentinel, let name, let payload): announced(by: sentinel, name, payload)
+    case .nodeProbed(let address, let identity): probed(address, .identified(identity))
+    case .nodeFailed(let address, let failure): probed(address, .failed(failure))
+    case .nodeClosed(let address): fence.nodeClosed(address, input(), &effects)
+    case .linkReported(let report): linkReported(report)
     case .waitChanged(let milliseconds): configuration.waitMilliseconds = milliseconds
     case .tick: break
     }
-    let mayRecount = mayChangeMembership(event)
-    if mayRecount { updateMembership(now) }
-    let (number, said) = (generation?.number, self.votes)
-    decide(said, now)
-    // What a node is called depends on the master in use.
-    let votes = generation?.number == number ? said : self.votes
-    updateFailover(votes, now)
-    updateFormerMaster(now)
-    hasten(now)
-    if mayRecount || quorumShortSince != nil { updateQuorum(votes, now) }
-    noteForeignNodes()
-    updateView(votes, now)
-    schedule(now)
-    updateTimeline(now)
-    defer { actions = [] }
-    return actions
+    reconcile(mayRecount: sentinels.mayChange(after: event))
+    return effects.actions
   }
 
-  mutating func note(_ note: TrackerNote) {
-    actions.append(.note(note))
+  /// Takes a snapshot. A snapshot does not see later changes, so each step takes a new one.
+  private func input(_ votes: Votes? = nil) -> TrackerInput {
+    TrackerInput(
+      configuration: configuration, now: now, sentinels: sentinels, nodes: nodes,
+      generation: election.generation, candidate: election.candidate, reset: election.reset,
+      formerMaster: formerMaster, promotion: earlyCutOver.promotion, failover: fence.failover,
+      promotionFence: fence.promotionFence, view: publisher.view, cachedVotes: votes)
   }
 
-  mutating func becomeUrgent(_ now: Int64) {
-    urgentUntil = max(urgentUntil, now + configuration.urgentMilliseconds)
+  // MARK: Reconciliation
+
+  /// The order matters: each step builds on the results of the previous ones.
+  private mutating func reconcile(mayRecount: Bool) {
+    if mayRecount { sentinels.updateMembership(configuration, now, &effects) }
+    var votes = input().votes
+    election.updateCandidates(input(votes), &effects)
+    if let decision = decide(input(votes)) {
+      adopt(decision)
+      // The name under which a node is counted depends on the master in use.
+      votes = input().votes
+    }
+    reviewPromotion(input(votes))
+    if let aborted = fence.liftIfAborted(input(votes)) { earlyCutOver.aborted(aborted, input()) }
+    formerMaster.update(input(votes), &effects)
+    if fastFailover.update(input(votes), &effects) { timeline.fastFailover(input(), &effects) }
+    if mayRecount || quorum.isShort { quorum.update(input(votes), &effects) }
+    nodes.logForeignNodes(input(votes), &effects)
+    publisher.update(
+      input(votes), liftReason: fence.liftReason, failoverNumber: timeline.count, &effects)
+    schedule()
+    timeline.update(
+      input(), gap: publisher.gap, liftReason: fence.liftReason, startedAt: startedAt ?? now,
+      &effects)
+  }
+
+  /// Returns the first of the ways to a new master that applies.
+  private mutating func decide(_ input: TrackerInput) -> Decision? {
+    election.reportedMaster(input) ?? earlyCutOver.promotedReplica(input)
+      ?? earlyCutOver.rollBack(input)
+      ?? election.restartedMaster(input, mayBeReplaced: fastFailover.mayBeUnderway(input))
+  }
+
+  private mutating func adopt(_ decision: Decision) {
+    let before = input()
+    publisher.clearAbort()
+    guard let new = election.adopt(decision, before) else { return earlyCutOver.reported(at: now) }
+    if let old = before.generation {
+      if before.promotion != nil { effects.log(.generationAbandoned(old.number, old.address)) }
+      fastFailover.masterChanged(at: now)
+    }
+    timeline.switched(to: new, decision, stalledAt: publisher.stallLoggedAt, before, &effects)
+    fence.masterChanged(to: new)
+    earlyCutOver.masterChanged(decision.promotion)
+    publisher.masterChanged()
+    formerMaster = .settled
+    effects.log(
+      .masterSwitched(
+        old: before.generation?.address, new: new.address, epoch: new.epoch,
+        isEarly: decision.promotion.map { $0.reportedAt == nil } ?? false, generation: new.number,
+        evidence: decision.evidence))
+    effects.becomeUrgent()
+    if let previous = new.previous { effects.probe(previous, urgently: true) }
+  }
+
+  private mutating func reviewPromotion(_ input: TrackerInput) {
+    switch earlyCutOver.review(input, &effects) {
+    case nil: break
+    case .confirmed(let generation):
+      fence.promotionConfirmed(generation.address)
+      timeline.confirmed(epoch: generation.epoch, at: now)
+    case .progressing: fence.promotionResumed()
+    case .stuck(let reason):
+      if fence.promotionStuck(reason, input, &effects) { timeline.promotionStuck(input) }
+    }
+  }
+
+  private mutating func schedule() {
+    scheduler.updatePace(input(), &effects)
+    for (address, urgently) in effects.probes { nodes.requestProbe(address, urgently: urgently) }
+    let watched = Scheduler.watchedNodes(input(), fastFailover.replicasToProbe(input()))
+    for address in watched where nodes[address] == nil { nodes.requestProbe(address) }
+    for address in nodes.sortedAddresses {
+      let interval = watched.contains(address) ? scheduler.probeInterval(address, input()) : nil
+      nodes.probeIfDue(address, interval: interval, now, &effects)
+    }
+    sentinels.markPolled(scheduler.pollDueSentinels(input(), &effects), at: now)
+  }
+
+  // MARK: Events
+
+  private mutating func polled(_ poll: SentinelPoll) {
+    let isLeaderIdle = earlyCutOver.isWaitingInVain(poll, now)
+    guard let record = sentinels.polled(poll, isLeaderIdle: isLeaderIdle, input(), &effects) else {
+      return
+    }
+    if let report = record.report {
+      if report.failoverState != "wait_promotion" { earlyCutOver.leaderMovedOn(record.address) }
+      if report.isFailingOver { publisher.clearAbort() }
+    }
+    if !sentinels.isForeign(record) { recordProgress(fence.polled(record, input(), &effects)) }
+    election.countPoll()
+    sentinels.logReplicaChanges(hasMaster: election.generation != nil, &effects)
+  }
+
+  /// An announcement can fence writes and trigger polls and probes. Only their replies can change
+  /// the master.
+  private mutating func announced(by address: NodeAddress, _ name: String, _ payload: String) {
+    let (names, master) = (input().names, election.generation?.address)
+    guard let sender = sentinels.sender(at: address),
+      let announcement = Announcement(
+        name: name, payload: payload, masterName: configuration.masterName,
+        resolve: { names.node(calledBy: sender, $0) }),
+      let sentinel = sentinels.announced(announcement, by: sender.address, now, &effects)
+    else { return }
+    switch announcement {
+    case .switchedMaster(let node):
+      // Opens the connection now, so that it is ready when a poll reports the node.
+      effects.probe(node, urgently: true)
+    case .subjectivelyDown(let node, let isOn):
+      if isOn, node == master { timeline.sawSign(at: now) }
+      effects.probe(node)
+    case .objectivelyDown(let node, isOn: true):
+      if node == master { timeline.objectivelyDown(input(), &effects) }
+      effects.probe(node)
+    case .objectivelyDown(let node, isOn: false):
+      // A sentinel also sends `-odown` for a dead master that it has just replaced, and when the
+      // other sentinels that saw it down are gone.
+      if node == master, fence.failover == nil, sentinel.report?.isMasterDown != true {
+        effects.log(.masterUp(node, sentinel: sentinel.address))
+      }
+    case .failover(let step): announced(step, by: sentinel)
+    case .failoverAborted(let reason):
+      publisher.failoverAborted(reason, by: sentinel, now)
+      timeline.aborted(reason, by: sentinel.address)
+    case .tilt, .sentinelMoved, .sentinelsChanged, .replicaHealthChanged, .replicaAdded, .progress,
+      .other:
+      break
+    }
+    effects.becomeUrgent()
+  }
+
+  private mutating func announced(_ step: Announcement.FailoverStep, by leader: SentinelRecord) {
+    let isForced = !leader.seesObjectivelyDown && !(step.master.map(nodes.isRefusing) ?? false)
+    if step.kind == .attempt, let master = step.master, master == election.generation?.address {
+      timeline.begin(isForced ? .planned : .crash, input(), &effects)
+    }
+    recordProgress(fence.announced(step, by: leader, isForced: isForced, input(), &effects))
+    switch step.kind {
+    case .attempt:
+      earlyCutOver.leaderMovedOn(leader.address)
+      publisher.clearAbort()
+    case .state: publisher.clearAbort()
+    case .elected: break
+    case .selected: effects.probe(step.node, urgently: true)
+    case .promoted:
+      if step.node == election.generation?.address { earlyCutOver.announced() }
+      effects.probe(step.node, urgently: true)
+    }
+  }
+
+  private mutating func recordProgress(_ progress: WriteFence.Progress) {
+    if progress.didRaise { timeline.fenced(input(), &effects) }
+    if progress.didSelect { timeline.replicaSelected(at: now) }
+  }
+
+  private mutating func probed(_ address: NodeAddress, _ result: NodeRecord.Result) {
+    let isFirstMaster = election.generation == nil && election.candidate?.claim.address == address
+    guard let node = nodes.probed(address, result, isFirstMaster: isFirstMaster, now, &effects)
+    else { return }
+    fastFailover.probed(address, result, input())
+    fence.probed(address, node)
+    if let identity = node.identity {
+      sentinels.learnName(address, runID: identity.runID, input().names)
+      timeline.probed(address, identity, input())
+      if let generation = election.generation, generation.isConfirmed(by: identity, at: address) {
+        if identity.replicaCount != generation.lastIdentity.replicaCount {
+          sentinels.expireReplicaLists()
+        }
+        timeline.masterVerified(identity, checkedAt: node.checkedAt, input(), &effects)
+      }
+    }
+    election.probed(address, node, now, &effects)
+  }
+
+  private mutating func linkReported(_ report: LinkReport) {
+    switch report.event {
+    case .stoodStill(let isRepeated):
+      // A repeated report must not restart a verification that is in progress.
+      guard !isRepeated || view.isServing else { return }
+      publisher.acknowledge(at: now)
+      guard let generation = election.generation else { return }
+      // Everything known predates the stall, and so may the replies that are still in flight.
+      nodes.stalled()
+      sentinels.stalled(&effects)
+      publisher.stalled(at: now, &effects)
+      effects.probe(generation.address, urgently: true)
+      effects.becomeUrgent()
+    case .wasQuiet: publisher.acknowledge(at: now)
+    case .ready: break
+    case .closed, .connectFailed, .timedOut, .readOnly, .notMaster, .loading, .busy, .runIDChanged,
+      .authenticationFailed, .tlsFailed:
+      guard let generation = election.generation, report.generation == generation.number else {
+        return
+      }
+      // The master is suspect, but stays in use unless a probe confirms the problem.
+      timeline.sawSign(at: now)
+      effects.probe(generation.address)
+      effects.becomeUrgent()
+    }
   }
 }

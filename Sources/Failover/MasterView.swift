@@ -56,7 +56,9 @@ public struct MasterView: Sendable, Equatable {
   }
 
   /// Each question gets a view of its own, also where two shards ask in the same millisecond.
-  static func heard(_ now: Int64, after last: Int64) -> Int64 { last < now ? now : last + 1 }
+  static func acknowledgement(at now: Int64, after last: Int64) -> Int64 {
+    last < now ? now : last + 1
+  }
 
   /// What holds until the first master is verified.
   public static let initial = MasterView(
@@ -68,6 +70,13 @@ public struct MasterView: Sendable, Equatable {
     switch state {
     case .hopeless: true
     case .serving, .waiting: false
+    }
+  }
+
+  var unavailableReason: String? {
+    switch state {
+    case .serving: nil
+    case .waiting(let reason), .hopeless(let reason): reason
     }
   }
 

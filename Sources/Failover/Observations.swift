@@ -41,7 +41,7 @@ public struct InstanceFlags: OptionSet, Hashable, Sendable {
   }
 
   /// Whether the failover under way was commanded.
-  var isCommanded: Bool { !isDisjoint(with: [.forcedFailover, .coordinatedFailover]) }
+  var isForced: Bool { !isDisjoint(with: [.forcedFailover, .coordinatedFailover]) }
 
   /// Whether the sentinel that set these flags takes the node for dead.
   public var isDown: Bool {
@@ -214,9 +214,6 @@ public enum ProbeFailure: Hashable, Sendable {
   /// An answer that makes no sense.
   case malformed(String)
 
-  /// The most different failures that the log is told in one outage.
-  static let toldMax = 16
-
   /// In plain words.
   public var reason: String {
     switch self {
@@ -304,12 +301,4 @@ public struct NodeIdentity: Hashable, Sendable {
 
   /// Whether `ROLE` said master.
   public var isMaster: Bool { role == "master" }
-}
-
-extension Set<ProbeFailure> {
-  /// Whether it is new, and there is room for it.
-  mutating func insert(upTo countMax: Int, _ failure: ProbeFailure) -> Bool {
-    guard count < countMax else { return false }
-    return insert(failure).inserted
-  }
 }

@@ -22,6 +22,14 @@ public enum EarlyCutOver: String, Sendable, CaseIterable {
   }
 }
 
+/// Whether to trigger a failover before Sentinel's `down-after-milliseconds` expires.
+public enum Haste: String, Sendable, CaseIterable {
+  /// Leave failure detection to Sentinel.
+  case never
+  /// When the master's host refuses connections, which proves that the process is gone.
+  case refused
+}
+
 /// What becomes of requests while no failover can come: too few sentinels, say, or no replica.
 public enum WhenHopeless: String, Sendable, CaseIterable {
   /// They wait as long as any other request does: somebody may be mending it.
@@ -73,7 +81,7 @@ public struct TrackerConfiguration: Sendable {
   public var waitMilliseconds: Int64 = 15_000
   /// How long a failover's leader that cannot be reached is waited for, however short requests
   /// wait: it may promote its replica all the same, and writes to the old master are lost then.
-  var leaderPatienceMilliseconds: Int64 { max(waitMilliseconds, 15_000) }
+  var leaderTimeoutMilliseconds: Int64 { max(waitMilliseconds, 15_000) }
 
   /// The defaults, for this master and these seeds.
   public init(masterName: String, seeds: [NodeAddress]) {

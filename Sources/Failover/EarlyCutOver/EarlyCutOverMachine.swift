@@ -1,255 +1,80 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A promotion that no majority of the sentinels has named yet. Until then it may come to nothing:
-/// a leader that dies takes its failover with it (`sentinel.c`, `sentinelRefreshInstanceInfo`).
+/// A promotion that no majority of the sentinels reports yet. It can still be lost, because a
+/// failover dies with its leader (`sentinel.c`, `sentinelRefreshInstanceInfo`).
 struct UnconfirmedPromotion: Equatable {
-  /// The sentinel that promoted the node, or was the first to name it.
+  /// The sentinel that promoted the node, or was the first to report it.
   let leader: NodeAddress
   let leaderID: String?
-  /// Since when a sentinel names the node by a new epoch; nil: none does. From then on the
-  /// promotion can still win, also if its leader is away for a while.
-  var namedAt: Int64?
-  /// The leader has announced the promotion. The new epoch is on the leader's disk by then
-  /// (`sentinel.c`, `sentinelRefreshInstanceInfo`), and wins if the leader comes back.
+  /// The number of sentinels that were alive at the cut-over.
+  let voterCount: Int
+  /// When a sentinel first reported the node with a new epoch.
+  var reportedAt: Int64?
+  /// Whether the leader announced the promotion. It writes the new epoch to disk before that.
   var isAnnounced = false
-  /// Whether a sentinel has the new epoch, and would bring the promotion back.
-  var canReturn: Bool { namedAt != nil || isAnnounced }
-  /// Set while no sentinel stands behind the promotion: writes wait.
-  var fence: Fence?
-  /// Sentinels that were alive when the node was followed.
-  var voterCount = 0
+
+  /// Whether a sentinel has the new epoch, so that the promotion wins if that sentinel comes back.
+  var canReturn: Bool { reportedAt != nil || isAnnounced }
 }
 
-/// A promotion that came to nothing.
-struct AbandonedPromotion: Equatable {
-  let address: NodeAddress
-  /// The process that was used as master; empty: none was.
-  let runID: String
-  let leader: NodeAddress
-  let abandonedAt: Int64
-}
-
-// Following a promotion before the sentinels announce it, and the way back.
-extension MasterTracker {
-  /// A leader that stood still for longer than this is in TILT when it wakes, and leads nothing for
-  /// 30 s. By then the others have taken its promotion back (`sentinel.c`,
-  /// `sentinelCheckTiltCondition`).
-  static let stalledLeaderMilliseconds: Int64 = 2500
-  /// What is left of the requests' wait for the way back to the old master.
-  private static let wayBackMilliseconds: Int64 = 2000
-
-  /// Switches to the replica that the leader has chosen, as soon as the replica itself says that it
-  /// is master. Not from one unconfirmed promotion to another: the first may still win.
-  mutating func cutOverEarly(_ votes: [String: SentinelWord], _ now: Int64) -> Bool {
-    guard let generation, let failover, !failover.isContested, failover.clearAnswers < 2,
-      generation.early == nil || failover.master == generation.address,
-      isEarlyCutOverAllowed(failover), let selected = failover.leadersChoice,
-      selected != generation.address, isKnownReplica(selected),
-      let leader = index(of: failover.leader), sentinels[leader].id != nil,
-      // The leader of a coordinated failover has both nodes close all connections again when it
-      // names the new master.
-      sentinels[leader].word?.flags.contains(.coordinatedFailover) != true,
-      let node = nodes[selected], node.verdictOf >= failover.selectedAt,
-      let identity = node.identity, identity.isMaster, !isForeign(selected),
-      !abandoned.contains(where: {
-        $0.address == selected && $0.runID == identity.runID && $0.leader == failover.leader
-      }),
-      !votes.values.contains(where: { $0.epoch > generation.epoch && $0.master != selected })
-    else { return false }
-    adopt(
-      Claim(address: selected, epoch: generation.epoch), identity, now,
-      evidence: "selected by sentinel \(failover.leader) and verified with ROLE, not yet announced",
-      early: UnconfirmedPromotion(
-        leader: failover.leader, leaderID: sentinels[leader].id, voterCount: aliveIDs.count))
-    return true
+/// Switches to a promoted replica before a majority reports it, then follows that promotion until
+/// it is confirmed or has to be rolled back.
+struct EarlyCutOverMachine {
+  enum Verdict {
+    case confirmed(Generation)
+    case progressing
+    /// No sentinel backs the promotion, so writes must wait.
+    case stuck(reason: String)
   }
 
-  /// A leader with a shorter `failover-timeout` may give its own promotion up.
+  private struct AbandonedPromotion {
+    let address: NodeAddress
+    /// The process that was used as the master; empty if the cut-over never happened.
+    let runID: String
+    let leader: NodeAddress
+    let abandonedAt: Int64
+  }
+
+  /// A leader that stalls for longer than this wakes up in TILT mode and does nothing for 30 s. By
+  /// then the others have reverted its promotion (`sentinel.c`, `sentinelCheckTiltCondition`).
+  private static let stalledLeaderMilliseconds: Int64 = 2500
+  /// The part of the requests' wait time that is reserved for a rollback.
+  private static let rollbackMilliseconds: Int64 = 2000
+  /// A leader with a shorter `failover-timeout` may abort its own promotion.
   private static let failoverTimeoutMillisecondsMin: Int64 = 1000
-
-  private func isEarlyCutOverAllowed(_ failover: PendingFailover) -> Bool {
-    let leader = index(of: failover.leader).flatMap { sentinels[$0].word }
-    if let leader, leader.failoverTimeoutMilliseconds < Self.failoverTimeoutMillisecondsMin {
-      return false
-    }
-    return configuration.earlyCutOver.follows(isForced: failover.isForced)
-  }
-
-  /// Whether a sentinel lists the node as a replica: an event alone could name any node.
-  func isKnownReplica(_ address: NodeAddress) -> Bool {
-    ownSentinels.contains { record in
-      record.isReachable && record.replicas?.contains { $0.address == address } == true
-    }
-  }
-
-  // MARK: Until a majority names it
-
-  /// Whether a claim is certain: a majority of the sentinels makes it. Those that were dead before
-  /// the promotion do not count: many sites have some that were replaced and never forgotten.
-  ///
-  /// - Parameter voterCount: How many sentinels were alive at the promotion. One that fell silent
-  ///   since may be cut off, and name another master.
-  func isCertain(
-    _ claim: Claim, _ votes: [String: SentinelWord], voterCount: Int = 0
-  ) -> Bool {
-    let supporters = votes.values.count { $0.master == claim.address && $0.epoch >= claim.epoch }
-    return supporters * 2 > max(aliveIDs.count, voterCount)
-  }
-
-  /// Confirms an early generation, or lets writes wait while no sentinel stands behind the
-  /// promotion.
-  mutating func updateEarly(_ votes: [String: SentinelWord], _ now: Int64) {
-    guard let generation, let early = generation.early else { return }
-    if early.namedAt != nil,
-      isCertain(
-        Claim(address: generation.address, epoch: generation.epoch), votes,
-        voterCount: early.voterCount)
-        || isOldMasterDemoted(generation)
-        || isUncontradicted(generation, early, votes, now)
-    {
-      return confirmEarly(now)
-    }
-    guard let doubt = doubt(generation, early, votes, now) else {
-      if early.fence != nil { fenceLiftReason = "the promotion is progressing again" }
-      self.generation?.early?.fence = nil
-      return
-    }
-    guard early.fence == nil else { return }
-    fencesRaised += 1
-    self.generation?.early?.fence = Fence(
-      number: fencesRaised,
-      reason: "no majority has confirmed the promotion of \(generation.address): \(doubt)",
-      sinceMilliseconds: now)
-    recordDoubt(now)
-    becomeUrgent(now)
-    wantPolls()
-    if let previous = generation.previous { wantProbe(previous, urgently: true) }
-  }
-
-  /// Why the promotion may come to nothing; nil while it is on its way.
-  private func doubt(
-    _ generation: Generation, _ early: UnconfirmedPromotion, _ votes: [String: SentinelWord],
-    _ now: Int64
-  ) -> String? {
-    // The old master follows the promoted node already: there is nothing to go back to.
-    if let old = generation.previous, let node = nodes[old], node.verdictOf >= generation.adoptedAt,
-      node.identity?.isReplica(of: generation.address, generation.lastIdentity) == true
-    {
-      return nil
-    }
-    if early.namedAt != nil {
-      let isNamed = votes.values.contains {
-        $0.master == generation.address && $0.epoch >= generation.epoch
-      }
-      if !isNamed { return "the sentinel that announced it is unreachable" }
-    } else if let reason = whyLeadsNoMore(early.leader, to: generation) {
-      return reason
-    }
-    // The leader's word gives no more time: if the others never hear it, all writes since the
-    // promotion are lost. The next look may be a tick away.
-    let age = now + PollPace.busyTickMilliseconds - generation.adoptedAt
-    return age <= configuration.provisionalMilliseconds ? nil : "the confirmation timed out"
-  }
-
-  private func whyLeadsNoMore(_ leader: NodeAddress, to generation: Generation) -> String? {
-    guard let index = index(of: leader), sentinels[index].isReachable else {
-      return "sentinel \(leader), which led the failover, is unreachable"
-    }
-    guard let word = sentinels[index].word, word.heardAt > generation.adoptedAt,
-      word.master != generation.address, !word.flags.contains(.failoverInProgress)
-    else { return nil }
-    return "sentinel \(leader) no longer leads the failover"
-  }
-
-  /// Sentinels tell each other every 2 s whom they name (`sentinel_publish_period`).
-  private static let toldToAllMilliseconds: Int64 = 3000
-
-  /// Whether all sentinels that answer have named the promoted node for a while. The others may be
-  /// out of reach, or gone for good.
-  private func isUncontradicted(
-    _ generation: Generation, _ early: UnconfirmedPromotion, _ votes: [String: SentinelWord],
-    _ now: Int64
-  ) -> Bool {
-    !votes.isEmpty && votes.values.allSatisfy { $0.master == generation.address }
-      && now - (early.namedAt ?? now) >= Self.toldToAllMilliseconds
-  }
-
-  /// Whether the old master is a replica now. A replica of a third node does not count, as another
-  /// leader has promoted that one.
-  private func isOldMasterDemoted(_ generation: Generation) -> Bool {
-    guard let old = generation.previous, let node = nodes[old],
-      node.verdictOf >= generation.adoptedAt, let identity = node.identity, identity.role == "slave"
-    else { return false }
-    guard let master = identity.master, master != generation.address else { return true }
-    return !isKnownReplica(master)
-  }
-
-  private mutating func confirmEarly(_ now: Int64) {
-    guard let generation else { return }
-    self.generation?.early = nil
-    if failover?.master != generation.address { failover = nil }
-    fenceLiftReason = "the sentinels confirmed \(generation.address)"
-    note(.generationConfirmed(generation.number, epoch: generation.epoch))
-    timeline?.confirmedMilliseconds = now
-    timeline?.epoch = generation.epoch
-  }
-
-  // MARK: The way back
-
-  /// Whether a leader still waits for a promotion that the others took back long ago. A leader that
-  /// stood still does so until its `failover-timeout` ends, and threatens no master by it.
-  func isWaitingInVain(_ leader: NodeAddress, _ state: String?, _ now: Int64) -> Bool {
-    state == "wait_promotion"
-      && abandoned.contains {
-        $0.leader == leader && now - $0.abandonedAt > Self.takenBackMilliseconds
-      }
-  }
-
-  /// After this time a promotion is taken back: sentinels look every 10 s, and act once it is 8 s
-  /// old.
-  private static let takenBackMilliseconds: Int64 = 20_000
-
-  /// Returns to the old master where the promotion came to nothing: a majority still names the old
-  /// master, it says itself that it is one, and no failover goes on. Writes to the promoted node
-  /// are lost.
-  mutating func goBack(_ votes: [String: SentinelWord], _ now: Int64) -> Bool {
-    guard let generation, let early = generation.early, let fence = early.fence,
-      let old = generation.previous,
-      !votes.values.contains(where: { $0.flags.contains(.failoverInProgress) }),
-      let node = nodes[old], node.verdictOf >= fence.sinceMilliseconds,
-      let identity = node.identity, identity.isMaster, !isForeign(old)
-    else { return false }
-    let supporters = votes.values.filter {
-      $0.master == old && $0.heardAt >= fence.sinceMilliseconds
-    }
-    let known = electorate(now)
-    // Some sites have dead sentinels that were never forgotten: after a time these are no longer
-    // waited for.
-    let isOverdue = now - fence.sinceMilliseconds >= configuration.leaderPatienceMilliseconds
-    // If all sentinels that are left name the old master, the new epoch was lost with the leader's
-    // file.
-    let isForgotten =
-      supporters.count == known.count && !(early.leaderID.map(known.contains) ?? false)
-    // A quorum that takes the old master for down, as after a restart, may be about to replace it.
-    let isUp =
-      !supporters.contains { $0.flags.contains(.objectivelyDown) }
-      && supporters.count { $0.isMasterDown } < max(1, Self.usual(supporters.map(\.quorum)) ?? 1)
-    guard supporters.count * 2 > (isOverdue ? aliveIDs : known).count,
-      isTakenBack(generation, old, identity)
-        || isUp && (!early.canReturn || isForgotten) && isLost(early, fence, now)
-    else { return false }
-    abandon(generation.address, runID: generation.runID, leader: early.leader, now)
-    adopt(
-      Claim(address: old, epoch: supporters.map(\.epoch).max() ?? 0), identity, now,
-      evidence:
-        "still reported by \(supporters.count) of \(known.count) sentinels and verified with ROLE; "
-        + "the promotion of \(generation.address) was not completed")
-    return true
-  }
-
+  /// Sentinels exchange their configuration every 2 s (`sentinel_publish_period`).
+  private static let gossipMilliseconds: Int64 = 3000
+  /// Sentinels check roles every 10 s, and revert an unexpected promotion once it is 8 s old.
+  private static let revertedMilliseconds: Int64 = 20_000
   private static let abandonedMax = 8
 
-  mutating func abandon(
+  /// The promotion of the master in use, until it is confirmed.
+  private(set) var promotion: UnconfirmedPromotion?
+  /// Failed promotions, oldest first. They do not cause another early cut-over.
+  private var abandoned: [AbandonedPromotion] = []
+
+  // MARK: Events
+
+  mutating func masterChanged(_ promotion: UnconfirmedPromotion?) { self.promotion = promotion }
+
+  /// The leader announced the promotion of the master in use.
+  mutating func announced() { promotion?.isAnnounced = true }
+
+  /// A sentinel reported the master in use with a new epoch.
+  mutating func reported(at now: Int64) {
+    if promotion?.reportedAt == nil { promotion?.reportedAt = now }
+  }
+
+  /// The sentinel no longer waits for an abandoned promotion, so its next failover is a new one.
+  mutating func leaderMovedOn(_ leader: NodeAddress) { abandoned.removeAll { $0.leader == leader } }
+
+  /// Remembers the replica of an aborted failover, which a stalled leader may report for minutes.
+  mutating func aborted(_ failover: PendingFailover, _ input: TrackerInput) {
+    guard let selected = failover.selected, selected != input.generation?.address else { return }
+    abandon(selected, runID: "", leader: failover.leader, input.now)
+  }
+
+  private mutating func abandon(
     _ address: NodeAddress, runID: String, leader: NodeAddress, _ now: Int64
   ) {
     abandoned.append(
@@ -257,28 +82,153 @@ extension MasterTracker {
     if abandoned.count > Self.abandonedMax { abandoned.removeFirst() }
   }
 
-  /// The sentinels have made the promoted node a replica again.
-  private func isTakenBack(
-    _ generation: Generation, _ old: NodeAddress, _ master: NodeIdentity
-  ) -> Bool {
-    nodes[generation.address]?.identity?.isReplica(of: old, master) ?? false
+  /// Whether the sentinel still waits for a promotion that the others reverted long ago. A stalled
+  /// leader does so until its `failover-timeout` expires, and is no threat to the master.
+  func isWaitingInVain(_ poll: SentinelPoll, _ now: Int64) -> Bool {
+    poll.record?.failoverState == "wait_promotion"
+      && abandoned.contains {
+        $0.leader == poll.address && now - $0.abandonedAt > Self.revertedMilliseconds
+      }
   }
 
-  /// Whether the leader cannot complete the promotion: its process is gone, it has given up, or it
-  /// stood still for too long.
-  private func isLost(_ early: UnconfirmedPromotion, _ fence: Fence, _ now: Int64) -> Bool {
-    guard let index = index(of: early.leader) else { return true }
-    let leader = sentinels[index]
-    if leader.isReachable {
-      return leader.word.map {
-        $0.heardAt >= fence.sinceMilliseconds && !$0.flags.contains(.failoverInProgress)
-      } ?? false
+  // MARK: Cut-over
+
+  /// The replica that the leader selected, as soon as it reports the master role. This never
+  /// switches between rival promotions, because the first one may still win.
+  func promotedReplica(_ input: TrackerInput) -> Decision? {
+    guard let generation = input.generation, let failover = input.failover, !failover.isContested,
+      failover.idleReplyCount < 2, promotion == nil || failover.master == generation.address,
+      input.configuration.earlyCutOver.follows(isForced: failover.isForced),
+      let selection = failover.leadersSelection, selection.replica != generation.address,
+      input.sentinels.listsReplica(selection.replica),
+      let leader = input.sentinels[failover.leader], leader.id != nil,
+      leader.report?.failoverTimeoutMilliseconds ?? .max >= Self.failoverTimeoutMillisecondsMin,
+      // A coordinated failover closes all connections again when its leader reports the new master.
+      leader.report?.flags.contains(.coordinatedFailover) != true,
+      let identity = input.verifiedMaster(selection.replica, since: selection.selectedAt),
+      !abandoned.contains(where: {
+        $0.address == selection.replica && $0.runID == identity.runID && $0.leader == leader.address
+      }),
+      !input.votes.contains(where: { $0.epoch > generation.epoch && $0.master != selection.replica }
+      )
+    else { return nil }
+    return Decision(
+      claim: Claim(address: selection.replica, epoch: generation.epoch), identity: identity,
+      evidence: "selected by sentinel \(leader.address) and verified with ROLE, not yet announced",
+      promotion: UnconfirmedPromotion(
+        leader: leader.address, leaderID: leader.id, voterCount: input.sentinels.aliveIDs.count))
+  }
+
+  // MARK: Confirmation
+
+  /// Judges the unconfirmed promotion; returns nil if there is none.
+  mutating func review(_ input: TrackerInput, _ effects: inout Effects) -> Verdict? {
+    guard let promotion else { return nil }
+    guard let generation = input.generation else {
+      assertionFailure("a promotion without a master")
+      return nil
     }
-    if leader.failure == .refused { return true }
-    let since = max(leader.answeredAt ?? .min, fence.sinceMilliseconds)
-    // A leader writes the new epoch to its disk before it announces it. One that stalls there
-    // completes the promotion as it wakes, TILT or not: writes wait for it as long as they can.
-    return now - since >= Self.stalledLeaderMilliseconds
-      && now - fence.sinceMilliseconds >= configuration.waitMilliseconds - Self.wayBackMilliseconds
+    let oldMaster = generation.previous.flatMap {
+      input.nodes.identity(of: $0, since: generation.adoptedAt)
+    }
+    if let reportedAt = promotion.reportedAt {
+      // The sentinels that do not answer may be unreachable, or gone for good.
+      let isUncontradicted =
+        !input.votes.isEmpty && input.votes.allSatisfy { $0.master == generation.address }
+        && input.now - reportedAt >= Self.gossipMilliseconds
+      if input.isCertain(generation.claim, voterCount: promotion.voterCount) || isUncontradicted
+        || Self.isDemoted(oldMaster, by: generation, input)
+      {
+        self.promotion = nil
+        effects.log(.generationConfirmed(generation.number, epoch: generation.epoch))
+        return .confirmed(generation)
+      }
+    }
+    // Once the old master replicates the promoted node, there is nothing to roll back to.
+    guard oldMaster?.isReplica(of: generation.address, generation.lastIdentity) != true,
+      let reason = Self.whyStuck(promotion, generation, input)
+    else { return .progressing }
+    return .stuck(
+      reason: "no majority has confirmed the promotion of \(generation.address): \(reason)")
+  }
+
+  /// A replica of a third node does not count, because another leader has promoted that node.
+  private static func isDemoted(
+    _ oldMaster: NodeIdentity?, by generation: Generation, _ input: TrackerInput
+  ) -> Bool {
+    guard let oldMaster, oldMaster.role == "slave" else { return false }
+    guard let master = oldMaster.master, master != generation.address else { return true }
+    return !input.sentinels.listsReplica(master)
+  }
+
+  private static func whyStuck(
+    _ promotion: UnconfirmedPromotion, _ generation: Generation, _ input: TrackerInput
+  ) -> String? {
+    if promotion.reportedAt != nil {
+      let isReported = input.votes.contains {
+        $0.master == generation.address && $0.epoch >= generation.epoch
+      }
+      if !isReported { return "the sentinel that announced it is unreachable" }
+    } else {
+      guard let leader = input.sentinels[promotion.leader], leader.isReachable else {
+        return "sentinel \(promotion.leader), which led the failover, is unreachable"
+      }
+      if let report = leader.report, report.receivedAt > generation.adoptedAt,
+        report.master != generation.address, !report.isFailingOver
+      {
+        return "sentinel \(promotion.leader) no longer leads the failover"
+      }
+    }
+    // The leader's report does not extend the limit: if it never reaches the others, all writes
+    // since the promotion are lost. The next check may be a whole tick away.
+    let age = input.now + PollPace.busyTickMilliseconds - generation.adoptedAt
+    return age <= input.configuration.provisionalMilliseconds ? nil : "the confirmation timed out"
+  }
+
+  // MARK: Rollback
+
+  /// The old master, if the promotion has failed: a majority still reports the old master, it
+  /// confirms its role, and no failover is in progress. Writes to the promoted node are lost.
+  mutating func rollBack(_ input: TrackerInput) -> Decision? {
+    guard let promotion, let generation = input.generation, let old = generation.previous,
+      let since = input.promotionFence?.sinceMilliseconds, !input.votes.isAnyFailingOver,
+      let identity = input.verifiedMaster(old, since: since)
+    else { return nil }
+    let supporters = input.votes.filter { $0.master == old && $0.receivedAt >= since }
+    let known = input.electorate
+    // Some sites have dead sentinels that were never forgotten, so only live ones count in the end.
+    let isOverdue = input.now - since >= input.configuration.leaderTimeoutMilliseconds
+    // If all remaining sentinels report the old master, the new epoch was lost with the leader's
+    // configuration file.
+    let isEpochLost =
+      supporters.count == known.count && !(promotion.leaderID.map(known.contains) ?? false)
+    // A quorum that marks the old master as down, as after a restart, may be about to replace it.
+    let isUp =
+      !supporters.contains { $0.flags.contains(.objectivelyDown) }
+      && supporters.count(where: \.isMasterDown) < max(1, supporters.median(\.quorum) ?? 1)
+    let isReverted = input.nodes[generation.address]?.identity?.isReplica(of: old, identity) == true
+    let isFailed =
+      (!promotion.canReturn || isEpochLost) && Self.isLost(promotion.leader, since: since, input)
+    guard supporters.count * 2 > (isOverdue ? input.sentinels.aliveIDs : known).count,
+      isReverted || isUp && isFailed
+    else { return nil }
+    abandon(generation.address, runID: generation.runID, leader: promotion.leader, input.now)
+    return Decision(
+      claim: Claim(address: old, epoch: supporters.map(\.epoch).max() ?? 0), identity: identity,
+      evidence:
+        "still reported by \(supporters.count) of \(known.count) sentinels and verified with ROLE; "
+        + "the promotion of \(generation.address) was not completed")
+  }
+
+  /// Whether the leader cannot complete the promotion: it is dead, has aborted, or stalled too long.
+  private static func isLost(_ leader: NodeAddress, since: Int64, _ input: TrackerInput) -> Bool {
+    guard let leader = input.sentinels[leader], leader.failure != .refused else { return true }
+    if leader.isReachable {
+      return leader.report.map { $0.receivedAt >= since && !$0.isFailingOver } ?? false
+    }
+    // A leader writes the new epoch to disk before it announces it. If it stalls there, it completes
+    // the promotion when it wakes up, even in TILT mode. So writes wait for it as long as they can.
+    return input.now - max(leader.answeredAt ?? .min, since) >= stalledLeaderMilliseconds
+      && input.now - since >= input.configuration.waitMilliseconds - rollbackMilliseconds
   }
 }

@@ -1,294 +1,232 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Decides which node is the master.
-extension MasterTracker {
-  mutating func decide(_ votes: [String: SentinelWord], _ now: Int64) {
-    noteDisagreement(votes)
-    setCandidate(pickCandidate(votes, now), now)
-    setReset(pickReset(votes, now), now)
-    if let candidate, isSettled(for: candidate.claim, votes, now),
-      let identity = verified(candidate.claim.address, since: candidate.since, votes)
-    {
-      let supporters = votes.values.filter { $0.master == candidate.claim.address }.count
-      adopt(
-        candidate.claim, identity, now,
-        evidence:
-          "reported by \(supporters) of \(reachableIDs.count) reachable sentinels and verified with ROLE",
-        early: unconfirmed(candidate.claim, votes, now))
-    } else if let reset, now - reset.since >= configuration.resetMilliseconds,
-      reset.polls >= 2 * (electorate(now).count / 2 + 1),
-      let identity = verified(reset.claim.address, since: reset.since, votes)
-    {
-      adopt(
-        reset.claim, identity, now,
-        evidence: "reported by a majority after an epoch reset and verified with ROLE")
-    } else if !cutOverEarly(votes, now), !goBack(votes, now) {
-      followRestart(votes, now)
+/// Decides from the sentinels' votes which node is the master, and owns the current generation.
+///
+/// A node is adopted only if it confirms its role in a probe that started after the vote arrived.
+struct Election {
+  /// How long a coordinated failover takes to close the connections of both nodes.
+  private static let closingMilliseconds: Int64 = 100
+  /// After this time, all sentinels know about a failover.
+  private static let propagationMilliseconds: Int64 = 2500
+
+  private(set) var generation: Generation?
+  /// The claim with the highest epoch, if it differs from the generation.
+  private(set) var candidate: Candidate?
+  /// A majority's claim with a lower epoch, and the number of polls since it appeared.
+  private(set) var reset: Candidate?
+  private var resetPollCount = 0
+  /// A new process that answers as a master at the generation's address.
+  private var restart: (runID: String, since: Int64)?
+  private var loggedDisagreement: [NodeAddress] = []
+
+  // MARK: Events
+
+  mutating func countPoll() { if reset != nil { resetPollCount += 1 } }
+
+  /// Records a reply of the master in use, and notices a restart.
+  mutating func probed(
+    _ address: NodeAddress, _ node: NodeRecord, _ now: Int64, _ effects: inout Effects
+  ) {
+    guard address == generation?.address else { return }
+    guard let identity = node.identity, identity.isMaster else { return restart = nil }
+    if identity.runID == generation?.runID {
+      generation?.lastIdentity = identity
+      generation?.identifiedAt = node.checkedAt
+      restart = nil
+    } else if restart?.runID != identity.runID {
+      restart = (identity.runID, now)
+      effects.becomeUrgent()
+      effects.pollAll()
     }
   }
 
-  /// The claim to verify: the master that is named by the highest epoch. Where two are named by the
-  /// same epoch, it is the one that a majority of all sentinels names, or neither.
-  private func pickCandidate(_ votes: [String: SentinelWord], _ now: Int64) -> Claim? {
-    guard let highest = votes.values.map(\.epoch).max(),
-      highest >= generation?.epoch ?? 0
-    else { return nil }
-    let top = votes.values.filter { $0.epoch == highest }
-    // No sentinel names the node of an early generation yet: by the old epoch they name the old
-    // master.
-    if let generation, let early = generation.early, early.namedAt == nil,
-      highest == generation.epoch
-    {
-      // A third node that a majority names has won another leader's failover.
-      let others = top.filter { ![generation.address, generation.previous].contains($0.master) }
-      return Dictionary(grouping: others, by: \.master)
-        .first { isMajority($0.value.count, now) }
-        .map { Claim(address: $0.key, epoch: highest) }
-    }
-    let masters = Set(top.map(\.master))
-    let isContested =
-      masters.count > 1 || (generation?.epoch == highest && masters != [generation?.address])
-    let pick: NodeAddress?
-    if isContested {
-      pick = masters.first { master in
-        isMajority(top.count { $0.master == master }, now)
-      }
-    } else {
-      pick = masters.first
-    }
-    guard let pick else { return nil }
-    let claim = Claim(address: pick, epoch: highest)
-    if let generation, claim == Claim(address: generation.address, epoch: generation.epoch) {
+  /// Returns the new generation, or nil if only the epoch of the current one changed.
+  mutating func adopt(_ decision: Decision, _ input: TrackerInput) -> Generation? {
+    let (old, claim, identity) = (generation, decision.claim, decision.identity)
+    (candidate, reset, restart) = (nil, nil, nil)
+    if old?.address == claim.address, old?.runID == identity.runID {
+      generation?.epoch = claim.epoch
       return nil
     }
-    return claim
-  }
-
-  private func isMajority(_ count: Int, _ now: Int64) -> Bool { count * 2 > electorate(now).count }
-
-  /// A lower epoch that a majority of all sentinels agrees on while nobody reports ours: the
-  /// sentinels were reset (SENTINEL REMOVE and MONITOR on all of them).
-  private func pickReset(_ votes: [String: SentinelWord], _ now: Int64) -> Claim? {
-    // Sentinels that have not heard of a promotion name the old master by the old epoch: that is no
-    // reset. After a while it counts as one, as the leader and the promoted node may be gone for
-    // good.
-    let isPromotionAwaited =
-      generation?.early.map {
-        now - ($0.fence?.sinceMilliseconds ?? now) < configuration.leaderPatienceMilliseconds
-      } ?? false
-    let ours = generation?.epoch ?? votes.values.map(\.epoch).max() ?? 0
-    if generation != nil, votes.values.contains(where: { $0.epoch >= ours }) { return nil }
-    var counts: [NodeAddress: [UInt64: Int]] = [:]
-    for word in votes.values where word.epoch < ours {
-      counts[word.master, default: [:]][word.epoch, default: 0] += 1
-    }
-    for (address, epochs) in counts where !isPromotionAwaited || address == generation?.address {
-      for (epoch, count) in epochs where isMajority(count, now) {
-        return Claim(address: address, epoch: epoch)
-      }
-    }
-    return nil
-  }
-
-  private mutating func setCandidate(_ claim: Claim?, _ now: Int64) {
-    guard claim != candidate?.claim else { return }
-    candidate = claim.map { ($0, now) }
-    if let claim {
-      becomeUrgent(now)
-      // The claim comes from a poll a moment ago: now the node itself is asked.
-      wantProbe(claim.address, urgently: true)
-    }
-  }
-
-  private mutating func setReset(_ claim: Claim?, _ now: Int64) {
-    guard claim != reset?.claim else { return }
-    reset = claim.map { ($0, now, 0) }
-    if let claim { wantProbe(claim.address) }
-  }
-
-  /// Whether enough sentinels were heard to act on a claim. At the start the first answer may be a
-  /// stale sentinel's: the others get a moment, unless a majority agrees already or all were tried.
-  private func isSettled(
-    for claim: Claim, _ votes: [String: SentinelWord], _ now: Int64
-  ) -> Bool {
-    if let generation {
-      if claim.address == generation.address { return true }
-      return isFollowed(claim, from: generation, votes)
-        && !isClosingConnections(to: claim, votes, now)
-    }
-    if sentinels.allSatisfy(\.wasTried) { return true }
-    let supporters = votes.values.filter { $0.master == claim.address && $0.epoch == claim.epoch }
-    if supporters.count * 2 > max(sentinels.count, knownIDs.count) { return true }
-    return now - (firstAnswerAt ?? now) >= configuration.settleMilliseconds
-  }
-
-  /// Whether both nodes are about to close all connections, as the leader of a coordinated failover
-  /// has them do when it names the new master. Commands sent before that would be cut off.
-  private func isClosingConnections(
-    to claim: Claim, _ votes: [String: SentinelWord], _ now: Int64
-  ) -> Bool {
-    votes.values.contains {
-      $0.master == claim.address && $0.flags.contains(.coordinatedFailover)
-    } && now - (candidate?.since ?? .min / 2) < Self.closingMilliseconds
-  }
-
-  private static let closingMilliseconds: Int64 = 100
-
-  /// Whether enough sentinels make a claim to leave the master in use.
-  private func isFollowed(
-    _ claim: Claim, from generation: Generation, _ votes: [String: SentinelWord]
-  ) -> Bool {
-    let supporters = votes.values.count { $0.master == claim.address && $0.epoch == claim.epoch }
-    if supporters * 2 > reachableIDs.count { return true }
-    // Two leaders may have promoted one node each.
-    if failover?.isContested == true { return false }
-    if configuration.earlyCutOver.follows(isForced: failover?.isForced ?? false) { return true }
-    // What a second sentinel has heard, all will hear (`sentinelForceHelloUpdateForMaster`). A dead
-    // old master is no reason to hurry: without the leader, the others promote another replica.
-    return supporters > 1 || supporters == votes.count
-      || nodes[generation.address]?.identity?.isMaster == false
-  }
-
-  /// Describes a switch that no majority of sentinels names yet; nil: the switch is certain.
-  private func unconfirmed(
-    _ claim: Claim, _ votes: [String: SentinelWord], _ now: Int64
-  ) -> UnconfirmedPromotion? {
-    guard generation != nil, !isCertain(claim, votes),
-      let speaker = sentinels.first(where: {
-        $0.isReachable && $0.word?.master == claim.address && $0.word?.epoch == claim.epoch
-      })
-    else { return nil }
-    return UnconfirmedPromotion(
-      leader: speaker.address, leaderID: speaker.id, namedAt: now, voterCount: aliveIDs.count)
-  }
-
-  /// What a node says of itself, if it says that it is master, in answer to a question asked after
-  /// the claim was heard. Nil also while a sentinel that names the node is about to replace it.
-  private func verified(
-    _ address: NodeAddress, since: Int64, _ votes: [String: SentinelWord]
-  ) -> NodeIdentity? {
-    guard let node = nodes[address], node.verdictOf >= since, let identity = node.identity,
-      identity.isMaster, !isBeingReplaced(address, votes), !isForeign(address)
-    else { return nil }
-    return identity
-  }
-
-  func isBeingReplaced(_ address: NodeAddress, _ votes: [String: SentinelWord]) -> Bool {
-    votes.values.contains { $0.master == address && $0.isReplacingMaster }
-  }
-
-  /// Adopts a master that was restarted. Its ROLE alone proves nothing: a restarted old master says
-  /// master for ten seconds. A majority must name it, by no lower epoch and not as down, in answers
-  /// that came after the restart was seen.
-  private mutating func followRestart(_ votes: [String: SentinelWord], _ now: Int64) {
-    guard let restart, let generation, generation.early == nil,
-      let identity = nodes[generation.address]?.identity,
-      identity.isMaster, identity.runID == restart.runID, !isForeign(generation.address),
-      !isBeingReplaced(generation.address, votes),
-      !isDisowned(generation, votes)
-    else { return }
-    let supporters = votes.values.count {
-      $0.master == generation.address && $0.epoch >= generation.epoch
-        && $0.heardAt >= restart.since && !$0.isMasterDown && !$0.maySoonSeeItDown
-    }
-    guard supporters * 2 > reachableIDs.count else { return }
-    if mayBeHastened(generation, votes) { return }
-    // Another host may have told a sentinel to fail over that does not answer this one.
-    if configuration.haste != .never, supporters < knownIDs.count,
-      now - restart.since < Self.hastenedElsewhereMilliseconds
-    {
-      return
-    }
-    adopt(
-      Claim(address: generation.address, epoch: generation.epoch), identity, now,
-      evidence: "restarted (new run_id), still reported by the sentinels and verified with ROLE")
-  }
-
-  /// After this time all sentinels know of a failover.
-  private static let hastenedElsewhereMilliseconds: Int64 = 2500
-
-  /// Whether a majority names another master by a higher epoch: writes to this one will be lost.
-  func isDisowned(_ generation: Generation, _ votes: [String: SentinelWord]) -> Bool {
-    let others = votes.values.filter {
-      $0.epoch > generation.epoch && $0.master != generation.address
-    }
-    return others.count * 2 > reachableIDs.count && !isReplicaNamed(generation, votes)
-  }
-
-  /// The sentinels name a replica of the master in use. Its leader slept until the others had taken
-  /// the promotion back, and told them of it then. What is written here reaches that replica, and
-  /// they replace it after half a minute (`sentinel.c`, `sentinelCheckSubjectivelyDown`).
-  func isReplicaNamed(_ generation: Generation, _ votes: [String: SentinelWord]) -> Bool {
-    guard let candidate, candidate.claim.address != generation.address,
-      let node = nodes[candidate.claim.address], node.verdictOf >= candidate.since,
-      let replica = node.identity, let master = nodes[generation.address]?.identity,
-      !votes.values.contains(where: { $0.flags.contains(.failoverInProgress) })
-    else { return false }
-    return replica.isReplica(of: generation.address, master)
-  }
-
-  /// - Parameter early: Set where no majority names the node yet.
-  mutating func adopt(
-    _ claim: Claim, _ identity: NodeIdentity, _ now: Int64, evidence: String,
-    early: UnconfirmedPromotion? = nil
-  ) {
-    candidate = nil
-    reset = nil
-    restart = nil
-    aborted = nil
-    if let old = generation, old.address == claim.address, old.runID == identity.runID {
-      generation?.epoch = claim.epoch
-      if old.early?.namedAt == nil { generation?.early?.namedAt = now }
-      return
-    }
-    let old = generation
-    let previous = previous(before: claim.address, isEarly: early != nil)
-    let new = Generation(
+    // `previous` is the node that sentinels may still report. If one unconfirmed promotion follows
+    // another, that is the master from before both.
+    let isChained =
+      decision.promotion != nil && input.promotion != nil && old?.previous != claim.address
+    let previous = old?.address == claim.address ? nil : isChained ? old?.previous : old?.address
+    generation = Generation(
       number: (old?.number ?? 0) + 1, address: claim.address, runID: identity.runID,
       epoch: claim.epoch, previous: previous,
       previousRunID: previous == old?.address ? old?.runID : old?.previousRunID,
-      adoptedAt: now, adoptedOffset: identity.offset, lastIdentity: identity, identifiedAt: now,
-      early: early)
-    if let old, old.early != nil { note(.generationAbandoned(old.number, old.address)) }
-    if old != nil {
-      changedAt.append(now)
-      changedAt.removeAll { now - $0 > Self.changesMilliseconds }
-    }
-    recordSwitch(to: new, identity, evidence: evidence, now)
-    if failover?.master == new.address {
-      failover?.coverage = ReplicationCoverage()
-    } else {
-      failover = nil
-    }
-    fenceLiftReason = "the new master took over (generation \(new.number))"
-    generation = new
-    note(
-      .masterSwitched(
-        old: old?.address, new: new.address, epoch: new.epoch,
-        isEarly: early.map { $0.namedAt == nil } ?? false, generation: new.number,
-        evidence: evidence))
-    becomeUrgent(now)
-    if let previous = new.previous { wantProbe(previous, urgently: true) }
+      adoptedAt: input.now, adoptedOffset: identity.offset, lastIdentity: identity,
+      identifiedAt: input.now)
+    return generation
   }
 
-  /// The node that sentinels may still name: the old master. Where one early generation follows
-  /// another, it is the last node that a sentinel has named.
-  private func previous(before address: NodeAddress, isEarly: Bool) -> NodeAddress? {
-    guard let old = generation, old.address != address else { return nil }
-    return isEarly && old.early != nil && old.previous != address ? old.previous : old.address
+  // MARK: Candidates
+
+  /// Picks the claims to verify, and probes their nodes.
+  mutating func updateCandidates(_ input: TrackerInput, _ effects: inout Effects) {
+    logDisagreement(input, &effects)
+    let (highest, lower) = (highestClaim(input), resetClaim(input))
+    if highest != candidate?.claim {
+      candidate = highest.map { Candidate(claim: $0, since: input.now) }
+      if let highest {
+        effects.becomeUrgent()
+        effects.probe(highest.address, urgently: true)
+      }
+    }
+    if lower != reset?.claim {
+      (reset, resetPollCount) = (lower.map { Candidate(claim: $0, since: input.now) }, 0)
+      if let lower { effects.probe(lower.address) }
+    }
   }
 
-  private mutating func noteDisagreement(_ votes: [String: SentinelWord]) {
-    let highest = votes.values.map(\.epoch).max() ?? 0
-    var masters = Set(votes.values.filter { $0.epoch == highest }.map(\.master))
-    if let generation, generation.early == nil, generation.epoch == highest, !masters.isEmpty {
+  /// The master with the highest epoch. If two share that epoch, one needs a majority.
+  private func highestClaim(_ input: TrackerInput) -> Claim? {
+    guard let highest = input.votes.map(\.epoch).max(), highest >= generation?.epoch ?? 0 else {
+      return nil
+    }
+    let top = input.votes.filter { $0.epoch == highest }.map(\.claim)
+    if let generation, let promotion = input.promotion, promotion.reportedAt == nil,
+      highest == generation.epoch
+    {
+      // After an early cut-over, the sentinels still report the old master with the old epoch. A
+      // third node with a majority has won another leader's failover.
+      let others = top.filter { ![generation.address, generation.previous].contains($0.address) }
+      return Self.majority(of: others, input)
+    }
+    let claims = Set(top)
+    let isContested =
+      claims.count > 1 || (generation?.epoch == highest && claims.first != generation?.claim)
+    let claim = isContested ? Self.majority(of: top, input) : claims.first
+    return claim == generation?.claim ? nil : claim
+  }
+
+  /// A lower epoch that a majority agrees on while no sentinel reports ours. This happens after
+  /// `SENTINEL REMOVE` and `SENTINEL MONITOR` on all sentinels.
+  private func resetClaim(_ input: TrackerInput) -> Claim? {
+    let votes = input.votes
+    let ours = generation?.epoch ?? votes.map(\.epoch).max() ?? 0
+    if generation != nil, votes.contains(where: { $0.epoch >= ours }) { return nil }
+    // Sentinels that have not heard of a promotion report the old master with the old epoch. That
+    // counts as a reset only after a timeout, when the leader and its replica may be gone for good.
+    let waited = input.now - (input.promotionFence?.sinceMilliseconds ?? input.now)
+    let isPromotionAwaited =
+      input.promotion != nil && waited < input.configuration.leaderTimeoutMilliseconds
+    let lower = votes.filter {
+      $0.epoch < ours && (!isPromotionAwaited || $0.master == generation?.address)
+    }
+    return Self.majority(of: lower.map(\.claim), input)
+  }
+
+  private static func majority(of claims: [Claim], _ input: TrackerInput) -> Claim? {
+    claims.first { claim in claims.count { $0 == claim } * 2 > input.electorate.count }
+  }
+
+  private mutating func logDisagreement(_ input: TrackerInput, _ effects: inout Effects) {
+    let highest = input.votes.map(\.epoch).max() ?? 0
+    var masters = Set(input.votes.filter { $0.epoch == highest }.map(\.master))
+    if let generation, input.promotion == nil, generation.epoch == highest, !masters.isEmpty {
       masters.insert(generation.address)
     }
-    let disagreement =
-      masters.count > 1 ? masters.sorted { $0.description < $1.description } : []
-    if disagreement != notedDisagreement, !disagreement.isEmpty {
-      note(.sentinelsDisagree(epoch: highest, masters: disagreement))
+    let disagreement = masters.count > 1 ? masters.sorted { $0.description < $1.description } : []
+    if disagreement != loggedDisagreement, !disagreement.isEmpty {
+      effects.log(.sentinelsDisagree(epoch: highest, masters: disagreement))
     }
-    notedDisagreement = disagreement
+    loggedDisagreement = disagreement
+  }
+
+  // MARK: Decisions
+
+  /// The candidate, once enough sentinels report it and the node has confirmed its role.
+  func reportedMaster(_ input: TrackerInput) -> Decision? {
+    func verified(_ candidate: Candidate) -> NodeIdentity? {
+      input.votes.isReplacing(candidate.claim.address)
+        ? nil : input.verifiedMaster(candidate.claim.address, since: candidate.since)
+    }
+    if let candidate, hasEnoughVotes(candidate, input), let identity = verified(candidate) {
+      let supporters = input.votes.count { $0.master == candidate.claim.address }
+      return Decision(
+        claim: candidate.claim, identity: identity,
+        evidence: "reported by \(supporters) of \(input.sentinels.reachableIDs.count) "
+          + "reachable sentinels and verified with ROLE",
+        promotion: unconfirmedPromotion(candidate.claim, input))
+    }
+    guard let reset, input.now - reset.since >= input.configuration.resetMilliseconds,
+      resetPollCount >= 2 * (input.electorate.count / 2 + 1), let identity = verified(reset)
+    else { return nil }
+    return Decision(
+      claim: reset.claim, identity: identity,
+      evidence: "reported by a majority after an epoch reset and verified with ROLE")
+  }
+
+  private func hasEnoughVotes(_ candidate: Candidate, _ input: TrackerInput) -> Bool {
+    let (claim, votes, sentinels) = (candidate.claim, input.votes, input.sentinels)
+    let supporters = votes.count { $0.claim == claim }
+    guard let generation else {
+      // At startup, the first reply may come from a stale sentinel, so the others get a moment.
+      return sentinels.records.allSatisfy(\.wasTried)
+        || supporters * 2 > max(sentinels.records.count, sentinels.knownIDs.count)
+        || input.now - (sentinels.firstReplyAt ?? input.now)
+          >= input.configuration.settleMilliseconds
+    }
+    if claim.address == generation.address { return true }
+    // The leader of a coordinated failover makes both nodes close all connections when it reports
+    // the new master. Commands sent before that would be cut off.
+    if input.now - candidate.since < Self.closingMilliseconds,
+      votes.contains(where: {
+        $0.master == claim.address && $0.flags.contains(.coordinatedFailover)
+      })
+    {
+      return false
+    }
+    if supporters * 2 > sentinels.reachableIDs.count { return true }
+    // Two leaders may have promoted one node each.
+    if input.failover?.isContested == true { return false }
+    let isForced = input.failover?.isForced ?? false
+    if input.configuration.earlyCutOver.follows(isForced: isForced) { return true }
+    // Once a second sentinel knows, all will (`sentinelForceHelloUpdateForMaster`). A dead old
+    // master is no reason to switch sooner: without the leader, the others promote another replica.
+    return supporters > 1 || supporters == votes.count
+      || input.nodes[generation.address]?.identity?.isMaster == false
+  }
+
+  /// Describes a switch that no majority reports yet; nil if the switch is certain.
+  private func unconfirmedPromotion(_ claim: Claim, _ input: TrackerInput) -> UnconfirmedPromotion?
+  {
+    guard generation != nil, !input.isCertain(claim),
+      let first = input.sentinels.records.first(where: {
+        $0.isReachable && $0.report?.claim == claim
+      })
+    else { return nil }
+    return UnconfirmedPromotion(
+      leader: first.address, leaderID: first.id, voterCount: input.sentinels.aliveIDs.count,
+      reportedAt: input.now)
+  }
+
+  /// The restarted master, once a majority has reported it as up since the restart was seen. Its
+  /// `ROLE` proves nothing: a replaced master also claims that role for ten seconds after a restart.
+  ///
+  /// - Parameter mayBeReplaced: Whether some host may have requested a fast failover.
+  func restartedMaster(_ input: TrackerInput, mayBeReplaced: Bool) -> Decision? {
+    guard let restart, let generation, input.promotion == nil, !mayBeReplaced,
+      let identity = input.verifiedMaster(generation.address, since: .min),
+      identity.runID == restart.runID, !input.votes.isReplacing(generation.address),
+      !input.isMasterSuperseded
+    else { return nil }
+    let supporters = input.votes.count {
+      $0.master == generation.address && $0.epoch >= generation.epoch
+        && $0.receivedAt >= restart.since && !$0.isMasterDown && !$0.maySoonMarkDown
+    }
+    guard supporters * 2 > input.sentinels.reachableIDs.count else { return nil }
+    // Another host may have requested a failover from a sentinel that this host cannot reach.
+    if input.configuration.haste != .never, supporters < input.sentinels.knownIDs.count,
+      input.now - restart.since < Self.propagationMilliseconds
+    {
+      return nil
+    }
+    return Decision(
+      claim: generation.claim, identity: identity,
+      evidence: "restarted (new run_id), still reported by the sentinels and verified with ROLE")
   }
 }

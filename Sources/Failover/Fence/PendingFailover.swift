@@ -1,98 +1,96 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A failover that is to replace the master, as far as its leader was heard. While one is pending
-/// writes are fenced.
+/// A failover that is about to replace the master, as far as its leader has reported it.
 struct PendingFailover {
+  /// The replica that is to be promoted.
+  struct Selection {
+    let replica: NodeAddress
+    /// The sentinel that selected it; nil once that sentinel has started over.
+    var leader: NodeAddress?
+    var selectedAt: Int64
+    /// Whether the replica has reported the master role.
+    var wasPromoted = false
+    /// Whether the replica has closed our connection.
+    var hasClosed = false
+  }
+
   let fenceNumber: UInt64
-  /// The node that is to be replaced.
+  /// The node that is being replaced.
   let master: NodeAddress
-  let begunAt: Int64
-  /// The sentinel that leads it.
+  let startedAt: Int64
   var leader: NodeAddress
-  /// Commanded by `SENTINEL FAILOVER`; else it follows an `o_down`.
+  /// Whether it was started by `SENTINEL FAILOVER`. If the master is dead, it counts as a crash.
   var isForced: Bool
-  /// Two sentinels lead at once: whose replica wins is not known before one of them says so.
+  /// Whether two sentinels lead at once. Neither replica can be trusted until one is reported.
   var isContested = false
-
-  /// The first word of it named the new master already: writes to the old one were not fenced.
-  var isHeardLate = false
-
-  /// The replica to be promoted, which sentinel chose it, and when we heard of it.
-  var selected: NodeAddress?
-  var selectedBy: NodeAddress?
-  var selectedAt: Int64 = .min
-  /// That replica has said that it is master.
-  var wasPromoted = false
-  /// That replica has closed our connection.
-  var hasSelectedClosed = false
-
-  /// Answers in a row in which the leader led no failover. A sentinel is asked one question at a
-  /// time, so the second was surely asked after the fence began.
-  var clearAnswers = 0
-  /// Since when the leader leads no more, or is given up as lost.
+  /// Whether its first report already had the new master, so that writes were not fenced in time.
+  var wasNoticedLate = false
+  var selection: Selection?
+  /// Consecutive replies in which the leader reported no failover. A sentinel has one poll in
+  /// flight at a time, so the second one was certainly sent after the fence was raised.
+  var idleReplyCount = 0
+  /// Since when the leader has stopped leading, or has been given up as lost.
   var leaderGoneAt: Int64?
   var coverage = ReplicationCoverage()
 
-  /// The replica that the present leader has chosen; nil: none yet.
-  var leadersChoice: NodeAddress? { selectedBy == leader ? selected : nil }
-
-  /// When the failover last went a step on: nodes are asked often for a while after that.
-  var advancedAt: Int64 { max(begunAt, selectedAt) }
+  var selected: NodeAddress? { selection?.replica }
+  /// The selection, if the current leader made it.
+  var leadersSelection: Selection? { selection?.leader == leader ? selection : nil }
+  /// The time of the last step.
+  var advancedAt: Int64 { max(startedAt, selection?.selectedAt ?? .min) }
 
   var fence: Fence {
     Fence(
-      number: fenceNumber,
-      reason: "sentinel \(leader) is failing over \(master)",
-      sinceMilliseconds: begunAt, coveredMilliseconds: coverage.coveredMilliseconds)
+      number: fenceNumber, reason: "sentinel \(leader) is failing over \(master)",
+      sinceMilliseconds: startedAt, coveredMilliseconds: coverage.coveredMilliseconds)
+  }
+
+  /// Whether the sentinel is the leader, and only its list of replicas can reveal its selection or
+  /// prove that the selected node is a replica.
+  func needsReplicaList(of sentinel: SentinelRecord, _ sentinels: SentinelSet) -> Bool {
+    guard leader == sentinel.address else { return false }
+    if let leadersSelection { return !sentinels.listsReplica(leadersSelection.replica) }
+    return sentinel.report?.hasSelectedReplica != false || !sentinel.isSubscribed
+      || !sentinel.isSubscribedAsPolled
   }
 }
 
-/// Which writes to a master are on a replica, from what both say about their offsets.
+/// Compares the offsets of a master and a replica to find out which writes the replica has.
 struct ReplicationCoverage {
   private static let marksMax = 64
 
-  private struct Mark {
-    /// When the question began: replies that came before it are about earlier bytes.
-    let beganAt: Int64
-    let offset: UInt64
-  }
-
-  /// Writes whose replies came before this are on the replica. Only rises.
+  /// The replica has every write that was acknowledged before this time. Never decreases.
   private(set) var coveredMilliseconds: Int64 = .min
   private var replicationID = ""
-  private var marks: [Mark] = []
+  /// The master's offsets. Each includes all writes acknowledged before its probe was started.
+  private var marks: [(checkedAt: Int64, offset: UInt64)] = []
   private var replicaOffset: UInt64?
 
-  mutating func masterSaid(_ identity: NodeIdentity, beganAt: Int64) {
+  mutating func masterProbed(_ identity: NodeIdentity, checkedAt: Int64) {
     guard identity.isMaster, !identity.replicationID.isEmpty else { return }
     if identity.replicationID != replicationID {
-      // Another history: its offsets do not compare.
-      replicationID = identity.replicationID
-      marks = []
-      replicaOffset = nil
+      // Offsets of different replication histories are not comparable.
+      (replicationID, marks, replicaOffset) = (identity.replicationID, [], nil)
     }
-    marks.append(Mark(beganAt: beganAt, offset: identity.offset))
+    marks.append((checkedAt, identity.offset))
     if marks.count > Self.marksMax { marks.removeFirst() }
-    settle()
+    advance()
   }
 
-  mutating func replicaSaid(_ identity: NodeIdentity) {
+  mutating func replicaProbed(_ identity: NodeIdentity) {
     guard !identity.isMaster, identity.replicationID == replicationID, !replicationID.isEmpty else {
       return
     }
     replicaOffset = max(identity.offset, replicaOffset ?? 0)
-    settle()
+    advance()
   }
 
-  /// Another replica is to be promoted: what the former has says nothing.
-  mutating func replicaChanged() {
-    replicaOffset = nil
-  }
+  mutating func replicaChanged() { replicaOffset = nil }
 
-  private mutating func settle() {
+  private mutating func advance() {
     guard let replicaOffset else { return }
     for mark in marks where mark.offset <= replicaOffset {
-      coveredMilliseconds = max(coveredMilliseconds, mark.beganAt)
+      coveredMilliseconds = max(coveredMilliseconds, mark.checkedAt)
     }
     marks.removeAll { $0.offset <= replicaOffset }
   }

@@ -1,213 +1,101 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The instance that a sentinel's event is about: `type name ip port [@ master ip port] ...`.
-struct AnnouncedInstance: Equatable {
-  var type: String
-  var address: NodeAddress
-  /// The name of its master; of a master, its own.
-  var master: String
-  /// That master's address; nil where the event does not say.
-  var masterAddress: NodeAddress?
+/// An event that a sentinel published about our master, its replicas or its sentinels.
+enum Announcement: Equatable {
+  case tilt(isOn: Bool)
+  case switchedMaster(to: NodeAddress)
+  case sentinelMoved(id: String)
+  case sentinelsChanged
+  case subjectivelyDown(master: NodeAddress, isOn: Bool)
+  case objectivelyDown(NodeAddress, isOn: Bool)
+  case replicaHealthChanged
+  case replicaAdded
+  case failover(FailoverStep)
+  case failoverAborted(reason: String)
+  /// Needs no poll of its own. `+switch-master` follows `+failover-end`, and a replica's role
+  /// change shows in the next list, which is due soon during an incident.
+  case progress
+  case other
 
-  static func parse(_ payload: String) -> AnnouncedInstance? {
-    let words = payload.split(separator: " ", maxSplits: 9).map(String.init)
-    guard words.count >= 4, let address = NodeAddress(host: words[2], portText: words[3]) else {
-      return nil
+  /// A step of a failover. From here on, writes to the old master may be lost.
+  struct FailoverStep: Equatable {
+    enum Kind: Equatable {
+      case attempt, elected, selected, promoted
+      /// The suffix of a `+failover-state-` event, such as `select-slave`.
+      case state(String)
     }
-    if words[0] == "master" {
-      return AnnouncedInstance(
-        type: "master", address: address, master: words[1], masterAddress: address)
-    }
-    guard words.count >= 6, words[4] == "@" else { return nil }
-    let masterAddress =
-      words.count >= 8 ? NodeAddress(host: words[6], portText: words[7]) : nil
-    return AnnouncedInstance(
-      type: words[0], address: address, master: words[5], masterAddress: masterAddress)
+
+    var kind: Kind
+    /// The node that the event is about: the master or the selected replica.
+    var node: NodeAddress
+    var isAboutReplica: Bool
+    /// The master that is being replaced, if the event says.
+    var master: NodeAddress?
   }
-}
 
-// Events that sentinels publish. An event makes the tracker look; who is master is decided by
-// answers alone.
-extension MasterTracker {
-  mutating func announced(by sentinel: NodeAddress, name: String, payload: String, _ now: Int64) {
-    guard let index = speaker(at: sentinel), !isStranger(sentinels[index]),
-      name.hasPrefix("+") || name.hasPrefix("-"),
-      name.utf8.count <= 64, payload.utf8.count <= 1024
-    else { return }
-    let sentinel = sentinels[index].address
+  /// Returns nil for an event that is malformed, irrelevant, or about another master.
+  ///
+  /// - Parameter resolve: Maps the sentinel's name for a node to ours.
+  init?(name: String, payload: String, masterName: String, resolve: (NodeAddress) -> NodeAddress) {
+    guard name.hasPrefix("+") || name.hasPrefix("-"), name.utf8.count <= 64,
+      payload.utf8.count <= 1024
+    else { return nil }
+    let fields = payload.split(separator: " ").map(String.init)
     switch name {
-    case "+tilt", "-tilt":
-      let isOn = name == "+tilt"
-      note(.tilt(sentinel: sentinel, isOn: isOn))
-      sentinels[index].tiltedUntil = isOn ? now + Self.tiltMilliseconds : .min
-      if isOn { sentinels[index].word?.flags.remove(.failoverInProgress) }
-      becomeUrgent(now)
-    case "+switch-master": announcedSwitch(at: index, payload, now)
-    case "+sentinel-address-switch": announcedMove(at: index, payload, now)
+    case "+tilt", "-tilt": self = .tilt(isOn: name == "+tilt")
+    case "+switch-master":
+      // `name old-ip old-port new-ip new-port`
+      guard fields.count == 5, fields[0] == masterName,
+        let new = NodeAddress(host: fields[3], portText: fields[4])
+      else { return nil }
+      self = .switchedMaster(to: new)
+    case "+sentinel-address-switch":
+      // `master name ip port ip NEW-IP port NEW-PORT for ID`
+      guard fields.count == 10, fields[1] == masterName else { return nil }
+      self = .sentinelMoved(id: fields[9])
     default:
-      guard var instance = AnnouncedInstance.parse(payload),
-        instance.master == configuration.masterName
-      else { return }
-      instance.address = node(calledBy: sentinels[index], instance.address)
-      instance.masterAddress = instance.masterAddress.map { node(calledBy: sentinels[index], $0) }
-      announced(at: index, name: name, about: instance, now)
+      // `type name ip port [@ master ip port] ...`
+      guard fields.count >= 4, let node = NodeAddress(host: fields[2], portText: fields[3]) else {
+        return nil
+      }
+      var master: NodeAddress? = node
+      if fields[0] == "master" {
+        guard fields[1] == masterName else { return nil }
+      } else {
+        guard fields.count >= 6, fields[4] == "@", fields[5] == masterName else { return nil }
+        master = fields.count >= 8 ? NodeAddress(host: fields[6], portText: fields[7]) : nil
+      }
+      self.init(name: name, type: fields[0], node: resolve(node), master: master.map(resolve))
     }
   }
 
-  /// The index of the sentinel whose events come from this address. Where one address stands for
-  /// several sentinels, polls may reach that one at another address.
-  private func speaker(at address: NodeAddress) -> Int? {
-    guard let index = index(of: address) else { return nil }
-    guard let id = sentinels[index].heardID, sentinels[index].id != id else { return index }
-    return sentinels.firstIndex { $0.isReachable && $0.id == id } ?? index
-  }
-
-  /// `name old-ip old-port new-ip new-port`. The node is probed at once, so that its connection is
-  /// warm when the poll names it.
-  private mutating func announcedSwitch(at index: Int, _ payload: String, _ now: Int64) {
-    let words = payload.split(separator: " ").map(String.init)
-    guard words.count == 5, words[0] == configuration.masterName,
-      let new = NodeAddress(host: words[3], portText: words[4])
-    else { return }
-    becomeUrgent(now)
-    sentinels[index].isPollWanted = true
-    wantProbe(new, urgently: true)
-  }
-
-  /// `master name ip port ip NEW-IP port NEW-PORT for ID`: a sentinel has another address.
-  private mutating func announcedMove(at index: Int, _ payload: String, _ now: Int64) {
-    let words = payload.split(separator: " ").map(String.init)
-    guard words.count == 10, words[1] == configuration.masterName else { return }
-    for other in sentinels.indices where sentinels[other].id == words[9] {
-      sentinels[other].hasMoved = true
+  private init?(name: String, type: String, node: NodeAddress, master: NodeAddress?) {
+    func step(_ kind: FailoverStep.Kind) -> Announcement {
+      .failover(
+        FailoverStep(kind: kind, node: node, isAboutReplica: type == "slave", master: master))
     }
-    sentinelsChanged(at: index, now)
-  }
-
-  /// The sentinels that this one lists have changed. They decide what a majority is, and are asked
-  /// for again.
-  private mutating func sentinelsChanged(at index: Int, _ now: Int64) {
-    sentinels[index].areListsOld = true
-    sentinels[index].isPollWanted = true
-    becomeUrgent(now)
-  }
-
-  private mutating func announced(
-    at index: Int, name: String, about instance: AnnouncedInstance, _ now: Int64
-  ) {
-    let sentinel = sentinels[index].address
-    switch name {
-    case "+sdown" where instance.type == "master":
-      note(.subjectivelyDown(instance.address, sentinel: sentinel))
-      sentinels[index].word?.flags.insert(.subjectivelyDown)
-      if instance.address == generation?.address { recordSign(now) }
-      wantProbe(instance.address)
-    case "-sdown" where instance.type == "master":
-      sentinels[index].word?.flags.remove(.subjectivelyDown)
-      wantProbe(instance.address)
-    case "+sdown" where instance.type == "slave", "-sdown" where instance.type == "slave":
-      // The sentinel's last list of replicas is out of date.
-      sentinels[index].replicasAt = .min / 2
-      sentinels[index].isPollWanted = true
-    case "+odown":
-      note(.objectivelyDown(instance.address, sentinel: sentinel))
-      sentinels[index].seesObjectivelyDown = true
-      sentinels[index].word?.flags.insert(.objectivelyDown)
-      if instance.address == generation?.address { recordObjectivelyDown(now) }
-      wantProbe(instance.address)
-    case "-odown":
-      sentinels[index].seesObjectivelyDown = false
-      sentinels[index].word?.flags.remove(.objectivelyDown)
-      // A sentinel also says this of a dead master that it has just replaced, or when the others
-      // that saw it down are gone.
-      if instance.address == generation?.address, failover == nil,
-        sentinels[index].word?.isMasterDown != true
-      {
-        note(.masterUp(instance.address, sentinel: sentinel))
-      }
-    case "+try-failover":
-      abandoned.removeAll { $0.leader == sentinel }
-      sentinels[index].triedAt = now
-      aborted = nil
-      note(.failoverStarted(sentinel: sentinel))
-      announcedFailover(at: index, name: name, about: instance, now)
-    case "+elected-leader": announcedFailover(at: index, name: name, about: instance, now)
-    case "+selected-slave", "+promoted-slave":
-      announcedFailover(at: index, name: name, about: instance, now)
-      if name == "+promoted-slave" {
-        // From now on the leader names the promoted node.
-        sentinels[index].isPollWanted = true
-        if generation?.address == instance.address { generation?.early?.isAnnounced = true }
-      }
-      wantProbe(instance.address, urgently: true)
+    switch (name, type) {
+    case ("+sdown", "master"), ("-sdown", "master"):
+      self = .subjectivelyDown(master: node, isOn: name == "+sdown")
+    case ("+sdown", "slave"), ("-sdown", "slave"): self = .replicaHealthChanged
+    case ("+odown", _), ("-odown", _): self = .objectivelyDown(node, isOn: name == "+odown")
+    case ("+try-failover", _): self = step(.attempt)
+    case ("+elected-leader", _): self = step(.elected)
+    case ("+selected-slave", _): self = step(.selected)
+    case ("+promoted-slave", _): self = step(.promoted)
     case _ where name.hasPrefix("+failover-state-"):
-      announcedFailover(at: index, name: name, about: instance, now)
-      // `select-slave` here is `select_slave` in SENTINEL MASTER.
-      let state = String(name.dropFirst("+failover-state-".count).map { $0 == "-" ? "_" : $0 })
-      // In these two states the leader names the new master already. Its last word, which is kept
-      // here, names the old one, which is still about to be replaced.
-      if !["reconf_slaves", "update_config"].contains(state) {
-        sentinels[index].word?.failoverState = state
-      }
-      sentinels[index].word?.flags.insert(.failoverInProgress)
-      aborted = nil
+      self = step(.state(String(name.dropFirst("+failover-state-".count))))
     case _ where name.hasPrefix("-failover-abort-"):
-      announcedAbort(at: index, reason: String(name.dropFirst("-failover-abort-".count)), now)
-      sentinels[index].isPollWanted = true
-    case "+fix-slave-config", "+slave-reconf-sent", "+slave-reconf-inprog", "+slave-reconf-done",
-      "-cmd-link-reconnection", "-pubsub-link-reconnection":
-      // These come often, and say nothing about the master.
-      return
-    case "+failover-end":
-      // `+switch-master` follows, and has the sentinel polled.
-      break
-    case "+role-change" where instance.type == "slave",
-      "-role-change" where instance.type == "slave":
-      // The list of replicas is asked for when it is due, which is soon while something goes on.
-      break
-    case "+slave":
-      // The next poll fetches the list, because the new replica can be promoted from now on.
-      sentinels[index].replicasAt = .min / 2
-    case "+sentinel", "+sentinel-invalid-addr": sentinelsChanged(at: index, now)
-    default: sentinels[index].isPollWanted = true
-    }
-    becomeUrgent(now)
-  }
-
-  private mutating func announcedAbort(at index: Int, reason: String, _ now: Int64) {
-    sentinels[index].word?.failoverState = nil
-    sentinels[index].word?.flags.remove(.failoverInProgress)
-    let sentinel = sentinels[index]
-    let timeout =
-      sentinel.word?.failoverTimeoutMilliseconds ?? MasterRecord.usualFailoverTimeoutMilliseconds
-    aborted = AbortedFailover(reason: reason, retriedAt: (sentinel.triedAt ?? now) + 2 * timeout)
-    note(.failoverAborted(sentinel: sentinel.address, reason: reason))
-    // Another leader's failover may have succeeded.
-    if timeline?.cutOverMilliseconds == nil {
-      timeline?.evidence = "sentinel \(sentinel.address) aborted the failover: \(reason)"
-    }
-  }
-
-  /// A step of a failover: what is written to the old master from here on may be lost.
-  private mutating func announcedFailover(
-    at index: Int, name: String, about instance: AnnouncedInstance, _ now: Int64
-  ) {
-    guard let master = instance.masterAddress else { return }
-    let isForced = !sentinels[index].seesObjectivelyDown && !isRefusing(master)
-    let isStart: Bool
-    switch name {
-    case "+try-failover":
-      if master == generation?.address { recordFailover(isForced ? .planned : .crash, now) }
-      // A sentinel that was not commanded may still lose the election.
-      guard isForced else { return }
-      isStart = true
-    case "+elected-leader", "+failover-state-select-slave": isStart = true
-    case "+failover-state-wait-start": return
-    default: isStart = false
-    }
-    failoverHeard(by: index, of: master, isForced: isForced, isStart: isStart, now)
-    if instance.type == "slave", failover?.master == master {
-      selected(instance.address, by: index, now)
+      self = .failoverAborted(reason: String(name.dropFirst("-failover-abort-".count)))
+    case ("+fix-slave-config", _), ("+slave-reconf-sent", _), ("+slave-reconf-inprog", _),
+      ("+slave-reconf-done", _), ("-cmd-link-reconnection", _), ("-pubsub-link-reconnection", _):
+      // These are frequent and say nothing about the master.
+      return nil
+    case ("+failover-end", _), ("+role-change", "slave"), ("-role-change", "slave"):
+      self = .progress
+    case ("+slave", _): self = .replicaAdded
+    case ("+sentinel", _), ("+sentinel-invalid-addr", _): self = .sentinelsChanged
+    default: self = .other
     }
   }
 }

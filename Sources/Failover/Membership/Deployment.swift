@@ -1,36 +1,61 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Sentinels that belong together: they know each other, or watch the same nodes.
+/// Sentinels that belong together because they know each other or monitor the same nodes.
 struct Deployment {
-  /// The MYIDs of those that are watched here.
-  private(set) var members: Set<String>
-  /// The master and its replicas, by every name.
-  private(set) var nodes: Set<NodeAddress>
-  /// Seeds among the members, and those of them that answer.
-  private(set) var seedCount: Int
-  private(set) var answeringSeedCount: Int
-  /// Whether any member answers.
-  private(set) var isAnswering: Bool
+  /// The MYIDs of the members that this host monitors.
+  private var members: Set<String>
+  /// The master and its replicas, under all their names.
+  private var nodes: Set<NodeAddress>
+  private var seedCount: Int
+  private var reachableSeedCount: Int
+  private var isAnyReachable: Bool
   private var known: Set<String>
   private var runIDs: Set<String>
 
-  /// What one sentinel has told, also if it is silent now; nil: not enough to judge by.
-  init?(_ record: SentinelRecord) {
+  /// Finds the sentinels of other deployments whose master has the same name.
+  ///
+  /// Our deployment is that of the master in use, unless another one has more reachable seeds than
+  /// ours has seeds; reachable sentinels count as at least one seed. At startup it is the one with
+  /// the most seeds. After a tie, no sentinel counts as foreign.
+  static func foreignIDs(among records: [SentinelRecord], master: NodeAddress?) -> Set<String> {
+    var groups: [Deployment] = []
+    for record in records {
+      guard var group = Deployment(record) else { continue }
+      groups.removeAll { group.merge($0) }
+      groups.append(group)
+    }
+    guard groups.count > 1, let home = home(among: groups, master: master) else { return [] }
+    return Set(groups.flatMap(\.members)).subtracting(home.members)
+  }
+
+  private static func home(among groups: [Deployment], master: NodeAddress?) -> Deployment? {
+    if let master, let current = groups.first(where: { $0.nodes.contains(master) }) {
+      let other = groups.max { $0.reachableSeedCount < $1.reachableSeedCount }
+      let weight = max(current.seedCount, current.isAnyReachable ? 1 : 0)
+      return other.flatMap { $0.reachableSeedCount > weight ? $0 : nil } ?? current
+    }
+    let most = groups.map(\.seedCount).max()
+    let homes = groups.filter { $0.seedCount == most }
+    return homes.count == 1 ? homes.first : nil
+  }
+
+  /// Uses a sentinel's last lists, even if it is unreachable now; nil if it has reported none.
+  private init?(_ record: SentinelRecord) {
     guard record.knowsMaster, let id = record.id, let peers = record.peers,
       let replicas = record.replicas
     else { return nil }
     members = [id]
     known = Set(peers.map(\.id)).union([id])
-    let masters = [record.word?.master, record.replicasMaster].compactMap { $0 }
+    let masters = [record.report?.master, record.replicasMaster].compactMap { $0 }
     nodes = Set(replicas.map(\.address) + masters)
-    runIDs = record.word?.masterRunID.map { [$0] } ?? []
+    runIDs = record.report?.masterRunID.map { [$0] } ?? []
     seedCount = record.isSeed ? 1 : 0
-    answeringSeedCount = record.isSeed && record.isReachable ? 1 : 0
-    isAnswering = record.isReachable
+    reachableSeedCount = record.isSeed && record.isReachable ? 1 : 0
+    isAnyReachable = record.isReachable
   }
 
-  /// Takes in another group, if they have anything in common. Returns whether they have.
-  mutating func join(_ other: Deployment) -> Bool {
+  /// Absorbs another group if the two have anything in common, and returns whether it did.
+  private mutating func merge(_ other: Deployment) -> Bool {
     guard
       !known.isDisjoint(with: other.known) || !nodes.isDisjoint(with: other.nodes)
         || !runIDs.isDisjoint(with: other.runIDs)
@@ -40,8 +65,8 @@ struct Deployment {
     nodes.formUnion(other.nodes)
     runIDs.formUnion(other.runIDs)
     seedCount += other.seedCount
-    answeringSeedCount += other.answeringSeedCount
-    isAnswering = isAnswering || other.isAnswering
+    reachableSeedCount += other.reachableSeedCount
+    isAnyReachable = isAnyReachable || other.isAnyReachable
     return true
   }
 }

@@ -1,75 +1,91 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Which replicas there are, and which must have a write for it to survive a failover.
-extension MasterTracker {
-  /// How long a former master that is no replica yet is left out. Sentinels make it a replica some
-  /// ten seconds after a planned failover, and it copies the data then. After this time it counts
-  /// in any case.
-  private static let joinMilliseconds: Int64 = 60_000
-
-  /// What one sentinel has listed last.
-  struct ReplicaList {
-    let master: NodeAddress?
+/// Combines the sentinels' lists of replicas, adding those that `SENTINEL REPLICAS` omits.
+struct ReplicaLists {
+  /// What one sentinel last listed.
+  private struct List {
+    let sentinel: SentinelRecord
     let replicas: [ReplicaRecord]
-    let listedAt: Int64
-    /// Whether that sentinel answers now.
-    let isReachable: Bool
-    /// Unannounced replicas that could not be added to ``replicas``.
+    /// Unannounced replicas that could not be added to `replicas`.
     let unidentifiedCount: Int
-    /// That sentinel's `down-after-milliseconds`; 0 if unknown.
-    let downAfter: Int64
+
+    var master: NodeAddress? { sentinel.replicasMaster }
+    func contains(_ address: NodeAddress) -> Bool { replicas.contains { $0.address == address } }
   }
 
-  /// The lists of this deployment's sentinels.
-  var replicaLists: [ReplicaList] {
-    ownSentinels.compactMap { record in
-      record.replicas.map { listed in
-        let unannounced = unannouncedReplicas(record)
-        return ReplicaList(
-          master: record.replicasMaster, replicas: listed + unannounced,
-          listedAt: record.replicasAt, isReachable: record.isReachable,
-          unidentifiedCount: max(0, record.unannouncedCount - unannounced.count),
-          downAfter: record.word?.downAfterMilliseconds ?? 0)
+  private let generation: Generation?
+  private let isFormerMasterAwaited: Bool
+  private let reachable: [List]
+  /// The lists of the sentinels that report our master, or all lists until one does. If no sentinel
+  /// is reachable, their last lists count.
+  private let current: [List]
+
+  init(_ input: TrackerInput) {
+    let all = input.sentinels.own.compactMap { sentinel -> List? in
+      guard let listed = sentinel.replicas else { return nil }
+      // Only a node that reports `replica-announced no` itself is added.
+      let unannounced = sentinel.unlistedReplicas(of: input.generation).compactMap { address in
+        input.nodes[address]?.identity?.unannouncedPriority.map {
+          ReplicaRecord(address: address, priority: $0)
+        }
       }
+      return List(
+        sentinel: sentinel, replicas: listed + unannounced,
+        unidentifiedCount: max(0, sentinel.unannouncedCount - unannounced.count))
+    }
+    generation = input.generation
+    isFormerMasterAwaited = input.formerMaster == .awaited
+    reachable = all.filter(\.sentinel.isReachable)
+    let usable = reachable.isEmpty ? all : reachable
+    let ours = usable.filter { $0.master == input.generation?.address }
+    current = ours.isEmpty ? usable : ours
+  }
+
+  /// The longest list, and then the newest: a sentinel that was just started or reset knows no
+  /// replicas yet.
+  private static func fullest(_ lists: [List]) -> List? {
+    lists.max {
+      ($0.replicas.count, $0.sentinel.replicasAt) < ($1.replicas.count, $1.sentinel.replicasAt)
     }
   }
 
-  /// The longest of these lists, and of equal ones the newest: a sentinel that was started or reset
-  /// a moment ago knows no replicas yet.
-  func fullest(_ lists: [ReplicaList]) -> ReplicaList? {
-    lists.max { ($0.replicas.count, $0.listedAt) < ($1.replicas.count, $1.listedAt) }
+  /// The replicas of the master in use; nil if no sentinel lists them. Right after a promotion, the
+  /// leader reports the new master and still lists it as a replica.
+  var ofMaster: [ReplicaRecord]? {
+    guard let master = generation?.address else { return Self.fullest(reachable)?.replicas }
+    return Self.fullest(reachable.filter { $0.master == master && !$0.contains(master) })?.replicas
   }
 
-  /// The lists of the sentinels that name our master, or all lists until one does. If no sentinel
-  /// is reachable, their last lists count.
-  var currentReplicaLists: [ReplicaList] {
-    let known = replicaLists
-    let listing = known.contains(where: \.isReachable) ? known.filter(\.isReachable) : known
-    let ours = listing.filter { $0.master == generation?.address }
-    return ours.isEmpty ? listing : ours
+  var hasUnidentified: Bool { current.contains { $0.unidentifiedCount > 0 } }
+
+  /// The replicas that Sentinel would choose from: the promotable ones with the best priority.
+  var preferred: [ReplicaRecord] {
+    guard let list = Self.fullest(current), list.master == generation?.address else { return [] }
+    let eligible = list.replicas.filter(\.isPromotable)
+    let best = eligible.map(\.priority).min()
+    return eligible.filter { $0.priority == best }
   }
 
-  /// The fullest of the current lists.
-  var replicaList: (of: NodeAddress?, replicas: [ReplicaRecord]) {
-    let list = fullest(currentReplicaLists)
-    return (list?.master, list?.replicas ?? [])
+  /// Why the replicas rule out a failover; nil if they do not.
+  var shortage: String? {
+    let isAnyPromotable = reachable.contains {
+      $0.unidentifiedCount > 0 || $0.replicas.contains(where: \.isPromotable)
+    }
+    return !reachable.isEmpty && !isAnyPromotable ? "no replica can be promoted" : nil
   }
 
-  /// How many replicas Sentinel may promote, those that are down included. A former master that
-  /// does not follow yet is left out as long as Sentinel would prefer another one: it reports no
-  /// offset.
-  var promotableReplicaCount: Int {
-    var (master, replicas) = replicaList
-    if let generation, let former = generation.previous,
-      master == former || replicas.contains(where: { $0.address == generation.address })
-    {
-      // A list from before the failover: the two have changed places.
+  /// How many replicas Sentinel may promote, including those that are down. A former master that is
+  /// not replicating yet reports no offset, so it is left out while Sentinel would prefer another.
+  var promotableCount: Int {
+    guard let list = Self.fullest(current) else { return 0 }
+    var replicas = list.replicas
+    if let generation, let former = generation.previous, predatesFailover(list, generation) {
       replicas.removeAll { $0.address == generation.address }
       replicas.append(ReplicaRecord(address: former))
     }
     let promotable = replicas.filter { $0.priority > 0 }
-    guard let generation, generation.isFormerMasterAwaited,
-      let former = promotable.first(where: { $0.address == generation.previous }),
+    guard isFormerMasterAwaited,
+      let former = promotable.first(where: { $0.address == generation?.previous }),
       promotable.contains(where: {
         $0.address != former.address && $0.priority <= former.priority && !$0.flags.isDown
       })
@@ -77,43 +93,40 @@ extension MasterTracker {
     return promotable.count - 1
   }
 
-  /// Checks whether a former master that was alive when it was replaced has become a replica.
-  mutating func updateFormerMaster(_ now: Int64) {
-    guard let generation, let former = generation.previous else { return }
-    let isNew = generation.adoptedAt == now
-    guard isNew || generation.isFormerMasterWatched else { return }
-    var isOver = now - generation.adoptedAt >= Self.joinMilliseconds
-    var isAwaited: Bool
-    switch nodes[former]?.verdict ?? .unknown {
-    case .identified(let identity):
-      isAwaited = !identity.isReplica(of: generation.address, generation.lastIdentity)
-      if !isAwaited { isOver = true }
-    // Its process is gone: nobody can make it a replica before it is started again.
-    case .failed(.refused): isAwaited = false
-    case .failed, .unknown: isAwaited = !isNew
-    }
-    if isOver { isAwaited = false }
-    self.generation?.isFormerMasterWatched =
-      !isOver && (isAwaited || generation.isFormerMasterWatched)
-    guard isAwaited != generation.isFormerMasterAwaited else { return }
-    self.generation?.isFormerMasterAwaited = isAwaited
-    note(.formerMaster(former, isAwaited: isAwaited))
+  /// Whether the list still has the old and the new master in their previous roles.
+  private func predatesFailover(_ list: List, _ generation: Generation) -> Bool {
+    list.master == generation.previous || list.contains(generation.address)
   }
 
-  /// A replica counts as promotable while any reachable sentinel thinks so.
-  mutating func noteReplicas() {
-    var now: [NodeAddress: Bool] = [:]
-    for record in ownSentinels where record.isReachable {
-      for replica in record.replicas ?? [] {
-        now[replica.address] = replica.isPromotable || now[replica.address] ?? false
-      }
+  /// Nil until a sentinel has listed the replicas.
+  var roster: ReplicaRoster? {
+    guard let generation, !current.isEmpty else { return nil }
+    return ReplicaRoster(
+      lists: current.map { rosterList($0, generation) },
+      isFormerMasterJoining: isFormerMasterAwaited)
+  }
+
+  private func rosterList(_ list: List, _ generation: Generation) -> ReplicaRoster.List {
+    var replicas = list.replicas.filter {
+      $0.address != generation.address && $0.runID != generation.runID
     }
-    for (address, isPromotable) in now.sorted(by: { $0.key.description < $1.key.description }) {
-      // Before the first generation everything is new and no news.
-      if promotable[address] != isPromotable, generation != nil || !isPromotable {
-        note(.replicaChanged(address, isPromotable: isPromotable))
-      }
+    if let former = generation.previous, !replicas.contains(where: { $0.address == former }),
+      predatesFailover(list, generation)
+    {
+      replicas.append(ReplicaRecord(address: former, isLinkedToMaster: false))
     }
-    promotable = now
+    let downAfter = list.sentinel.report?.downAfterMilliseconds ?? 0
+    let members = replicas.map { replica in
+      // `sentinel.c`, `sentinelSelectSlave`. The flag `disconnected` is ignored, because no event
+      // reports when it is cleared.
+      let isStale = downAfter > 0 && replica.linkDownMilliseconds > 10 * downAfter
+      return ReplicaRoster.Member(
+        addresses: [replica.address] + replica.aliases, priority: replica.priority,
+        isDown: replica.flags.contains(.subjectivelyDown) || isStale,
+        isEmpty: !replica.isLinkedToMaster && replica.offset <= 1,
+        isFormerMaster: replica.address == generation.previous
+          || replica.runID != nil && replica.runID == generation.previousRunID)
+    }
+    return ReplicaRoster.List(members: members, unidentifiedCount: list.unidentifiedCount)
   }
 }

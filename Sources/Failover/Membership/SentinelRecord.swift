@@ -1,226 +1,269 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What one sentinel said last of its master.
-struct SentinelWord: Equatable {
-  var epoch: UInt64
-  var master: NodeAddress
-  /// `run_id` of that master, where the sentinel knows it.
-  var masterRunID: String?
-  var flags: InstanceFlags
-  var failoverState: String?
-  var quorum: Int
-  var otherSentinels: Int
-  var downAfterMilliseconds: Int64
-  /// For how long the master had not answered the sentinel then.
-  var silentMilliseconds: Int64
-  var failoverTimeoutMilliseconds: Int64
-  var heardAt: Int64
-
-  /// The sentinel takes the master for down, for itself or with a quorum.
-  var isMasterDown: Bool { !flags.isDisjoint(with: [.subjectivelyDown, .objectivelyDown]) }
-
-  /// The sentinel has no connection to the master, and may take it for down before it has tried
-  /// another one: it does so once a second (`sentinel.c`, `sentinelReconnectInstance`).
-  var maySoonSeeItDown: Bool {
-    flags.contains(.disconnected) && silentMilliseconds + 1500 > downAfterMilliseconds
-  }
-
-  /// The leader has chosen a replica, which it does not name yet.
-  var hasChosen: Bool { isReplacingMaster && failoverState != "select_slave" }
-
-  /// The leader is about to replace the node it still names. (`wait_start` is left out: a failover
-  /// that finds no votes stays there for ten seconds and then gives up.)
-  var isReplacingMaster: Bool {
-    guard flags.contains(.failoverInProgress) else { return false }
-    switch failoverState {
-    case "select_slave", "send_slaveof_noone", "wait_promotion": return true
-    case .none, .some: return false
-    }
-  }
-}
-
-extension SentinelWord {
-  /// A sentinel asks the master once a second: one that had no answer for longer sees it no more,
-  /// whatever its flags say.
-  private static let silentAfterMilliseconds: Int64 = 2000
-
-  /// As operators are told it.
-  var opinion: TrackerStatus.Sentinel.Opinion {
-    if flags.contains(.failoverInProgress) { return .leads }
-    if flags.contains(.objectivelyDown) { return .quorumDown }
-    if flags.contains(.subjectivelyDown) { return .down }
-    return flags.contains(.disconnected) || silentMilliseconds >= Self.silentAfterMilliseconds
-      ? .silent : .up
-  }
-}
-
-/// A sentinel that is watched.
+/// What is known about the sentinel at one address.
 struct SentinelRecord {
+  /// The maximum length of a sentinel's lists; further entries are ignored.
+  private static let listMax = 64
+  /// How long Sentinel stays in TILT mode after each trigger.
+  private static let tiltMilliseconds: Int64 = 30_000
+
   let address: NodeAddress
   let isSeed: Bool
   /// When it was added, or last listed by another sentinel.
   var listedAt: Int64
-  /// MYID as it said itself; stays when it becomes unreachable.
-  var id: String?
-  var isReachable = false
-  var wasTried = false
-  var isNotedLost = false
-  var isNotedRefusing = false
-  var isNotedFailingTLS = false
-  var failure: ProbeFailure?
-  var answeredAt: Int64?
-  /// When it was asked last, and whether it must be asked at once.
-  var polledAt: Int64 = .min / 2
-  var isPollWanted = false
-  /// Polls in a row that were not answered, and when the last of them was sent.
-  var failures = 0
-  var failedPollAt: Int64 = .min / 2
-  /// A subscription stands.
-  var isHeard = false
-  var knowsMaster = true
-  /// The next answer may be to a question from before this process stood still.
-  var isAnswerOld = false
-  /// The MYID at the other end of the subscription: one address may stand for several sentinels.
-  var heardID: String?
-  /// Until when it is in TILT, for all that is known: its clock jumped, or it slept. Meanwhile it
-  /// decides nothing, and a failover that it leads stands still.
-  var tiltedUntil: Int64 = .min
-  /// When it began a failover last.
-  var triedAt: Int64?
-  /// It takes the master for objectively down; as announced or polled, whichever came last.
-  var seesObjectivelyDown = false
-  var word: SentinelWord?
-  /// What it called the master last while it led no failover, that node's `run_id`, and the config
-  /// epoch then.
-  var spelling: (master: NodeAddress, runID: String, epoch: UInt64)?
-  /// Who the others are, or what one is called, has changed since the lists came.
-  var areListsOld = false
-  /// Another sentinel has heard it at another address.
-  var hasMoved = false
-  /// It is silent, and since then no sentinel that knows others has listed it.
+  /// Since when it has been unreachable and missing from the other sentinels' lists.
   var unlistedSince: Int64?
-  /// Nil until it was asked.
-  var peers: [PeerSentinel]?
-  var replicas: [ReplicaRecord]?
-  var replicasAt: Int64 = .min / 2
-  /// Whose they are.
-  var replicasMaster: NodeAddress?
+  /// Whether another sentinel has seen it at a different address.
+  var hasMoved = false
+  var polledAt: Int64 = .min / 2
+  /// Whether the next reply may belong to a poll from before a stall.
+  var isReplyStale = false
+  var isSubscribed = false
+  /// The MYID at the other end of the subscription. One address may lead to several sentinels.
+  var subscribedID: String?
+
+  /// Its MYID, which is kept while it is unreachable.
+  private(set) var id: String?
+  private(set) var isReachable = false
+  private(set) var answeredAt: Int64?
+  private(set) var failure: ProbeFailure?
+  /// The number of consecutive failed polls, and when the last one was sent.
+  private(set) var failureCount = 0
+  private(set) var failedPollAt: Int64 = .min / 2
+  private var hasLoggedAuthentication = false
+  private var hasLoggedTLS = false
+
+  private(set) var knowsMaster = true
+  private(set) var report: SentinelReport?
+  /// Its name for the master when it last led no failover, with the run id and epoch at that time.
+  private(set) var masterName: (address: NodeAddress, runID: String, epoch: UInt64)?
+  /// Until when it is in TILT mode. It decides nothing then, and a failover that it leads pauses.
+  private(set) var tiltedUntil: Int64 = .min
+  private(set) var failoverAttemptedAt: Int64?
+  /// From the latest announcement or poll.
+  private(set) var seesObjectivelyDown = false
+
+  /// Its lists; nil until they have been fetched.
+  private(set) var peers: [PeerSentinel]?
+  private(set) var replicas: [ReplicaRecord]?
+  private(set) var replicasAt: Int64 = .min / 2
+  private(set) var replicasMaster: NodeAddress?
+  private(set) var areListsStale = false
   /// How many replicas it knows but does not list (`replica-announced no`).
-  var unannouncedCount = 0
-  /// The process that it last found at each address.
-  var runIDs: [NodeAddress: RunIDReport] = [:]
+  private(set) var unannouncedCount = 0
+  /// The process that it last found at each address, and when it read that node's `INFO`.
+  private(set) var runIDs: [NodeAddress: (runID: String, observedAt: Int64)] = [:]
 
-  /// What it thinks of the master that it names; nil: it does not say.
+  init(address: NodeAddress, isSeed: Bool, listedAt: Int64) {
+    (self.address, self.isSeed, self.listedAt) = (address, isSeed, listedAt)
+  }
+
+  var wasTried: Bool { isReachable || failure != nil }
+
+  /// Whether polls and announcements come from the same sentinel, as far as is known.
+  var isSubscribedAsPolled: Bool { subscribedID == nil || subscribedID == id }
+
   var opinion: TrackerStatus.Sentinel.Opinion? {
-    guard isReachable, let word else { return nil }
-    return word.heardAt < tiltedUntil ? .tilted : word.opinion
+    guard isReachable, let report else { return nil }
+    return report.receivedAt < tiltedUntil ? .tilted : report.opinion
   }
 
-  /// Why it does not say who is master; nil: it does.
-  var trouble: String? {
-    guard isReachable else { return failure?.reason }
-    return knowsMaster ? nil : "it does not monitor a master with this name"
+  /// The master's replicas that its list omits, if it has unannounced replicas.
+  func unlistedReplicas(of generation: Generation?) -> [NodeAddress] {
+    guard unannouncedCount > 0, let generation, let replicas else { return [] }
+    return generation.lastIdentity.replicas.filter { replica in
+      replica.offset != nil && !replicas.contains { $0.address == replica.address }
+    }.map(\.address)
   }
 
-  /// Whether polls and events are of the same sentinel, for all that is known.
-  var isHeardAsPolled: Bool { heardID == nil || heardID == id }
+  // MARK: Polls
 
-  /// Whether another sentinel answers here and names a node that the former one did not know. Only
-  /// the new one's own lists tell whether it belongs to this deployment.
-  func needsLists(toJudge poll: SentinelPoll) -> Bool {
-    guard poll.id != id, poll.replicas == nil, !areListsOld, let replicas, let master = poll.master
+  /// Applies a poll, or returns false and asks for another one if it cannot be trusted.
+  mutating func polled(
+    _ poll: SentinelPoll, isLeaderIdle: Bool, _ input: TrackerInput, _ effects: inout Effects
+  ) -> Bool {
+    if isReplyStale {
+      isReplyStale = false
+      effects.poll(address)
+      return false
+    }
+    if needsLists(toJudge: poll) {
+      report = nil
+      identityChanged(&effects)
+      return false
+    }
+    if let id, id != poll.id { identityChanged(&effects) }
+    if failure != nil { effects.log(.sentinelBack(address)) }
+    (id, isReachable, hasMoved, answeredAt) = (poll.id, true, false, input.now)
+    (failure, failureCount, hasLoggedAuthentication, hasLoggedTLS) = (nil, 0, false, false)
+    updateLists(from: poll, input.now)
+    if let isTilted = poll.isTilted {
+      tiltedUntil = isTilted ? max(tiltedUntil, input.now + Self.tiltMilliseconds) : .min
+    }
+    updateReport(from: poll, isLeaderIdle: isLeaderIdle, input, &effects)
+    if poll.replicas != nil { replicasMaster = report?.master }
+    return true
+  }
+
+  /// Whether a different sentinel answers here and reports a node that the previous one did not
+  /// know. Only its own lists can show whether it belongs to this deployment.
+  private func needsLists(toJudge poll: SentinelPoll) -> Bool {
+    guard poll.id != id, poll.replicas == nil, !areListsStale, let replicas,
+      let master = poll.master
     else { return false }
     return master != replicasMaster && !replicas.contains { $0.address == master }
   }
 
-  /// Another sentinel answers here than before: the one that did has lost its file or moved, or one
-  /// address stands for several. What it did is not the new one's doing.
-  mutating func becomeAnother() {
-    triedAt = nil
-    tiltedUntil = .min
-    areListsOld = true
-    isPollWanted = true
-  }
-}
-
-/// A node that is probed.
-struct NodeRecord {
-  enum Verdict: Equatable {
-    case unknown
-    case identified(NodeIdentity)
-    case failed(ProbeFailure)
+  /// A different sentinel answers here: the previous one lost its configuration file or moved, or
+  /// the address leads to several. The previous one's history does not apply to the new one.
+  private mutating func identityChanged(_ effects: inout Effects) {
+    (failoverAttemptedAt, tiltedUntil, areListsStale) = (nil, .min, true)
+    effects.poll(address)
   }
 
-  var verdict = Verdict.unknown
-  /// When the probe began that gave the verdict.
-  var verdictOf: Int64 = .min
-  /// The process that answered last, and the latest time at which it can have started.
-  var process: (runID: String, startedBy: Int64, isNotedForeign: Bool)?
-  var isProbing = false
-  /// The answer that is due is to a question from before this process stood still.
-  var isAnswerOld = false
-  var probedAt: Int64?
-  /// Probe as soon as the minimal spacing allows.
-  var isWanted = false
-  /// Probe at once.
-  var isUrgent = false
-
-  /// The failures that the log was told since the node last answered.
-  var toldFailures: Set<ProbeFailure> = []
-
-  var identity: NodeIdentity? {
-    if case .identified(let identity) = verdict { return identity }
-    return nil
+  private mutating func updateLists(from poll: SentinelPoll, _ now: Int64) {
+    if let listed = poll.peers {
+      areListsStale = false
+      peers = Array(listed.lazy.filter { !$0.id.isEmpty }.prefix(Self.listMax))
+    }
+    if let listed = poll.replicas?.prefix(Self.listMax) {
+      (replicas, replicasAt) = (Array(listed), now)
+      unannouncedCount = min(poll.unannouncedCount, Self.listMax)
+      // A sentinel forgets all run ids when it switches masters, so earlier ones stay valid until
+      // they are replaced.
+      runIDs = runIDs.filter { address, _ in
+        address == poll.master || listed.contains { $0.address == address }
+      }
+      for replica in listed {
+        guard let runID = replica.runID, let age = replica.infoAgeMilliseconds else { continue }
+        runIDs[replica.address] = (runID, now - age)
+      }
+    }
+    // The leader of a failover reports the new master's address with the old master's run id.
+    if let master = poll.master, let record = poll.record, record.failoverState == nil,
+      let runID = record.runID, let age = record.infoAgeMilliseconds
+    {
+      runIDs[master] = (runID, now - age)
+    }
   }
 
-  /// Whether the log has not heard of this failure yet. Two that come by turns make two lines, not
-  /// one for each probe.
-  mutating func markTold(_ failure: ProbeFailure) -> Bool {
-    toldFailures.insert(upTo: ProbeFailure.toldMax, failure)
+  private mutating func updateReport(
+    from poll: SentinelPoll, isLeaderIdle: Bool, _ input: TrackerInput, _ effects: inout Effects
+  ) {
+    guard let reply = poll.record, let master = poll.master else {
+      if knowsMaster { effects.log(.masterNameUnknown(sentinel: address)) }
+      (knowsMaster, report) = (false, nil)
+      return
+    }
+    knowsMaster = true
+    seesObjectivelyDown = reply.flags.contains(.objectivelyDown)
+    let runID = reply.failoverState == nil ? reply.runID : nil
+    // After a failover, the same name may refer to another process.
+    if reply.failoverState == nil, masterName?.epoch != reply.configEpoch { masterName = nil }
+    if let runID {
+      masterName = (master, runID, reply.configEpoch)
+    } else if let generation = input.generation, reply.failoverState == nil,
+      master != generation.address, masterName?.address != master, report?.master != master,
+      reply.configEpoch >= generation.epoch, !input.sentinels.isForeign(self)
+    {
+      // Learns the run id from the node itself, once for each new name.
+      effects.probe(master)
+    }
+    // A sentinel in TILT mode makes no progress on a failover, whatever it reports.
+    let isIdle = input.now < tiltedUntil || isLeaderIdle
+    report = SentinelReport(
+      epoch: reply.configEpoch, master: input.names.node(calledBy: self, master),
+      masterRunID: runID, flags: reply.flags.subtracting(isIdle ? .failoverInProgress : []),
+      failoverState: reply.failoverState, quorum: reply.quorum,
+      otherSentinels: reply.otherSentinels, downAfterMilliseconds: reply.downAfterMilliseconds,
+      silentMilliseconds: reply.silentMilliseconds,
+      failoverTimeoutMilliseconds: reply.failoverTimeoutMilliseconds, receivedAt: input.now)
   }
-}
 
-/// The master in use: a new one for each new pair of address and run_id.
-struct Generation {
-  let number: UInt64
-  let address: NodeAddress
-  let runID: String
-  /// The epoch by which it was named; follows the sentinels upwards.
-  var epoch: UInt64
-  /// The node it took over from; nil for the first, and for a restart at the same address.
-  let previous: NodeAddress?
-  /// That node's `run_id` then.
-  let previousRunID: String?
-  let adoptedAt: Int64
-  /// The node's replication offset then.
-  let adoptedOffset: UInt64
-  /// What the node said last as master of this generation.
-  var lastIdentity: NodeIdentity
-  /// When it was asked for that.
-  var identifiedAt: Int64
-  /// The former master is alive, and is no replica of this one yet.
-  var isFormerMasterAwaited = false
-  /// The former master is still probed: after a restart it may be no replica again.
-  var isFormerMasterWatched = false
-  /// Set until a majority of the sentinels names it.
-  var early: UnconfirmedPromotion?
-  /// The node stopped being usable, and is not used again yet.
-  var isInGap = false
-  /// This process stood still in the gap: any sentinel may have begun a failover unheard.
-  var isUnheard = false
-  /// In a gap: since when its own answer is good again.
-  var regainedAt: Int64?
-}
+  mutating func failed(_ failure: ProbeFailure, _ effects: inout Effects) {
+    switch failure {
+    case .authentication(let message):
+      if !hasLoggedAuthentication {
+        effects.log(.authenticationFailed(address, isSentinel: true, message: message))
+      }
+      hasLoggedAuthentication = true
+    case .tls(let message):
+      if !hasLoggedTLS { effects.log(.tlsFailed(address, isSentinel: true, message: message)) }
+      hasLoggedTLS = true
+    case .refused, .unreachable, .timedOut, .busy, .malformed:
+      if self.failure == nil { effects.log(.sentinelLost(address, reason: failure.reason)) }
+    }
+    failureCount += 1
+    (self.failure, failedPollAt, isReachable, report) = (failure, polledAt, false, nil)
+  }
 
-/// A failover that a sentinel gave up.
-struct AbortedFailover: Equatable {
-  let reason: String
-  /// When that sentinel may try again.
-  let retriedAt: Int64
-}
+  /// Makes the next poll fetch the lists.
+  mutating func expireReplicaList() { replicasAt = .min / 2 }
 
-/// A claim that is not followed yet.
-struct Claim: Equatable {
-  var address: NodeAddress
-  var epoch: UInt64
+  /// Records that `alias`, if this sentinel reports it without a run id, is a name for `known`.
+  mutating func learnName(_ alias: NodeAddress, runID: String, known: NodeAddress) {
+    guard let report, report.master == alias, report.masterRunID == nil, report.failoverState == nil
+    else { return }
+    masterName = (alias, runID, report.epoch)
+    self.report?.master = known
+  }
+
+  // MARK: Announcements
+
+  /// Brings the last report up to date, and polls if the announcement leaves something open.
+  mutating func announced(_ announcement: Announcement, _ now: Int64, _ effects: inout Effects) {
+    switch announcement {
+    case .tilt(let isOn):
+      effects.log(.tilt(sentinel: address, isOn: isOn))
+      tiltedUntil = isOn ? now + Self.tiltMilliseconds : .min
+      if isOn { set(.failoverInProgress, false) }
+    case .sentinelMoved, .sentinelsChanged:
+      // The list of sentinels determines what a majority is.
+      areListsStale = true
+      effects.poll(address)
+    case .subjectivelyDown(let master, let isOn):
+      if isOn { effects.log(.subjectivelyDown(master, sentinel: address)) }
+      set(.subjectivelyDown, isOn)
+    case .objectivelyDown(let master, let isOn):
+      if isOn { effects.log(.objectivelyDown(master, sentinel: address)) }
+      seesObjectivelyDown = isOn
+      set(.objectivelyDown, isOn)
+    case .replicaHealthChanged:
+      expireReplicaList()
+      effects.poll(address)
+    case .replicaAdded: expireReplicaList()
+    case .failover(let step): announced(step.kind, now, &effects)
+    case .failoverAborted(let reason):
+      report?.failoverState = nil
+      set(.failoverInProgress, false)
+      effects.log(.failoverAborted(sentinel: address, reason: reason))
+      effects.poll(address)
+    case .switchedMaster, .other: effects.poll(address)
+    case .progress: break
+    }
+  }
+
+  private mutating func announced(
+    _ step: Announcement.FailoverStep.Kind, _ now: Int64, _ effects: inout Effects
+  ) {
+    switch step {
+    case .attempt:
+      failoverAttemptedAt = now
+      effects.log(.failoverStarted(sentinel: address))
+    case .elected, .selected: break
+    // From now on, the leader reports the promoted node.
+    case .promoted: effects.poll(address)
+    case .state(let name):
+      // `select-slave` in an event is `select_slave` in `SENTINEL MASTER`.
+      let state = String(name.map { $0 == "-" ? "_" : $0 })
+      // In these two states the leader already reports the new master. The stored report still has
+      // the old one, which must keep counting as about to be replaced.
+      if !["reconf_slaves", "update_config"].contains(state) { report?.failoverState = state }
+      set(.failoverInProgress, true)
+    }
+  }
+
+  private mutating func set(_ flag: InstanceFlags, _ isOn: Bool) {
+    if isOn { report?.flags.formUnion(flag) } else { report?.flags.subtract(flag) }
+  }
 }

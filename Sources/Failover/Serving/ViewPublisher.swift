@@ -1,258 +1,173 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Whether the generation's node may be used, and how urgent things are.
-extension MasterTracker {
-  mutating func updateView(_ votes: [String: SentinelWord], _ now: Int64) {
-    let next: MasterView
-    if let generation, let reason = whyUnusable(generation, votes) {
-      let wasServing = view.isServing && view.generation == generation.number
-      self.generation?.isInGap = true
-      next = makeView(waitOrGiveUp(reason, votes, now))
-      if wasServing { noteGap(generation, reason) }
-    } else if let generation {
-      hopelessSince = nil
-      // What an earlier failover came to says nothing about the next one.
-      if failover == nil { aborted = nil }
-      next = makeView(resume(generation, votes, now))
-    } else {
-      next = makeView(waitOrGiveUp(whyNone(votes), votes, now))
-    }
+/// Decides whether requests are served, wait or fail, and publishes each change as a view.
+struct ViewPublisher {
+  /// A period in which the master in use cannot be used.
+  struct Gap {
+    /// Whether this process stalled, so that any sentinel may have started a failover unnoticed.
+    var wasStalled = false
+    /// Since when the node's own replies have been good again.
+    var recoveredAt: Int64?
+  }
+
+  private static let stallLogMilliseconds: Int64 = 10_000
+  /// How long to wait for a sentinel's first reply after the master is back.
+  private static let firstReplyMilliseconds: Int64 = 600
+
+  private(set) var view = MasterView.initial
+  private(set) var gap: Gap?
+  private(set) var stallLoggedAt: Int64 = .min / 2
+  private var acknowledgedAt: Int64 = .min
+  /// The last failover, if it was aborted and no other has started since.
+  private var abort: (reason: String, retryAt: Int64)?
+  private var impossibleSince: Int64?
+
+  // MARK: Events
+
+  mutating func masterChanged() { gap = nil }
+  mutating func clearAbort() { abort = nil }
+
+  mutating func failoverAborted(_ reason: String, by sentinel: SentinelRecord, _ now: Int64) {
+    let timeout =
+      sentinel.report?.failoverTimeoutMilliseconds ?? MasterRecord.usualFailoverTimeoutMilliseconds
+    abort = (reason, (sentinel.failoverAttemptedAt ?? now) + 2 * timeout)
+  }
+
+  /// A worker asked for an up-to-date view, so the next update publishes one.
+  mutating func acknowledge(at now: Int64) {
+    acknowledgedAt = MasterView.acknowledgement(at: now, after: acknowledgedAt)
+  }
+
+  mutating func stalled(at now: Int64, _ effects: inout Effects) {
+    gap = Gap(wasStalled: true)
+    // Every worker reports a stall, and repeats the report until it gets a view. The master may
+    // already be out of use if a probe timed out during the stall.
+    guard view.isServing || now - stallLoggedAt >= Self.stallLogMilliseconds else { return }
+    stallLoggedAt = now
+    effects.log(.stoodStill)
+  }
+
+  // MARK: The view
+
+  mutating func update(
+    _ input: TrackerInput, liftReason: String, failoverNumber: UInt64, _ effects: inout Effects
+  ) {
+    let (state, replicas) = (nextState(input, &effects), ReplicaLists(input))
+    var next = MasterView(
+      generation: input.generation?.number ?? 0, address: input.generation?.address,
+      runID: input.generation?.runID, state: state,
+      fence: input.failover?.fence ?? input.promotionFence, replicaCount: replicas.promotableCount,
+      areReplicasAwaited: input.formerMaster == .awaited, failoverNumber: failoverNumber,
+      heardMilliseconds: acknowledgedAt)
+    next.roster = replicas.roster
     guard next != view else { return }
-    noteFence(next)
-    if case .hopeless(let reason) = next.state, !view.isHopeless {
-      note(.hopeless(reason: reason))
+    if let fence = next.fence, fence.number != view.fence?.number {
+      effects.log(.fenceRaised(number: fence.number, reason: fence.reason))
+    } else if next.fence == nil, let fence = view.fence {
+      effects.log(.fenceLifted(number: fence.number, reason: liftReason))
+    }
+    if case .hopeless(let reason) = state, !view.isHopeless {
+      effects.log(.hopeless(reason: reason))
     }
     view = next
-    // Shards must not wait for the log, which takes its time on a busy host.
-    actions.insert(.publish(next), at: 0)
+    effects.publish(next)
   }
 
-  private mutating func noteFence(_ next: MasterView) {
-    guard next.fence?.number != view.fence?.number else { return }
-    if let fence = next.fence {
-      note(.fenceRaised(number: fence.number, reason: fence.reason))
-    } else if let fence = view.fence {
-      note(.fenceLifted(number: fence.number, reason: fenceLiftReason))
+  private mutating func nextState(
+    _ input: TrackerInput, _ effects: inout Effects
+  ) -> MasterView.State {
+    guard let generation = input.generation else {
+      return waitOrFail(Diagnosis(input).whyNoMaster, input)
     }
-  }
-
-  private func makeView(_ state: MasterView.State) -> MasterView {
-    var view = MasterView(
-      generation: generation?.number ?? 0, address: generation?.address,
-      runID: generation?.runID, state: state, fence: fence, replicaCount: promotableReplicaCount,
-      areReplicasAwaited: generation?.isFormerMasterAwaited ?? false,
-      failoverNumber: timelinesMade, heardMilliseconds: heardAt)
-    view.roster = roster
-    return view
-  }
-
-  /// Why the generation's node cannot be used; nil: the node itself confirms that it is the master.
-  private func whyUnusable(
-    _ generation: Generation, _ votes: [String: SentinelWord]
-  ) -> String? {
-    let identity = nodes[generation.address]?.identity
-    let isUsable =
-      identity?.isMaster == true && identity?.runID == generation.runID
-      && !isForeign(generation.address)
-    guard !isUsable || isDisowned(generation, votes) else { return nil }
-    if let named = newlyNamed(generation) { return why(named) ?? "\(named) is being verified" }
-    if isUsable { return "a majority of the sentinels reports a different master" }
-    let reason =
-      why(generation.address)
-      ?? "\(generation.address) was restarted and no sentinel has confirmed it yet"
-    return reason + silence
-  }
-
-  /// The node that sentinels name by a newer epoch than the generation's; nil: none.
-  private func newlyNamed(_ generation: Generation) -> NodeAddress? {
-    guard let claim = candidate?.claim, claim.epoch > generation.epoch,
-      claim.address != generation.address
-    else { return nil }
-    return claim.address
-  }
-
-  /// Why a node cannot be used as master, by its own last answer; nil: it can.
-  private func why(_ address: NodeAddress) -> String? {
-    switch nodes[address]?.verdict ?? .unknown {
-    case .unknown:
-      return address == generation?.address
-        ? "re-verifying \(address) because holdfastd was stalled"
-        : "\(address) has not been checked yet"
-    case .failed(let failure): return "\(address): \(failure.reason)"
-    case .identified(let identity):
-      return identity.isMaster
-        ? whyForeign(address) : "\(address) reports the role \(identity.role)"
+    guard let reason = Diagnosis(input).whyUnusable(generation) else {
+      impossibleSince = nil
+      // The outcome of an earlier failover says nothing about the next one.
+      if input.failover == nil { abort = nil }
+      return resume(generation, input, &effects)
     }
-  }
-
-  /// What is added to the reason where no sentinel answers, and none could name another master.
-  private var silence: String {
-    guard !ownSentinels.contains(where: \.isReachable) else { return "" }
-    let failures = ownSentinels.compactMap { record in record.failure.map { (record.address, $0) } }
-    guard let first = failures.first else { return "; no sentinel has been contacted yet" }
-    // As a rule all sentinels fail for the same reason: said once, it leaves room for the rest.
-    let isSame = failures.count > 1 && failures.allSatisfy { $0.1 == first.1 }
-    let reasons =
-      isSame
-      ? ["all \(failures.count): \(first.1.reason)"]
-      : failures.prefix(3).map { "\($0.0): \($0.1.reason)" }
-    return "; no sentinel is reachable (\(reasons.joined(separator: ", ")))"
-  }
-
-  private func whyNone(_ votes: [String: SentinelWord]) -> String {
-    if !ownSentinels.contains(where: \.isReachable) { return String(silence.dropFirst(2)) }
-    if votes.isEmpty { return nameUnknown }
-    guard let candidate else { return "the sentinels report different masters for the same epoch" }
-    return why(candidate.claim.address) ?? "\(candidate.claim.address) is being verified"
-  }
-
-  private var nameUnknown: String {
-    "no sentinel monitors a master named '\(configuration.masterName)'"
-  }
-
-  private mutating func noteGap(_ generation: Generation, _ reason: String) {
-    switch nodes[generation.address]?.verdict ?? .unknown {
-    case .failed(let failure):
-      note(.masterUnreachableFromHere(generation.address, reason: failure.reason))
-    case .identified: note(.staleMasterRefused(generation.address, reason: reason))
-    // The node is only asked again.
-    case .unknown: break
+    gap = Gap(wasStalled: gap?.wasStalled ?? false)
+    if view.isServing, view.generation == generation.number {
+      switch input.nodes.result(of: generation.address) {
+      case .failed(let failure):
+        effects.log(.masterUnreachableFromHere(generation.address, reason: failure.reason))
+      case .identified: effects.log(.staleMasterRefused(generation.address, reason: reason))
+      // The node is only being verified again.
+      case .unknown: break
+      }
     }
+    return waitOrFail(reason, input)
   }
 
-  /// The state where the node itself is good. After a gap a failover may have begun meanwhile: a
-  /// sentinel that answers must have been heard since, and not be about to replace the node. Only
-  /// the sentinel that leads a failover knows of it, so where announcements were missed all must
-  /// have been heard.
+  /// The state when the node itself is healthy. A failover may have started during a gap, so a
+  /// sentinel must confirm the master first. Only the leader knows about a failover, so after a
+  /// stall all reachable sentinels must.
   private mutating func resume(
-    _ generation: Generation, _ votes: [String: SentinelWord], _ now: Int64
+    _ generation: Generation, _ input: TrackerInput, _ effects: inout Effects
   ) -> MasterView.State {
-    if generation.isInGap {
-      let since = generation.regainedAt
-      if since == nil {
-        self.generation?.regainedAt = now
-        becomeUrgent(now)
-        wantPolls()
-      }
-      if isBeingReplaced(generation.address, votes) {
-        return .waiting(reason: "a failover is replacing \(generation.address)")
-      }
-      let heard = votes.values.count { $0.heardAt >= since ?? .max }
-      let isHeardSince = generation.isUnheard ? heard == votes.count : heard > 0
-      if votes.isEmpty ? isAsking(since ?? now, now) : !isHeardSince {
-        return .waiting(reason: "\(generation.address) is back; confirming with a sentinel")
-      }
-      aborted = nil
-      self.generation?.isInGap = false
-      self.generation?.isUnheard = false
-      self.generation?.regainedAt = nil
-      note(.masterReachable(generation.address, generation: generation.number))
+    guard let gap else { return .serving(isProvisional: input.promotion != nil) }
+    let (votes, since) = (input.votes, gap.recoveredAt ?? input.now)
+    if gap.recoveredAt == nil {
+      self.gap?.recoveredAt = input.now
+      effects.becomeUrgent()
+      effects.pollAll()
     }
-    return .serving(isProvisional: generation.early != nil)
+    if votes.isReplacing(generation.address) {
+      return .waiting(reason: "a failover is replacing \(generation.address)")
+    }
+    let fresh = votes.count { $0.receivedAt >= gap.recoveredAt ?? .max }
+    // After a network outage on this host, the old master may answer before any sentinel does.
+    let mayStillReply =
+      input.now - since < Self.firstReplyMilliseconds
+      && input.sentinels.records.contains { $0.failedPollAt < since }
+    if votes.isEmpty ? mayStillReply : fresh < (gap.wasStalled ? votes.count : 1) {
+      return .waiting(reason: "\(generation.address) is back; confirming with a sentinel")
+    }
+    (abort, self.gap) = (nil, nil)
+    effects.log(.masterReachable(generation.address, generation: generation.number))
+    return .serving(isProvisional: input.promotion != nil)
   }
 
-  /// Whether a sentinel may still answer the first question since then. After an outage of this
-  /// host's network the old master may be the first to be heard.
-  private func isAsking(_ since: Int64, _ now: Int64) -> Bool {
-    now - since < Self.firstAnswerMilliseconds
-      && !sentinels.allSatisfy { $0.failedPollAt >= since }
+  // MARK: Impossible failovers
+
+  /// When requests start to fail immediately if nothing changes; nil if they keep waiting.
+  ///
+  /// The delay allows for a wrong poll, and for a master that only pauses: Sentinel itself waits
+  /// for `down-after-milliseconds`.
+  func givesUpAt(_ input: TrackerInput) -> Int64? {
+    guard let impossibleSince else { return nil }
+    let downAfter = input.votes.median(\.downAfterMilliseconds) ?? 0
+    return impossibleSince + max(input.configuration.hopelessAfterMilliseconds, downAfter)
   }
 
-  private static let firstAnswerMilliseconds: Int64 = 600
-
-  // MARK: No master
-
-  private mutating func waitOrGiveUp(
-    _ reason: String, _ votes: [String: SentinelWord], _ now: Int64
-  ) -> MasterView.State {
-    generation?.regainedAt = nil
-    guard configuration.whenHopeless == .fail, let cause = whyNoFailover(votes, now) else {
-      hopelessSince = nil
+  private mutating func waitOrFail(_ reason: String, _ input: TrackerInput) -> MasterView.State {
+    guard input.configuration.whenHopeless == .fail, let cause = whyImpossible(input) else {
+      impossibleSince = nil
       return .waiting(reason: reason)
     }
-    let since = hopelessSince ?? now
-    hopelessSince = since
-    if now - since < hopelessPatience(votes) {
-      return .waiting(reason: reason)
-    }
+    impossibleSince = impossibleSince ?? input.now
+    if input.now < givesUpAt(input) ?? .max { return .waiting(reason: reason) }
     return .hopeless(reason: reason == cause ? reason : "\(reason); \(cause)")
   }
 
-  /// Why no failover can come; nil when one can.
-  private func whyNoFailover(_ votes: [String: SentinelWord], _ now: Int64) -> String? {
-    // Silent sentinels prove nothing: this host may be cut off, or all of them may be restarting.
-    guard ownSentinels.contains(where: \.isReachable) else { return nil }
-    if votes.isEmpty { return nameUnknown }
-    if votes.values.contains(where: { $0.flags.contains(.failoverInProgress) }) { return nil }
-    // The master itself may be well: nobody has asked it yet.
-    if let named = candidate?.claim.address ?? generation?.address,
-      nodes[named]?.verdict ?? .unknown == .unknown
-    {
-      return nil
+  /// Why no failover can happen; nil if one can.
+  private func whyImpossible(_ input: TrackerInput) -> String? {
+    let (votes, master, claim) = (input.votes, input.generation?.address, input.candidate?.claim)
+    // Silent sentinels prove nothing: this host may be cut off, or they may all be restarting.
+    if input.sentinels.reachable.isEmpty || votes.isAnyFailingOver { return nil }
+    if votes.isEmpty { return Diagnosis(input).unknownName }
+    // The master may be healthy and just not probed yet.
+    if let node = claim?.address ?? master, input.nodes.result(of: node) == .unknown { return nil }
+    // A failover has already happened, and its node is being verified.
+    if Diagnosis(input).successor != nil { return nil }
+    // The sentinels were reset, and a majority reports another master.
+    if let reset = input.reset, reset.claim.address != master { return nil }
+    if let shortage = input.sentinels.shortage(votes) { return shortage }
+    // The candidate is already a master, and only needs more votes.
+    if let claim, input.nodes[claim.address]?.identity?.isMaster == true { return nil }
+    // Requests wait for the next attempt if it comes before their deadline.
+    if let abort, abort.retryAt - input.now > input.configuration.waitMilliseconds {
+      return "the failover was aborted (\(abort.reason))"
     }
-    if let candidate, candidate.claim.address != generation?.address,
-      candidate.claim.epoch > generation?.epoch ?? .max
-    {
-      // A failover has come already: its node is being verified.
-      return nil
-    }
-    // The sentinels were reset, and a majority names another master.
-    if let reset, reset.claim.address != generation?.address { return nil }
-    if let lack = shortOfSentinels(votes) { return lack }
-    // The candidate is master already, and only waits for a sentinel's word.
-    if let candidate, nodes[candidate.claim.address]?.identity?.isMaster ?? false { return nil }
-    // A next attempt that comes within a request's wait is waited for.
-    if let aborted, aborted.retriedAt - now > configuration.waitMilliseconds {
-      return "the failover was aborted (\(aborted.reason))"
-    }
-    return shortOfReplicas
-  }
-
-  mutating func updateQuorum(_ votes: [String: SentinelWord], _ now: Int64) {
-    let alive = aliveIDs.count
-    let needed = votes.isEmpty ? max(1, knownIDs.count / 2 + 1) : sentinelsNeeded(votes)
-    if alive >= needed {
-      quorumShortSince = nil
-      if isQuorumNotedLost { note(.quorumRestored(alive: alive, needed: needed)) }
-      isQuorumNotedLost = false
-      return
-    }
-    let since = quorumShortSince ?? now
-    quorumShortSince = since
-    if !isQuorumNotedLost, now - since >= configuration.hopelessAfterMilliseconds {
-      isQuorumNotedLost = true
-      note(.quorumLost(alive: alive, needed: needed))
-    }
-  }
-
-  // MARK: Pace
-
-  mutating func schedule(_ now: Int64) {
-    let next = isFastFailover(now) ? PollPace.failover : isUrgent(now) ? .urgent : .stable
-    if next != pace {
-      // Events right before this may have been missed.
-      if pace == .stable { wantPolls() }
-      pace = next
-      actions.append(.setPace(next))
-    }
-    scheduleProbes(now)
-    schedulePolls(now)
-  }
-
-  private func isUrgent(_ now: Int64) -> Bool {
-    if now < urgentUntil || fence != nil { return true }
-    switch view.state {
-    case .serving(isProvisional: false): break
-    case .serving(isProvisional: true), .waiting, .hopeless: return true
-    }
-    return ownSentinels.contains { record in
-      guard record.isReachable, let word = record.word else { return false }
-      // Only questions tell in time of a failover that it leads.
-      if !record.isHeard { return true }
-      return word.master == view.address
-        && !word.flags.isDisjoint(with: [
-          .subjectivelyDown, .objectivelyDown, .failoverInProgress,
-        ])
-    }
+    return ReplicaLists(input).shortage
   }
 }

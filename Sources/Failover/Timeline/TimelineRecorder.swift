@@ -1,254 +1,251 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// The record of each failover, for people.
-extension MasterTracker {
-  /// A record that nothing follows is closed after this time: one sentinel's odd word may have
-  /// opened it.
-  static let falseAlarmMilliseconds: Int64 = 1000
-  /// A daemon that has no master for longer than this after its start has met an outage.
-  static let startMilliseconds: Int64 = 2000
+/// Records the steps of each failover or outage for operators. It decides nothing.
+struct TimelineRecorder {
+  /// A timeline without further steps is closed after this time. A single wrong report from a
+  /// sentinel may have opened it.
+  private static let falseAlarmMilliseconds: Int64 = 1000
+  /// Having no master for longer than this after startup counts as an outage.
+  static let startupMilliseconds: Int64 = 2000
 
-  mutating func recordSign(_ now: Int64) {
-    if firstSignAt == nil { firstSignAt = now }
-  }
+  /// The number of timelines so far.
+  private(set) var count: UInt64 = 0
+  private var current: FailoverTimeline?
+  private var openedAt: Int64 = .min
+  private var emitted: FailoverTimeline?
+  private var firstSignAt: Int64?
 
-  /// The master itself says that all is well: what looked like a sign of a failover was none.
-  mutating func recordHealthy(probeBeganAt: Int64) {
-    guard timeline == nil, let sign = firstSignAt, sign < probeBeganAt,
-      !votes.values.contains(where: { $0.flags.isDown })
-    else { return }
-    firstSignAt = nil
-  }
+  // MARK: Steps
 
-  mutating func recordFailover(_ kind: FailoverTimeline.Kind, _ now: Int64) {
-    recordSign(now)
-    guard let generation else { return }
-    if let timeline {
-      // A failover that only waits for a majority's word makes room for the next one.
-      if timeline.cutOverMilliseconds == nil {
-        if [.unknown, .outage].contains(timeline.kind) { self.timeline?.kind = kind }
+  /// Something suggests that the master is failing.
+  mutating func sawSign(at now: Int64) { firstSignAt = firstSignAt ?? now }
+
+  /// Opens a timeline, unless one is open that has not reached its cut-over.
+  mutating func begin(
+    _ kind: FailoverTimeline.Kind, _ input: TrackerInput, _ effects: inout Effects
+  ) {
+    sawSign(at: input.now)
+    guard input.generation != nil else { return }
+    if let current {
+      if current.cutOverMilliseconds == nil {
+        if [.unknown, .outage].contains(current.kind) { self.current?.kind = kind }
         return
       }
-      closeTimeline(.switched, now)
-      firstSignAt = now
+      // The previous failover was only waiting for its confirmation.
+      close(.switched, input.now, &effects)
+      firstSignAt = input.now
     }
-    openTimeline(kind, of: generation, now)
+    open(kind, input)
   }
 
-  private mutating func openTimeline(
-    _ kind: FailoverTimeline.Kind, of generation: Generation?, _ now: Int64
-  ) {
-    timelinesMade += 1
-    var timeline = FailoverTimeline(
-      number: timelinesMade, kind: kind, oldAddress: generation?.address,
-      oldGeneration: generation?.number ?? 0)
-    timeline.firstSignMilliseconds = firstSignAt
-    self.timeline = timeline
-    timelineOpenedAt = now
+  mutating func objectivelyDown(_ input: TrackerInput, _ effects: inout Effects) {
+    begin(.crash, input, &effects)
+    recordFirst(\.objectivelyDownMilliseconds, input.now)
   }
 
-  mutating func recordObjectivelyDown(_ now: Int64) {
-    recordFailover(.crash, now)
-    if timeline?.objectivelyDownMilliseconds == nil {
-      timeline?.objectivelyDownMilliseconds = now
+  mutating func fastFailover(_ input: TrackerInput, _ effects: inout Effects) {
+    begin(.crash, input, &effects)
+    current?.hastenedMilliseconds = input.now
+  }
+
+  mutating func fenced(_ input: TrackerInput, _ effects: inout Effects) {
+    guard let failover = input.failover else {
+      return assertionFailure("fenced without a failover")
     }
+    // A second failover of the old master, during an unconfirmed promotion, gets its own timeline
+    // only when it switches.
+    if input.promotion != nil, failover.master != input.generation?.address { return }
+    begin(failover.isForced ? .planned : .crash, input, &effects)
+    current?.fencedMilliseconds = input.now
   }
 
-  mutating func recordHastened(_ now: Int64) {
-    recordFailover(.crash, now)
-    timeline?.hastenedMilliseconds = now
+  mutating func replicaSelected(at now: Int64) {
+    if current?.cutOverMilliseconds == nil { current?.selectedMilliseconds = now }
   }
 
-  mutating func recordFenced(isForced: Bool, _ now: Int64) {
-    // A second failover of the old master, while its successor is early, has no record of its own
-    // before it switches.
-    if let generation, generation.early != nil, failover?.master != generation.address { return }
-    recordFailover(isForced ? .planned : .crash, now)
-    timeline?.fencedMilliseconds = now
+  /// Ignored after a cut-over, because another leader's failover may have succeeded.
+  mutating func aborted(_ reason: String, by sentinel: NodeAddress) {
+    guard current?.cutOverMilliseconds == nil else { return }
+    current?.evidence = "sentinel \(sentinel) aborted the failover: \(reason)"
   }
 
-  mutating func recordDoubt(_ now: Int64) {
-    guard isOfPresentMaster, timeline?.doubtedMilliseconds == nil else { return }
-    timeline?.doubtedMilliseconds = now
-  }
-
-  /// Whether the open record is that of the failover which made the master in use.
-  private var isOfPresentMaster: Bool { timeline?.newGeneration == generation?.number }
-
-  mutating func recordPromotion(_ address: NodeAddress, _ identity: NodeIdentity, _ now: Int64) {
-    guard identity.isMaster, address == failover?.selected, address != generation?.address,
-      timeline?.cutOverMilliseconds == nil, timeline?.promotionSeenMilliseconds == nil
+  mutating func probed(_ address: NodeAddress, _ identity: NodeIdentity, _ input: TrackerInput) {
+    guard identity.isMaster, address == input.failover?.selected,
+      address != input.generation?.address, current?.cutOverMilliseconds == nil
     else { return }
-    timeline?.promotionSeenMilliseconds = now
+    recordFirst(\.promotionSeenMilliseconds, input.now)
   }
 
-  /// Called before `new` becomes the generation.
-  mutating func recordSwitch(
-    to new: Generation, _ identity: NodeIdentity, evidence: String, _ now: Int64
+  mutating func promotionStuck(_ input: TrackerInput) {
+    guard current?.newGeneration == input.generation?.number else { return }
+    recordFirst(\.doubtedMilliseconds, input.now)
+  }
+
+  mutating func confirmed(epoch: UInt64, at now: Int64) {
+    current?.confirmedMilliseconds = now
+    current?.epoch = epoch
+  }
+
+  /// The master in use confirmed its role. `input` must still have its previous reply.
+  mutating func masterVerified(
+    _ identity: NodeIdentity, checkedAt: Int64, _ input: TrackerInput, _ effects: inout Effects
   ) {
-    guard let old = generation else {
-      // The end of an outage that was there at the start.
-      timeline?.newAddress = new.address
+    if let generation = input.generation, identity.secondOffset > 0,
+      identity.isUnrelated(to: generation.lastIdentity)
+    {
+      // The address and run id are unchanged, but a full resynchronization may have replaced its
+      // data.
+      begin(.unknown, input, &effects)
+      cutOver(
+        to: generation, "\(generation.address) replicated another master, then was promoted again",
+        input.now)
+      current?.history = .unknown
+    }
+    // An earlier sign was a false alarm if the sentinels also see the master as healthy.
+    if current == nil, let firstSignAt, firstSignAt < checkedAt,
+      !input.votes.contains(where: \.flags.isDown)
+    {
+      self.firstSignAt = nil
+    }
+  }
+
+  /// - Parameters:
+  ///   - stalledAt: When this process last logged a stall.
+  ///   - input: The state before the switch.
+  mutating func switched(
+    to new: Generation, _ decision: Decision, stalledAt: Int64, _ input: TrackerInput,
+    _ effects: inout Effects
+  ) {
+    guard let old = input.generation else {
+      // This ends an outage that was already there at startup.
+      current?.newAddress = new.address
       return
     }
-    if old.early != nil {
-      let isWayBack = new.address == old.previous
-      if isWayBack, isOfPresentMaster {
-        timeline?.evidence += "; back to \(new.address): \(evidence)"
+    if input.promotion != nil {
+      let isRollback = new.address == old.previous
+      if isRollback, current?.newGeneration == old.number {
+        current?.evidence += "; back to \(new.address): \(decision.evidence)"
       }
-      closeTimeline(.abandoned, now)
-      if isWayBack { return }
-      firstSignAt = now
+      close(.abandoned, input.now, &effects)
+      if isRollback { return }
+      firstSignAt = input.now
     }
-    recordFailover(new.address == old.address ? .restart : .unknown, now)
-    if new.address == old.address { timeline?.kind = .restart }
-    timeline?.newAddress = new.address
-    timeline?.newGeneration = new.number
-    timeline?.evidence = evidence
-    if timeline?.promotionSeenMilliseconds == nil, new.address != old.address {
-      timeline?.promotionSeenMilliseconds = now
-    }
-    timeline?.cutOverMilliseconds = now
-    if new.early == nil {
-      timeline?.epoch = new.epoch
-      timeline?.confirmedMilliseconds = now
-    }
-    let lostBytes = Self.lostBytes(old: old.lastIdentity, new: identity)
-    timeline?.possiblyLostBytes = lostBytes
+    begin(.unknown, input, &effects)
+    cutOver(to: new, decision.evidence, input.now)
+    if decision.promotion == nil { confirmed(epoch: new.epoch, at: input.now) }
+    current?.possiblyLostBytes = new.lastIdentity.lostBytes(since: old.lastIdentity)
     if new.address == old.address {
-      timeline?.history = Self.historyAfterRestart(old: old.lastIdentity, new: identity)
-    } else if Self.isBroken(old: old.lastIdentity, new: identity) || Self.isOlder(identity, old) {
-      timeline?.history = new.epoch > old.epoch + 1 ? .unknown : .broken
-    } else if lostBytes ?? 0 > 0,
-      // Later, the old master may have gone on after its replica was promoted.
-      old.identifiedAt
-        < min(
-          timeline?.fencedMilliseconds ?? now, timeline?.selectedMilliseconds ?? now,
-          stoodStillSince(now))
-    {
-      timeline?.history = .behind
-    } else if failover?.isHeardLate ?? true, let master = nodes[old.address]?.identity,
-      master.isMaster, master.runID == old.runID
-    {
-      timeline?.history = .unfenced
+      current?.kind = .restart
+      current?.history = new.lastIdentity.history(afterRestartOf: old.lastIdentity)
+      return
     }
+    recordFirst(\.promotionSeenMilliseconds, input.now)
+    if let loss = loss(from: old, to: new, stalledAt: stalledAt, input) { current?.history = loss }
   }
 
-  /// Reports that the master has replicated another node since it was last identified. Its address
-  /// and run id are unchanged, but a full resynchronization may have replaced its data.
-  mutating func recordReturnFromReplica(
-    _ generation: Generation, _ identity: NodeIdentity, _ now: Int64
-  ) {
-    let last = generation.lastIdentity
-    guard identity.secondOffset > 0, Self.isBroken(old: last, new: identity) else { return }
-    recordFailover(.unknown, now)
-    timeline?.newAddress = generation.address
-    timeline?.newGeneration = generation.number
-    timeline?.cutOverMilliseconds = now
-    timeline?.evidence = "\(generation.address) replicated another master, then was promoted again"
-    timeline?.history = .unknown
-  }
-
-  /// When this process stood still, if that was a moment ago: times from then on say little.
-  private func stoodStillSince(_ now: Int64) -> Int64 {
-    now - stillToldAt < Self.falseAlarmMilliseconds ? stillToldAt : now
-  }
-
-  /// A promoted replica names the old history as its second (`replication.c`,
-  /// `shiftReplicationId`).
-  private static func isBroken(old: NodeIdentity, new: NodeIdentity) -> Bool {
-    let isKnown = !old.replicationID.isEmpty && !new.replicationID.isEmpty
-    return isKnown && new.replicationID != old.replicationID
-      && new.secondReplicationID != old.replicationID
-  }
-
-  /// What the new master has of the old one's history ends before that took over: it was promoted
-  /// earlier, by a leader that slept before it told the others.
-  private static func isOlder(_ new: NodeIdentity, _ old: Generation) -> Bool {
-    !new.secondReplicationID.isEmpty && new.secondOffset > 0
-      && new.secondReplicationID == old.lastIdentity.replicationID
-      && UInt64(new.secondOffset - 1) < old.adoptedOffset
-  }
-
-  /// What a restarted master still has of its previous process's data.
-  static func historyAfterRestart(old: NodeIdentity?, new: NodeIdentity) -> FailoverTimeline.History
-  {
-    if new.startupData == .nothing { return .broken }
-    // A master that loaded a snapshot names the snapshot's position in the old history.
-    return new.startupData == .snapshot && lostBytes(old: old, new: new) ?? 0 > 0
-      ? .behind : .restarted
-  }
-
-  static func lostBytes(old: NodeIdentity?, new: NodeIdentity) -> Int64? {
-    guard let old, !old.replicationID.isEmpty, new.secondReplicationID == old.replicationID,
-      new.secondOffset > 0
+  /// How writes were lost in a switch to another node; nil if nothing suggests a loss.
+  private func loss(
+    from old: Generation, to new: Generation, stalledAt: Int64, _ input: TrackerInput
+  ) -> FailoverTimeline.History? {
+    let (identity, now) = (new.lastIdentity, input.now)
+    // A stalled leader may report a node that it promoted before the old master even took over.
+    let isOlder = identity.sharedOffset(with: old.lastIdentity).map { $0 < old.adoptedOffset }
+    if identity.isUnrelated(to: old.lastIdentity) || isOlder == true {
+      return new.epoch > old.epoch + 1 ? .unknown : .broken
+    }
+    // A later offset of the old master may include writes from after the promotion. Times after a
+    // recent stall are unreliable too.
+    let cutoff = min(
+      current?.fencedMilliseconds ?? now, current?.selectedMilliseconds ?? now,
+      now - stalledAt < Self.falseAlarmMilliseconds ? stalledAt : now)
+    if current?.possiblyLostBytes ?? 0 > 0, old.identifiedAt < cutoff { return .behind }
+    guard input.failover?.wasNoticedLate ?? true, let master = input.nodes[old.address]?.identity
     else { return nil }
-    let kept = UInt64(new.secondOffset - 1)
-    return old.offset > kept ? Int64(clamping: old.offset - kept) : 0
+    return old.isConfirmed(by: master, at: old.address) ? .unfenced : nil
   }
 
-  /// Ends the record when the failover is over, and hands every change out.
-  mutating func updateTimeline(_ now: Int64) {
-    recordOutage(now)
-    if let timeline {
-      if timeline.cutOverMilliseconds != nil {
-        if view.state == .serving(isProvisional: false), generation?.isInGap == false {
-          closeTimeline(.switched, now)
-        }
-      } else if timeline.kind == .outage {
-        if view.isServing { closeTimeline(.returned, now) }
-      } else if isFalseAlarm(now) {
-        if timeline.evidence.isEmpty, timeline.fencedMilliseconds != nil {
-          self.timeline?.evidence = fenceLiftReason
-        }
-        closeTimeline(.aborted, now)
+  private mutating func cutOver(to generation: Generation, _ evidence: String, _ now: Int64) {
+    current?.newAddress = generation.address
+    current?.newGeneration = generation.number
+    current?.evidence = evidence
+    current?.cutOverMilliseconds = now
+  }
+
+  private mutating func recordFirst(_ step: WritableKeyPath<FailoverTimeline, Int64?>, _ now: Int64)
+  {
+    if current?[keyPath: step] == nil { current?[keyPath: step] = now }
+  }
+
+  // MARK: Opening and closing
+
+  /// Closes the timeline when the failover is over, and emits it if it changed.
+  mutating func update(
+    _ input: TrackerInput, gap: ViewPublisher.Gap?, liftReason: String, startedAt: Int64,
+    _ effects: inout Effects
+  ) {
+    if current == nil {
+      openOutage(input, wasStalled: gap?.wasStalled == true, startedAt: startedAt)
+    }
+    guard let current else { return }
+    if current.cutOverMilliseconds != nil {
+      if input.view.state == .serving(isProvisional: false) {
+        close(.switched, input.now, &effects)
+      }
+    } else if current.kind == .outage {
+      if input.view.isServing { close(.returned, input.now, &effects) }
+    } else if input.failover == nil, input.view.isServing {
+      if current.fencedMilliseconds != nil {
+        if current.evidence.isEmpty { self.current?.evidence = liftReason }
+        close(.aborted, input.now, &effects)
+      } else if input.now - openedAt >= Self.falseAlarmMilliseconds,
+        !input.votes.contains(where: { $0.flags.contains(.objectivelyDown) || $0.isFailingOver })
+      {
+        close(.aborted, input.now, &effects)
       }
     }
-    emitTimeline()
+    emit(&effects)
   }
 
-  /// Opens a record where the master cannot be used and nobody has begun a failover: one may
-  /// follow, or the master comes back. A node that is only asked again is no outage.
-  private mutating func recordOutage(_ now: Int64) {
-    guard timeline == nil, !view.isServing else { return }
-    if let generation {
-      guard nodes[generation.address]?.verdict != .unknown else { return }
-      recordFailover(.outage, now)
+  /// Opens a timeline if the master is unusable although no failover has started. Merely verifying
+  /// the master again is not an outage.
+  private mutating func openOutage(_ input: TrackerInput, wasStalled: Bool, startedAt: Int64) {
+    guard var reason = input.view.unavailableReason else { return }
+    if let generation = input.generation {
+      let master = input.nodes[generation.address]
+      guard master?.result != .unknown else { return }
+      sawSign(at: input.now)
+      if wasStalled, master?.identity != nil, !input.view.isHopeless {
+        reason = "holdfastd was stalled and had to re-verify the master"
+      }
     } else {
-      guard let startedAt, now - startedAt >= Self.startMilliseconds else { return }
+      guard input.now - startedAt >= Self.startupMilliseconds else { return }
       firstSignAt = startedAt
-      openTimeline(.outage, of: nil, now)
     }
-    let isWell = generation.flatMap { nodes[$0.address]?.identity } != nil
-    switch view.state {
-    case .waiting where isWell && generation?.isUnheard == true:
-      timeline?.evidence = "holdfastd was stalled and had to re-verify the master"
-    case .waiting(let reason), .hopeless(let reason): timeline?.evidence = reason
-    case .serving: break
-    }
+    open(.outage, input)
+    current?.evidence = reason
   }
 
-  private func isFalseAlarm(_ now: Int64) -> Bool {
-    guard failover == nil, view.isServing else { return false }
-    if timeline?.fencedMilliseconds != nil { return true }
-    return now - timelineOpenedAt >= Self.falseAlarmMilliseconds
-      && !votes.values.contains {
-        $0.flags.contains(.objectivelyDown) || $0.flags.contains(.failoverInProgress)
-      }
+  private mutating func open(_ kind: FailoverTimeline.Kind, _ input: TrackerInput) {
+    (count, openedAt) = (count + 1, input.now)
+    current = FailoverTimeline(
+      number: count, kind: kind, oldAddress: input.generation?.address,
+      oldGeneration: input.generation?.number ?? 0)
+    current?.firstSignMilliseconds = firstSignAt
   }
 
-  private mutating func closeTimeline(_ outcome: FailoverTimeline.Outcome, _ now: Int64) {
-    guard timeline != nil else { return }
-    timeline?.outcome = outcome
-    timeline?.endedMilliseconds = now
-    emitTimeline()
-    timeline = nil
-    firstSignAt = nil
+  private mutating func close(
+    _ outcome: FailoverTimeline.Outcome, _ now: Int64, _ effects: inout Effects
+  ) {
+    guard current != nil else { return }
+    current?.outcome = outcome
+    current?.endedMilliseconds = now
+    emit(&effects)
+    (current, firstSignAt) = (nil, nil)
   }
 
-  private mutating func emitTimeline() {
-    guard let timeline, timeline != emittedTimeline else { return }
-    emittedTimeline = timeline
-    actions.append(.timeline(timeline))
+  private mutating func emit(_ effects: inout Effects) {
+    guard let current, current != emitted else { return }
+    emitted = current
+    effects.append(.timeline(current))
   }
 }
