@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// For how long there was no master to use, and for how long writes waited, since the daemon began.
+/// The total time without a usable master, and with writes fenced, since the daemon started.
 public struct Availability: Sendable, Equatable {
   /// When the master last became usable or unusable, in milliseconds of the monotonic clock; nil
   /// before the first view.
@@ -8,7 +8,7 @@ public struct Availability: Sendable, Equatable {
   private var withoutMaster = Span()
   private var fenced = Span()
 
-  /// Times of one kind, added up.
+  /// The accumulated time in one condition.
   private struct Span: Equatable {
     var total: Int64 = 0
     var beganMilliseconds: Int64?
@@ -22,16 +22,16 @@ public struct Availability: Sendable, Equatable {
       }
     }
 
-    /// What is told never falls, also to one who took the time a moment before this began.
+    /// Never decreases, even if the caller read the clock just before the span began.
     func milliseconds(at now: Int64) -> Int64 {
       total + (beganMilliseconds.map { max(0, now - $0) } ?? 0)
     }
   }
 
-  /// Nothing is known yet.
+  /// Creates empty totals.
   public init() {}
 
-  /// Notes the view that the shards are told.
+  /// Accounts for a newly published view.
   public mutating func update(_ view: MasterView, nowMilliseconds now: Int64) {
     let wasServing = withoutMaster.beganMilliseconds == nil
     if sinceMilliseconds == nil || wasServing != view.isServing { sinceMilliseconds = now }
@@ -44,7 +44,7 @@ public struct Availability: Sendable, Equatable {
     sinceMilliseconds = milliseconds ?? sinceMilliseconds
   }
 
-  /// Milliseconds without a usable master, an outage that goes on included.
+  /// Milliseconds without a usable master, including an ongoing outage.
   public func withoutMaster(at nowMilliseconds: Int64) -> Int64 {
     withoutMaster.milliseconds(at: nowMilliseconds)
   }

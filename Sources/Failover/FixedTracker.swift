@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The tracker for a single Redis without sentinels: used while its own `ROLE` says master.
+/// Tracks a single Redis without sentinels, which is used while it reports the master role.
 public struct FixedTracker: Tracker {
   /// Times, in milliseconds.
   public struct Configuration: Sendable {
-    /// Time between probes while all is well.
+    /// The probe interval while the node is healthy.
     public var probeMilliseconds: Int64 = 1500
-    /// Time between probes while the node cannot be used.
+    /// The probe interval while the node is unusable.
     public var urgentProbeMilliseconds: Int64 = 100
 
     /// The defaults.
     public init() {}
   }
 
-  /// What the shards were last told.
+  /// The last published view.
   public private(set) var view = MasterView.initial
   private let address: NodeAddress
   private let configuration: Configuration
@@ -22,16 +22,14 @@ public struct FixedTracker: Tracker {
   private var lastProbeAt: Int64?
   private var pace: PollPace?
   private var loggedFailures = LoggedFailures()
-  /// This process has stood still since the last question: the answer to it does not count.
+  /// Whether the probe in flight was sent before a stall, so that its reply does not count.
   private var isReplyStale = false
-  /// The record of the outage that goes on.
   private var timeline: FailoverTimeline?
   /// The last answer of the node in use while it was master.
   private var lastMaster: NodeIdentity?
-  /// The time of the first event; nil: there was none yet.
   private var startedAt: Int64?
 
-  /// A tracker for the node at this address.
+  /// Creates a tracker for the node at this address.
   public init(address: NodeAddress, configuration: Configuration = Configuration()) {
     self.address = address
     self.configuration = configuration
@@ -42,7 +40,7 @@ public struct FixedTracker: Tracker {
     TrackerStatus(view: view)
   }
 
-  /// Takes an event; returns what is to be done, in order.
+  /// Handles an event and returns the actions to perform, in order.
   public mutating func handle(
     _ event: TrackerEvent, nowMilliseconds: Int64
   ) -> [TrackerAction] {
@@ -76,8 +74,7 @@ public struct FixedTracker: Tracker {
     return actions
   }
 
-  /// This process stood still: the node is asked again, and its answer to an earlier question does
-  /// not count.
+  /// Verifies the node again after this process was stalled.
   private mutating func stalled(_ now: Int64, into actions: inout [TrackerAction]) {
     wantsProbe = true
     isReplyStale = isProbing
@@ -134,7 +131,7 @@ public struct FixedTracker: Tracker {
   private mutating func failed(
     _ failure: ProbeFailure, _ now: Int64, into actions: inout [TrackerAction]
   ) {
-    // A busy node may still be the master: what was known stays.
+    // A busy node may still be the master, so its last reply stays valid.
     if case .busy = failure, view.isServing { return }
     var next = view
     next.state = .waiting(reason: "\(address): \(failure.reason)")
@@ -149,7 +146,7 @@ public struct FixedTracker: Tracker {
     actions.append(.publish(next))
   }
 
-  /// Opens the record of an outage. A node that was never used first has a moment to answer.
+  /// Opens a timeline. At startup, the node first gets a moment to answer.
   private mutating func beginOutage(
     _ reason: String, _ next: inout MasterView, _ now: Int64, into actions: inout [TrackerAction]
   ) {
@@ -168,7 +165,7 @@ public struct FixedTracker: Tracker {
     actions.append(.timeline(timeline))
   }
 
-  /// - Parameter generation: The new generation, where another process answers now.
+  /// - Parameter generation: The new generation, if a different process answers now.
   private mutating func endOutage(
     restartedAs generation: UInt64?, _ identity: NodeIdentity, _ now: Int64,
     into actions: inout [TrackerAction]

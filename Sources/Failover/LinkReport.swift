@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a shard saw on a link to the master. Each one but `ready` makes the node suspect.
+/// What a worker observed on a connection to the master.
 public enum LinkEvent: Hashable, Sendable {
   /// A link connected, authenticated and verified `ROLE`.
   case ready
@@ -12,31 +12,30 @@ public enum LinkEvent: Hashable, Sendable {
   case timedOut
   /// A command was answered with READONLY (or UNBLOCKED, after a demotion).
   case readOnly
-  /// `ROLE` on a new link did not say master; the role it said.
+  /// `ROLE` on a new link returned this role instead of master.
   case notMaster(role: String)
   /// A command was answered with LOADING.
   case loading
   /// A command was answered with BUSY, or the node is at its client limit.
   case busy
-  /// A new link found another run_id than the generation's: the process was restarted.
+  /// A new link found a different run_id, so the process was restarted.
   case runIDChanged(String)
-  /// AUTH failed, or the node asks for it (NOAUTH, WRONGPASS, NOPERM); the node's message.
+  /// Authentication failed (NOAUTH, WRONGPASS, NOPERM) with this message.
   case authenticationFailed(String)
-  /// TLS with the node ended with an error; in words.
+  /// TLS failed for this reason.
   case tlsFailed(String)
-  /// The shard's own thread got no time (a stopped process, an overloaded host), and may have
-  /// missed a failover. Repeated until the shard gets a view that was made after that.
+  /// The worker was stalled (a stopped process, an overloaded host) and may have missed a failover.
+  /// It repeats the report until it gets a newer view.
   case stoodStill(isRepeated: Bool)
 
-  /// The shard's thread had no turn for a while. Either nothing happened, or it stood still for too
-  /// short a time to be sure. It wants to know all that sentinels have said by now.
+  /// The worker's event loop did not run for a while: it was idle or briefly stalled. It asks for a
+  /// view that includes everything the sentinels have sent so far.
   case wasQuiet
 
-  /// A thread whose turn comes later than this has stood still. Shorter delays are usual on a busy
-  /// host.
+  /// A thread that runs later than this counts as stalled. Busy hosts cause shorter delays.
   public static let standstillMilliseconds: Int64 = 500
-  /// After so long without a turn a shard asks. From its announcement to the promotion a failover
-  /// takes longer.
+  /// The idle time after which a worker reports ``wasQuiet``. A failover takes longer than this
+  /// from its announcement to the promotion.
   public static let quietMilliseconds: Int64 = 120
 }
 
@@ -47,7 +46,7 @@ public struct LinkReport: Hashable, Sendable {
   /// What was seen.
   public var event: LinkEvent
 
-  /// Makes a report.
+  /// Creates a report.
   public init(generation: UInt64, event: LinkEvent) {
     self.generation = generation
     self.event = event

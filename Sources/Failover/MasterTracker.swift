@@ -38,8 +38,8 @@ public struct MasterTracker: Tracker {
 
   /// A snapshot for operators.
   public var status: TrackerStatus {
-    TrackerStatus(
-      input(), fastFailovers: fastFailover.count, givesUpAt: publisher.givesUpAt(input()))
+    let input = input()
+    return .init(input, fastFailovers: fastFailover.count, givesUpAt: publisher.givesUpAt(input))
   }
 
   /// Whether the process that last answered at this address is not the one the sentinels monitor.
@@ -63,7 +63,7 @@ public struct MasterTracker: Tracker {
     case .announced(let sentinel, let name, let payload): announced(by: sentinel, name, payload)
     case .nodeProbed(let address, let identity): probed(address, .identified(identity))
     case .nodeFailed(let address, let failure): probed(address, .failed(failure))
-    case .nodeClosed(let address): fence.nodeClosed(address, input(), &effects)
+    case .nodeClosed(let address): fence.closed(address, input(), &effects)
     case .linkReported(let report): linkReported(report)
     case .waitChanged(let milliseconds): configuration.waitMilliseconds = milliseconds
     case .tick: break

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What shards are told about the master. Immutable; each change is a new value.
+/// The state of the master as published to the workers. Each change is a new value.
 public struct MasterView: Sendable, Equatable {
   /// Whether the node of this generation may be used.
   public enum State: Sendable, Equatable {
-    /// A verified master: use it. Provisional while a majority of sentinels still names another
-    /// node that also says it is a master: no lock is granted then.
+    /// The master is verified. It is provisional until a majority of the sentinels confirms it, and
+    /// no lock is granted until then.
     case serving(isProvisional: Bool)
-    /// No usable master now, but one can come: requests wait, bounded.
+    /// There is no usable master yet. Requests wait for a limited time.
     case waiting(reason: String)
-    /// No usable master, and no failover can come: requests fail fast with this reason.
+    /// There is no usable master, and failover is impossible. Requests fail immediately.
     case hopeless(reason: String)
   }
 
-  /// Rises with each new pair of address and run_id; 0 before the first.
+  /// Increases with each new pair of address and run_id; 0 before the first.
   public var generation: UInt64
   /// The node of that generation; nil before the first.
   public var address: NodeAddress?
@@ -21,24 +21,22 @@ public struct MasterView: Sendable, Equatable {
   public var runID: String?
   /// Whether that node may be used.
   public var state: State
-  /// While it stands, writes wait and reads go on; nil: none does.
+  /// While this is set, writes wait and reads continue.
   public var fence: Fence?
-  /// Replicas that Sentinel may promote (priority above 0), those that are down included. A former
-  /// master counts once it follows, if there are others.
+  /// The number of replicas with a priority above 0, including those that are down. If there are
+  /// others, a former master counts only once it replicates.
   public var replicaCount: Int
-  /// Sentinel is still making replicas follow this master, which has just taken over in a planned
-  /// failover.
+  /// Whether the former master has yet to become a replica after a planned failover.
   public var areReplicasAwaited: Bool
   /// Which replicas need a write for it to survive a failover; nil without Sentinel.
   package var roster: ReplicaRoster?
-  /// Number of the failover under way, or of the last one (``FailoverTimeline/number``); 0: none
-  /// yet.
+  /// The ``FailoverTimeline/number`` of the current or last failover; 0 before the first.
   public var failoverNumber: UInt64
-  /// When a shard last asked whether what it knows is still so, in milliseconds of the monotonic
-  /// clock: what sentinels had said by then is in this view.
+  /// When a worker last asked for an up-to-date view, in milliseconds of the monotonic clock. This
+  /// view includes everything that the sentinels had sent by then.
   public var heardMilliseconds: Int64
 
-  /// Makes a view.
+  /// Creates a view.
   public init(
     generation: UInt64, address: NodeAddress?, runID: String?, state: State, fence: Fence? = nil,
     replicaCount: Int = 0, areReplicasAwaited: Bool = false, failoverNumber: UInt64 = 0,
@@ -55,17 +53,17 @@ public struct MasterView: Sendable, Equatable {
     self.heardMilliseconds = heardMilliseconds
   }
 
-  /// Each question gets a view of its own, also where two shards ask in the same millisecond.
+  /// Each request gets a new view, even if two workers ask in the same millisecond.
   static func acknowledgement(at now: Int64, after last: Int64) -> Int64 {
     last < now ? now : last + 1
   }
 
-  /// What holds until the first master is verified.
+  /// The view until the first master is verified.
   public static let initial = MasterView(
     generation: 0, address: nil, runID: nil,
     state: .waiting(reason: "no master has been verified yet"))
 
-  /// Whether no master can come, so that nobody should wait for one.
+  /// Whether failover is impossible, so that requests should not wait.
   public var isHopeless: Bool {
     switch state {
     case .hopeless: true
@@ -86,7 +84,7 @@ public struct MasterView: Sendable, Equatable {
   /// Whether the master is used although no majority of sentinels has confirmed it.
   public var isProvisional: Bool { state == .serving(isProvisional: true) }
 
-  /// Whether locks may be granted: nobody else can be promoted, for all that is known.
+  /// Whether locks may be granted: the master is confirmed and no failover is pending.
   public var allowsLocks: Bool { state == .serving(isProvisional: false) && !isFenced }
 
   /// Whether requests may be sent to the node of this generation.
@@ -98,19 +96,19 @@ public struct MasterView: Sendable, Equatable {
   }
 }
 
-/// Why writes wait although the master answers: what is written now might be lost in a switch.
+/// A pause of writes to a reachable master, because they could be lost in a switch.
 public struct Fence: Sendable, Equatable {
-  /// Rises with each fence of this daemon's life.
+  /// Increases with each fence since the daemon started.
   public var number: UInt64
-  /// In plain words, for the error of a request that waits too long.
+  /// The explanation in the error of a request that waits too long.
   public var reason: String
-  /// When it began, in milliseconds of the monotonic clock (``MasterTracker``'s `now`).
+  /// When the fence was raised, in milliseconds of the monotonic clock.
   public var sinceMilliseconds: Int64
-  /// Writes whose replies came before this time (same clock) are on the replica that is to be
-  /// promoted; `Int64.min` while nothing is known.
+  /// Writes acknowledged before this time have reached the selected replica; `Int64.min` if
+  /// unknown.
   public var coveredMilliseconds: Int64
 
-  /// Makes a fence.
+  /// Creates a fence.
   public init(
     number: UInt64, reason: String, sinceMilliseconds: Int64, coveredMilliseconds: Int64 = .min
   ) {

@@ -7,13 +7,13 @@ public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
   /// 1 to 65535.
   public var port: Int
 
-  /// Makes an address from parts that are known to be good.
+  /// Creates an address without validating it.
   public init(host: String, port: Int) {
     self.host = host
     self.port = port
   }
 
-  /// Reads `host:port`, or `[v6]:port`; nil when a part is missing or the port is out of range.
+  /// Parses `host:port` or `[v6]:port`; nil if a part is missing or the port is out of range.
   public static func parse(_ text: String) -> NodeAddress? {
     guard let colon = text.lastIndex(of: ":") else { return nil }
     var host = text[..<colon]
@@ -21,13 +21,13 @@ public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
       guard host.hasSuffix("]"), host.count > 2 else { return nil }
       host = host.dropFirst().dropLast()
     } else if host.contains(":") {
-      // An IPv6 literal without brackets: where it ends is a guess.
+      // Without brackets, the end of an IPv6 literal is ambiguous.
       return nil
     }
     return NodeAddress(host: String(host), portText: String(text[text.index(after: colon)...]))
   }
 
-  /// Joins a host with a port as Sentinel prints them; nil when either is no good.
+  /// Creates an address from a host and port as Sentinel prints them; nil if either is invalid.
   public init?(host: String, portText: String) {
     guard !host.isEmpty, host.utf8.count <= 253,
       host.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f }),

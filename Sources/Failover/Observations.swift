@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The words of `SENTINEL`'s `flags` field that matter here.
+/// The relevant entries of the `flags` field in `SENTINEL` replies.
 public struct InstanceFlags: OptionSet, Hashable, Sendable {
   /// One bit per flag.
   public var rawValue: UInt8
-  /// Makes a set from bits.
+  /// Creates a set from its bits.
   public init(rawValue: UInt8) { self.rawValue = rawValue }
 
-  /// This sentinel alone thinks the node is down.
+  /// This sentinel has marked the node as down (`s_down`).
   public static let subjectivelyDown = InstanceFlags(rawValue: 1)
-  /// A quorum of sentinels thinks so.
+  /// A quorum has marked the node as down (`o_down`).
   public static let objectivelyDown = InstanceFlags(rawValue: 2)
   /// The sentinel has no connection to the node.
   public static let disconnected = InstanceFlags(rawValue: 4)
@@ -17,12 +17,12 @@ public struct InstanceFlags: OptionSet, Hashable, Sendable {
   public static let failoverInProgress = InstanceFlags(rawValue: 8)
   /// The replica that the leader chose.
   public static let promoted = InstanceFlags(rawValue: 16)
-  /// The failover was commanded (`SENTINEL FAILOVER`).
+  /// The failover was started by `SENTINEL FAILOVER`.
   public static let forcedFailover = InstanceFlags(rawValue: 32)
-  /// Valkey 9: the same with `COORDINATED`. The master hands over itself (`FAILOVER`).
+  /// Valkey 9's `SENTINEL FAILOVER COORDINATED`, in which the master hands over with `FAILOVER`.
   public static let coordinatedFailover = InstanceFlags(rawValue: 64)
 
-  /// Reads the comma-separated words; unknown ones are ignored.
+  /// Parses a comma-separated list, ignoring unknown flags.
   public static func parse(_ text: String) -> InstanceFlags {
     var flags: InstanceFlags = []
     for word in text.split(separator: ",") {
@@ -40,10 +40,9 @@ public struct InstanceFlags: OptionSet, Hashable, Sendable {
     return flags
   }
 
-  /// Whether the failover under way was commanded.
   var isForced: Bool { !isDisjoint(with: [.forcedFailover, .coordinatedFailover]) }
 
-  /// Whether the sentinel that set these flags takes the node for dead.
+  /// Whether the sentinel considers the node down or is disconnected from it.
   public var isDown: Bool {
     !isDisjoint(with: [.subjectivelyDown, .objectivelyDown, .disconnected])
   }
@@ -61,29 +60,27 @@ public struct MasterRecord: Hashable, Sendable {
   public var quorum: Int
   /// Other sentinels known to this one, dead ones included.
   public var otherSentinels: Int
-  /// After how long without an answer this sentinel takes the master for down, in milliseconds.
+  /// This sentinel's `down-after-milliseconds`.
   public var downAfterMilliseconds: Int64
-  /// For how long the master has not answered this sentinel (`last-ok-ping-reply`), in
-  /// milliseconds.
+  /// Milliseconds since the master last answered this sentinel (`last-ok-ping-reply`).
   public var silentMilliseconds: Int64
-  /// `failover-timeout`: whoever tried a failover tries the next one after twice as long
-  /// (`sentinel.c`, `sentinelStartFailoverIfNeeded`).
+  /// `failover-timeout`. A sentinel retries a failover after twice this time (`sentinel.c`,
+  /// `sentinelStartFailoverIfNeeded`).
   public var failoverTimeoutMilliseconds: Int64
-  /// `run_id` of the master; nil where the sentinel has not asked the master for it yet. A sentinel
-  /// that leads a failover tells the old master's, though it names the new one already
-  /// (`sentinel.c`, `sentinelGetCurrentMasterAddress`).
+  /// The master's `run_id`; nil until the sentinel has read it. A failover's leader reports the old
+  /// master's id with the new master's address (`sentinel.c`, `sentinelGetCurrentMasterAddress`).
   public var runID: String?
   /// How long ago the sentinel read the master's `INFO`, in milliseconds.
   package var infoAgeMilliseconds: Int64?
 
-  /// More sentinels than anybody runs; a larger number is taken for this one.
+  /// The upper limit for counts of sentinels.
   public static let countMax = 10_000
-  /// A day; a longer time is taken for it.
+  /// The upper limit for durations: one day.
   public static let millisecondsMax: Int64 = 86_400_000
-  /// Of a sentinel whose settings do not say otherwise.
+  /// Sentinel's default `failover-timeout`.
   public static let usualFailoverTimeoutMilliseconds: Int64 = 180_000
 
-  /// Makes a record; counts are clamped to 0...``countMax``, the times to a day.
+  /// Creates a record, clamping counts to ``countMax`` and durations to ``millisecondsMax``.
   public init(
     configEpoch: UInt64, flags: InstanceFlags = [], failoverState: String? = nil, quorum: Int = 2,
     otherSentinels: Int = 2, downAfterMilliseconds: Int64 = 0, silentMilliseconds: Int64 = 0,
@@ -108,10 +105,10 @@ public struct PeerSentinel: Hashable, Sendable {
   public var address: NodeAddress
   /// Its MYID.
   public var id: String
-  /// The reporter's opinion of it.
+  /// The flags that the reporting sentinel has set for it.
   public var flags: InstanceFlags
 
-  /// Makes a peer.
+  /// Creates a peer.
   public init(address: NodeAddress, id: String, flags: InstanceFlags = []) {
     self.address = address
     self.id = id
@@ -123,13 +120,13 @@ public struct PeerSentinel: Hashable, Sendable {
 public struct ReplicaRecord: Hashable, Sendable {
   /// Where it listens.
   public var address: NodeAddress
-  /// The reporter's opinion of it.
+  /// The flags that the reporting sentinel has set for it.
   public var flags: InstanceFlags
   /// `replica-priority`; 0 means that it is never promoted.
   public var priority: Int
   /// Whether its link to the master is up.
   public var isLinkedToMaster: Bool
-  /// Its replication offset in bytes, as last told to the sentinel.
+  /// Its replication offset in bytes, as the sentinel last read it.
   public var offset: UInt64
   /// Its `run_id`, and how long ago the sentinel read it, in milliseconds.
   package var runID: String?
@@ -139,7 +136,7 @@ public struct ReplicaRecord: Hashable, Sendable {
   /// For how long its link to the master has been down, in milliseconds.
   package var linkDownMilliseconds: Int64 = 0
 
-  /// Makes a replica.
+  /// Creates a replica.
   public init(
     address: NodeAddress, flags: InstanceFlags = [], priority: Int = 100,
     isLinkedToMaster: Bool = true, offset: UInt64 = 0
@@ -154,18 +151,18 @@ public struct ReplicaRecord: Hashable, Sendable {
   /// Whether Sentinel might promote it.
   public var isPromotable: Bool { priority > 0 && !flags.isDown }
 
-  /// Whether it follows the master. Of a node that is down, Sentinel keeps telling the link that it
-  /// had.
+  /// Whether it is replicating. For a node that is down, Sentinel keeps reporting its last link
+  /// status.
   public var isFollowing: Bool { isLinkedToMaster && !flags.isDown }
 }
 
-/// What one poll of one sentinel brought: MASTER, then GET-MASTER-ADDR-BY-NAME, in one pipeline.
+/// The result of one poll: `MASTER`, then `GET-MASTER-ADDR-BY-NAME`, in one pipeline.
 ///
-/// After a promotion the leader's MASTER shows the old address with the new epoch for a while, and
-/// GET-MASTER-ADDR is right at once. It is asked last: if the configuration changes between the
-/// two, a new address comes with an old epoch, which nobody follows without a majority.
+/// After a promotion, the leader's `MASTER` shows the old address with the new epoch for a while,
+/// but `GET-MASTER-ADDR-BY-NAME` is correct immediately. It is sent last, so a change in between
+/// pairs the new address with the old epoch, which is never adopted without a majority.
 public struct SentinelPoll: Hashable, Sendable {
-  /// The address asked (as watched, not as resolved).
+  /// The polled address, before name resolution.
   public var address: NodeAddress
   /// `SENTINEL MYID`: the sentinel's identity.
   public var id: String
@@ -182,7 +179,7 @@ public struct SentinelPoll: Hashable, Sendable {
   /// How many replicas the list omits because they have `replica-announced no`.
   package var unannouncedCount = 0
 
-  /// Makes a poll.
+  /// Creates a poll.
   public init(
     address: NodeAddress, id: String, record: MasterRecord?, master: NodeAddress?,
     peers: [PeerSentinel]? = nil, replicas: [ReplicaRecord]? = nil, isTilted: Bool? = nil
@@ -207,26 +204,26 @@ public enum ProbeFailure: Hashable, Sendable {
   case tls(String)
   /// No answer within the timeout.
   case timedOut
-  /// AUTH failed or is missing, or the user may not run the command; the peer's message.
+  /// Authentication failed or the command is not permitted, with the server's message.
   case authentication(String)
-  /// The peer is there but cannot say now (BUSY, client limit); its message.
+  /// The server is alive but cannot answer now (BUSY, client limit), with its message.
   case busy(String)
-  /// An answer that makes no sense.
+  /// The reply was not understood.
   case malformed(String)
 
-  /// In plain words.
+  /// A description for operators.
   public var reason: String {
     switch self {
     case .refused: "connection refused"
     case .unreachable(let text): text
     case .tls(let text): "TLS: \(text)"
     case .timedOut: "timed out"
-    // Redis' own explanation has a thousand letters.
+    // Redis's own explanation is about a thousand characters long.
     case .authentication(let text) where text.hasPrefix("DENIED Redis is running in protected"):
       "the server is in protected mode and accepts only local connections until a password is set"
     case .authentication(let text): "authentication failed: \(text)"
     case .busy(let text): "busy: \(text)"
-    // Redis 6.2 quotes the name otherwise than later ones.
+    // Redis 6.2 quotes the name differently than later versions.
     case .malformed(let text)
     where ["'SENTINEL'", "`SENTINEL`"].contains { text.contains("unknown command \($0)") }:
       "this address is a Redis server, not a sentinel"
@@ -235,53 +232,53 @@ public enum ProbeFailure: Hashable, Sendable {
   }
 }
 
-/// Whether people are at work on Redis.
+/// Whether Redis is in maintenance mode.
 public enum Maintenance: Hashable, Sendable {
-  /// The mark is not set, or was not asked for.
+  /// The maintenance key is not set, or was not checked.
   case none
-  /// The mark is set.
+  /// The maintenance key is set.
   case marked
-  /// Our user may not read the mark; the node's message.
+  /// The maintenance key could not be read, with the node's message.
   case unreadable(String)
 }
 
-/// What a node said about itself.
+/// What a node reported about itself.
 public struct NodeIdentity: Hashable, Sendable {
-  /// The first word of `ROLE`: `master`, `slave` or `sentinel`.
+  /// Its role: `master`, `slave` or `sentinel`.
   public var role: String
   /// `run_id` of `INFO server`.
   public var runID: String
   /// Replication offset in bytes.
   public var offset: UInt64
-  /// `master_replid`: which history the offset counts; empty: not known.
+  /// `master_replid`, the history that the offset refers to; empty if unknown.
   public var replicationID: String
-  /// `master_replid2`: the history before the promotion; empty: not known.
+  /// `master_replid2`, the history before the promotion; empty if unknown.
   public var secondReplicationID: String
-  /// `second_repl_offset`: the first byte that is not of that history; -1: there is none.
+  /// `second_repl_offset`, the first byte after that history; -1 if there is none.
   public var secondOffset: Int64
-  /// Of a replica: the master it is configured to follow.
+  /// For a replica, its configured master.
   public var master: NodeAddress?
-  /// Of a replica: whether its link to that master is up and in sync.
+  /// For a replica, whether its link to the master is up and in sync.
   public var isLinkedToMaster: Bool
-  /// Of a master: replicas connected to it.
+  /// For a master, the number of online replicas.
   public var replicaCount: Int
-  /// Of a master: its replicas, including those that are still synchronizing.
+  /// For a master, its replicas, including those that are still synchronizing.
   package var replicas: [ConnectedReplica] = []
-  /// Of a replica with `replica-announced no`: its priority.
+  /// For a replica with `replica-announced no`, its priority.
   package var unannouncedPriority: Int?
   /// Its uptime when the probe's connection was opened, in milliseconds.
   package var uptimeMilliseconds: Int64 = 0
-  /// Of a master that replaced another process at the same address: the data it started with.
+  /// For a master that replaced another process at the same address, the data it started with.
   package var startupData: StartupData?
 
   /// What a restarted master loaded.
   package enum StartupData: Sendable { case nothing, snapshot, appendOnlyFile }
-  /// What it says of ``MasterTracker/maintenanceKey``.
+  /// Whether it has ``MasterTracker/maintenanceKey``.
   public var maintenance: Maintenance
   /// Set if this node has replaced another one behind `redis.address`.
   package var move: AddressMove?
 
-  /// Makes an identity.
+  /// Creates an identity.
   public init(
     role: String, runID: String, offset: UInt64 = 0, replicationID: String = "",
     secondReplicationID: String = "", secondOffset: Int64 = -1, master: NodeAddress? = nil,
@@ -299,6 +296,6 @@ public struct NodeIdentity: Hashable, Sendable {
     self.maintenance = maintenance
   }
 
-  /// Whether `ROLE` said master.
+  /// Whether the role is master.
   public var isMaster: Bool { role == "master" }
 }

@@ -130,7 +130,7 @@ package struct ReplicaRoster: Sendable, Equatable {
     return result
   }
 
-  /// Members that the master lists under another spelling, such as a host name instead of an IP
+  /// Members that the master lists under another name, such as a host name instead of an IP
   /// address. They cannot be told apart, so they count only if there are enough acknowledgements
   /// for all of them.
   private func holdersUnderOtherNames(

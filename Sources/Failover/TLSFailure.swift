@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a TLS library says of a failed handshake, as an operator wants to read it.
+/// Turns the TLS library's handshake errors into messages for operators.
 public enum TLSFailure {
-  /// The reasons in OpenSSL's words, without codes, places in source files and type names.
+  /// Extracts OpenSSL's reasons, without codes, source locations and type names.
   public static func text(_ description: String) -> String {
     var reasons: [String] = []
     for part in description.split(separator: ":") {

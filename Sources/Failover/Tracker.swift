@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What happens to a tracker.
+/// An input to a tracker.
 public enum TrackerEvent: Sendable, Equatable {
   /// A sentinel answered.
   case sentinelPolled(SentinelPoll)
   /// A sentinel did not answer.
   case sentinelFailed(NodeAddress, ProbeFailure)
-  /// The subscription at an address stands: what the sentinel with that MYID says from now on is
-  /// heard. One address may stand for several sentinels, and polls reach another one.
+  /// A subscription to the sentinel with this MYID was established. If the address leads to several
+  /// sentinels, polls may reach a different one.
   case subscribed(NodeAddress, id: String? = nil)
   /// The subscription at an address ended.
   case subscriptionLost(NodeAddress)
-  /// The sentinel that is subscribed to at that address published an event.
+  /// An event arrived on the subscription at this address.
   case announced(sentinel: NodeAddress, name: String, payload: String)
   /// A node answered a probe.
   case nodeProbed(NodeAddress, NodeIdentity)
@@ -20,45 +20,45 @@ public enum TrackerEvent: Sendable, Equatable {
   /// A node closed the connection on which it is probed, as it does when Sentinel promotes it
   /// (`sentinel.c`, `sentinelSendSlaveOf`).
   case nodeClosed(NodeAddress)
-  /// Requests wait for so long from now on: the settings have changed.
+  /// The configured time that requests wait for a master has changed.
   case waitChanged(milliseconds: Int64)
-  /// A shard saw something on a link.
+  /// A worker observed something on a link.
   case linkReported(LinkReport)
-  /// Time has passed. Due every ``PollPace/busyTickMilliseconds`` while something goes on, else
-  /// every 2 seconds at least.
+  /// Time has passed. Due every ``PollPace/busyTickMilliseconds`` during an incident, and otherwise
+  /// at least every 2 seconds.
   case tick
 }
 
-/// How soon the tracker must hear that time has passed.
+/// How often the tracker needs a tick.
 public enum PollPace: Sendable, Equatable {
-  /// All is well: seconds.
+  /// Everything is healthy, so ticks can be seconds apart.
   case stable
-  /// Something is going on.
+  /// An incident is suspected or in progress.
   case urgent
-  /// A failover of the master goes on.
+  /// A failover is making progress.
   case failover
 
-  /// Between ticks where the pace is not stable. What matters comes as an event.
+  /// The tick interval unless the pace is stable. Anything time-critical arrives as an event.
   public static let busyTickMilliseconds: Int64 = 50
 }
 
-/// What a tracker wants done.
+/// An output of a tracker, for its caller to perform.
 public enum TrackerAction: Sendable, Equatable {
   /// Ask this node for `INFO replication` and its `run_id`. Exactly one `nodeProbed` or
   /// `nodeFailed` must follow, bounded by the probe timeout.
   case probe(NodeAddress)
-  /// Ask this sentinel whom it names, and for its lists of sentinels and replicas if wanted. One
-  /// question at a time: one that comes meanwhile follows the answer.
+  /// Poll this sentinel, optionally with its lists of sentinels and replicas. If a poll is in
+  /// flight, this one follows it.
   case pollSentinel(NodeAddress, withLists: Bool)
-  /// Tell this sentinel to fail over, if it has that MYID and still names that master.
+  /// Request a failover from this sentinel, if it has that MYID and still reports that master.
   case failOver(at: NodeAddress, id: String, from: NodeAddress)
-  /// Say at this pace that time passes.
+  /// Send ticks at this pace.
   case setPace(PollPace)
-  /// Tell the shards.
+  /// Publish this view to the workers.
   case publish(MasterView)
-  /// Tell people.
+  /// Log this event.
   case note(TrackerNote)
-  /// The record of a failover was begun, went on or ended. A few for each failover.
+  /// A timeline was opened, updated or closed. This happens a few times for each failover.
   case timeline(FailoverTimeline)
   /// The whole set of sentinels to poll and subscribe to.
   case watchSentinels([NodeAddress])
@@ -66,11 +66,11 @@ public enum TrackerAction: Sendable, Equatable {
 
 /// Decides which node is the master. Pure: reads no clock, does no I/O.
 public protocol Tracker: Sendable {
-  /// What the shards were last told.
+  /// The last published view.
   var view: MasterView { get }
-  /// Everything known, for people.
+  /// A snapshot for operators.
   var status: TrackerStatus { get }
-  /// Takes an event; `nowMilliseconds` is monotonic. Returns what is to be done, in order.
+  /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
   mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction]
 }
 
@@ -84,9 +84,9 @@ public struct TrackerStatus: Sendable, Equatable {
     public var id: String?
     /// Whether it answered the last poll.
     public var isReachable: Bool
-    /// The master it names.
+    /// The master that it reports.
     public var master: NodeAddress?
-    /// By which epoch.
+    /// The config epoch that it reports.
     public var configEpoch: UInt64?
     /// What it thinks of that master.
     public var opinion: Opinion?
@@ -94,30 +94,28 @@ public struct TrackerStatus: Sendable, Equatable {
     public var failure: String?
     /// Whether its events reach this host.
     public var isHeard: Bool
-    /// It is named in the settings, has answered once, is silent, and the others list it no more:
-    /// it was replaced.
+    /// Whether this seed was replaced: it used to answer, and the others no longer list it.
     public var isForgotten: Bool
-    /// It watches another deployment, whose master has the same name.
+    /// Whether it monitors another deployment with the same master name.
     public var isStranger: Bool
 
     /// What a sentinel thinks of a master.
     public enum Opinion: String, Sendable, Equatable {
-      /// It answers.
+      /// The master answers.
       case up
-      /// It does not answer now, and is not taken for down yet: Sentinel waits for
-      /// down-after-milliseconds.
+      /// The master is silent, but `down-after-milliseconds` has not expired yet.
       case silent = "silent, not down yet"
-      /// It does not answer this sentinel (`+sdown`).
+      /// This sentinel has marked the master as down (`+sdown`).
       case down
       /// A quorum agrees that it is down (`+odown`).
       case quorumDown = "down for a quorum"
       /// This sentinel leads a failover of it.
       case leads = "leads a failover"
-      /// This sentinel's clock jumped: it decides nothing for half a minute.
+      /// This sentinel is in TILT mode and decides nothing for 30 seconds.
       case tilted = "nothing, in TILT"
     }
 
-    /// Makes an entry.
+    /// Creates an entry.
     public init(
       address: NodeAddress, id: String?, isReachable: Bool, master: NodeAddress?,
       configEpoch: UInt64?, opinion: Opinion? = nil, failure: String? = nil,
@@ -136,25 +134,24 @@ public struct TrackerStatus: Sendable, Equatable {
     }
   }
 
-  /// What the shards were last told.
+  /// The last published view.
   public var view: MasterView
-  /// The epoch by which the generation's node is master; 0 without sentinels.
+  /// The master's config epoch; 0 without sentinels.
   public var configEpoch: UInt64
   /// All watched sentinels; empty for a fixed node.
   public var sentinels: [Sentinel]
-  /// Different sentinels (by MYID) that answered their last poll.
+  /// Distinct sentinels (by MYID) that answered their last poll.
   public var sentinelsReachable: Int
-  /// Different sentinels known, seeds that never answered included.
+  /// Distinct known sentinels, including seeds that have never answered.
   public var sentinelsKnown: Int
   /// Replicas of the master as last reported.
   public var replicas: [ReplicaRecord]
-  /// Failovers that this host has asked a sentinel for (``Haste``).
+  /// The number of fast failovers that this host has requested.
   public var failoversHastened: Int
-  /// Whether a node says that people are at work on Redis: nothing is hastened then. Asked only
-  /// where ``Haste`` is on.
+  /// Whether maintenance mode suspends fast failover. Checked only if fast failover is enabled.
   public var isMaintained: Bool
 
-  /// For how long the master could be used.
+  /// The accumulated downtime.
   public var availability = Availability()
   /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.
   /// Zero for a fixed node.
@@ -162,26 +159,24 @@ public struct TrackerStatus: Sendable, Equatable {
   /// Whether ``replicas`` are those of the master in use: right after a failover no sentinel lists
   /// them yet.
   public var areReplicasKnown = true
-  /// The master's replication offset in bytes, when it was asked last; nil: there was none.
+  /// The master's replication offset in bytes at its last probe; nil if there is no master.
   public var masterOffset: UInt64?
-  /// What must happen before requests go on, in words; nil: they do, or nobody can say.
+  /// What must happen before requests resume; nil if they are served or it is unknown.
   public var awaited: String?
-  /// Why nobody would replace the master if it failed now; nil: somebody would, for all that is
-  /// known.
+  /// Why the master could not be replaced if it failed now; nil if no obstacle is known.
   public var risk: String?
-  /// When waiting requests begin to fail at once, as no failover can come; nil: they wait. In
-  /// milliseconds of the monotonic clock.
+  /// When requests start to fail immediately because failover is impossible, in milliseconds of the
+  /// monotonic clock; nil if they keep waiting.
   public var givesUpMilliseconds: Int64?
-  /// When the node in use was asked last, of the answers by which it is master; nil: not known. By
-  /// the same clock.
+  /// When the last probe that verified the master was started, on the same clock.
   public var verifiedMilliseconds: Int64?
-  /// Since when this node is the one to use; nil: not known. By the same clock.
+  /// When the master was adopted, on the same clock.
   public var masterSinceMilliseconds: Int64?
 
-  /// Sentinels that may be told to fail over, the first to ask first: all hosts ask the same one.
+  /// The sentinels that may be asked for a failover, in an order that all hosts share.
   ///
-  /// Not one that has just lost its file: it would begin by an epoch that the others have passed,
-  /// and they would not follow. Not a stranger: its master is another deployment's.
+  /// Excludes foreign sentinels, and those with an outdated epoch after losing their configuration
+  /// file: the others would not accept their failover.
   public var sentinelsToCommand: [Sentinel] {
     let answering = sentinels.filter { $0.isReachable && !$0.isStranger }
     let newest = answering.compactMap(\.configEpoch).max()
@@ -189,7 +184,7 @@ public struct TrackerStatus: Sendable, Equatable {
       .sorted { $0.id ?? "~" < $1.id ?? "~" }
   }
 
-  /// Makes a snapshot.
+  /// Creates a snapshot.
   public init(
     view: MasterView = .initial, configEpoch: UInt64 = 0, sentinels: [Sentinel] = [],
     sentinelsReachable: Int = 0, sentinelsKnown: Int = 0, replicas: [ReplicaRecord] = [],

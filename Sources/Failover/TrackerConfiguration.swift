@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Whether a promoted replica is used before a sentinel names it.
+/// Whether a promoted replica is used before a sentinel reports it.
 ///
-/// It saves about a second of each failover. If the leading sentinel dies within that second, the
-/// others may name the old master further on, and what was written meanwhile is lost.
+/// This saves about a second in each failover. If the leader dies within that second, the others
+/// may keep the old master, and the writes since the promotion are lost.
 public enum EarlyCutOver: String, Sendable, CaseIterable {
-  /// The word of a second sentinel is always waited for.
+  /// Always wait for a second sentinel to report the new master.
   case never
-  /// Only where a quorum took the old master for down.
+  /// Only if a quorum marked the old master as down.
   case crash
-  /// Also in a failover that was commanded.
+  /// Also in a planned failover.
   case always
 
-  /// Whether a promotion is followed that only its leader knows of.
+  /// Whether to use a promotion that only its leader knows about.
   func follows(isForced: Bool) -> Bool {
     switch self {
     case .never: false
@@ -30,60 +30,61 @@ public enum Haste: String, Sendable, CaseIterable {
   case refused
 }
 
-/// What becomes of requests while no failover can come: too few sentinels, say, or no replica.
+/// What happens to requests while failover is impossible, for example without a quorum or a
+/// replica.
 public enum WhenHopeless: String, Sendable, CaseIterable {
-  /// They wait as long as any other request does: somebody may be mending it.
+  /// They wait as usual, because an operator may be fixing the problem.
   case wait
-  /// They fail at once, with the reason.
+  /// They fail immediately with the reason.
   case fail
 }
 
-/// What a `MasterTracker` starts from. Times are in milliseconds.
+/// The settings of a ``MasterTracker``. Times are in milliseconds.
 public struct TrackerConfiguration: Sendable {
   /// The name under which the sentinels monitor the master.
   public var masterName: String
   /// The first sentinels to ask; never dropped.
   public var seeds: [NodeAddress]
-  /// Sentinels watched at most, seeds included (seeds are always watched).
+  /// The maximum number of monitored sentinels. Seeds count, but are always monitored.
   public var sentinelsMax = 32
-  /// Between polls of a sentinel while all is well.
+  /// The poll interval while everything is healthy.
   public var pollMilliseconds: Int64 = 4500
-  /// Between probes of the master while all is well.
+  /// The master's probe interval while everything is healthy.
   public var probeMilliseconds: Int64 = 1500
-  /// Between questions to a node that is awaited or suspect, or to a sentinel that is not heard.
+  /// The interval for an awaited or suspect node, and for a sentinel without a subscription.
   public var urgentProbeMilliseconds: Int64 = 100
   /// How long polling stays urgent after an event.
   public var urgentMilliseconds: Int64 = 3000
-  /// How long a majority must agree on a lower epoch, over two polls, before it is believed.
+  /// How long a majority must report a lower epoch, over two polls, before it is accepted.
   public var resetMilliseconds: Int64 = 3000
-  /// What follows from "no failover can come".
+  /// What happens to requests while failover is impossible.
   public var whenHopeless = WhenHopeless.fail
-  /// How long "no failover can come" must hold before it is said.
+  /// How long failover must be impossible before that is reported.
   public var hopelessAfterMilliseconds: Int64 = 1500
-  /// At the start, how long to wait for other sentinels after the first answer.
+  /// At startup, how long to wait for other sentinels after the first reply.
   public var settleMilliseconds: Int64 = 200
-  /// A silent sentinel may have moved after this: an address that others list for it is tried.
+  /// After this much silence, a sentinel is tried at the address that others list for it.
   public var movedMilliseconds: Int64 = 30_000
-  /// A discovered sentinel that answers nobody and that nobody lists is forgotten after this.
+  /// A discovered sentinel that is neither reachable nor listed is forgotten after this time.
   public var forgetMilliseconds: Int64 = 60_000
-  /// Whether a promoted replica is used before a sentinel names it.
+  /// Whether a promoted replica is used before a sentinel reports it.
   public var earlyCutOver = EarlyCutOver.always
-  /// How long such a replica takes writes before a majority of the sentinels names it. A leader
-  /// asks the replica once a second, and then tells the others.
+  /// How long such a replica accepts writes without a majority's confirmation. The leader checks
+  /// the replica once a second, and then informs the others.
   public var provisionalMilliseconds = Self.usualProvisionalMilliseconds
   /// The default of ``provisionalMilliseconds``.
   public static let usualProvisionalMilliseconds: Int64 = 1200
-  /// Whether Sentinel is told to replace a master that is certainly dead.
+  /// Whether to trigger a failover when the master is provably dead.
   public var haste = Haste.never
-  /// How much later than others this host does so: all of them see the same crash.
+  /// This host's extra delay before a fast failover, because all hosts see the same crash.
   public var hasteDelayMilliseconds: Int64 = 0
   /// How long requests wait for a master.
   public var waitMilliseconds: Int64 = 15_000
-  /// How long a failover's leader that cannot be reached is waited for, however short requests
-  /// wait: it may promote its replica all the same, and writes to the old master are lost then.
+  /// How long to wait for an unreachable leader, even if requests time out sooner. It may still
+  /// promote its replica, and writes to the old master would then be lost.
   var leaderTimeoutMilliseconds: Int64 { max(waitMilliseconds, 15_000) }
 
-  /// The defaults, for this master and these seeds.
+  /// Creates the default settings for this master and these seeds.
   public init(masterName: String, seeds: [NodeAddress]) {
     self.masterName = masterName
     self.seeds = seeds

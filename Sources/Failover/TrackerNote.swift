@@ -1,68 +1,68 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Something worth a line in the journal.
+/// A log event of the tracker.
 public enum TrackerNote: Sendable, Equatable {
-  /// A node became the master of a new generation; `old` is nil at the first. Where no sentinel
-  /// names the new one yet, `epoch` is the old one's, and the switch `isEarly`.
+  /// A new generation started; `old` is nil for the first. After an early cut-over, `isEarly` is
+  /// true and `epoch` is still the old master's.
   case masterSwitched(
     old: NodeAddress?, new: NodeAddress, epoch: UInt64, isEarly: Bool, generation: UInt64,
     evidence: String)
   /// The same generation is used again after a gap.
   case masterReachable(NodeAddress, generation: UInt64)
-  /// The master does not answer us.
+  /// The master is unreachable from this host.
   case masterUnreachableFromHere(NodeAddress, reason: String)
   /// A node claims to be master and is not used.
   case staleMasterRefused(NodeAddress, reason: String)
-  /// A majority of the sentinels follows: the generation is no longer provisional.
+  /// A majority of the sentinels reports the master, so it is no longer provisional.
   case generationConfirmed(UInt64, epoch: UInt64)
-  /// A promotion that was followed early was not completed: what was written to it is lost, unless
-  /// its leader comes back and completes it.
+  /// The promotion behind an early cut-over was not completed. Its writes are lost unless its
+  /// leader comes back and completes it.
   case generationAbandoned(UInt64, NodeAddress)
-  /// Writes wait.
+  /// Writes are paused.
   case fenceRaised(number: UInt64, reason: String)
-  /// Writes go on.
+  /// Writes resume.
   case fenceLifted(number: UInt64, reason: String)
-  /// No failover can come: requests fail fast.
+  /// Failover is impossible, so requests fail immediately.
   case hopeless(reason: String)
-  /// A master's host refuses connections: a sentinel was told to replace the master at once.
+  /// The master refuses connections, and a fast failover was requested.
   case failoverHastened(NodeAddress, sentinel: NodeAddress)
-  /// The same, but Sentinel is left alone, for this reason.
+  /// The master refuses connections, but fast failover was skipped for this reason.
   case failoverNotHastened(NodeAddress, reason: String)
   /// A sentinel began a failover.
   case failoverStarted(sentinel: NodeAddress)
-  /// A sentinel gave one up; the rest of the event's name (`no-good-slave`, `not-elected`, ...).
+  /// A sentinel aborted a failover; `reason` is the event's suffix, such as `no-good-slave`.
   case failoverAborted(sentinel: NodeAddress, reason: String)
-  /// One sentinel takes the master for down.
+  /// One sentinel marked the master as down.
   case subjectivelyDown(NodeAddress, sentinel: NodeAddress)
-  /// A quorum takes the master for down.
+  /// A quorum marked the master as down.
   case objectivelyDown(NodeAddress, sentinel: NodeAddress)
-  /// A sentinel takes the master for up again.
+  /// A sentinel marked the master as up again.
   case masterUp(NodeAddress, sentinel: NodeAddress)
   /// A sentinel stopped answering.
   case sentinelLost(NodeAddress, reason: String)
-  /// A sentinel answers (again).
+  /// A sentinel is reachable again.
   case sentinelBack(NodeAddress)
   /// Too few sentinels are alive for a failover.
   case quorumLost(alive: Int, needed: Int)
   /// Enough are alive again.
   case quorumRestored(alive: Int, needed: Int)
-  /// Sentinels name different masters by the same epoch.
+  /// Sentinels report different masters for the same epoch.
   case sentinelsDisagree(epoch: UInt64, masters: [NodeAddress])
   /// A sentinel watches another deployment whose master has the same name.
   case strangerFound(NodeAddress)
   /// The watched sentinels changed.
   case sentinelSetChanged([NodeAddress])
-  /// A sentinel entered or left TILT (its clock jumped; it decides nothing meanwhile).
+  /// A sentinel entered or left TILT mode, in which it decides nothing.
   case tilt(sentinel: NodeAddress, isOn: Bool)
   /// A sentinel does not know the configured master's name.
   case masterNameUnknown(sentinel: NodeAddress)
   /// A replica became promotable, or stopped being so.
   case replicaChanged(NodeAddress, isPromotable: Bool)
-  /// After a planned failover the former master is no replica yet; or it is one now.
+  /// The former master has not become a replica yet, or now counts as one.
   case formerMaster(NodeAddress, isAwaited: Bool)
   /// A peer refused our credentials.
   case authenticationFailed(NodeAddress, isSentinel: Bool, message: String)
-  /// This process stood still: nothing is sent before the master has answered again.
+  /// This process was stalled. Requests wait until the master is verified again.
   case stoodStill
   /// TLS with a peer failed.
   case tlsFailed(NodeAddress, isSentinel: Bool, message: String)

@@ -53,8 +53,6 @@ struct EarlyCutOverMachine {
   /// Failed promotions, oldest first. They do not cause another early cut-over.
   private var abandoned: [AbandonedPromotion] = []
 
-  // MARK: Events
-
   mutating func masterChanged(_ promotion: UnconfirmedPromotion?) { self.promotion = promotion }
 
   /// The leader announced the promotion of the master in use.
@@ -109,8 +107,7 @@ struct EarlyCutOverMachine {
       !abandoned.contains(where: {
         $0.address == selection.replica && $0.runID == identity.runID && $0.leader == leader.address
       }),
-      !input.votes.contains(where: { $0.epoch > generation.epoch && $0.master != selection.replica }
-      )
+      input.votes.allSatisfy({ $0.epoch <= generation.epoch || $0.master == selection.replica })
     else { return nil }
     return Decision(
       claim: Claim(address: selection.replica, epoch: generation.epoch), identity: identity,
@@ -194,7 +191,7 @@ struct EarlyCutOverMachine {
       let since = input.promotionFence?.sinceMilliseconds, !input.votes.isAnyFailingOver,
       let identity = input.verifiedMaster(old, since: since)
     else { return nil }
-    let supporters = input.votes.filter { $0.master == old && $0.receivedAt >= since }
+    let supporters = input.votes.supporting(old, since: since)
     let known = input.electorate
     // Some sites have dead sentinels that were never forgotten, so only live ones count in the end.
     let isOverdue = input.now - since >= input.configuration.leaderTimeoutMilliseconds
@@ -220,13 +217,13 @@ struct EarlyCutOverMachine {
         + "the promotion of \(generation.address) was not completed")
   }
 
-  /// Whether the leader cannot complete the promotion: it is dead, has aborted, or stalled too long.
+  /// Whether the leader cannot complete the promotion: it died, aborted, or stalled for too long.
   private static func isLost(_ leader: NodeAddress, since: Int64, _ input: TrackerInput) -> Bool {
     guard let leader = input.sentinels[leader], leader.failure != .refused else { return true }
     if leader.isReachable {
       return leader.report.map { $0.receivedAt >= since && !$0.isFailingOver } ?? false
     }
-    // A leader writes the new epoch to disk before it announces it. If it stalls there, it completes
+    // A leader writes the new epoch to disk before announcing it. If it stalls there, it completes
     // the promotion when it wakes up, even in TILT mode. So writes wait for it as long as they can.
     return input.now - max(leader.answeredAt ?? .min, since) >= stalledLeaderMilliseconds
       && input.now - since >= input.configuration.waitMilliseconds - rollbackMilliseconds

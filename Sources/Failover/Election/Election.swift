@@ -19,8 +19,6 @@ struct Election {
   private var restart: (runID: String, since: Int64)?
   private var loggedDisagreement: [NodeAddress] = []
 
-  // MARK: Events
-
   mutating func countPoll() { if reset != nil { resetPollCount += 1 } }
 
   /// Records a reply of the master in use, and notices a restart.
@@ -150,7 +148,7 @@ struct Election {
         claim: candidate.claim, identity: identity,
         evidence: "reported by \(supporters) of \(input.sentinels.reachableIDs.count) "
           + "reachable sentinels and verified with ROLE",
-        promotion: unconfirmedPromotion(candidate.claim, input))
+        promotion: promotion(for: candidate.claim, input))
     }
     guard let reset, input.now - reset.since >= input.configuration.resetMilliseconds,
       resetPollCount >= 2 * (input.electorate.count / 2 + 1), let identity = verified(reset)
@@ -173,13 +171,10 @@ struct Election {
     if claim.address == generation.address { return true }
     // The leader of a coordinated failover makes both nodes close all connections when it reports
     // the new master. Commands sent before that would be cut off.
-    if input.now - candidate.since < Self.closingMilliseconds,
-      votes.contains(where: {
-        $0.master == claim.address && $0.flags.contains(.coordinatedFailover)
-      })
-    {
-      return false
+    let isCoordinated = votes.contains {
+      $0.master == claim.address && $0.flags.contains(.coordinatedFailover)
     }
+    if isCoordinated, input.now - candidate.since < Self.closingMilliseconds { return false }
     if supporters * 2 > sentinels.reachableIDs.count { return true }
     // Two leaders may have promoted one node each.
     if input.failover?.isContested == true { return false }
@@ -192,20 +187,16 @@ struct Election {
   }
 
   /// Describes a switch that no majority reports yet; nil if the switch is certain.
-  private func unconfirmedPromotion(_ claim: Claim, _ input: TrackerInput) -> UnconfirmedPromotion?
-  {
-    guard generation != nil, !input.isCertain(claim),
-      let first = input.sentinels.records.first(where: {
-        $0.isReachable && $0.report?.claim == claim
-      })
-    else { return nil }
+  private func promotion(for claim: Claim, _ input: TrackerInput) -> UnconfirmedPromotion? {
+    let first = input.sentinels.records.first { $0.isReachable && $0.report?.claim == claim }
+    guard let first, generation != nil, !input.isCertain(claim) else { return nil }
     return UnconfirmedPromotion(
       leader: first.address, leaderID: first.id, voterCount: input.sentinels.aliveIDs.count,
       reportedAt: input.now)
   }
 
   /// The restarted master, once a majority has reported it as up since the restart was seen. Its
-  /// `ROLE` proves nothing: a replaced master also claims that role for ten seconds after a restart.
+  /// `ROLE` proves nothing: a replaced master also restarts with that role, for ten seconds.
   ///
   /// - Parameter mayBeReplaced: Whether some host may have requested a fast failover.
   func restartedMaster(_ input: TrackerInput, mayBeReplaced: Bool) -> Decision? {

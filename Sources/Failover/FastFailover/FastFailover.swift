@@ -87,12 +87,8 @@ struct FastFailover {
   /// Every host sees the same refusals and may have requested a failover. Only later reports from
   /// all sentinels rule that out.
   func mayBeUnderway(_ input: TrackerInput) -> Bool {
-    guard let lastRefusals, lastRefusals.generation == input.generation?.number else {
-      return false
-    }
-    return input.votes.contains {
-      $0.receivedAt < lastRefusals.since + Self.requestedByMilliseconds
-    }
+    guard let last = lastRefusals, last.generation == input.generation?.number else { return false }
+    return input.votes.contains { $0.receivedAt < last.since + Self.requestedByMilliseconds }
   }
 
   /// The replicas to probe while the master refuses connections.
@@ -114,9 +110,7 @@ struct FastFailover {
     if age <= Self.explainMilliseconds, now - checkedAt >= interval {
       checkedAt = now
       for address in [generation.address] + replicasToProbe(input) { effects.probe(address) }
-      for record in input.sentinels.records where record.isReachable {
-        effects.poll(record.address)
-      }
+      for peer in input.sentinels.records where peer.isReachable { effects.poll(peer.address) }
     }
     guard refusals.count >= Self.refusalsMin,
       now - refusals.lastAt <= Self.refusalAgeMillisecondsMax,
@@ -145,7 +139,7 @@ struct FastFailover {
   }
 
   /// Why no failover may be requested. Nil means that the master is dead, the sentinels can replace
-  /// it, and no more is lost than in any other crash.
+  /// it, and the loss is no larger than in any other crash.
   private func whyUnsafe(_ generation: Generation, since: Int64, _ input: TrackerInput) -> String? {
     let (votes, now, knownCount) = (input.votes, input.now, input.sentinels.knownIDs.count)
     let fresh = votes.filter { $0.receivedAt >= since && now - $0.receivedAt < 500 }

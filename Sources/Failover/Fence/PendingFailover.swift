@@ -21,7 +21,7 @@ struct PendingFailover {
   var leader: NodeAddress
   /// Whether it was started by `SENTINEL FAILOVER`. If the master is dead, it counts as a crash.
   var isForced: Bool
-  /// Whether two sentinels lead at once. Neither replica can be trusted until one is reported.
+  /// Whether there are two leaders. Neither replica can be trusted until one is reported.
   var isContested = false
   /// Whether its first report already had the new master, so that writes were not fenced in time.
   var wasNoticedLate = false

@@ -162,8 +162,7 @@ struct WriteFence {
   // MARK: Nodes
 
   /// A node closed the probe connection. Outside a failover, the workers report the same.
-  mutating func nodeClosed(_ address: NodeAddress, _ input: TrackerInput, _ effects: inout Effects)
-  {
+  mutating func closed(_ address: NodeAddress, _ input: TrackerInput, _ effects: inout Effects) {
     guard input.isInFailover(address) else { return }
     // Requests are waiting for the promotion, which closes the connection once.
     let isPromotion = address == failover?.selected && failover?.selection?.hasClosed == false
@@ -278,9 +277,7 @@ struct WriteFence {
       generation.isConfirmed(by: master, at: generation.address)
     else { return false }
     guard let selected = failover.selected, selected != generation.address else { return true }
-    let supporters = input.votes.filter {
-      $0.master == generation.address && $0.receivedAt >= since
-    }
+    let supporters = input.votes.supporting(generation.address, since: since)
     if let replica = input.nodes.identity(of: selected, since: since) {
       // A promotion has died with its leader if every sentinel reports our master and no failover.
       if replica.isMaster {

@@ -12,7 +12,7 @@ enum Announcement: Equatable {
   case replicaAdded
   case failover(FailoverStep)
   case failoverAborted(reason: String)
-  /// Needs no poll of its own. `+switch-master` follows `+failover-end`, and a replica's role
+  /// Needs no extra poll. `+switch-master` follows `+failover-end`, and a replica's role
   /// change shows in the next list, which is due soon during an incident.
   case progress
   case other

@@ -54,6 +54,10 @@ typealias Votes = [SentinelReport]
 extension Votes {
   var isAnyFailingOver: Bool { contains(where: \.isFailingOver) }
 
+  func supporting(_ master: NodeAddress, since: Int64) -> Votes {
+    filter { $0.master == master && $0.receivedAt >= since }
+  }
+
   func isReplacing(_ master: NodeAddress) -> Bool {
     contains { $0.master == master && $0.isReplacingMaster }
   }

@@ -27,8 +27,6 @@ struct SentinelSet {
     records.firstIndex { $0.address == address }
   }
 
-  // MARK: Counting
-
   func isForeign(_ record: SentinelRecord) -> Bool { record.id.map(foreignIDs.contains) ?? false }
 
   /// The sentinels of this deployment.

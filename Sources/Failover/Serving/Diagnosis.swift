@@ -85,9 +85,8 @@ struct Diagnosis {
     }
     if input.view.isHopeless { return old + "a failover to become possible" }
     // A sentinel that is still waiting for votes may never get them.
-    let leader = reachable.first {
-      $0.opinion == .leads && $0.report?.failoverState != "wait_start"
-    }
+    let leader = reachable.filter { $0.report?.failoverState != "wait_start" }
+      .first { $0.opinion == .leads }
     if let leader { return "sentinel \(leader.address), the failover leader, to promote a replica" }
     return old + awaitedFromSentinels(opinions)
   }

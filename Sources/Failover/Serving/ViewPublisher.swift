@@ -22,8 +22,6 @@ struct ViewPublisher {
   private var abort: (reason: String, retryAt: Int64)?
   private var impossibleSince: Int64?
 
-  // MARK: Events
-
   mutating func masterChanged() { gap = nil }
   mutating func clearAbort() { abort = nil }
 
@@ -47,8 +45,6 @@ struct ViewPublisher {
     effects.log(.stoodStill)
   }
 
-  // MARK: The view
-
   mutating func update(
     _ input: TrackerInput, liftReason: String, failoverNumber: UInt64, _ effects: inout Effects
   ) {
@@ -66,9 +62,7 @@ struct ViewPublisher {
     } else if next.fence == nil, let fence = view.fence {
       effects.log(.fenceLifted(number: fence.number, reason: liftReason))
     }
-    if case .hopeless(let reason) = state, !view.isHopeless {
-      effects.log(.hopeless(reason: reason))
-    }
+    if case .hopeless(let why) = state, !view.isHopeless { effects.log(.hopeless(reason: why)) }
     view = next
     effects.publish(next)
   }

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The steps of one failover, or of an outage without a failover, with their times: milliseconds of
-/// the monotonic clock; nil: the step did not happen, or was not seen.
+/// The steps of one failover, or of an outage without a failover. Times are milliseconds of the
+/// monotonic clock, and nil if the step did not happen or was not observed.
 public struct FailoverTimeline: Sendable, Equatable {
   /// What made the master change.
   public enum Kind: String, Sendable, Equatable {
-    /// Commanded (`SENTINEL FAILOVER`).
+    /// Started by `SENTINEL FAILOVER`.
     case planned
-    /// A quorum took the master for down.
+    /// A quorum marked the master as down.
     case crash
     /// The master's process was restarted at the same address.
     case restart
-    /// The switch was noticed, its cause was not.
+    /// The switch was observed, but not its cause.
     case unknown
-    /// The master could not be used from this host, and there was no failover: the network, a
-    /// pause, or a Redis that loads its data.
+    /// The master was unusable from this host without a failover: a network problem, a pause, or
+    /// Redis loading its data.
     case outage
   }
 
@@ -22,18 +22,16 @@ public struct FailoverTimeline: Sendable, Equatable {
   public enum History: String, Sendable, Equatable {
     /// All but the very last writes, if any are missing.
     case continued
-    /// It lacks writes that the old master had before the failover: its replication was behind, or
-    /// it had just been restarted with older data.
+    /// Writes from before the failover are missing: the replica lagged, or had just restarted with
+    /// older data.
     case behind
-    /// Writes went to the old master after its replica was promoted: this host heard of the
-    /// failover too late.
+    /// Writes went to the old master after the promotion, because this host learned of it too late.
     case unfenced
-    /// None: the new master has other data, and all writes to the old one since it took over are
-    /// lost.
+    /// The new master has unrelated data. All writes since the old one took over are lost.
     case broken
-    /// Nobody knows: this host has missed failovers in between.
+    /// This host missed intermediate failovers, so the loss is unknown.
     case unknown
-    /// What it had saved: it is the same master, restarted.
+    /// The same master restarted with the data that it had persisted.
     case restarted
   }
 
@@ -49,11 +47,11 @@ public struct FailoverTimeline: Sendable, Equatable {
     case returned
     /// The daemon ended before the failover did.
     case unfinished
-    /// A promotion that was followed early was not completed: its writes may be lost.
+    /// The promotion behind an early cut-over was not completed, so its writes may be lost.
     case abandoned
   }
 
-  /// Rises with each failover of this daemon's life.
+  /// Increases with each failover since the daemon started.
   public var number: UInt64
   /// What made the master change.
   public var kind: Kind
@@ -61,36 +59,36 @@ public struct FailoverTimeline: Sendable, Equatable {
   package var isMove = false
   /// The kind as reports show it.
   package var kindName: String { isMove ? "move" : kind.rawValue }
-  /// The master before; nil: the daemon started in the outage, and knew of none.
+  /// The old master; nil if the daemon started during the outage.
   public var oldAddress: NodeAddress?
-  /// The master after; nil until the switch.
+  /// The new master; nil until the switch.
   public var newAddress: NodeAddress?
-  /// The generation before.
+  /// The old generation.
   public var oldGeneration: UInt64
-  /// The generation after; nil until the switch.
+  /// The new generation; nil until the switch.
   public var newGeneration: UInt64?
-  /// The epoch by which the new master is named; nil until a sentinel named it.
+  /// The new master's config epoch; nil until a sentinel reports it.
   public var epoch: UInt64?
 
   /// The first failed link, `+sdown`, `+odown` or `+try-failover`, whichever came first.
   public var firstSignMilliseconds: Int64?
   /// The first `+odown`.
   public var objectivelyDownMilliseconds: Int64?
-  /// This host told a sentinel to fail over.
+  /// This host requested a fast failover.
   public var hastenedMilliseconds: Int64?
   /// Writes began to wait.
   public var fencedMilliseconds: Int64?
   /// The leader chose a replica.
   public var selectedMilliseconds: Int64?
-  /// The chosen replica said that it is master.
+  /// The selected replica reported the master role.
   public var promotionSeenMilliseconds: Int64?
-  /// The shards were told of the new master.
+  /// The new master was published to the workers.
   public var cutOverMilliseconds: Int64?
   /// Writes began to wait again, as no majority had confirmed the promotion.
   public var doubtedMilliseconds: Int64?
-  /// A sentinel named the new master.
+  /// The sentinels confirmed the new master.
   public var confirmedMilliseconds: Int64?
-  /// It was over: a majority follows, or the old master stays.
+  /// The failover ended: a majority reports the new master, or the old one stays.
   public var endedMilliseconds: Int64?
 
   /// The time of the earliest known step.
@@ -108,11 +106,11 @@ public struct FailoverTimeline: Sendable, Equatable {
   public var evidence: String
   /// What the new master has of the old one's writes.
   public var history = History.continued
-  /// Bytes of the old master's history that the new one lacks, up to the old master's last known
-  /// offset; nil: not known. Writes after the last probe of the old master are not counted.
+  /// Bytes of the old master's history that the new one lacks; nil if unknown. Writes after the
+  /// last probe of the old master are not counted.
   public var possiblyLostBytes: Int64?
 
-  /// A failover of which only the beginning is known.
+  /// Creates a timeline without any steps.
   public init(number: UInt64, kind: Kind, oldAddress: NodeAddress?, oldGeneration: UInt64) {
     self.number = number
     self.kind = kind

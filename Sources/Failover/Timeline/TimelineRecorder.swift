@@ -15,8 +15,6 @@ struct TimelineRecorder {
   private var emitted: FailoverTimeline?
   private var firstSignAt: Int64?
 
-  // MARK: Steps
-
   /// Something suggests that the master is failing.
   mutating func sawSign(at now: Int64) { firstSignAt = firstSignAt ?? now }
 
@@ -40,7 +38,7 @@ struct TimelineRecorder {
 
   mutating func objectivelyDown(_ input: TrackerInput, _ effects: inout Effects) {
     begin(.crash, input, &effects)
-    recordFirst(\.objectivelyDownMilliseconds, input.now)
+    setOnce(\.objectivelyDownMilliseconds, input.now)
   }
 
   mutating func fastFailover(_ input: TrackerInput, _ effects: inout Effects) {
@@ -49,9 +47,7 @@ struct TimelineRecorder {
   }
 
   mutating func fenced(_ input: TrackerInput, _ effects: inout Effects) {
-    guard let failover = input.failover else {
-      return assertionFailure("fenced without a failover")
-    }
+    guard let failover = input.failover else { return assertionFailure("no failover to record") }
     // A second failover of the old master, during an unconfirmed promotion, gets its own timeline
     // only when it switches.
     if input.promotion != nil, failover.master != input.generation?.address { return }
@@ -73,12 +69,12 @@ struct TimelineRecorder {
     guard identity.isMaster, address == input.failover?.selected,
       address != input.generation?.address, current?.cutOverMilliseconds == nil
     else { return }
-    recordFirst(\.promotionSeenMilliseconds, input.now)
+    setOnce(\.promotionSeenMilliseconds, input.now)
   }
 
   mutating func promotionStuck(_ input: TrackerInput) {
     guard current?.newGeneration == input.generation?.number else { return }
-    recordFirst(\.doubtedMilliseconds, input.now)
+    setOnce(\.doubtedMilliseconds, input.now)
   }
 
   mutating func confirmed(epoch: UInt64, at now: Int64) {
@@ -139,7 +135,7 @@ struct TimelineRecorder {
       current?.history = new.lastIdentity.history(afterRestartOf: old.lastIdentity)
       return
     }
-    recordFirst(\.promotionSeenMilliseconds, input.now)
+    setOnce(\.promotionSeenMilliseconds, input.now)
     if let loss = loss(from: old, to: new, stalledAt: stalledAt, input) { current?.history = loss }
   }
 
@@ -171,8 +167,7 @@ struct TimelineRecorder {
     current?.cutOverMilliseconds = now
   }
 
-  private mutating func recordFirst(_ step: WritableKeyPath<FailoverTimeline, Int64?>, _ now: Int64)
-  {
+  private mutating func setOnce(_ step: WritableKeyPath<FailoverTimeline, Int64?>, _ now: Int64) {
     if current?[keyPath: step] == nil { current?[keyPath: step] = now }
   }
 
@@ -183,14 +178,10 @@ struct TimelineRecorder {
     _ input: TrackerInput, gap: ViewPublisher.Gap?, liftReason: String, startedAt: Int64,
     _ effects: inout Effects
   ) {
-    if current == nil {
-      openOutage(input, wasStalled: gap?.wasStalled == true, startedAt: startedAt)
-    }
+    if current == nil { openOutage(input, gap: gap, startedAt: startedAt) }
     guard let current else { return }
     if current.cutOverMilliseconds != nil {
-      if input.view.state == .serving(isProvisional: false) {
-        close(.switched, input.now, &effects)
-      }
+      if input.view.isServing, !input.view.isProvisional { close(.switched, input.now, &effects) }
     } else if current.kind == .outage {
       if input.view.isServing { close(.returned, input.now, &effects) }
     } else if input.failover == nil, input.view.isServing {
@@ -208,13 +199,14 @@ struct TimelineRecorder {
 
   /// Opens a timeline if the master is unusable although no failover has started. Merely verifying
   /// the master again is not an outage.
-  private mutating func openOutage(_ input: TrackerInput, wasStalled: Bool, startedAt: Int64) {
+  private mutating func openOutage(_ input: TrackerInput, gap: ViewPublisher.Gap?, startedAt: Int64)
+  {
     guard var reason = input.view.unavailableReason else { return }
     if let generation = input.generation {
       let master = input.nodes[generation.address]
       guard master?.result != .unknown else { return }
       sawSign(at: input.now)
-      if wasStalled, master?.identity != nil, !input.view.isHopeless {
+      if gap?.wasStalled == true, master?.identity != nil, !input.view.isHopeless {
         reason = "holdfastd was stalled and had to re-verify the master"
       }
     } else {
