@@ -2,13 +2,13 @@
 public import NIOCore
 public import NIOPosix
 
-/// A ``NameResolver`` for one connection attempt of NIO, which tries all addresses of a name, one
-/// soon after another.
+/// Adapts a ``NameResolver`` for one NIO connection attempt, which tries all addresses of a name in
+/// quick succession.
 public struct BootstrapResolver: NIOPosix.Resolver, Sendable {
   private let found: EventLoopFuture<[SocketAddress]>
 
-  /// Looks the name up at once. A name without known addresses has only a part of the connection's
-  /// time, so that some is left to say why it failed.
+  /// Starts the lookup immediately. It gets only part of the connect timeout, so that a failure is
+  /// reported as a DNS error rather than as a timeout.
   public init(
     _ names: NameResolver, host: String, port: Int, on loop: any EventLoop,
     connectTimeoutMilliseconds: Int64
@@ -27,12 +27,12 @@ public struct BootstrapResolver: NIOPosix.Resolver, Sendable {
     found.map { $0.filter { $0.protocol == .inet6 } }
   }
 
-  /// Nothing to cancel: a lookup serves others too, and each question has its limit.
+  /// Does nothing, because lookups are shared and each request has its own timeout.
   public func cancelQueries() {}
 }
 
 extension NIOConnectionError {
-  /// Why the name has no address; nil: it has addresses, and none of them answers.
+  /// The resolution error; nil if the name was resolved but none of its addresses answered.
   public var resolveError: ResolveError? {
     connectionErrors.isEmpty ? (dnsAError ?? dnsAAAAError) as? ResolveError : nil
   }

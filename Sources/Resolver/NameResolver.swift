@@ -3,19 +3,19 @@ public import NIOCore
 import NIOPosix
 import Synchronization
 
-/// Finds the addresses of host names, and keeps the last good ones, so that an outage of DNS does
-/// not become one of Redis.
+/// Resolves host names and caches their last good addresses, so that a DNS outage does not become a
+/// Redis outage.
 ///
-/// Names are looked up on a few threads of the resolver's own: a lookup that hangs holds up no
-/// other work. No thread is started before the first name is asked for.
+/// Lookups run on dedicated threads, so one that hangs blocks no other work. The threads start with
+/// the first lookup.
 public final class NameResolver: Sendable {
-  /// Finds the addresses of one name, with port 0; may take as long as it likes.
+  /// Returns the addresses of one name, with port 0. May block indefinitely.
   public typealias LookUp = @Sendable (_ name: String) -> Result<[SocketAddress], ResolveError>
 
   private struct State {
     var table: NameTable
-    var promises: [NameTable.Asker: EventLoopPromise<[SocketAddress]>] = [:]
-    var lastAsker: NameTable.Asker = 0
+    var promises: [NameTable.RequestID: EventLoopPromise<[SocketAddress]>] = [:]
+    var lastRequest: NameTable.RequestID = 0
     var pinned: [String: SocketAddress] = [:]
   }
 
@@ -26,11 +26,10 @@ public final class NameResolver: Sendable {
   private let state: Mutex<State>
 
   /// - Parameters:
-  ///   - namesMax: The most names known; beyond them the least useful one is forgotten.
-  ///   - patienceMilliseconds: How long a lookup may take before a name's last good addresses are
-  ///     used.
-  ///   - note: Told once where a name cannot be resolved, and once when it can be again. Must not
-  ///     block.
+  ///   - namesMax: The size of the cache. When it is full, the least useful name is evicted.
+  ///   - patienceMilliseconds: How long to wait for a lookup before using the cached addresses.
+  ///   - lookUp: The blocking function that resolves a name.
+  ///   - note: Called once when a name stops resolving, and once when it recovers. Must not block.
   public init(
     namesMax: Int = 512, patienceMilliseconds: Int64 = 200,
     lookUp: @escaping LookUp = SystemLookUp.addresses(of:),
@@ -39,7 +38,7 @@ public final class NameResolver: Sendable {
     self.lookUp = lookUp
     self.note = note
     state = Mutex(
-      State(table: NameTable(namesMax: namesMax, patienceMilliseconds: patienceMilliseconds)))
+      State(table: NameTable(namesMax: namesMax, fallbackMilliseconds: patienceMilliseconds)))
   }
 
   deinit { pool.shutdownGracefully { _ in } }
@@ -66,20 +65,20 @@ public final class NameResolver: Sendable {
     of name: String, port: Int, on loop: any EventLoop, limitMilliseconds: Int64
   ) -> EventLoopFuture<[SocketAddress]> {
     let promise = loop.makePromise(of: [SocketAddress].self)
-    let (asker, answer, mustLookUp) = state.withLock { state in
-      state.lastAsker += 1
-      let asker = state.lastAsker
-      let (answer, mustLookUp) = state.table.ask(name, asker, Self.now)
-      if case .wait = answer { state.promises[asker] = promise }
-      return (asker, answer, mustLookUp)
+    let (request, answer, mustLookUp) = state.withLock { state in
+      state.lastRequest += 1
+      let request = state.lastRequest
+      let (answer, mustLookUp) = state.table.ask(name, request, Self.now)
+      if case .wait = answer { state.promises[request] = promise }
+      return (request, answer, mustLookUp)
     }
     if mustLookUp { begin(name) }
     switch answer {
     case .known(let addresses): promise.succeed(addresses)
     case .refused(let error): promise.fail(error)
-    case .wait(let patience):
-      let wait = min(patience ?? limitMilliseconds, limitMilliseconds)
-      let timer = loop.scheduleTask(in: .milliseconds(wait)) { self.giveUp(name, asker) }
+    case .wait(let timeout):
+      let wait = min(timeout ?? limitMilliseconds, limitMilliseconds)
+      let timer = loop.scheduleTask(in: .milliseconds(wait)) { self.giveUp(name, request) }
       promise.futureResult.whenComplete { _ in timer.cancel() }
     }
     return promise.futureResult.map { addresses in
@@ -91,14 +90,14 @@ public final class NameResolver: Sendable {
     }
   }
 
-  /// Looks these names up, so that their addresses are there when they are needed.
+  /// Resolves these names in advance, so that their addresses are cached when they are needed.
   public func lookAhead(_ names: some Sequence<String>) {
     for name in names {
       if state.withLock({ $0.table.lookAhead(name, Self.now) }) { begin(name) }
     }
   }
 
-  /// Why the name's addresses may be old ones; nil: they are fresh, or the name is not known here.
+  /// Why the name's cached addresses may be stale; nil if they are fresh or the name is unknown.
   public func trouble(with name: String) -> ResolveError? {
     state.withLock { $0.table.trouble(with: name, Self.now) }
   }
@@ -112,17 +111,17 @@ public final class NameResolver: Sendable {
 
   private func finish(_ name: String, _ found: Result<[SocketAddress], ResolveError>) {
     let (promises, answer, note) = state.withLock { state in
-      let (askers, answer, note) = state.table.lookedUp(name, found, Self.now)
-      return (askers.compactMap { state.promises.removeValue(forKey: $0) }, answer, note)
+      let (waiters, answer, note) = state.table.lookedUp(name, found, Self.now)
+      return (waiters.compactMap { state.promises.removeValue(forKey: $0) }, answer, note)
     }
     for promise in promises { promise.completeWith(answer.mapError { $0 as any Error }) }
     if let note { self.note(note) }
   }
 
-  private func giveUp(_ name: String, _ asker: NameTable.Asker) {
+  private func giveUp(_ name: String, _ request: NameTable.RequestID) {
     let (promise, answer) = state.withLock { state in
-      let answer = state.table.giveUp(name, asker)
-      return (answer == nil ? nil : state.promises.removeValue(forKey: asker), answer)
+      let answer = state.table.giveUp(name, request)
+      return (answer == nil ? nil : state.promises.removeValue(forKey: request), answer)
     }
     if let promise, let answer { promise.completeWith(answer.mapError { $0 as any Error }) }
   }

@@ -5,177 +5,177 @@ import NIOCore
 public struct ResolveError: Error, Sendable, Equatable, CustomStringConvertible {
   /// The host name.
   public let name: String
-  /// In the words of gai_strerror(3).
+  /// The message from gai_strerror(3).
   public let reason: String
 
-  /// Why this name has none.
+  /// Creates an error.
   public init(name: String, reason: String) {
     self.name = name
     self.reason = reason
   }
 
-  /// Name and reason.
+  /// A message with the name and the reason.
   public var description: String { "cannot resolve \(name): \(reason)" }
 }
 
-/// What operators want to know of a name.
+/// A log event about a host name.
 public enum ResolverNote: Sendable, Equatable {
-  /// It cannot be resolved; its last addresses are used, where there are any.
+  /// The name cannot be resolved. Its cached addresses are used if there are any.
   case failing(ResolveError, lastAddresses: [SocketAddress])
-  /// It can be resolved again.
+  /// The name resolves again.
   case resolved(name: String)
 }
 
-/// The known addresses of host names, and the askers that wait for a lookup. Pure: looks nothing up
-/// and reads no clock.
+/// The cache of addresses, and the requests that wait for a lookup. Performs no I/O and reads no
+/// clock.
 ///
-/// Each name has one lookup at a time, however many ask for it. The last good addresses are kept
-/// until a lookup finds others; they are given where a lookup fails, or takes too long.
+/// Each name has at most one lookup in flight. Its last good addresses are kept until a lookup
+/// finds others, and are returned if a lookup fails or is too slow.
 struct NameTable {
-  /// Names one question until it is answered.
-  typealias Asker = UInt64
+  /// Identifies a request until it is answered.
+  typealias RequestID = UInt64
 
-  /// What an asker is told at once.
+  /// The immediate response to a request.
   enum Answer: Equatable {
     /// The name has these addresses.
     case known([SocketAddress])
-    /// The lookup is waited for; for so long where there are last good addresses to fall back on.
-    case wait(patienceMilliseconds: Int64?)
-    /// The name is not looked up.
+    /// Wait for the lookup. The timeout is set if there are cached addresses to fall back on.
+    case wait(timeoutMilliseconds: Int64?)
+    /// The cache is full of lookups in flight.
     case refused(ResolveError)
   }
 
   struct Name {
     /// The last good addresses.
     var addresses: [SocketAddress] = []
-    /// What the last lookup said, where it failed.
+    /// The error of the last lookup, if it failed.
     var failure: ResolveError?
-    /// When the lookup began that is under way.
-    var lookingSince: Int64?
-    var askers: [Asker] = []
+    /// When the lookup in flight was started.
+    var lookupStartedAt: Int64?
+    var waiters: [RequestID] = []
     var askedAt: Int64
-    /// Whether a connection has asked for the name; else it was only looked up ahead of need.
+    /// Whether a connection has needed the name, as opposed to a lookup in advance.
     var isUsed = false
-    var isNoted = false
-    var notedAt: Int64?
+    var isLogged = false
+    var loggedAt: Int64?
   }
 
   static let addressesMax = 16
-  /// The least time between two notes about a name that comes and goes.
-  static let noteMilliseconds: Int64 = 60_000
+  /// The minimum time between two failure events for a flapping name.
+  static let logMilliseconds: Int64 = 60_000
 
   private let namesMax: Int
-  private let patienceMilliseconds: Int64
+  private let fallbackMilliseconds: Int64
   private(set) var names: [String: Name] = [:]
 
-  init(namesMax: Int, patienceMilliseconds: Int64) {
+  init(namesMax: Int, fallbackMilliseconds: Int64) {
     self.namesMax = namesMax
-    self.patienceMilliseconds = patienceMilliseconds
+    self.fallbackMilliseconds = fallbackMilliseconds
   }
 
-  /// A connection needs the name. `mustLookUp`: the caller begins a lookup, and tells
-  /// ``lookedUp(_:_:_:)`` its result.
+  /// Requests a name for a connection. If `mustLookUp` is true, the caller starts a lookup and
+  /// passes its result to ``lookedUp(_:_:_:)``.
   mutating func ask(
-    _ name: String, _ asker: Asker, _ now: Int64
+    _ name: String, _ request: RequestID, _ now: Int64
   ) -> (answer: Answer, mustLookUp: Bool) {
     guard makeRoom(for: name, now) else {
       let error = ResolveError(name: name, reason: "too many lookups are in progress")
       return (.refused(error), false)
     }
     let mustLookUp = begin(name, now)
-    guard var entry = names[name] else { return (.wait(patienceMilliseconds: nil), mustLookUp) }
+    guard var entry = names[name] else { return (.wait(timeoutMilliseconds: nil), mustLookUp) }
     entry.isUsed = true
     entry.askedAt = now
     defer { names[name] = entry }
-    var patience: Int64?
+    var timeout: Int64?
     if !entry.addresses.isEmpty {
-      let rest = patienceMilliseconds - (now - (entry.lookingSince ?? now))
+      let rest = fallbackMilliseconds - (now - (entry.lookupStartedAt ?? now))
       if rest <= 0 { return (.known(entry.addresses), mustLookUp) }
-      patience = rest
+      timeout = rest
     }
-    entry.askers.append(asker)
-    return (.wait(patienceMilliseconds: patience), mustLookUp)
+    entry.waiters.append(request)
+    return (.wait(timeoutMilliseconds: timeout), mustLookUp)
   }
 
-  /// The name may be needed soon. True: the caller begins a lookup.
+  /// Marks the name as needed soon. Returns true if the caller must start a lookup.
   mutating func lookAhead(_ name: String, _ now: Int64) -> Bool {
     guard makeRoom(for: name, now) else { return false }
     names[name]?.askedAt = now
     return begin(name, now)
   }
 
-  /// Ends an asker's wait with what is known; nil: it has its answer already.
+  /// Ends a request's wait with the cached result; nil if it was already answered.
   mutating func giveUp(
-    _ name: String, _ asker: Asker
+    _ name: String, _ request: RequestID
   ) -> Result<[SocketAddress], ResolveError>? {
-    guard let place = names[name]?.askers.firstIndex(of: asker) else { return nil }
-    names[name]?.askers.remove(at: place)
+    guard let index = names[name]?.waiters.firstIndex(of: request) else { return nil }
+    names[name]?.waiters.remove(at: index)
     guard let entry = names[name] else { return nil }
     if !entry.addresses.isEmpty { return .success(entry.addresses) }
-    return .failure(entry.failure ?? Self.silence(name))
+    return .failure(entry.failure ?? Self.timeoutError(name))
   }
 
-  /// Takes a lookup's result. Returns the askers that get the answer, and what is to be noted.
+  /// Records a lookup's result. Returns the waiting requests, their answer and the event to log.
   mutating func lookedUp(
     _ name: String, _ found: Result<[SocketAddress], ResolveError>, _ now: Int64
-  ) -> (askers: [Asker], answer: Result<[SocketAddress], ResolveError>, note: ResolverNote?) {
+  ) -> (waiters: [RequestID], answer: Result<[SocketAddress], ResolveError>, note: ResolverNote?) {
     guard var entry = names[name] else { return ([], found, nil) }
-    let askers = entry.askers
-    entry.askers = []
-    entry.lookingSince = nil
+    let waiters = entry.waiters
+    entry.waiters = []
+    entry.lookupStartedAt = nil
     defer { names[name] = entry }
     switch found {
     case .success(let addresses):
       entry.addresses = Array(addresses.prefix(Self.addressesMax))
       entry.failure = nil
-      let wasNoted = entry.isNoted
-      entry.isNoted = false
-      return (askers, .success(entry.addresses), wasNoted ? .resolved(name: name) : nil)
+      let wasLogged = entry.isLogged
+      entry.isLogged = false
+      return (waiters, .success(entry.addresses), wasLogged ? .resolved(name: name) : nil)
     case .failure(let error):
       entry.failure = error
       let note = Self.note(error, &entry, now)
-      return (askers, entry.addresses.isEmpty ? found : .success(entry.addresses), note)
+      return (waiters, entry.addresses.isEmpty ? found : .success(entry.addresses), note)
     }
   }
 
-  /// Why the name's addresses may be old ones; nil: they are fresh.
+  /// Why the name's cached addresses may be stale; nil if they are fresh.
   func trouble(with name: String, _ now: Int64) -> ResolveError? {
     guard let entry = names[name] else { return nil }
     if let failure = entry.failure { return failure }
-    let isSlow = entry.lookingSince.map { now - $0 >= patienceMilliseconds } ?? false
-    return isSlow ? Self.silence(name) : nil
+    let isSlow = entry.lookupStartedAt.map { now - $0 >= fallbackMilliseconds } ?? false
+    return isSlow ? Self.timeoutError(name) : nil
   }
 
-  private static func silence(_ name: String) -> ResolveError {
+  private static func timeoutError(_ name: String) -> ResolveError {
     ResolveError(name: name, reason: "the lookup timed out")
   }
 
-  /// The note about a failed lookup; nil: there is none. Names that sentinels list and no
-  /// connection needs are no news.
+  /// The event to log for a failed lookup, if any. Names that have never resolved and that no
+  /// connection needs are not logged.
   private static func note(_ error: ResolveError, _ entry: inout Name, _ now: Int64)
     -> ResolverNote?
   {
-    guard !entry.isNoted, entry.isUsed || !entry.addresses.isEmpty,
-      now - (entry.notedAt ?? .min / 2) >= noteMilliseconds
+    guard !entry.isLogged, entry.isUsed || !entry.addresses.isEmpty,
+      now - (entry.loggedAt ?? .min / 2) >= logMilliseconds
     else { return nil }
-    entry.isNoted = true
-    entry.notedAt = now
+    entry.isLogged = true
+    entry.loggedAt = now
     return .failing(error, lastAddresses: entry.addresses)
   }
 
-  /// Whether a lookup is due: none is under way.
+  /// Marks a lookup as started, or returns false if one is already in flight.
   private mutating func begin(_ name: String, _ now: Int64) -> Bool {
-    guard names[name]?.lookingSince == nil else { return false }
-    names[name]?.lookingSince = now
+    guard names[name]?.lookupStartedAt == nil else { return false }
+    names[name]?.lookupStartedAt = now
     return true
   }
 
-  /// Makes room for a name. In a full table another name goes: one without addresses, else one that
-  /// no connection needed, else the one that was needed longest ago.
+  /// Adds the name if necessary. A full cache first evicts a name without addresses, then one that
+  /// no connection has needed, then the least recently used one.
   private mutating func makeRoom(for name: String, _ now: Int64) -> Bool {
     if names[name] != nil { return true }
     if names.count >= namesMax {
-      let idle = names.filter { $0.value.lookingSince == nil }
+      let idle = names.filter { $0.value.lookupStartedAt == nil }
       let least = idle.min { Self.worth($0.value) < Self.worth($1.value) }
       guard let least else { return false }
       names[least.key] = nil

@@ -195,7 +195,7 @@ struct AddressFollower {
     dialer.endpoint = endpoint
     var connection =
       failed.removeValue(forKey: endpoint)
-      ?? KeptConnection(dialer: dialer, introduction: NodeIdentity.introduction)
+      ?? KeptConnection(dialer: dialer, handshake: NodeIdentity.handshake)
     do throws(ConnectionError) {
       let (identity, uptime) = try await ask(&connection)
       return Node(

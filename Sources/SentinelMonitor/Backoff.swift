@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Waits that grow with failures, with jitter so that hosts do not return in step.
+/// Exponential backoff with jitter, so that hosts do not retry in lockstep.
 enum Backoff {
-  /// 100 ms doubled per failure up to `max`, of which a random half to the whole.
+  /// 100 ms doubled for each failure up to `max`, then reduced by a random 0 to 50%.
   static func milliseconds(failures: Int, max: Int64) -> Int64 {
     let full = min(max, 100 << Int64(min(failures, 16)))
     return Int64.random(in: (full / 2)...full)

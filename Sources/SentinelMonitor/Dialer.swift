@@ -5,16 +5,15 @@ import NIOCore
 import RESP
 import Resolver
 
-/// Opens authenticated connections to one address. A server that refuses our credentials is not
-/// asked again and again.
+/// Opens authenticated connections to one address, and backs off if the credentials are rejected.
 struct Dialer {
-  /// What a connection is for, as its name at the server says.
+  /// The connection's purpose, which is part of its client name.
   enum Use: String {
-    /// Regular questions.
+    /// Polls and probes.
     case monitor
-    /// What sentinels publish.
+    /// The subscription to a sentinel's events.
     case events
-    /// What operators ask for.
+    /// Requests from operators.
     case operators
   }
 
@@ -28,7 +27,7 @@ struct Dialer {
   private let group: any EventLoopGroup
   private let name: String
 
-  /// What the last connection was opened with.
+  /// The credentials of the last connection.
   private var used: Credentials?
   /// When ``reauthenticate(_:)`` next looks at the password file.
   private var nextCheck = ContinuousClock.now + .seconds(1)
@@ -47,7 +46,7 @@ struct Dialer {
 
   /// For a Redis node.
   ///
-  /// - Parameter isAnonymous: Whether no password is given: it shows what strangers may do.
+  /// - Parameter isAnonymous: Whether to omit the password, to test unauthenticated access.
   init(
     node address: NodeAddress, _ use: Use, _ configuration: MonitorConfiguration,
     _ group: any EventLoopGroup, isAnonymous: Bool = false
@@ -77,7 +76,7 @@ struct Dialer {
   ) async throws(ConnectionError) -> RESPConnection {
     if let refusal, refusal.until > .now, await currentCredentials() == refusal.credentials {
       var error = refusal.error
-      error.isRemembered = true
+      error.isCached = true
       throw error
     }
     let connection = try await RESPConnection.connect(
@@ -86,11 +85,11 @@ struct Dialer {
       onPush: onPush, onClose: onClose)
     used = await currentCredentials()
     do {
-      try await introduce(to: connection, used)
+      try await authenticate(on: connection, used)
       return connection
     } catch {
       connection.close()
-      remember(error)
+      recordRejection(error)
       throw error
     }
   }
@@ -112,40 +111,39 @@ struct Dialer {
     return true
   }
 
-  /// A password's file is looked at, and a slow disk must not hold up the connections' thread.
+  /// Reads the password file on another thread, so that a slow disk cannot block the event loop.
   private func currentCredentials() async -> Credentials? {
     await withTaskExecutorPreference(globalConcurrentExecutor) { [credentials] in credentials() }
   }
 
-  /// Notes that credentials were refused: they are not tried again for a while, unless they change.
-  /// An error that is itself remembered does not count, or the pause would never end.
-  mutating func remember(_ error: ConnectionError) {
-    guard case .authentication = error.failure, !error.isRemembered else { return }
+  /// Records rejected credentials, which are not retried for a while unless they change. A cached
+  /// error does not count, or the backoff would never end.
+  mutating func recordRejection(_ error: ConnectionError) {
+    guard case .authentication = error.failure, !error.isCached else { return }
     let pause = Duration.milliseconds(timings.refusedBackoffMilliseconds)
     refusal = (used, error, .now + pause)
   }
 
-  /// Authenticates, and gives the connection a name for those who look at the server's clients.
-  private func introduce(
-    to connection: RESPConnection, _ credentials: Credentials?
+  /// Authenticates and sets the name that `CLIENT LIST` shows.
+  private func authenticate(
+    on connection: RESPConnection, _ credentials: Credentials?
   ) async throws(ConnectionError) {
-    // With a user's name: a `default` user without a password takes any, so that a first password
-    // can be rolled out here before it is set there (`acl.c`, `ACLCheckUserCredentials`).
+    // With a user name, a `default` user without a password accepts any password. A first password
+    // can then be rolled out here before it is set in Redis (`acl.c`, `ACLCheckUserCredentials`).
     let login = credentials.map { ["AUTH", $0.username ?? "default", $0.password] }
-    // `HELLO` is allowed to every user that sentinels need to have; `CLIENT SETNAME` is not.
+    // Every user may run `HELLO`, but not necessarily `CLIENT SETNAME`.
     let replies = try await connection.ask(
       [login, ["HELLO", "2", "SETNAME", name]].compactMap { $0 },
       timeoutMilliseconds: timings.queryTimeoutMilliseconds)
     guard case .error(let message) = replies.first else { return }
     let error = ConnectionError.classify(message)
     guard login != nil else {
-      // Where the name is refused, the connection has none. A server that lets nobody in says so
-      // here.
+      // A rejected name is harmless, but a server that accepts no clients also reports that here.
       if case .busy = error.failure { throw error }
       if message.hasPrefix("DENIED") { throw error }
       return
     }
-    // Any other complaint about AUTH, as that no password is set, is about our credentials too.
+    // Any other `AUTH` error, such as "no password is set", is also about our credentials.
     if case .malformed = error.failure { throw ConnectionError(failure: .authentication(message)) }
     throw error
   }

@@ -12,22 +12,22 @@ import Synchronization
 extension DeploymentFacts.Server {
   init(_ address: NodeAddress) { self.init(host: address.host, port: address.port) }
 
-  /// Takes the lines of `INFO`, which was asked for at `asked` and answered by `now`, in
-  /// milliseconds of this host's clock.
+  /// Parses an `INFO` reply. `asked` and `now` are this host's wall-clock times of the request and
+  /// the reply, in milliseconds.
   mutating func readInfo(_ reply: RESPValue, asked: Int64, now: Int64) {
     if case .error(let text) = reply { failure = "INFO failed: \(text)" }
     reply.forEachInfoLine { name, value in
       info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
     }
-    // Redis 7 tells its time in INFO. The time is of some moment between question and answer: a
-    // slow answer is no skew.
+    // Redis 7 reports its time in `INFO`. It was read between the request and the reply, so a slow
+    // reply does not count as clock skew.
     if let time = info["server_time_usec"].flatMap({ Int64($0) }).map({ $0 / 1000 }) {
       skewMilliseconds = time > now ? time - now : min(0, time - asked)
     }
   }
 
-  /// Takes answers to ``SentinelMonitor/trials(as:)``: `OK`, or a text that says why not, and is no
-  /// error (`acl.c`, `aclCommand`).
+  /// Parses the `ACL DRYRUN` replies. Each is `OK` or a reason, which Redis sends as a string
+  /// rather than an error (`acl.c`, `aclCommand`).
   mutating func readPermissions(_ replies: [RESPValue]) {
     guard let forgery = replies.first else { return permissionsNotAsked = "no answer" }
     let (needs, sentinelNeeds) = (SentinelMonitor.needs, SentinelMonitor.sentinelNeeds)
@@ -48,7 +48,7 @@ extension DeploymentFacts.Server {
     mayPublishAsSentinel = forgery.text == "OK"
   }
 
-  /// - Parameter end: Of its certificate, in seconds since 1970; nil: it speaks no TLS.
+  /// - Parameter end: The certificate's expiry in seconds since 1970; nil without TLS.
   mutating func readCertificate(end: Int?) {
     certificateDaysLeft = end.map {
       DeploymentFacts.daysLeft(until: $0, now: Int(HostClock.wallMilliseconds / 1000))
@@ -56,7 +56,7 @@ extension DeploymentFacts.Server {
   }
 }
 
-/// Questions for operators, asked on connections of their own.
+/// Operator requests, which use their own connections.
 extension SentinelMonitor {
   /// Parameters of Redis that matter for failovers and sessions; none of them is a secret.
   private static let parameters = [
@@ -67,10 +67,9 @@ extension SentinelMonitor {
   ]
   private static let askMilliseconds: Int64 = 3000
   private static let subscribingMilliseconds: Int64 = 5000
-  /// At how many other nodes a node's login is tried.
+  /// The maximum number of other nodes at which a node's `masterauth` is tested.
   private static let loginsMax = 4
-  /// What Holdfast sends for its own ends: if one of them is not allowed, something that is
-  /// promised does not work.
+  /// The commands that Holdfast itself sends. If one is not permitted, a feature breaks.
   static let needs = connectionNeeds + sessionNeeds
   private static let connectionNeeds: [(name: String, command: [String])] = [
     ("INFO", ["INFO", "server"]), ("PING", ["PING"]), ("ROLE", ["ROLE"]),
@@ -83,8 +82,8 @@ extension SentinelMonitor {
     ("EVALSHA", ["EVALSHA", String(repeating: "0", count: 40), "0"]),
   ]
   private static let forgery = ["PUBLISH", "__sentinel__:hello", "x"]
-  /// What sentinels send to promote a node, and to make it follow another (`sentinel.c`,
-  /// `sentinelSendSlaveOf`). No user of ours may run them, but the node must have them.
+  /// The commands that sentinels use to promote or reconfigure a node (`sentinel.c`,
+  /// `sentinelSendSlaveOf`). Our user does not need permission for them, but they must exist.
   static let sentinelNeeds: [(name: String, command: [String])] = [
     ("SLAVEOF", ["SLAVEOF", "NO", "ONE"]), ("CONFIG", ["CONFIG", "REWRITE"]),
   ]
@@ -93,17 +92,17 @@ extension SentinelMonitor {
     ([forgery] + (needs + sentinelNeeds).map(\.command)).map { ["ACL", "DRYRUN", user] + $0 }
   }
 
-  /// Asks every sentinel and node known, all at once. Other facts are left as they are at first.
+  /// Queries all known sentinels and nodes concurrently. The other facts keep their defaults.
   public func examine() async -> DeploymentFacts {
     let status = status
-    // Another deployment's nodes get no password of ours, and its sentinels do not count.
+    // Our password must not reach another deployment's nodes, and its sentinels do not count.
     let ownSentinels = status.sentinels.filter { !$0.isStranger }
     var addresses: [NodeAddress] = []
-    // A node that sentinels name and nobody uses yet may be the reason for an outage.
+    // A node that sentinels report but that is not in use yet may explain an outage.
     let named = [status.view.address] + ownSentinels.map(\.master)
     for node in named.compactMap({ $0 }) + status.replicas.map(\.address)
     where !addresses.contains(node) { addresses.append(node) }
-    // No node's `masterauth` is tried where only a sentinel's word leads.
+    // `masterauth` is never sent to an address that is known only from a sentinel's vote.
     let own = [status.view.address].compactMap { $0 } + status.replicas.map(\.address)
     let nodes = addresses
     async let askedNodes = inOrder(nodes) { node in
@@ -113,7 +112,7 @@ extension SentinelMonitor {
     var facts = DeploymentFacts()
     facts.nodes = DeploymentFacts.Server.distinct(await askedNodes.map { ($0.info["run_id"], $0) })
     facts.strangerSentinels = status.sentinels.filter(\.isStranger).map { .init($0.address) }
-    // Right after the start subscriptions are still being made.
+    // Subscriptions are still being established right after startup.
     let isSettled =
       status.masterSinceMilliseconds.map {
         Self.nowMilliseconds - $0 > Self.subscribingMilliseconds
@@ -131,7 +130,7 @@ extension SentinelMonitor {
     return facts
   }
 
-  /// What `ask` gives for each item, all asked at once.
+  /// Runs `ask` for all items concurrently, and returns the results in the items' order.
   private func inOrder<Item: Sendable>(
     _ items: [Item], _ ask: @escaping @Sendable (Item) async -> DeploymentFacts.Server
   ) async -> [DeploymentFacts.Server] {
@@ -143,25 +142,25 @@ extension SentinelMonitor {
     }
   }
 
-  /// Tries a node's login for its master at other nodes, as it may have to follow any of them. An
-  /// old password shows only after a failover, when no replica is linked any more.
+  /// Tests a node's `masterauth` at the other nodes, since it may have to replicate any of them. An
+  /// outdated password would otherwise show only when replication breaks after a failover.
   private func masterPasswordRefusal(
     _ login: [String], at others: [NodeAddress]
   ) async -> String? {
     for other in others.prefix(Self.loginsMax) {
-      let stranger = Dialer(node: other, .operators, configuration, group, isAnonymous: true)
-      guard case .error(let text)? = try? await ask(stranger, [["AUTH"] + login]).replies.first
+      let anonymous = Dialer(node: other, .operators, configuration, group, isAnonymous: true)
+      guard case .error(let text)? = try? await ask(anonymous, [["AUTH"] + login]).replies.first
       else { continue }
       return "\(other): \(text)"
     }
     return nil
   }
 
-  /// Sends `SENTINEL FAILOVER` to one sentinel after another until one takes it. Returns what they
-  /// said where none does.
+  /// Sends `SENTINEL FAILOVER` to one sentinel after another until one accepts it. Returns their
+  /// reasons if none does.
   ///
-  /// Only the sentinel that leads a failover knows of it, and two that lead may promote two nodes.
-  /// So all hosts ask the same one first, and none is asked after one that may have begun.
+  /// Only the leader knows about a failover, and two leaders may promote two nodes. So all hosts
+  /// use the same order, and stop after a sentinel that may have started one.
   public func commandFailover() async -> Result<NodeAddress, FailoverRefusal> {
     guard case .sentinels(_, let name) = configuration.mode else {
       return .failure(
@@ -225,14 +224,14 @@ extension SentinelMonitor {
     node address: NodeAddress, besides others: [NodeAddress]
   ) async -> DeploymentFacts.Server {
     var report = DeploymentFacts.Server(address)
-    let questions = Self.parameters.map { ["CONFIG", "GET", $0] }
+    let queries = Self.parameters.map { ["CONFIG", "GET", $0] }
     let user = configuration.redisCredentials()?.username ?? "default"
     let trials = Self.trials(as: user)
     let asked = HostClock.wallMilliseconds
     do {
       let (replies, end) = try await ask(
         Dialer(node: address, .operators, configuration, group),
-        [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]] + questions + trials)
+        [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]] + queries + trials)
       report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
       report.readCertificate(end: end)
       if case .error = replies[1] {} else { report.info["acl-user"] = replies[1].text }
@@ -242,7 +241,7 @@ extension SentinelMonitor {
         let login = [master["masteruser"] ?? "", password].filter { !$0.isEmpty }
         report.masterPasswordRefusal = await masterPasswordRefusal(login, at: others)
       }
-      for reply in replies.dropFirst(3).prefix(questions.count) {
+      for reply in replies.dropFirst(3).prefix(queries.count) {
         for (key, value) in reply.dictionary ?? [:] { report.settings[key] = value.text }
         if case .error(let text) = reply { report.settingsRefusal = text }
       }
@@ -262,8 +261,8 @@ extension SentinelMonitor {
     return report
   }
 
-  /// When the certificate ends for which a connection has failed; nil: there was another reason.
-  /// The TLS library does not say why it refuses one, and most often the time is over.
+  /// The expiry of the certificate that made a connection fail; nil after other failures. The TLS
+  /// library does not say why it rejects a certificate, and expiry is the most common cause.
   private func refusedCertificateEnd(
     _ error: ConnectionError, _ address: NodeAddress, _ tls: TLS?
   ) async -> Int? {
@@ -276,17 +275,17 @@ extension SentinelMonitor {
         end.withLock { $0 = certificates.first?.notValidAfter }
         verdict.succeed(.failed)
       })
-    // Ends with the handshake: nothing is sent.
+    // The handshake fails, so nothing is sent.
     _ = try? await connection?.ask([["PING"]], timeoutMilliseconds: Self.askMilliseconds)
     connection?.close()
     return end.withLock { $0 }
   }
 
-  /// Whether a node answers without a password; nil: not known.
+  /// Whether a node answers without a password; nil if unknown.
   private func isOpen(_ address: NodeAddress) async -> Bool? {
     guard configuration.redisCredentials() != nil else { return nil }
-    let stranger = Dialer(node: address, .operators, configuration, group, isAnonymous: true)
-    guard let reply = try? await ask(stranger, [["PING"]]).replies.first else { return nil }
+    let anonymous = Dialer(node: address, .operators, configuration, group, isAnonymous: true)
+    guard let reply = try? await ask(anonymous, [["PING"]]).replies.first else { return nil }
     if case .error(let text) = reply { return text.hasPrefix("NOAUTH") ? false : nil }
     return true
   }
@@ -304,6 +303,6 @@ extension SentinelMonitor {
 
 /// Why no sentinel began a failover.
 public struct FailoverRefusal: Error, Sendable {
-  /// In their words.
+  /// The sentinels' replies.
   public let reason: String
 }

@@ -4,20 +4,18 @@ import Failover
 import NIOCore
 import RESP
 
-/// `SENTINEL FAILOVER`, told to one sentinel on a connection of its own.
+/// Sends `SENTINEL FAILOVER` to one sentinel on a separate connection.
 struct FailoverCommand: Sendable {
-  /// Where one address stands for several sentinels, so many connections are made to find the right
-  /// one.
+  /// The maximum attempts to reach the right sentinel if an address leads to several.
   private static let connectionsMax = 8
 
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
 
-  /// First asks which master the sentinel names: another host may have been faster, and its
-  /// failover over. And which sentinel it is: one address may stand for several, and two that lead
-  /// at once may promote two nodes.
+  /// First checks the reported master, because another host's failover may already be complete.
+  /// Also checks the sentinel's id, because two simultaneous leaders may promote two nodes.
   ///
-  /// - Returns: Why this command began no failover; nil: it did, or one goes on already.
+  /// - Returns: Why the request failed; nil if a failover started, is in progress or is over.
   func send(
     to sentinel: NodeAddress, id: String, from master: NodeAddress
   ) async -> String? {
@@ -32,8 +30,8 @@ struct FailoverCommand: Sendable {
           [["SENTINEL", "MYID"], ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name]],
           timeoutMilliseconds: timeout)
         guard known[0].text == id else { continue }
-        let words = known[1].elements ?? []
-        guard words.count == 2, words[0].text == master.host, words[1].text == "\(master.port)"
+        let fields = known[1].elements ?? []
+        guard fields.count == 2, fields[0].text == master.host, fields[1].text == "\(master.port)"
         else { return nil }
         let replies = try await connection.ask(
           [["SENTINEL", "FAILOVER", name]], timeoutMilliseconds: timeout)

@@ -3,11 +3,10 @@
 import Failover
 import Synchronization
 
-/// Events and notes for the monitor's loop, in order. Any thread may post them, and never waits.
+/// The queue of the monitor's loop. Any thread may post to it without blocking.
 ///
-/// Answers always get in: there is at most one for each question. What others can cause at will is
-/// bounded. Equal link reports are merged, and a flood of announcements is cut off: polls find out
-/// what was missed.
+/// Replies are always accepted, because each request has at most one. Everything else is bounded:
+/// equal link reports are merged, and excess announcements are dropped, since polls catch up.
 final class Inbox: Sendable {
   enum Item: Sendable {
     case event(TrackerEvent)
@@ -53,7 +52,7 @@ final class Inbox: Sendable {
     wake.yield()
   }
 
-  /// Wakes the loop, even where there is nothing to drain.
+  /// Wakes the loop, even if the queue is empty.
   func wakeUp() { wake.yield() }
 
   func post(_ event: TrackerEvent) { post(.event(event)) }

@@ -3,36 +3,34 @@
 import RESP
 import Synchronization
 
-/// A connection that is kept between questions and opened again when needed.
+/// A persistent connection that reconnects when needed.
 struct KeptConnection {
   private var dialer: Dialer
-  /// Commands that are sent once on each connection, before the first question: their answers do
-  /// not change.
-  private let introduction: [[String]]
-  /// Called when the other end closes the connection while no question is under way.
+  /// Commands whose replies are constant for a connection, so they are sent only once.
+  private let handshake: [[String]]
+  /// Called when the server closes the connection while it is idle.
   private let onLost: @Sendable () -> Void
   /// Called when the server has accepted a changed password on the open connection.
   var onNewPassword: @Sendable () -> Void = {}
-  private var current: (connection: RESPConnection, said: [RESPValue], use: Use)?
+  private var current: (connection: RESPConnection, handshakeReplies: [RESPValue], use: Use)?
 
-  /// Whether a closed connection is news.
+  /// Shared with the close callback, which reports only the loss of an idle connection.
   private final class Use: Sendable {
     let isIdle = Atomic(false)
   }
 
   init(
-    dialer: Dialer, introduction: [[String]], onLost: @escaping @Sendable () -> Void = {}
+    dialer: Dialer, handshake: [[String]], onLost: @escaping @Sendable () -> Void = {}
   ) {
     self.dialer = dialer
-    self.introduction = introduction
+    self.handshake = handshake
     self.onLost = onLost
   }
 
-  /// Sends commands, on the kept connection if there is one. If that turns out to be closed it is
-  /// opened again, up to two times: a promotion closes connections, and is what the question is
-  /// about.
+  /// Sends commands, reconnecting up to twice if the open connection turns out to be closed. A
+  /// promotion closes connections, and is exactly what a probe needs to detect.
   ///
-  /// - Returns: The replies to the introduction, and to the commands.
+  /// - Returns: The replies to the handshake, followed by those to the commands.
   mutating func ask(
     _ commands: [[String]], timeoutMilliseconds: Int64
   ) async throws(ConnectionError) -> [RESPValue] {
@@ -57,7 +55,7 @@ struct KeptConnection {
       let replies = try await current.connection.ask(
         commands, timeoutMilliseconds: timeoutMilliseconds)
       current.use.isIdle.store(true, ordering: .relaxed)
-      return current.said + replies
+      return current.handshakeReplies + replies
     }
     let use = Use()
     let connection = try await dialer.open(onClose: { [onLost] in
@@ -65,8 +63,8 @@ struct KeptConnection {
     })
     current = (connection, [], use)
     let replies = try await connection.ask(
-      introduction + commands, timeoutMilliseconds: timeoutMilliseconds)
-    current = (connection, Array(replies.prefix(introduction.count)), use)
+      handshake + commands, timeoutMilliseconds: timeoutMilliseconds)
+    current = (connection, Array(replies.prefix(handshake.count)), use)
     use.isIdle.store(true, ordering: .relaxed)
     return replies
   }
@@ -74,7 +72,7 @@ struct KeptConnection {
   /// Closes the connection after an error.
   mutating func failed(_ error: ConnectionError) {
     close()
-    dialer.remember(error)
+    dialer.recordRejection(error)
   }
 
   mutating func close() {

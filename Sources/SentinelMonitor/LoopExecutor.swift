@@ -2,8 +2,8 @@
 
 import NIOCore
 
-/// Runs tasks on the thread that has their connections and timers. On another thread each question,
-/// answer and tick would wake two threads, and that costs more than the work itself.
+/// Runs tasks on the event loop that owns their connections and timers. Otherwise each request,
+/// reply and tick would wake two threads, which costs more than the work itself.
 final class LoopExecutor: TaskExecutor {
   private let loop: any EventLoop
 

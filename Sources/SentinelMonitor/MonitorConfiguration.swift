@@ -5,15 +5,15 @@ public import NIOSSL
 public import RESP
 public import Resolver
 
-/// TLS towards sentinels or Redis nodes.
+/// TLS settings for connections to sentinels or Redis nodes.
 public struct TLS: Sendable {
-  /// Makes the context: certificates and their verification. Called for each connection, so that
-  /// renewed files are used at once.
+  /// Returns the TLS context. It is called for each connection, so that renewed certificates take
+  /// effect immediately.
   public var context: @Sendable () -> NIOSSLContext
-  /// The name that certificates must carry; nil: the host name connected to.
+  /// The name that certificates must have; nil for the host name being connected to.
   public var serverName: String?
 
-  /// Makes TLS settings.
+  /// Creates TLS settings.
   public init(context: @escaping @Sendable () -> NIOSSLContext, serverName: String?) {
     self.context = context
     self.serverName = serverName
@@ -24,7 +24,7 @@ public struct TLS: Sendable {
 public struct MonitorConfiguration: Sendable {
   /// Where the master comes from.
   public enum Mode: Sendable {
-    /// Sentinels decide; these are the first ones to ask, and are never dropped.
+    /// Discover the master through these seed sentinels, which are never dropped.
     case sentinels(addresses: [NodeAddress], masterName: String)
     /// One fixed Redis, for development and small sites.
     case fixed(NodeAddress)
@@ -32,31 +32,30 @@ public struct MonitorConfiguration: Sendable {
 
   /// Times, all in milliseconds.
   public struct Timings: Sendable {
-    /// Resolving a name and connecting.
+    /// The timeout for resolving a name and connecting.
     public var connectTimeoutMilliseconds: Int64 = 500
-    /// One pipeline of queries to a sentinel, and AUTH.
+    /// The timeout for one pipeline of queries to a sentinel, and for `AUTH`.
     public var queryTimeoutMilliseconds: Int64 = 500
-    /// `INFO` of a node; a node slower than this is not used meanwhile.
+    /// The timeout for a probe. A slower node is not used until it answers in time.
     public var probeTimeoutMilliseconds: Int64 = 500
-    /// Between polls of a sentinel while all is well, plus or minus 20 %. The master is asked three
-    /// times as often.
+    /// The poll interval while everything is healthy, ±20%. The master is probed three times as
+    /// often.
     public var pollMilliseconds: Int64 = 5000
-    /// Between questions to a node that is awaited, or to a sentinel whose events are not heard,
-    /// plus or minus 20 %.
+    /// The interval for an awaited node, and for a sentinel without a subscription, ±20%.
     public var urgentPollMilliseconds: Int64 = 100
-    /// Between pings of a subscription, at least.
+    /// The minimum interval between pings on a subscription.
     public var subscriptionPingMilliseconds: Int64 = 2500
-    /// A subscription is closed when a ping was not answered for so long.
+    /// A subscription is closed if a ping goes unanswered for this long.
     public var subscriptionSilenceMilliseconds: Int64 = 2500
     /// The longest wait before a failed connection is tried again.
     public var backoffMaxMilliseconds: Int64 = 2000
     /// The wait after credentials were refused.
     public var refusedBackoffMilliseconds: Int64 = 5000
-    /// How long the condition "no failover can come" must hold before requests fail fast.
+    /// How long failover must be impossible before requests fail immediately.
     public var hopelessAfterMilliseconds: Int64 = 1500
-    /// How long a promoted replica takes writes before a majority of the sentinels names it.
+    /// How long a promoted replica accepts writes without a majority's confirmation.
     public var provisionalMilliseconds = TrackerConfiguration.usualProvisionalMilliseconds
-    /// How long a failover's leader that cannot be reached is waited for, while writes wait.
+    /// How long writes stay fenced for a failover whose leader is unreachable.
     public var waitMilliseconds: Int64 = 15_000
 
     /// The defaults.
@@ -65,28 +64,28 @@ public struct MonitorConfiguration: Sendable {
 
   /// Where the master comes from.
   public var mode: Mode
-  /// Read again at each connect to a sentinel; nil: no AUTH.
+  /// Called for each connection to a sentinel; returns nil to skip `AUTH`.
   public var sentinelCredentials: @Sendable () -> Credentials?
-  /// Read again at each connect to a Redis node; nil: no AUTH.
+  /// Called for each connection to a Redis node; returns nil to skip `AUTH`.
   public var redisCredentials: @Sendable () -> Credentials?
-  /// TLS towards sentinels; nil: plain TCP.
+  /// TLS for sentinels; nil for plain TCP.
   public var sentinelTLS: TLS?
-  /// TLS towards Redis nodes; nil: plain TCP.
+  /// TLS for Redis nodes; nil for plain TCP.
   public var redisTLS: TLS?
-  /// Finds the addresses of names. All parts that connect share it, and so the last good addresses.
+  /// The resolver that all components share, along with its cached addresses.
   public var names: NameResolver
-  /// The name of the monitor's connections at Redis and at sentinels; what each is for follows it.
+  /// The prefix of the monitor's client names. Each connection appends its purpose.
   public var connectionName = "holdfast"
-  /// Times.
+  /// Timeouts and intervals.
   public var timings: Timings
-  /// Whether a promoted replica is used before a sentinel names it.
+  /// Whether a promoted replica is used before a sentinel reports it.
   public var earlyCutOver: EarlyCutOver
-  /// Whether Sentinel is told to replace a master that is certainly dead.
+  /// Whether to trigger a failover when the master is provably dead.
   public var haste: Haste
-  /// What becomes of requests while no failover can come.
+  /// What happens to requests while failover is impossible.
   public var whenHopeless: WhenHopeless
 
-  /// A configuration without credentials and TLS, unless given.
+  /// Creates a configuration, by default without credentials or TLS.
   public init(
     mode: Mode,
     sentinelCredentials: @escaping @Sendable () -> Credentials? = { nil },

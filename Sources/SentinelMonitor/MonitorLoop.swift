@@ -3,13 +3,13 @@
 import Failover
 import NIOCore
 
-/// Feeds the tracker and carries its actions out. Lives in the monitor's one task.
+/// Feeds events to the tracker and performs its actions. Only the monitor's task uses it.
 struct MonitorLoop {
   /// A sentinel's worker: at most one request is pending.
   private struct Sentinel {
     let requests: AsyncStream<SentinelWorker.Poll>.Continuation
     let subscription: SubscriptionCheck
-    /// What the events at hand ask for.
+    /// The poll that the current batch of events has requested.
     var wanted: SentinelWorker.Poll?
   }
 
@@ -23,9 +23,9 @@ struct MonitorLoop {
   private static let nodeIdleMilliseconds: Int64 = 60_000
   /// The minimum time between connections to an address that leads to the wrong Redis.
   private static let redialMilliseconds: Int64 = 1000
-  /// The longest time between ticks: the service manager must hear of us in time.
+  /// The maximum tick interval, which keeps the service manager's watchdog satisfied.
   private static let stableTickMillisecondsMax: Int64 = 2_000
-  /// Ticks for each poll of a sentinel while all is well. The master is probed at each.
+  /// Ticks per poll while everything is healthy. The master is probed at every tick.
   private static let ticksPerPoll: Int64 = 3
 
   private let configuration: MonitorConfiguration
@@ -56,15 +56,15 @@ struct MonitorLoop {
     self.onTimeline = onTimeline
     listed = ListedNames(configuration.names)
     let timings = configuration.timings
-    // Hosts that saw the same failover must not poll in step.
+    // Hosts that saw the same failover must not poll in lockstep.
     let poll = Backoff.jittered(timings.pollMilliseconds)
     let tick = min(Self.stableTickMillisecondsMax, poll / Self.ticksPerPoll)
     stableTickMilliseconds = tick
     switch configuration.mode {
     case .sentinels(let addresses, let masterName):
       var settings = TrackerConfiguration(masterName: masterName, seeds: addresses)
-      // A little less than a whole number of ticks, so that all questions are due at the same tick:
-      // an idle daemon wakes once for all of them.
+      // Slightly less than a whole number of ticks, so that all polls and probes are due at the
+      // same tick and an idle daemon wakes only once.
       settings.probeMilliseconds = tick * 7 / 10
       settings.pollMilliseconds = poll - tick * 3 / 10
       settings.urgentProbeMilliseconds = Backoff.jittered(timings.urgentPollMilliseconds)
@@ -84,9 +84,8 @@ struct MonitorLoop {
     }
   }
 
-  /// What is known at one moment. It is put into words only for whoever asks: that costs more than
-  /// a copy.
-  struct Knowledge: Sendable {
+  /// A copy of the tracker. Building the status costs more than the copy, so it happens on demand.
+  struct Snapshot: Sendable {
     fileprivate let tracker: any Tracker
     fileprivate let availability: Availability
 
@@ -97,7 +96,7 @@ struct MonitorLoop {
     }
   }
 
-  var knowledge: Knowledge { Knowledge(tracker: tracker, availability: availability) }
+  var snapshot: Snapshot { Snapshot(tracker: tracker, availability: availability) }
 
   var isFailingOver: Bool { pace == .failover }
 
@@ -109,7 +108,7 @@ struct MonitorLoop {
     }
   }
 
-  /// Takes what has come in. Sentinels announce several steps at once: one poll answers them all.
+  /// Processes a batch. Sentinels announce several steps together, and one poll covers them all.
   mutating func process(_ items: [Inbox.Item], _ tasks: inout DiscardingTaskGroup) {
     for item in items { process(item, &tasks) }
     for (address, sentinel) in sentinels {
@@ -127,19 +126,19 @@ struct MonitorLoop {
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)
       }
-      for action in tracker.handle(event, nowMilliseconds: now) { carryOut(action, now, &tasks) }
+      for action in tracker.handle(event, nowMilliseconds: now) { perform(action, now, &tasks) }
       if event == .tick { onTick(now) }
     }
   }
 
-  /// This process stood still. What is taken from the inbox next may be from before that.
-  mutating func stoodStill(_ tasks: inout DiscardingTaskGroup) {
+  /// Reports a stall of this process. The next items in the inbox may predate it.
+  mutating func stalled(_ tasks: inout DiscardingTaskGroup) {
     let report = LinkReport(
       generation: tracker.view.generation, event: .stoodStill(isRepeated: false))
     process([.event(.linkReported(report))], &tasks)
   }
 
-  /// Ends every worker: each closes its connections.
+  /// Stops all workers, which close their connections.
   mutating func end() {
     for worker in sentinels.values { worker.requests.finish() }
     sentinels = [:]
@@ -151,7 +150,7 @@ struct MonitorLoop {
     nodes = [:]
   }
 
-  private mutating func carryOut(
+  private mutating func perform(
     _ action: TrackerAction, _ now: Int64, _ tasks: inout DiscardingTaskGroup
   ) {
     switch action {

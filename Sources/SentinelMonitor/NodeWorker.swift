@@ -4,7 +4,7 @@ import Failover
 import NIOCore
 import RESP
 
-/// Probes one Redis node on request, on a connection that is kept.
+/// Probes one Redis node on request, over a persistent connection.
 struct NodeWorker: Sendable {
   let address: NodeAddress
   /// The master's run id, if the master in use has this address.
@@ -12,14 +12,14 @@ struct NodeWorker: Sendable {
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
   let inbox: Inbox
-  /// Each element asks for one probe; its end ends the worker.
+  /// Each element requests one probe. The worker stops when the stream ends.
   let requests: AsyncStream<Void>
 
   func run() async {
     if case .fixed = configuration.mode { return await followAddress() }
     var connection = KeptConnection(
       dialer: Dialer(node: address, .monitor, configuration, group),
-      introduction: NodeIdentity.introduction,
+      handshake: NodeIdentity.handshake,
       onLost: { [inbox, address] in inbox.post(.nodeClosed(address)) })
     var restart = RestartCheck(runID: knownRunID)
     for await _ in requests {

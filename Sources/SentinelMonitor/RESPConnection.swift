@@ -12,15 +12,15 @@ import Resolver
 /// Why a connection gave no answer.
 struct ConnectionError: Error {
   let failure: ProbeFailure
-  /// The peer had closed the connection, as a restart does: one more try is worth while.
+  /// Whether the server had closed the connection, as in a restart, so that a retry may succeed.
   var isClosed = false
-  /// The peer gave this error some time ago, and was not asked again.
-  var isRemembered = false
+  /// Whether this is an earlier error that was repeated without contacting the server.
+  var isCached = false
 
   /// What an error reply means.
   static func classify(_ message: String) -> ConnectionError {
-    let word = message.prefix { $0 != " " }
-    switch word {
+    let code = message.prefix { $0 != " " }
+    switch code {
     case "NOAUTH", "WRONGPASS", "NOPERM", "DENIED":
       return ConnectionError(failure: .authentication(message))
     case "BUSY", "LOADING", "MASTERDOWN": return ConnectionError(failure: .busy(message))
@@ -31,7 +31,7 @@ struct ConnectionError: Error {
   }
 }
 
-/// A connection that asks and waits. Closed at the first timeout.
+/// A request-reply connection that closes at its first timeout.
 struct RESPConnection: Sendable {
   private static let limits = ScanLimits(
     bulkBytesMax: 1 << 20, elementsMax: 65_536, frameBytesMax: 4 << 20, lineBytesMax: 4096)
@@ -40,10 +40,11 @@ struct RESPConnection: Sendable {
   private let client: PipelinedClient
   private let channel: any Channel
 
-  /// Connects, and tries every address that the name has now, or had last. `onPush` gets what
-  /// answers no command, and says whether there was room for it; `onClose` is called after the last
-  /// push. `verify` judges the peer's certificates in the place of the TLS library.
-  /// `endpoint`, if given, is the only address tried.
+  /// Connects to `endpoint` if given, and otherwise tries all current or cached addresses of the
+  /// name.
+  ///
+  /// `onPush` receives unsolicited messages and returns whether it accepted them. `onClose` is
+  /// called after the last one. `verify` replaces the TLS library's certificate verification.
   static func connect(
     to address: NodeAddress, tls: TLS?, names: NameResolver, timeoutMilliseconds: Int64,
     group: any EventLoopGroup, endpoint: SocketAddress? = nil,
@@ -92,19 +93,18 @@ struct RESPConnection: Sendable {
     }
   }
 
-  /// The reason of a failed connection. It says so where only an old address of the name could be
-  /// tried.
-  private static func failure(_ error: any Error, _ trouble: ResolveError?) -> ProbeFailure {
+  /// Describes a failed connection attempt, mentioning if only a cached address could be tried.
+  private static func failure(_ error: any Error, _ dnsError: ResolveError?) -> ProbeFailure {
     let isTimeout = if case ChannelError.connectTimeout = error { true } else { false }
-    guard let trouble, (error as? NIOConnectionError)?.resolveError == nil else {
+    guard let dnsError, (error as? NIOConnectionError)?.resolveError == nil else {
       return isTimeout ? .timedOut : failure(error)
     }
     let reason = isTimeout ? ProbeFailure.timedOut.reason : describe(error)
-    return .unreachable("\(reason) at its last known address; \(trouble)")
+    return .unreachable("\(reason) at its last known address; \(dnsError)")
   }
 
-  /// Sends all commands at once and waits for as many replies. Error replies are values. If one of
-  /// the commands is `AUTH`, all errors are redacted.
+  /// Sends the commands as one pipeline and returns their replies. Error replies are values. If one
+  /// of the commands is `AUTH`, all errors are redacted.
   func ask(
     _ commands: [[String]], timeoutMilliseconds: Int64
   ) async throws(ConnectionError) -> [RESPValue] {
@@ -133,7 +133,7 @@ struct RESPConnection: Sendable {
     case .timedOut: ConnectionError(failure: .timedOut)
     case .tooMany: ConnectionError(failure: .busy("too many pending requests"))
     case .malformed(let text): ConnectionError(failure: .malformed(text))
-    // A server at its limits says so and closes: that answer is better than none.
+    // A server at its client limit sends an error before it closes the connection.
     case .closed(_, .error(let message)?, _): .classify(message)
     case .closed(let cause?, _, _): ConnectionError(failure: failure(cause), isClosed: true)
     case .closed(nil, _, _):
@@ -142,15 +142,15 @@ struct RESPConnection: Sendable {
     }
   }
 
-  /// Sends without waiting; what comes back goes to `onPush`.
+  /// Sends a command without waiting. Its reply goes to `onPush`.
   func send(_ command: [String]) { client.send(Self.request([command])) }
 
   private static func request(_ commands: [[String]]) -> [UInt8] {
     commands.reduce(into: []) { $0.writeCommand($1) }
   }
 
-  /// When the certificate ends that the server has shown, in seconds since 1970; nil: it has shown
-  /// none. Known once it has answered.
+  /// The expiry of the server's certificate in seconds since 1970; nil without a certificate, or
+  /// before the first reply.
   var certificateEnd: Int? {
     get async {
       let end = channel.pipeline.handler(type: NIOSSLHandler.self)
@@ -159,12 +159,12 @@ struct RESPConnection: Sendable {
     }
   }
 
-  /// Closes; harmless when closed already.
+  /// Closes the connection. Idempotent.
   func close() { client.close() }
 
   private static func failure(_ error: any Error) -> ProbeFailure {
     switch error {
-    // The other end has closed the connection: that says nothing about certificates.
+    // A connection that the server closed does not indicate a certificate problem.
     case NIOSSLError.uncleanShutdown: .unreachable("the connection was closed")
     case NIOSSLError.handshakeFailed(.sslError(let stack))
     where stack.contains(.eofDuringHandshake):

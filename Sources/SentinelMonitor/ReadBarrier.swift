@@ -4,14 +4,15 @@ import Glibc
 import NIOCore
 import NIOPosix
 
-/// Tells when an event loop has read what had come for its connections by a certain moment.
+/// Signals when an event loop has read everything that had arrived on its sockets by a given
+/// moment.
 ///
-/// A task alone does not: a loop that is running tasks runs new ones before it looks at its sockets
-/// again. A byte on a socket is seen together with all bytes that came before it, or later.
+/// Scheduling a task is not enough, because a loop runs new tasks before it polls its sockets
+/// again. A byte written to a socket is never seen before the bytes that arrived earlier.
 final class ReadBarrier: Sendable {
   private let loop: any EventLoop
   private let onPassed: @Sendable () -> Void
-  /// Where the bytes are written; nil: the process had no descriptors left.
+  /// The write end; nil if the process had run out of file descriptors.
   private let descriptor: CInt?
 
   /// - Parameter onPassed: Called on the loop, at least once after each ``raise()``.
@@ -27,13 +28,13 @@ final class ReadBarrier: Sendable {
       .takingOwnershipOfDescriptor(input: ends[0])
   }
 
-  /// The other end closes when it sees that.
+  /// The read end closes itself at end of file.
   deinit { if let descriptor { close(descriptor) } }
 
   /// Callable from any thread; never blocks.
   func raise() {
     guard let descriptor else { return loop.execute(onPassed) }
-    // A socket that is full has bytes that the loop has yet to see.
+    // If the socket is full, the loop still has unread bytes that will trigger the callback.
     _ = send(descriptor, "!", 1, CInt(MSG_NOSIGNAL))
   }
 
@@ -43,7 +44,7 @@ final class ReadBarrier: Sendable {
 
     init(onPassed: @escaping @Sendable () -> Void) { self.onPassed = onPassed }
 
-    /// A task runs behind the other sockets that are ready in the same turn.
+    /// The task runs after the other sockets that are ready in this event-loop iteration.
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
       context.eventLoop.execute(onPassed)
     }

@@ -3,7 +3,7 @@
 import Failover
 import RESP
 
-// Replies of Sentinel and Redis as the tracker's observations.
+// Parses the replies of Sentinel and Redis into the tracker's observations.
 
 extension MasterRecord {
   /// From the flat map of `SENTINEL MASTER`.
@@ -29,8 +29,8 @@ extension MasterRecord {
     fields["info-refresh"]?.clampedInteger.map { min(max($0, 0), millisecondsMax) }
   }
 
-  /// Epochs that are believed. Each failover adds one: no deployment reaches a larger number, which
-  /// would outrank that of every real failover.
+  /// Plausible epochs. Each failover adds one, so a larger value is bogus and would outrank every
+  /// real failover.
   private static let epochs: ClosedRange<Int64> = 0...Int64(UInt32.max)
 }
 
@@ -45,8 +45,8 @@ extension PeerSentinel {
 }
 
 extension ReplicaRecord {
-  /// All of `SENTINEL REPLICAS`. A node that a sentinel knows by its name and by its address is
-  /// one, by its `run_id`.
+  /// Parses `SENTINEL REPLICAS`, merging entries with the same `run_id`. A sentinel may list a node
+  /// under both its host name and its IP address.
   static func all(_ values: [RESPValue]) -> [ReplicaRecord] {
     var all: [ReplicaRecord] = []
     var indices: [String: Int] = [:]
@@ -78,7 +78,7 @@ extension ReplicaRecord {
 }
 
 extension NodeAddress {
-  /// From `ip` and `port` (the `ip` is a name where `resolve-hostnames` is on).
+  /// From `ip` and `port`. With `resolve-hostnames`, `ip` may be a host name.
   init?(fields: [String: RESPValue]) {
     guard let host = fields["ip"]?.text, let port = fields["port"]?.text else { return nil }
     self.init(host: host, portText: port)
@@ -86,10 +86,10 @@ extension NodeAddress {
 }
 
 extension SentinelPoll {
-  /// The command whose answer stays the same on a connection.
-  static let introduction = [["SENTINEL", "MYID"]]
+  /// Sent once for each connection, because its reply does not change.
+  static let handshake = [["SENTINEL", "MYID"]]
 
-  /// The commands of a poll; with the lists of peers and replicas if wanted.
+  /// The commands of a poll, optionally including the lists of sentinels and replicas.
   static func commands(masterName: String, withLists: Bool) -> [[String]] {
     var commands = [
       ["SENTINEL", "MASTER", masterName],
@@ -103,7 +103,7 @@ extension SentinelPoll {
     return commands
   }
 
-  /// Reads the replies to `introduction` and `commands`.
+  /// Parses the replies to `handshake` and `commands`.
   init(address: NodeAddress, replies: [RESPValue]) throws(ConnectionError) {
     guard replies.count >= 3, let id = try Self.known(replies[0])?.text else {
       throw ConnectionError(
@@ -144,8 +144,8 @@ extension SentinelPoll {
   }
 
   private static func address(_ reply: RESPValue) throws(ConnectionError) -> NodeAddress? {
-    guard let words = try known(reply)?.elements else { return nil }
-    guard words.count == 2, let host = words[0].text, let port = words[1].text,
+    guard let fields = try known(reply)?.elements else { return nil }
+    guard fields.count == 2, let host = fields[0].text, let port = fields[1].text,
       let address = NodeAddress(host: host, portText: port)
     else {
       throw ConnectionError(failure: .malformed("GET-MASTER-ADDR-BY-NAME without an address"))
@@ -155,9 +155,8 @@ extension SentinelPoll {
 }
 
 extension NodeIdentity {
-  /// The command whose answer stays the same on a connection: another process cannot take the
-  /// connection over.
-  static let introduction = [["INFO", "server"]]
+  /// Sent once for each connection, because the process behind a connection cannot change.
+  static let handshake = [["INFO", "server"]]
 
   /// The commands of a probe.
   static func commands(withMaintenance: Bool) -> [[String]] {
@@ -165,7 +164,7 @@ extension NodeIdentity {
     return withMaintenance ? commands + [["EXISTS", MasterTracker.maintenanceKey]] : commands
   }
 
-  /// Reads the replies to `introduction` and `commands`.
+  /// Parses the replies to `handshake` and `commands`.
   init(replies: [RESPValue]) throws(ConnectionError) {
     for reply in replies.prefix(2) {
       if case .error(let message) = reply { throw .classify(message) }
@@ -174,16 +173,16 @@ extension NodeIdentity {
       throw ConnectionError(failure: .malformed("INFO server without run_id"))
     }
     // A sentinel's `INFO replication` is empty.
-    let said = replies[1]
+    let info = replies[1]
     let mode = replies[0].infoField("server_mode") ?? replies[0].infoField("redis_mode")
-    guard let role = said.infoField("role") ?? (mode == "sentinel" ? mode : nil) else {
+    guard let role = info.infoField("role") ?? (mode == "sentinel" ? mode : nil) else {
       throw ConnectionError(failure: .malformed("INFO replication without a role"))
     }
     self.init(
-      role: role, runID: runID, replicationID: said.infoField("master_replid") ?? "",
-      secondReplicationID: said.infoField("master_replid2") ?? "",
-      secondOffset: said.infoField("second_repl_offset").flatMap { Int64($0) } ?? -1)
-    if isMaster { readMaster(said) } else { readReplica(said) }
+      role: role, runID: runID, replicationID: info.infoField("master_replid") ?? "",
+      secondReplicationID: info.infoField("master_replid2") ?? "",
+      secondOffset: info.infoField("second_repl_offset").flatMap { Int64($0) } ?? -1)
+    if isMaster { readMaster(info) } else { readReplica(info) }
     let uptime = replies[0].infoField("uptime_in_seconds").flatMap { UInt32($0) } ?? 0
     uptimeMilliseconds = Int64(uptime) * 1000
     if replies.count > 2 { maintenance = Self.maintenance(replies[2]) }
@@ -214,8 +213,8 @@ extension NodeIdentity {
     }
   }
 
-  /// Reads the answer about the mark. A replica that serves no stale data cannot answer once its
-  /// master is gone: then the master's own last answer counts.
+  /// Parses the reply about the maintenance key. A replica that does not serve stale data cannot
+  /// answer once its master is gone, so the master's last reply counts instead.
   private static func maintenance(_ reply: RESPValue) -> Maintenance {
     if case .error(let text) = reply {
       return text.hasPrefix("MASTERDOWN") ? .none : .unreadable(text)

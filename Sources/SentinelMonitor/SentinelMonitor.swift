@@ -4,9 +4,9 @@ public import Failover
 public import NIOCore
 import Synchronization
 
-/// The control plane: watches the sentinels and the master, and tells the shards.
+/// The control plane: monitors the sentinels and the master, and publishes views to the workers.
 ///
-/// The tracker decides everything; the monitor carries its actions out.
+/// The tracker makes all decisions, and the monitor performs its actions.
 public final class SentinelMonitor: Sendable {
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
@@ -14,18 +14,17 @@ public final class SentinelMonitor: Sendable {
   private let onNote: @Sendable (TrackerNote) -> Void
   private let onTimeline: @Sendable (FailoverTimeline) -> Void
   private let inbox = Inbox()
-  /// Answers a shard that asks for all that sentinels have said by now.
+  /// Answers a worker that asks for an up-to-date view.
   private let barrier: ReadBarrier
-  private let turn: AsyncStream<Void>.Continuation
-  /// Fires when the monitor has looked at what came in: every 2.5 seconds at least, and twice a
-  /// second at most. For one reader.
+  private let turnContinuation: AsyncStream<Void>.Continuation
+  /// Fires after the monitor has processed events: at least every 2.5 seconds, and at most twice a
+  /// second. Supports one reader.
   public let turns: AsyncStream<Void>
   private let livenessChecks = Mutex<[@Sendable () -> Void]>([])
-  private let lastKnown = Mutex<MonitorLoop.Knowledge?>(nil)
+  private let lastSnapshot = Mutex<MonitorLoop.Snapshot?>(nil)
 
-  /// Makes a monitor; nothing happens before `run`. `group` has one loop. `onView`, `onNote` and
-  /// `onTimeline` (each change of a failover's record) are called on that loop, in order, and must
-  /// not block.
+  /// Creates a monitor, which does nothing until ``run()``. `group` must have one loop. The
+  /// callbacks are called on that loop, in order, and must not block.
   public init(
     configuration: MonitorConfiguration,
     group: any EventLoopGroup,
@@ -33,19 +32,19 @@ public final class SentinelMonitor: Sendable {
     onNote: @escaping @Sendable (TrackerNote) -> Void,
     onTimeline: @escaping @Sendable (FailoverTimeline) -> Void = { _ in }
   ) {
-    (turns, turn) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
+    (turns, turnContinuation) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     self.configuration = configuration
     self.group = group
     self.onView = onView
     self.onNote = onNote
     self.onTimeline = onTimeline
     barrier = ReadBarrier(on: group.next()) { [inbox] in
-      // The question is not about a generation.
+      // This request does not concern a particular generation.
       inbox.post(.linkReported(LinkReport(generation: 0, event: .wasQuiet)))
     }
   }
 
-  private static let toldMilliseconds: Int64 = 500
+  private static let notifyMilliseconds: Int64 = 500
 
   /// Watches until the task is cancelled, then closes every connection. Call once.
   public func run() async {
@@ -60,57 +59,55 @@ public final class SentinelMonitor: Sendable {
       var loop = MonitorLoop(
         configuration: configuration, group: group, inbox: inbox, onView: onView, onNote: onNote,
         onTimeline: onTimeline)
-      var toldAt = Int64.min / 2
+      var notifiedAt = Int64.min / 2
       for await _ in inbox.signals {
-        if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stoodStill(&tasks) }
+        if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stalled(&tasks) }
         let wasFailingOver = loop.isFailingOver
         loop.process(inbox.drain(), &tasks)
         clock.arm(milliseconds: loop.tickMilliseconds)
-        let knowledge = loop.knowledge
-        lastKnown.withLock { $0 = knowledge }
+        let snapshot = loop.snapshot
+        lastSnapshot.withLock { $0 = snapshot }
         answerChecks()
-        // In a failover much comes in, and each host has much to do. What is left out is told at
-        // a later tick: most failovers are over by then.
+        // Hosts are busy during a failover, so readers are notified at a later tick. Most failovers
+        // are over by then.
         let now = Self.nowMilliseconds
-        if loop.isFailingOver, !wasFailingOver { toldAt = now }
-        if now - toldAt >= Self.toldMilliseconds {
-          toldAt = now
-          turn.yield()
+        if loop.isFailingOver, !wasFailingOver { notifiedAt = now }
+        if now - notifiedAt >= Self.notifyMilliseconds {
+          notifiedAt = now
+          turnContinuation.yield()
         }
       }
-      turn.finish()
+      turnContinuation.finish()
       clock.stop()
       loop.end()
       tasks.cancelAll()
     }
   }
 
-  /// Takes what a shard saw on a link. Callable from any thread; never blocks.
+  /// Reports what a worker observed on a link. Callable from any thread; never blocks.
   public func report(_ report: LinkReport) {
-    // No tracker learns from it, and every new master brings one for each link.
+    // Trackers ignore this event, and every link sends it after each failover.
     guard report.event != .ready else { return }
     guard report.event == .wasQuiet else { return inbox.post(.linkReported(report)) }
     barrier.raise()
   }
 
-  /// Takes another `failover.waitMilliseconds`: how long requests wait decides when a failover is
-  /// hopeless.
+  /// Applies a new `failover.waitMilliseconds`, which affects when failover counts as impossible.
   public func reconfigure(waitMilliseconds: Int64) {
     inbox.post(.waitChanged(milliseconds: waitMilliseconds))
   }
 
-  /// The clock of all times in views and reports. The shards use the same one, so that their times
-  /// can be compared with the monitor's.
+  /// The monotonic clock for all times in views and reports. The workers use the same clock.
   public static var nowMilliseconds: Int64 {
     Int64(NIODeadline.now().uptimeNanoseconds / 1_000_000)
   }
 
-  /// What is known now.
-  public var status: TrackerStatus { lastKnown.withLock { $0 }?.status ?? TrackerStatus() }
+  /// The tracker's current status.
+  public var status: TrackerStatus { lastSnapshot.withLock { $0 }?.status ?? TrackerStatus() }
 
-  /// Calls `answered` at the loop's next turn. A loop that hangs never calls it.
+  /// Calls `answered` in the loop's next iteration, and never if the loop hangs.
   public func checkLiveness(_ answered: @escaping @Sendable () -> Void) {
-    // Checks must not pile up where the loop hangs.
+    // Checks must not pile up if the loop hangs.
     livenessChecks.withLock { if $0.count < 16 { $0.append(answered) } }
     inbox.wakeUp()
   }
@@ -124,8 +121,7 @@ public final class SentinelMonitor: Sendable {
   }
 }
 
-/// Tells the monitor that time has passed. While nothing goes on that is seldom, so that an idle
-/// daemon sleeps.
+/// Posts ticks to the monitor. They are rare while everything is healthy, so an idle daemon sleeps.
 private struct TickClock {
   private let loop: any EventLoop
   private let inbox: Inbox
@@ -137,7 +133,7 @@ private struct TickClock {
     self.inbox = inbox
   }
 
-  /// Makes the next tick come within this time. A tick that is due already is on its way.
+  /// Ensures that the next tick comes within this time. A tick that is already due is not canceled.
   mutating func arm(milliseconds: Int64) {
     let now = NIODeadline.now()
     let wanted = now + .milliseconds(milliseconds)

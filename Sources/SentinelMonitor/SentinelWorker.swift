@@ -8,7 +8,7 @@ import RESP
 /// sentinel delays nothing but its own worker.
 struct SentinelWorker: Sendable {
   struct Poll: Sendable {
-    /// Whether the lists of sentinels and replicas are asked for, too.
+    /// Whether to fetch the lists of sentinels and replicas too.
     let withLists: Bool
   }
 
@@ -17,7 +17,7 @@ struct SentinelWorker: Sendable {
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
   let inbox: Inbox
-  /// Each element asks for one poll; its end ends the worker.
+  /// Each element requests one poll. The worker stops when the stream ends.
   let requests: AsyncStream<Poll>
   let subscription: SubscriptionCheck
 
@@ -35,7 +35,7 @@ struct SentinelWorker: Sendable {
   private func pollWhenAsked() async {
     var connection = KeptConnection(
       dialer: Dialer(sentinel: address, .monitor, configuration, group),
-      introduction: SentinelPoll.introduction)
+      handshake: SentinelPoll.handshake)
     // A subscribed connection cannot send AUTH. Polls cover the moment in which it is replaced.
     connection.onNewPassword = { [subscription] in subscription.close() }
     for await request in requests {
@@ -58,14 +58,14 @@ struct SentinelWorker: Sendable {
   private func keepSubscribed() async {
     var dialer = Dialer(sentinel: address, .events, configuration, group)
     var failures = 0
-    var notedRefusal: String?
+    var loggedRejection: String?
     while !Task.isCancelled {
       do throws(ConnectionError) {
         try await subscribe(&dialer) { failures = 0 }
-        notedRefusal = nil
+        loggedRejection = nil
       } catch {
-        if case .authentication(let message) = error.failure, notedRefusal != message {
-          notedRefusal = message
+        if case .authentication(let message) = error.failure, loggedRejection != message {
+          loggedRejection = message
           inbox.post(.note(.authenticationFailed(address, isSentinel: true, message: message)))
         }
       }
@@ -81,10 +81,10 @@ struct SentinelWorker: Sendable {
     _ dialer: inout Dialer, onSubscribed: () -> Void
   ) async throws(ConnectionError) {
     let (end, continuation) = AsyncStream<Never>.makeStream()
-    // On the connection's own thread: a shard that asks what sentinels have said must hear of it.
+    // Messages are posted from the connection's own thread, so that they precede a read barrier.
     let connection = try await dialer.open(
       onPush: { value in
-        subscription.heard()
+        subscription.messageReceived()
         receiveMessage(value)
         return true
       },
@@ -95,7 +95,7 @@ struct SentinelWorker: Sendable {
       timeoutMilliseconds: configuration.timings.queryTimeoutMilliseconds)
     if case .error(let message) = replies.last {
       let error = ConnectionError.classify(message)
-      dialer.remember(error)
+      dialer.recordRejection(error)
       throw error
     }
     onSubscribed()
@@ -110,8 +110,8 @@ struct SentinelWorker: Sendable {
 
   /// `pmessage`, pattern, channel, payload; everything else is a pong.
   private func receiveMessage(_ value: RESPValue) {
-    guard let words = value.elements, words.count == 4, words[0].text == "pmessage",
-      let name = words[2].text, let payload = words[3].text
+    guard let fields = value.elements, fields.count == 4, fields[0].text == "pmessage",
+      let name = fields[2].text, let payload = fields[3].text
     else { return }
     inbox.post(.announced(sentinel: address, name: name, payload: payload))
   }

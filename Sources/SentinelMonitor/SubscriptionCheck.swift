@@ -2,24 +2,23 @@
 
 import Synchronization
 
-/// Checks whether a subscription still works. The monitor calls it at its ticks, so that an idle
-/// daemon does not wake for a ping alone.
+/// Checks that a subscription is still alive. It runs on the monitor's ticks, so that an idle
+/// daemon does not wake up just for a ping.
 final class SubscriptionCheck: Sendable {
   private struct Open {
     let connection: RESPConnection
     var pinged: ContinuousClock.Instant?
-    /// When the first ping was sent that nothing has followed; nil: there is none.
+    /// When the oldest unanswered ping was sent.
     var unansweredSince: ContinuousClock.Instant?
   }
   private let state = Mutex<Open?>(nil)
 
   func begin(_ connection: RESPConnection) { state.withLock { $0 = Open(connection: connection) } }
-  func heard() { state.withLock { $0?.unansweredSince = nil } }
+  func messageReceived() { state.withLock { $0?.unansweredSince = nil } }
   func close() { state.withLock { $0?.connection }?.close() }
   func end() { state.withLock { $0 = nil } }
 
-  /// Sends a ping where the last one was long ago. Closes the connection where a ping was not
-  /// answered for too long.
+  /// Sends a ping if one is due, and closes the connection if a ping has timed out.
   func check(_ timings: MonitorConfiguration.Timings) {
     let now = ContinuousClock.now
     state.withLock { state in

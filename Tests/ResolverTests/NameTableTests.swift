@@ -9,23 +9,24 @@ private final class Rig {
   private(set) var table: NameTable
 
   init(names: Int = 4) {
-    table = NameTable(namesMax: names, patienceMilliseconds: 200)
+    table = NameTable(namesMax: names, fallbackMilliseconds: 200)
   }
 
   func ask(
-    _ name: String, _ asker: NameTable.Asker, _ now: Int64
-  ) -> (answer: NameTable.Answer, mustLookUp: Bool) { table.ask(name, asker, now) }
+    _ name: String, _ request: NameTable.RequestID, _ now: Int64
+  ) -> (answer: NameTable.Answer, mustLookUp: Bool) { table.ask(name, request, now) }
 
   func lookAhead(_ name: String, _ now: Int64) -> Bool { table.lookAhead(name, now) }
 
   func giveUp(
-    _ name: String, _ asker: NameTable.Asker
-  ) -> Result<[SocketAddress], ResolveError>? { table.giveUp(name, asker) }
+    _ name: String, _ request: NameTable.RequestID
+  ) -> Result<[SocketAddress], ResolveError>? { table.giveUp(name, request) }
 
   func lookedUp(
     _ name: String, _ found: Result<[SocketAddress], ResolveError>, _ now: Int64
   ) -> (
-    askers: [NameTable.Asker], answer: Result<[SocketAddress], ResolveError>, note: ResolverNote?
+    waiters: [NameTable.RequestID], answer: Result<[SocketAddress], ResolveError>,
+    note: ResolverNote?
   ) { table.lookedUp(name, found, now) }
 
   func trouble(with name: String, _ now: Int64) -> ResolveError? { table.trouble(with: name, now) }
@@ -54,15 +55,15 @@ struct NameTableTests {
   @Test("All who ask at the same time share one lookup, and its answer")
   func shared() {
     let table = Rig()
-    #expect(table.ask("a", 1, 0) == (.wait(patienceMilliseconds: nil), true))
-    #expect(table.ask("a", 2, 5) == (.wait(patienceMilliseconds: nil), false))
+    #expect(table.ask("a", 1, 0) == (.wait(timeoutMilliseconds: nil), true))
+    #expect(table.ask("a", 2, 5) == (.wait(timeoutMilliseconds: nil), false))
     #expect(!table.lookAhead("a", 6))
-    #expect(table.ask("b", 3, 7) == (.wait(patienceMilliseconds: nil), true))
+    #expect(table.ask("b", 3, 7) == (.wait(timeoutMilliseconds: nil), true))
     let end = table.lookedUp("a", .success(Self.first), 10)
-    #expect(end.askers == [1, 2] && end.answer == .success(Self.first) && end.note == nil)
+    #expect(end.waiters == [1, 2] && end.answer == .success(Self.first) && end.note == nil)
     #expect(table.giveUp("a", 1) == nil)
     // The next one asks anew.
-    #expect(table.ask("a", 4, 11) == (.wait(patienceMilliseconds: 200), true))
+    #expect(table.ask("a", 4, 11) == (.wait(timeoutMilliseconds: 200), true))
   }
 
   @Test("Where nothing is known, a failure is everybody's, with its reason")
@@ -74,7 +75,7 @@ struct NameTableTests {
       table.giveUp("a", 1)
         == .failure(ResolveError(name: "a", reason: "the lookup timed out")))
     let end = table.lookedUp("a", .failure(Self.broken), 10)
-    #expect(end.askers == [2] && end.answer == .failure(Self.broken))
+    #expect(end.waiters == [2] && end.answer == .failure(Self.broken))
     #expect(end.note == .failing(Self.broken, lastAddresses: []))
     #expect(table.trouble(with: "a", 10) == Self.broken)
     // While the next lookup hangs, the last reason is the best there is.
@@ -85,19 +86,19 @@ struct NameTableTests {
   @Test("The last good addresses stand in where a lookup fails, or takes too long")
   func lastGood() {
     let table = Self.knowing()
-    #expect(table.ask("a", 2, 1000) == (.wait(patienceMilliseconds: 200), true))
+    #expect(table.ask("a", 2, 1000) == (.wait(timeoutMilliseconds: 200), true))
     let end = table.lookedUp("a", .failure(Self.broken), 1001)
-    #expect(end.askers == [2] && end.answer == .success(Self.first))
+    #expect(end.waiters == [2] && end.answer == .success(Self.first))
     #expect(end.note == .failing(Self.broken, lastAddresses: Self.first))
 
-    #expect(table.ask("a", 3, 2000) == (.wait(patienceMilliseconds: 200), true))
-    #expect(table.ask("a", 4, 2150) == (.wait(patienceMilliseconds: 50), false))
+    #expect(table.ask("a", 3, 2000) == (.wait(timeoutMilliseconds: 200), true))
+    #expect(table.ask("a", 4, 2150) == (.wait(timeoutMilliseconds: 50), false))
     #expect(table.giveUp("a", 3) == .success(Self.first))
     // Nobody waits for one that has hung for long.
     #expect(table.ask("a", 5, 2200) == (.known(Self.first), false))
     // What comes at last replaces them.
     let late = table.lookedUp("a", .success(Self.second), 9000)
-    #expect(late.askers == [4] && late.answer == .success(Self.second))
+    #expect(late.waiters == [4] && late.answer == .success(Self.second))
     #expect(late.note == .resolved(name: "a"))
     #expect(table.trouble(with: "a", 9000) == nil)
     _ = table.ask("a", 6, 9001)
@@ -125,8 +126,8 @@ struct NameTableTests {
   @Test("The number of names is bounded: one without addresses goes first, one in use last")
   func bounded() {
     let table = Rig()
-    for (name, asker) in [("used", 1), ("old", 2)] {
-      _ = table.ask(name, UInt64(asker), name == "old" ? 0 : 50)
+    for (name, request) in [("used", 1), ("old", 2)] {
+      _ = table.ask(name, UInt64(request), name == "old" ? 0 : 50)
       _ = table.lookedUp(name, .success(Self.first), 50)
     }
     #expect(table.lookAhead("ahead", 60))
@@ -151,9 +152,9 @@ struct NameTableTests {
     #expect(table.ask("b", 2, 0) == (.refused(error), false))
     #expect(!table.lookAhead("b", 0))
     _ = table.lookedUp("a", .success(Self.first), 1)
-    #expect(table.ask("b", 3, 2) == (.wait(patienceMilliseconds: nil), true))
+    #expect(table.ask("b", 3, 2) == (.wait(timeoutMilliseconds: nil), true))
     // The answer to a name that was forgotten meanwhile is nobody's.
-    #expect(table.lookedUp("a", .success(Self.first), 3).askers == [])
+    #expect(table.lookedUp("a", .success(Self.first), 3).waiters == [])
     #expect(table.names.count == 1)
   }
 }
