@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+import Testing
+
+@testable import Failover
+
+@Suite struct FastFailoverTests {
+  private var input = TrackerInput.serving()
+  private var machine = FastFailover()
+  private var effects = Effects()
+
+  init() { input.configuration.haste = .refused }
+
+  /// Fails the master's probes, 80 ms apart. Returns which of them led to a failover request.
+  private mutating func fail(
+    _ count: Int, with failure: ProbeFailure = .refused, replicaOffset: UInt64 = 100
+  ) -> [Int] {
+    (1...count).filter { _ in
+      input.now += 80
+      machine.probed(nodeA, .failed(failure), input)
+      input.poll(0...2, master: nodeA, flags: .disconnected)
+      input.probe(nodeB, .identified(.replicaB(offset: replicaOffset)))
+      return machine.update(input, &effects)
+    }
+  }
+
+  @Test mutating func theThirdRefusalRequestsOneFailover() {
+    let requests = fail(6)
+    #expect(requests == [3])
+    #expect(effects.actions.first == .failOver(at: sentinelAddresses[0], id: "id-0", from: nodeA))
+  }
+
+  @Test mutating func aTimeoutRestartsTheCount() {
+    let requests = fail(2) + fail(1, with: .timedOut) + fail(2)
+    #expect(requests.isEmpty)
+    #expect(machine.mayBeUnderway(input))
+  }
+
+  @Test mutating func aLaggingReplicaPreventsItAndIsLoggedOnce() {
+    let requests = fail(25, replicaOffset: 99)
+    #expect(requests.isEmpty)
+    let reason = "replica \(nodeB) is missing writes"
+    #expect(effects.notes == [.failoverNotHastened(nodeA, reason: reason)])
+  }
+
+  @Test mutating func aFlappingMasterIsLeftToSentinel() {
+    for _ in 0..<2 { machine.masterChanged(at: input.now) }
+    let requests = fail(6)
+    #expect(requests.isEmpty)
+  }
+}
