@@ -54,6 +54,27 @@ def a_superseded_id_leaves_the_new_cookie_alone(site):
     expect(stale.user(), user, "the user after a login with the superseded id")
 
 
+@scenario()
+def a_browser_that_missed_its_login_can_start_over(site):
+    for step in ("logout", "rotate"):
+        browser = site.browser()
+        browser.do(["set", "a", "1"])
+        browser.copy().do(["login", site.new_user()])
+        browser.do(["user"], [step], ["set", "token", "2"])
+        expect(browser.do(["user"], ["get", "a"], ["get", "token"]), [None, None, "2"], f"the session after {step}")
+
+
+@scenario(unless="locks")
+def a_rotation_that_overlaps_a_login_does_not_start_over(site):
+    browser = site.browser()
+    browser.do(["set", "a", "1"])
+    stale = browser.copy()
+    with site.paused(stale, [["get", "a"]], [["rotate"], ["rotate"], ["set", "b", "2"]]) as slow:
+        browser.do(["login", site.new_user()])
+    expect((slow.result().status < 500, site.cookie in slow.result().cookies), (True, False),
+           "a status below 500, and a cookie header")
+
+
 @scenario(unless="locks")
 def a_request_that_overlaps_a_login_sends_no_cookie(site):
     browser, user = site.browser(), site.new_user()

@@ -43,7 +43,7 @@ class Lifecycle {
     const snapshot = new Snapshot(id);
     if (stored === 'superseded') {
       const empty = { cookie: { expires: null, originalMaxAge: null } };
-      snapshot.attach(empty).isGone = true;
+      Object.assign(snapshot.attach(empty), { isGone: true, wasSuperseded: true });
       return empty;
     }
     const session = stored && this.#decode(stored.data, 'a stored session');

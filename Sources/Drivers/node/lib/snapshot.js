@@ -22,6 +22,8 @@ class Snapshot {
   visit;
   /** The session was revoked or superseded, so only a login may store anything. */
   isGone = false;
+  /** The id was already superseded at the request's first read, so `regenerate()` may start an anonymous session. */
+  wasSuperseded = false;
   /** The request has moved on to another session object, or has given up saving this one. */
   isRetired = false;
   /** Passport called `regenerate()` for a login. */

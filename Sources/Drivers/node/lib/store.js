@@ -142,6 +142,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
       if (!former || former.isRetired) return;
       // A superseded session has a placeholder cookie, which the app may copy along with the data.
       if (former.isGone && !former.isStored) Object.assign(session.cookie, request.session.cookie);
+      if (former.wasSuperseded) Object.assign(former, { isGone: false, needsData: true });
       Object.assign(next, { predecessor: former.predecessor ?? former, needsData: former.needsData });
       former.isRetired = true;
       this.#requests.remember(next.id, visit);
@@ -245,6 +246,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     if (request.res && !visit.options && (this.#settings.lock || this.#settings.bind !== 'off')) {
       throw new TypeError('holdfast-sessions: the options lock and bind require store.middleware(), not session()');
     }
+    // A request that reloads its session may have seen the data before.
+    if (visit.snapshot && !visit.snapshot.wasSuperseded) snapshot.wasSuperseded = false;
     visit.snapshot = Object.assign(snapshot.attach(session), { visit });
     this.#requests.watch(visit);
     for (const name of ['reload', 'destroy'].filter((each) => typeof session[each] === 'function')) {

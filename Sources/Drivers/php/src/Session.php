@@ -36,6 +36,8 @@ final class Session
     private ?string $lockToken = null;
     private ?string $lockedId = null;
     private bool $isEnded = false;
+    /** Whether the id was already superseded at the first read, so that the request has seen none of the data. */
+    private bool $wasSuperseded = false;
     private ?HoldfastException $failure = null;
 
     public function __construct(
@@ -103,7 +105,9 @@ final class Session
             }
             $values = $record instanceof Record ? $this->accept($id, $record) : null;
             if ($values === null) {
-                $this->forget($record === Backend::SUPERSEDED || $this->id !== null);
+                $wasStored = $this->id !== null;
+                $this->forget($record === Backend::SUPERSEDED || $wasStored);
+                $this->wasSuperseded = $this->isEnded && !$wasStored;
             }
             return $values;
         });
@@ -131,9 +135,15 @@ final class Session
         $this->attempt(fn (): bool => $this->isEnded || $this->create($newId, '', $options));
     }
 
-    /** Moves a stored session to a new id. If it was revoked in the meantime, it stays revoked. */
+    /**
+     * Moves a stored session to a new id. If it was revoked in the meantime, it stays revoked. After a superseded id,
+     * a later `save()` starts an anonymous session.
+     */
     public function rotate(#[\SensitiveParameter] string $newId, ?string $data = null): void
     {
+        if ($this->wasSuperseded) {
+            $this->forget(false);
+        }
         $this->attempt(function () use ($newId, $data): void {
             if ($this->id !== null && !$this->move($newId, $data, array_intersect_key($this->options(), ['IP' => 0]))) {
                 $this->forget(true);
@@ -169,7 +179,7 @@ final class Session
             if ($this->id !== null) {
                 $this->backend->destroy($this->id);
             }
-            $this->forget($this->isEnded);
+            $this->forget($this->isEnded && !$this->wasSuperseded);
         });
         $this->idle = $this->settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
     }
@@ -295,6 +305,7 @@ final class Session
     {
         $this->release();
         [$this->id, $this->data, $this->user, $this->isEnded] = [null, '', null, $isEnded];
+        $this->wasSuperseded = false;
     }
 
     /** @return array<string, list<string|int>> */

@@ -44,6 +44,8 @@ class Lifecycle:
         self._format = data_format
         self._previous = previous
         self._is_loaded = False
+        # The id was already superseded at the first read, so this request has seen none of the session's data.
+        self._was_superseded = False
         self._version = 0
         # The encoded data as this request last read or wrote it, and the user whom it identifies.
         self._base = b""
@@ -126,6 +128,7 @@ class Lifecycle:
             if error_code(error) not in _UNKNOWN:
                 raise
             self.is_detached = str(error).startswith("NOSESSION regenerated")
+            self._was_superseded = self.is_detached and not self._is_loaded
             return None, error_code(error) == "NOSESSION" and not self.is_detached
         return fields(reply), False
 
@@ -178,7 +181,7 @@ class Lifecycle:
         # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
         yield from self._admit("SESSION.CREATE", encoded, "ID", session_id, *owner, *arguments, ignore=("IDTAKEN",))
         self.id, self._version, self.user = session_id, 1, user
-        self.is_detached, self._is_loaded = False, True
+        self.is_detached, self._was_superseded, self._is_loaded = False, False, True
         self._note_stored(data, encoded)
 
     def _update(self, data: Data, encoded: bytes) -> Operation[bool]:
@@ -237,6 +240,8 @@ class Lifecycle:
         yield from self.settle()
         if self.id is not None:
             yield from self._change_id(*self.visitor.ip_arguments)
+        elif self._was_superseded:
+            self.is_detached = False
 
     def _regenerate(self, data: Data, user: str, arguments: list[Any]) -> Operation[bool]:
         """Changes the id, the data and the user in one step. Returns False if the session is gone."""

@@ -39,6 +39,8 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private ?string $nextId = null;
     /** The last id that this request knew to be stored. */
     private ?string $storedId = null;
+    /** An id that the app has logged out. A session that starts afterward gets a new one, even if it is superseded. */
+    private ?string $destroyedId = null;
     /** @var ?array{string, string} PHP's id and its replacement, if a write changed the id. */
     private ?array $replacement = null;
     /** The user as of the last read or login, and the user as of now. */
@@ -72,6 +74,9 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     {
         // These two functions ask whether a new id collides, while the current session stays open.
         if (Caller::isFunction('session_regenerate_id') || Caller::isFunction('session_create_id')) {
+            return false;
+        }
+        if ($id === $this->destroyedId) {
             return false;
         }
         if ($id === ($this->replacement[0] ?? null)) {
@@ -142,6 +147,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         } elseif ($id === $this->phpId || $id === $session->id()) {
             $session->destroy();
             $this->knownUser = $this->owner = $this->storedId = null;
+            $this->destroyedId = $id;
         } else {
             $this->backend->destroy($id);
         }

@@ -11,11 +11,11 @@ module Holdfast
       # `user` is the one that Holdfast has recorded, and `text` the JSON from which `data` was parsed.
       attr_reader :id, :user, :text, :data
 
-      # `state` is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
-      def initialize(client, id, state = :new)
+      # The state is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
+      def initialize(client, id)
         @client = client
         @id = id
-        @state = state
+        @state = :new
         remember('{}')
       end
 
@@ -25,6 +25,9 @@ module Holdfast
 
       # Whether only a login may store anything.
       def gone? = @state == :gone || superseded?
+
+      # Allows a new session after a superseded id. That is safe because the request has seen none of the old data.
+      def start_over = (@state = :new if superseded?)
 
       def written? = @is_written == true
 

@@ -63,7 +63,7 @@ module Holdfast
         noting_outage { @record.destroy }
         @has_logged_out ||= !(@record.user || settings.user_in(@record.data)).nil?
         options[lifetime_option] = @default_lifetime if lifetime && lifetime == @record.data[Payload::LIFETIME_KEY]
-        @record = Record.new(client, @new_id.call, @record.superseded? ? :superseded : :new)
+        @record = Record.new(client, @new_id.call)
         @pending_user = @is_login = nil
         publish_id
       end
@@ -159,6 +159,7 @@ module Holdfast
 
       def store(data)
         text = encode(data)
+        @record.start_over if options[:renew]
         if !@record.stored?
           @record.create(text, **attributes) unless @record.gone? || data.empty?
         elsif options[:renew]

@@ -116,4 +116,14 @@ runTests([
         same('false', page($id, '$_SESSION["a"] = 2; session_abort(); var_export(isLocked(session_id()));')->body);
         same('a|i:1;', command('SESSION.GET', $id)[0]);
     },
+    'a superseded id can start over' => function (): void {
+        $ways = ['session_regenerate_id(true);', 'session_destroy(); session_start();'];
+        foreach ([true, false] as $isFormer) {
+            foreach ([...$ways, '$_SESSION["b"] = 1; session_regenerate_id(); unset($_SESSION["b"]);'] as $code) {
+                command('SESSION.REGENERATE', $old = loggedIn(newName()), 'GRACE', 0);
+                [$data, , $user] = command('SESSION.GET', page($old, $code . '$_SESSION["a"] = 1;', $isFormer)->id);
+                same(['a|i:1;', null], [$data, $user]);
+            }
+        }
+    },
 ]);
