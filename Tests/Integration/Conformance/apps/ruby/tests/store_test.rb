@@ -21,6 +21,18 @@ class RackStoreTest < Minitest::Test
     assert_equal 2, (seconds_left(browser) / 3600).round
   end
 
+  def test_an_error_that_the_app_handles_carries_the_new_id
+    user = unique
+    browser = logged_in(user)
+    former_id = browser.id
+    browser.visit('test.status' => 500) do |session, env|
+      session.options[:renew] = true
+      HoldfastSession.log_out_everywhere(user, but: env)
+    end
+    refute_equal former_id, browser.id
+    assert_equal user, browser.user
+  end
+
   def test_max_age_sets_the_idle_timeout
     browser = visitor(max_age: 14 * DAY)
     browser.visit { |session| session['a'] = 1 }
