@@ -143,7 +143,7 @@ final class HoldfastSessionHandler implements
     }
 
     /** Apps written for earlier releases catch phpredis' exception when the daemon is unreachable. */
-    private static function translate(Closure $call): mixed
+    private static function translate(#[\SensitiveParameter] Closure $call): mixed
     {
         try {
             return $call();

@@ -28,7 +28,12 @@ final class PhpSerializer
     /** @return ?array<mixed> Null unless the data is a serialized array. */
     public static function unserializeArray(string $data, bool $allowsClasses): ?array
     {
-        $values = @unserialize($data, ['allowed_classes' => $allowsClasses]);
+        try {
+            $values = @unserialize($data, ['allowed_classes' => $allowsClasses]);
+        } catch (\Throwable) {
+            // An object no longer fits its class.
+            return null;
+        }
         return is_array($values) ? $values : null;
     }
 

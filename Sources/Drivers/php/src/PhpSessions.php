@@ -74,10 +74,14 @@ final class PhpSessions extends Sessions
     /** Revokes the session and deletes its cookies. Later writes to `$_SESSION` start an anonymous session. */
     public function logout(): void
     {
+        if (session_status() !== PHP_SESSION_ACTIVE && !headers_sent()) {
+            // PHP ignores a logout after session_write_close() or the option read_and_close.
+            session_start();
+        }
         $isStored = $this->handler->session()->id() !== null;
         $_SESSION = [];
         if (headers_sent()) {
-            session_destroy();
+            session_status() === PHP_SESSION_ACTIVE ? session_destroy() : $this->handler->session()->destroy();
             return;
         }
         session_regenerate_id(true);

@@ -207,7 +207,7 @@ final class Session
     }
 
     /** After a failure, the stored session is unknown, so every later step fails too instead of writing to it. */
-    private function attempt(Closure $step): mixed
+    private function attempt(#[\SensitiveParameter] Closure $step): mixed
     {
         if ($this->failure !== null) {
             throw $this->failure;

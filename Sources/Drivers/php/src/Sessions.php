@@ -73,9 +73,9 @@ abstract class Sessions
     /** Counts a failed login, and returns the user's failures today (UTC). */
     public function loginFailed(int|string $user): int
     {
-        // The name comes from a form, so it may be empty or longer than the daemon accepts.
+        // The name comes from a form, so it may be empty, "*" or longer than the daemon accepts.
         $name = substr((string) $user, 0, 256);
-        return $name === '' ? 0 : $this->backend->countFailedLogin($name, $this->visitor()->ip);
+        return $name === '' || $name === '*' ? 0 : $this->backend->countFailedLogin($name, $this->visitor()->ip);
     }
 
     /** Sets the idle timeout and the cookie lifetime of the current session. */
@@ -92,7 +92,7 @@ abstract class Sessions
         $this->settings->onRevoke?->__invoke($user);
     }
 
-    private function logoutAll(string $user, ?string $exceptId): int
+    private function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId): int
     {
         if ($user === '*') {
             throw new InvalidArgumentException('"*" is not a valid user: Holdfast would log out all users.');

@@ -12,7 +12,7 @@ use Holdfast\Settings;
 final class Backends
 {
     /** Does not connect yet. */
-    public static function open(Settings $settings): Backend
+    public static function open(#[\SensitiveParameter] Settings $settings): Backend
     {
         return match (true) {
             $settings->url === 'memory://' => new LocalBackend(new MemoryState()),

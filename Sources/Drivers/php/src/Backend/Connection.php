@@ -32,7 +32,7 @@ final class Connection
      * @param list<string> $expected The error codes that are returned, as exceptions, instead of being thrown.
      * @param ?int $database The database to select first. Session commands need none.
      */
-    public function call(array $command, array $expected = [], ?int $database = null): mixed
+    public function call(#[\SensitiveParameter] array $command, array $expected = [], ?int $database = null): mixed
     {
         try {
             $reply = $this->exchange($command, $database);
@@ -48,7 +48,7 @@ final class Connection
     }
 
     /** @param list<string|int> $command */
-    private function exchange(array $command, ?int $database): mixed
+    private function exchange(#[\SensitiveParameter] array $command, ?int $database): mixed
     {
         if ($this->processId !== getmypid()) {
             [$this->socket, $this->processId] = [null, getmypid()];
@@ -90,7 +90,7 @@ final class Connection
     }
 
     /** @param list<string|int> $command */
-    private function prepare(Socket $socket, array $command): void
+    private function prepare(Socket $socket, #[\SensitiveParameter] array $command): void
     {
         $reply = $socket->exchange($command);
         if ($reply instanceof HoldfastException) {

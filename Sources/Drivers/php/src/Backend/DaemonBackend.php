@@ -136,8 +136,11 @@ final class DaemonBackend implements Backend
         return is_string($reply) ? $reply : null;
     }
 
-    public function import(int $database, #[\SensitiveParameter] string $key, array $options): void
-    {
+    public function import(
+        int $database,
+        #[\SensitiveParameter] string $key,
+        #[\SensitiveParameter] array $options
+    ): void {
         $this->connection->call(['SESSION.IMPORT', $key, ...self::flatten($options)], ['NOKEY', 'IDTAKEN'], $database);
     }
 

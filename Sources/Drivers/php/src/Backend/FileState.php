@@ -70,9 +70,14 @@ final class FileState implements State
         if (!is_dir($this->directory)) {
             @mkdir($this->directory, 0700, true);
         }
-        $file = @fopen("$this->directory/$name", 'c+') ?: throw $this->failure();
-        @chmod("$this->directory/$name", 0600);
-        return $file;
+        // Other users may be able to write to the directory, so the file must be private from the start.
+        $path = "$this->directory/$name";
+        clearstatcache();
+        $mask = umask(0077);
+        $file = is_link($path) ? false : @fopen($path, 'c+');
+        umask($mask);
+        // Only the owner can change the mode.
+        return $file && ((fstat($file)['mode'] & 0077) === 0 || @chmod($path, 0600)) ? $file : throw $this->failure();
     }
 
     private function failure(): HoldfastException

@@ -45,7 +45,7 @@ final class Socket
      * @param list<string|int> $command
      * @throws ConnectionException after which the socket must be discarded.
      */
-    public function exchange(array $command): mixed
+    public function exchange(#[\SensitiveParameter] array $command): mixed
     {
         $this->deadline = self::now() + $this->timeout;
         $bytes = '*' . count($command) . "\r\n";

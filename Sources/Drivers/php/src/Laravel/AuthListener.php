@@ -48,7 +48,8 @@ final class AuthListener
     {
         $user = $event->user?->getAuthIdentifier() ?? $event->credentials['email']
             ?? $event->credentials['username'] ?? null;
-        if ($this->settings->countFailedLogins && $event->guard === $this->settings->guard && is_scalar($user)) {
+        $isName = is_scalar($user) || $user instanceof \Stringable;
+        if ($this->settings->countFailedLogins && $event->guard === $this->settings->guard && $isName) {
             app(Sessions::class)->loginFailed((string) $user);
         }
     }

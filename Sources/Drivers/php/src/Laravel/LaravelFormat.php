@@ -33,7 +33,8 @@ final class LaravelFormat implements Format
         // The key ends with the hash of the guard's class name.
         $keys = preg_grep('/^login_' . preg_quote($this->guard, '/') . '_[0-9a-f]{40}$/', array_keys($values));
         $user = $keys === [] ? null : $values[current($keys)];
-        return is_scalar($user) || $user instanceof \Stringable ? (string) $user : null;
+        $name = is_scalar($user) || $user instanceof \Stringable ? (string) $user : '';
+        return $name === '' ? null : $name;
     }
 
     /** Laravel's Redis driver goes through the cache, which serializes the data once more. */

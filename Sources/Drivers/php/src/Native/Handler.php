@@ -41,7 +41,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private ?string $storedId = null;
     /** An id that the app has logged out. A session that starts afterward gets a new one, even if it is superseded. */
     private ?string $destroyedId = null;
-    /** @var ?array{string, string} PHP's id and its replacement, if a write changed the id. */
+    /** @var ?array{string, string, mixed} PHP's id, its replacement after a write, and that request's start time. */
     private ?array $replacement = null;
     /** The user as of the last read or login, and the user as of now. */
     private ?string $knownUser = null;
@@ -60,6 +60,10 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
 
     public function open(string $path, string $name): bool
     {
+        if ($this->userKey !== null && !filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL)) {
+            // PHP would store a login under an id that the browser chose.
+            throw new \LogicException('Holdfast needs session.use_strict_mode. Remove the setting that disables it.');
+        }
         return $this->isNative = true;
     }
 
@@ -79,7 +83,8 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         if ($id === $this->destroyedId) {
             return false;
         }
-        if ($id === ($this->replacement[0] ?? null)) {
+        // A worker reuses the handler, and a later request with the old id must not learn the new one.
+        if ($id === ($this->replacement[0] ?? null) && $this->replacement[2] === self::requestTime()) {
             $this->nextId = $this->replacement[1];
             return false;
         }
@@ -227,10 +232,16 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private function load(#[\SensitiveParameter] string $id): void
     {
         $session = $this->begin();
+        // In a worker, any other id is the previous visitor's, and finish() must not send it after a failure.
+        $this->storedId = $id === $this->storedId ? $id : null;
         [$isNew, $this->createdId] = [$id === $this->createdId, null];
         $values = $isNew ? null : $session->load($id);
         $this->usedId = $values !== null || $session->isEnded() ? $id : null;
         $this->knownUser = $this->owner = $this->userKey === null ? $session->user() : $this->userOf($values ?? []);
+        if ($this->userKey !== null && is_object($values[$this->userKey] ?? null)) {
+            // Objects are not instantiated here, so only Holdfast can name the user.
+            $this->knownUser = $this->owner = $session->user();
+        }
         $session->idle = $values[Session::LIFETIME_KEY] ?? $session->idle;
     }
 
@@ -241,7 +252,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         if ($owner !== $this->knownUser && ($id !== $this->usedId || $this->userKey !== null)) {
             if ($id === $this->usedId) {
                 $owner === null || self::requireHeaders();
-                $this->replacement = [$id, $id = Session::generateId()];
+                $this->replacement = [$id, $id = Session::generateId(), self::requestTime()];
             }
             $owner === null ? $session->destroy() : $session->login($owner, $id, $data);
             $this->knownUser = $owner;
@@ -286,6 +297,11 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private function userOf(array $values): ?string
     {
         return (new NativeFormat($this->userKey))->userOf($values);
+    }
+
+    private static function requestTime(): mixed
+    {
+        return $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
     }
 
     private static function requireHeaders(): void

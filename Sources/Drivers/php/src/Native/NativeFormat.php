@@ -25,7 +25,8 @@ final class NativeFormat implements Format
     public function userOf(array $values): ?string
     {
         $user = $this->userKey === null ? null : $values[$this->userKey] ?? null;
-        return is_int($user) || is_string($user) && $user !== '' ? (string) $user : null;
+        $name = is_int($user) || is_string($user) || $user instanceof \Stringable ? (string) $user : '';
+        return $name === '' ? null : $name;
     }
 
     public function unwrap(string $value): ?string

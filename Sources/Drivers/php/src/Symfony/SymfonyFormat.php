@@ -53,9 +53,13 @@ final class SymfonyFormat implements Format
     {
         $users = [];
         foreach ($tokens as $serialized) {
-            $token = @unserialize($serialized);
-            if ($token instanceof TokenInterface && $token->getUser() !== null) {
-                $users[] = self::userOfToken($token);
+            try {
+                $token = @unserialize($serialized);
+                if ($token instanceof TokenInterface && $token->getUser() !== null) {
+                    $users[] = self::userOfToken($token);
+                }
+            } catch (\Throwable) {
+                // The user's class has changed since the login. Symfony discards such a token.
             }
         }
         return $users;

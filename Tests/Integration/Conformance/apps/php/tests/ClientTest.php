@@ -184,4 +184,33 @@ runTests([
         $command = [PHP_BINARY, '-n', '-r', $code, $link, getenv('APP_URL')];
         same('0', shell_exec(implode(' ', array_map('escapeshellarg', $command))));
     },
+    'stack traces contain no password and no session id' => function (): void {
+        if (PHP_VERSION_ID < 80200) {
+            // SensitiveParameter has no effect yet.
+            return;
+        }
+        ini_set('zend.exception_ignore_args', '0');
+        [$secret, $traces] = [newName(), []];
+        $wrong = ['url' => getenv('APP_PASSWORD_URL'), 'password' => $secret];
+        foreach ([$wrong, ['url' => '/missing.sock'], ['url' => "http://:$secret@h"]] as $values) {
+            try {
+                session($values)->load($secret);
+            } catch (Exception $error) {
+                $own = fn (array $frame): bool => str_starts_with($frame['class'] ?? '', 'Holdfast');
+                $traces[] = str_contains(print_r(array_filter($error->getTrace(), $own), true), $secret);
+            }
+        }
+        same([false, false, false], $traces);
+    },
+    'file:// keeps its file private and follows no symbolic link' => function (): void {
+        $directory = getenv('APP_GATES') . '/' . newName();
+        $backend = backend(['url' => "file://$directory"]);
+        $backend->create(newName(), 'a|i:1;', TIMES);
+        same([0700, 0600], [fileperms($directory) & 0777, fileperms("$directory/sessions") & 0777]);
+        unlink("$directory/sessions");
+        file_put_contents("$directory/other", 'kept');
+        symlink("$directory/other", "$directory/sessions");
+        thrown(HoldfastException::class, fn () => $backend->create(newName(), 'a|i:1;', TIMES));
+        same('kept', file_get_contents("$directory/other"));
+    },
 ]);

@@ -186,4 +186,16 @@ runTests([
         same(1, $worker($id, fn () => count(app(Sessions::class)->devices()))->result);
         same(null, command('SESSION.GET', $id));
     },
+    'false under the key of the guard is a logout' => function (): void {
+        $id = logIn($worker = worker(), newName());
+        $response = $worker($id, fn ($session) => $session->put(Auth::getName(), false));
+        same([200, null], [$response->status, command('SESSION.GET', $id)]);
+    },
+    'a failed attempt is counted if the user id is an object' => function (): void {
+        $user = newName();
+        same(2, worker(['holdfast.count_failed_logins' => true])(null, function () use ($user): int {
+            event(new Events\Failed('web', new Illuminate\Auth\GenericUser(['id' => new UserId($user)]), []));
+            return app(Sessions::class)->loginFailed($user);
+        })->result);
+    },
 ]);

@@ -126,4 +126,41 @@ runTests([
             }
         }
     },
+    'logout revokes a session that was already closed' => function (): void {
+        foreach (['', 'ob_end_flush(); echo "page";'] as $output) {
+            page($id = loggedIn(newName()), "session_write_close(); $output \$sessions->logout();");
+            same(null, command('SESSION.GET', $id));
+        }
+    },
+    'a reused handler does not send the previous id after a failed read' => function (): void {
+        $code = 'session_write_close(); header_remove("Set-Cookie"); session_id(newName());'
+            . '$backend = (fn () => $this->backend)->call($sessions);'
+            . '$connection = (fn () => $this->connection)->call($backend);'
+            . '(fn () => [$this->socket = null, $this->address->target .= ".missing"])->call($connection);'
+            . 'try { session_start(); } catch (Exception) { echo "failed"; }';
+        $response = page(loggedIn(newName()), $code, true);
+        same(['failed', null], [$response->body, $response->id]);
+    },
+    'a reused handler does not lead a later request from the old id to the login' => function (): void {
+        $old = page(null, '$_SESSION["a"] = 1;')->id;
+        $later = "\$_SERVER['REQUEST_TIME_FLOAT']++; session_id('$old'); session_start(); echo count(\$_SESSION);";
+        same('0', page($old, "\$_SESSION['user_id'] = newName(); session_write_close(); $later")->body);
+    },
+    'a planted id is refused if the app turns strict mode off' => function (): void {
+        $id = newName();
+        $start = "session_write_close(); session_id('$id'); session_start(['use_strict_mode' => 0]);";
+        same([500, null], [page(null, "$start \$_SESSION['user_id'] = 7;")->status, command('SESSION.GET', $id)]);
+    },
+    'a user id may be an object' => function (): void {
+        [$old, $user] = [page(null, '$_SESSION["a"] = 1;')->id, newName()];
+        $id = page($old, "\$_SESSION['user_id'] = new UserId('$user');")->id;
+        same([null, $user], [command('SESSION.GET', $old), command('SESSION.GET', $id)[2]]);
+        same([null, $user], [page($id, '$_SESSION["a"] = 2;')->id, command('SESSION.GET', $id)[2]]);
+        page($id, 'unset($_SESSION["user_id"]);');
+        same(null, command('SESSION.GET', $id));
+    },
+    'any login name can fail' => function (): void {
+        $names = '["", "*", newName() . str_repeat("\xff", 1000)]';
+        same('001', page(null, "foreach ($names as \$name) { echo \$sessions->loginFailed(\$name); }")->body);
+    },
 ]);

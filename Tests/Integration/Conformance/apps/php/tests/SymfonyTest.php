@@ -110,4 +110,15 @@ runTests([
         $id = former($id, fn (Session $session) => [$session->migrate(true), command('SESSION.LOGOUTALL', $user)]);
         same(null, command('SESSION.GET', $id));
     },
+    'a token whose user class no longer exists can be removed' => function (): void {
+        $token = serialize(new UsernamePasswordToken(new SymfonyApp\User($user = newName()), 'other', ['ROLE_USER']));
+        $bag = ['_security_other' => str_replace('SymfonyApp\User', 'SymfonyApp\Gone', $token)];
+        $id = command('SESSION.CREATE', '_sf2_attributes|' . serialize($bag), 'USER', $user)[0];
+        same([200, null], [steps($id, ['delete', '_security_other'])->status, command('SESSION.GET', $id)]);
+    },
+    'an object that no longer fits its class makes the session unreadable' => function (): void {
+        $data = '_sf2_attributes|a:1:{s:1:"a";O:6:"UserId":1:{s:4:"text";a:0:{}}}';
+        $response = steps($id = command('SESSION.CREATE', $data)[0], ['get', 'a']);
+        same([200, [null], $data], [$response->status, $response->results, command('SESSION.GET', $id)[0]]);
+    },
 ]);

@@ -12,6 +12,19 @@ use Holdfast\Settings;
 
 require_once getenv('APP_DIRECTORY') . '/vendor/autoload.php';
 
+// phpcs:ignore PSR1.Classes.ClassDeclaration.MissingNamespace
+final class UserId
+{
+    public function __construct(private string $text)
+    {
+    }
+
+    public function __toString(): string
+    {
+        return $this->text;
+    }
+}
+
 /** @param array<string, Closure> $tests */
 function runTests(array $tests): void
 {
