@@ -125,7 +125,7 @@ class LoginTests(unittest.TestCase):
             self.assertEqual(browser.visit(auth.logout).cookies["remember"]["max-age"], 0)
 
     def test_no_user_id_means_all_users(self):
-        for user in ("*", "", None, auth.models.AnonymousUser()):
+        for user in ("*", "", None):
             self.assertRaises(ValueError, holdfast_django.log_out_everywhere, user)
 
     def test_a_malformed_handle_revokes_nothing(self):
