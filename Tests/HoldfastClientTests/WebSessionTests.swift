@@ -227,6 +227,20 @@ import Testing
     #expect(slow.headers.isEmpty)
   }
 
+  @Test(arguments: [true, false]) func aBrowserThatMissedItsLoginStartsOver(logsOut: Bool)
+    async throws
+  {
+    var stale = try Browser(InMemorySessions())
+    try await stale.request { try await $0.setValue(1, forKey: "a") }
+    var quick = stale
+    try await quick.request { try await $0.login("ann") }
+    try await stale.request { session in
+      if logsOut { try await session.logout() } else { try await session.rotateID() }
+      try await session.setValue(2, forKey: "token")
+    }
+    #expect(try await stale.session().keys() == ["token"])
+  }
+
   @Test func aFailingRememberMeHookRevokesNothing() async throws {
     var browser = try Browser(InMemorySessions()) {
       $0.invalidateRememberMeTokens = { _ in throw Failure() }

@@ -48,6 +48,7 @@ extension WebSession {
   /// - Throws: ``HoldfastError`` if the store fails, or ``WebSessionError/finished``.
   @discardableResult public func rotateID() async throws -> Bool {
     try await changing {
+      startOverIfSuperseded()
       guard let stored else { return false }
       if try await changeID(of: stored, SessionOptions(address: address)) { return true }
       forget(becoming: .superseded)
@@ -71,6 +72,7 @@ extension WebSession {
   /// - Throws: ``HoldfastError`` if the store fails, or ``WebSessionError/finished``.
   public func logout() async throws {
     try await changing {
+      startOverIfSuperseded()
       try await destroy()
       deletesRememberMeCookies = true
     }
@@ -83,6 +85,12 @@ extension WebSession {
   /// - Throws: ``HoldfastError`` if the store fails.
   @discardableResult public func countFailedLogin(of user: String) async throws -> Int {
     try await manager.countFailedLogin(of: user, address: address)
+  }
+
+  /// Lets a browser that missed the cookie of its login start a new anonymous session.
+  private func startOverIfSuperseded() {
+    if arrivedSuperseded, case .superseded = state { forget(becoming: .empty) }
+    arrivedSuperseded = false
   }
 
   /// Returns false if the session no longer exists.

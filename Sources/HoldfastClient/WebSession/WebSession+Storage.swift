@@ -14,7 +14,8 @@ extension WebSession {
       }
       adopt(try await store.load(givenID, address: address), givenID)
     } catch HoldfastError.noSession(let end) {
-      forget(becoming: end == .regenerated ? .superseded : .empty)
+      arrivedSuperseded = end == .regenerated
+      forget(becoming: arrivedSuperseded ? .superseded : .empty)
     } catch HoldfastError.bindingMismatch {
       forget(becoming: .empty)
     }

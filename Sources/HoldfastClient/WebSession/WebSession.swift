@@ -53,6 +53,8 @@ public actor WebSession {
   let log: @Sendable (String) -> Void
 
   var state = State.unread
+  /// The id was already superseded when it was read, so this request has seen no data.
+  var arrivedSuperseded = false
   var values = SessionValues()
   var lock: (id: SessionID, token: LockToken)?
   var sendsCookie = false
