@@ -27,7 +27,12 @@ def connect(app: flask.Flask, on_login: Callable[[], None], on_logout: Callable[
     def logged_out(_: object, **__: Any) -> None:
         on_logout()
 
-    flask_login.user_logged_in.connect(logged_in, app)
+    try:
+        flask_login.user_logged_in.connect(logged_in, app)
+    except RuntimeError:
+        # Before Flask 2.3, signals need the optional blinker package.
+        app.logger.warning("Holdfast cannot see Flask-Login's logins and logouts. Install blinker.")
+        return
     flask_login.user_loaded_from_cookie.connect(logged_in, app)
     flask_login.user_logged_out.connect(logged_out, app)
     # Signals hold their receivers weakly.

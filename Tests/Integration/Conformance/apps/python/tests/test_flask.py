@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Behavior that is specific to Flask and Flask-Login."""
 import unittest
+from unittest import mock
 from datetime import datetime, timedelta, timezone
 
 import flask
@@ -177,6 +178,12 @@ class FlaskLoginTests(unittest.TestCase):
         site = self.remembered()
         site.text(lambda: (flask_login.logout_user(), session.clear()))
         self.assertEqual(site.cookies, {})
+
+    def test_an_app_without_signals_still_starts(self):
+        with mock.patch("flask_login.user_logged_in") as signal, self.assertLogs(level="WARNING") as logs:
+            signal.connect.side_effect = RuntimeError("the blinker library is not installed")
+            self.site()
+        self.assertIn("Install blinker", logs.output[0])
 
     def test_a_rejected_remember_me_login_is_not_repeated(self):
         site = self.remembered(HOLDFAST_SESSION_LIMIT=1, HOLDFAST_SESSION_LIMIT_POLICY="reject")
