@@ -29,6 +29,8 @@ public final class SessionContext: Sendable {
     tombstone = bytes(configuration.tombstoneSeconds * 1000)
   }
 
+  var storesPlainIDs: Bool { configuration.idStorage == .plain }
+
   /// Compressing less takes a fraction of a millisecond.
   static let packingBytesMin = 16 << 10
 
@@ -93,26 +95,5 @@ public final class SessionContext: Sendable {
         "\(ErrorWord.tooBig) the session data is \(data.count) bytes, which exceeds "
           + "sessions.dataBytes (\(configuration.dataBytesMax) bytes); nothing was written"
       )
-  }
-
-  func help(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
-    let name = reader.next()
-    let all = SessionCommand.all
-    guard !name.isEmpty else { return Settled(reply: .text(all.map(\.help).joined())) }
-    let prefixed = SessionCommand.named(name) ?? .named(Array("SESSION.".utf8) + name)
-    guard let prefixed else {
-      throw reader.failure("unknown command; omit the argument to list all commands")
-    }
-    return Settled(reply: .text(prefixed.help))
-  }
-}
-
-extension SessionReply {
-  static func text(_ text: String) -> SessionReply {
-    .value(.verbatim("txt", Array(text.utf8)))
-  }
-
-  static func map(_ pairs: [(String, RESPValue)]) -> SessionReply {
-    .value(.map(pairs.map { RESPValue.Pair(key: .bulk(Array($0.0.utf8)), value: $0.1) }))
   }
 }

@@ -60,11 +60,6 @@ public struct GlobalEpoch: Sendable, Equatable {
     self.askedMilliseconds = askedMilliseconds
   }
 
-  /// A single call as it finds keys in this Redis.
-  func adapt(_ call: RedisCall, _ keys: SessionKeys) -> RedisCall {
-    layout == .braces ? call : call.inTransition(keys)
-  }
-
   func isFresh(at now: Int64) -> Bool {
     askedMilliseconds.map { now - $0 < Self.freshMilliseconds } ?? false
   }
@@ -137,7 +132,7 @@ public struct SessionHints: Sendable {
       globalEpoch = hint.globalEpoch
     }
     guard !hint.stored.isEmpty, hint.globalEpoch.value == globalEpoch.value,
-      hint.user?.count ?? 0 <= PlainRead.userBytesMax
+      hint.user?.count ?? 0 <= ReadQuery.userBytesMax
     else { return }
     if hints.isEmpty { hints = Array(repeating: nil, count: Self.places) }
     if let place = place(of: hint.stored) {

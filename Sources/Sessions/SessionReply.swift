@@ -1,7 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
+/// What a client is answered.
+public enum SessionReply: Sendable, Equatable {
+  /// One value.
+  case value(RESPValue)
+  /// Several: an array in this order in RESP2, a map with these names in RESP3.
+  case fields([Field])
+  /// Rows of a list, each as ``fields(_:)``, behind the cursor to go on with; in RESP3 a map of
+  /// `cursor` and `rows`.
+  case rows(cursor: String, [[Field]])
+  /// An error, beginning with its word.
+  case error(String)
+
+  /// A named value of an answer.
+  public struct Field: Sendable, Equatable {
+    /// Its name in RESP3.
+    public var name: String
+    /// Its value; null for what is absent.
+    public var value: RESPValue
+
+    /// A field of these.
+    public init(_ name: String, _ value: RESPValue) {
+      self.name = name
+      self.value = value
+    }
+  }
+}
+
 extension SessionReply {
+  static let noSession = SessionReply.error(
+    "\(ErrorWord.noSession) there is no such session; create a new one")
+
+  static func text(_ text: String) -> SessionReply {
+    .value(.verbatim("txt", Array(text.utf8)))
+  }
+
+  static func map(_ pairs: [(String, RESPValue)]) -> SessionReply {
+    .value(.map(pairs.map { RESPValue.Pair(key: .bulk(Array($0.0.utf8)), value: $0.1) }))
+  }
+
   /// Appends the reply as a connection of this version reads it.
   public func write(into bytes: inout [UInt8], _ version: RESPVersion) {
     switch self {

@@ -60,7 +60,7 @@ import Testing
   func anEndIsNotAlwaysKnown(unseenMilliseconds: Int64, delayMilliseconds: Int64, isKnown: Bool) {
     let read = PlainRead(
       slides: true, slidingPercent: 5, known: nil, globalEpoch: GlobalEpoch(), nowMilliseconds: 0)
-    let living = PlainRead.Living(
+    let living = SessionRecord(
       data: StoredData(bytes: [], expandedBytes: nil), version: 1, user: bytes("u"),
       times: .init(absoluteMilliseconds: 9000, idleMilliseconds: 1000, seenMilliseconds: 7))
     let hint = read.hint(

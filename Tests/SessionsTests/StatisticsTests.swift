@@ -213,6 +213,8 @@ import Testing
   @Test func daysOfTheCalendar() {
     #expect(Day(bytes("1970-01-01"))?.number == 0)
     #expect(Day(bytes("2000-02-29"))?.number == 11_016)
+    #expect(Day(number: 2_932_896).text == "9999-12-31")
+    #expect(["+2024-1-01", "2024-+1-01", "2024-00-10"].allSatisfy { Day(bytes($0)) == nil })
     for number in stride(from: 0, to: 200_000, by: 13) {
       #expect(Day(bytes(Day(number: number).text))?.number == number)
     }

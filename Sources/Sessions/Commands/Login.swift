@@ -1,6 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
+extension SessionContext {
+  func login(
+    _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
+  ) throws(Refusal) -> any SessionWork {
+    let user = try reader.user(configuration)
+    guard let outcome = reader.keyword(["OK", "FAIL"]) else {
+      throw reader.failure("the login result must be OK or FAIL")
+    }
+    var address: Address?
+    while let option = try reader.option() {
+      guard option == "IP" else { throw reader.unknown("IP") }
+      address = try reader.address()
+    }
+    let login = Login(user: user, isGood: outcome == "OK", address: address, nonce: nonce(&random))
+    return SessionLogin(self, login)
+  }
+}
+
 /// A login that is to be counted.
 struct Login: Sendable {
   let user: [UInt8]

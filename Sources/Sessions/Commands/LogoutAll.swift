@@ -2,6 +2,32 @@
 import Crypto
 import RESP
 
+extension SessionContext {
+  func logoutAll(
+    _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
+  ) throws(Refusal) -> any SessionWork {
+    if reader.keyword([SessionCommand.everybody]) != nil {
+      try reader.finish()
+      return EverybodyLogout(self, nonce: nonce(&random))
+    }
+    let user = try reader.user(configuration)
+    var except: SessionTarget?
+    var spared: [UInt8] = []
+    while let option = try reader.option() {
+      guard option == "EXCEPT" else { throw reader.unknown("EXCEPT") }
+      if reader.keyword(["KEY"]) != nil {
+        spared = try attachable(try reader.value(of: "EXCEPT KEY"), reader)
+      } else {
+        // An id that can be none excepts nothing.
+        except = SessionID(try reader.value(of: option)).map {
+          SessionTarget($0, configuration.idStorage)
+        }
+      }
+    }
+    return UserLogout(self, user: user, nonce: nonce(&random), except: except, spared: spared)
+  }
+}
+
 /// `SESSION.LOGOUTALL`. A new epoch ends all sessions at once; a session that is spared learns of
 /// that epoch before. Then the first page of sessions is buried, and frameworks' keys are deleted
 /// one page after another, before the answer.

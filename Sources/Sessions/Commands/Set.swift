@@ -163,7 +163,7 @@ struct SessionSet: Procedure {
         slides: slides, slidingPercent: context.configuration.slidingPercent,
         known: known, globalEpoch: global, nowMilliseconds: now)
       stage = .comparing(read)
-      var call = read.call(followed.stored, keys)
+      var call = read.query.call(followed.stored, keys)
       call.acknowledgesWrite = true
       return .call(call)
     }
@@ -224,17 +224,17 @@ struct SessionSet: Procedure {
   mutating func received(_ answer: RESPValue, nowMilliseconds now: Int64) -> SessionStep {
     switch stage {
     case .comparing(var read):
-      guard case .living(let living, let ttl) = read.receive(answer, nowMilliseconds: now),
-        living.data == data,
-        version ?? living.version == living.version
+      guard case .living(let record, let ttl) = read.receive(answer, nowMilliseconds: now),
+        record.data == data,
+        version ?? record.version == record.version
       else {
         flow.epochs = read.epochs
         return runScript(now)
       }
       hint = read.hint(
-        followed.stored, living, ttlMilliseconds: ttl, nowMilliseconds: now, known: known,
+        followed.stored, record, ttlMilliseconds: ttl, nowMilliseconds: now, known: known,
         flow.epochs.global)
-      return .reply(.value(.integer(living.version)))
+      return .reply(.value(.integer(record.version)))
     case .writing(var known, var content, let awaitsEpochs):
       guard answer == .integer(1), !awaitsEpochs else {
         if answer == .integer(1) { mayHaveWritten = true }

@@ -2,22 +2,6 @@
 import RESP
 
 extension SessionContext {
-  func login(
-    _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
-  ) throws(Refusal) -> any SessionWork {
-    let user = try reader.user(configuration)
-    guard let outcome = reader.keyword(["OK", "FAIL"]) else {
-      throw reader.failure("the login result must be OK or FAIL")
-    }
-    var address: Address?
-    while let option = try reader.option() {
-      guard option == "IP" else { throw reader.unknown("IP") }
-      address = try reader.address()
-    }
-    let login = Login(user: user, isGood: outcome == "OK", address: address, nonce: nonce(&random))
-    return SessionLogin(self, login)
-  }
-
   func statistics(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
     switch reader.keyword(["LOGINS", "FAILURES", "ACTIVE", "DURATION", "USER"]) {
     case "LOGINS": return try logins(&reader)
@@ -57,10 +41,8 @@ extension SessionContext {
         })
     }
   }
-}
 
-extension SessionContext {
-  fileprivate func failures(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  private func failures(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
     guard let day = Day(reader.next()) else {
       throw reader.failure("FAILURES requires a date (YYYY-MM-DD)")
     }
@@ -126,54 +108,34 @@ struct ActiveCount: Procedure {
   }
 }
 
-/// A day of the civil calendar.
-struct Day: Sendable, Comparable {
-  /// Days asked for at once.
-  static let rangeMax = 366
+/// `SESSION.STATS USER`.
+struct UserCount: Procedure {
+  var flow: Flow<Self>
+  private let user: [UInt8]
 
-  /// Days since 1970-01-01.
-  let number: Int
-
-  init(number: Int) { self.number = number }
-
-  /// From `YYYY-MM-DD`; nil for what is no day.
-  init?(_ text: [UInt8]) {
-    let dash = UInt8(ascii: "-")
-    guard text.count == 10, text[4] == dash, text[7] == dash else { return nil }
-    let numbers = text.split(separator: dash).map { part -> Int? in
-      part.allSatisfy { (0x30...0x39).contains($0) }
-        ? Int(String(decoding: part, as: UTF8.self)) : nil
-    }
-    guard numbers.count == 3, let year = numbers[0], let month = numbers[1], let day = numbers[2],
-      year >= 1970, (1...12).contains(month), (1...31).contains(day)
-    else { return nil }
-    // March begins the year, so that a leap day is its last; eras of 400 years are all alike.
-    let shifted = month > 2 ? year : year - 1
-    let dayOfYear = (153 * (month > 2 ? month - 3 : month + 9) + 2) / 5 + day - 1
-    let inEra = shifted % 400
-    number =
-      shifted / 400 * 146_097 + inEra * 365 + inEra / 4 - inEra / 100 + dayOfYear - 719_468
-    // A 30th of February has become a day in March.
-    guard Array(self.text.utf8) == text else { return nil }
+  init(_ context: SessionContext, user: [UInt8]) {
+    flow = Flow(context)
+    self.user = user
   }
 
-  /// `YYYY-MM-DD`.
-  var text: String {
-    let shifted = number + 719_468
-    let inEra = shifted % 146_097
-    let year = (inEra - inEra / 1460 + inEra / 36_524 - inEra / 146_096) / 365
-    let inYear = inEra - (365 * year + year / 4 - year / 100)
-    let month = (5 * inYear + 2) / 153
-    let civil = month < 10 ? month + 3 : month - 9
-    let civilYear = year + shifted / 146_097 * 400 + (civil <= 2 ? 1 : 0)
-    func padded(_ value: Int, _ count: Int) -> String {
-      String(repeating: "0", count: max(0, count - "\(value)".count)) + "\(value)"
+  mutating func begin() -> SessionStep {
+    walkSessions(of: user, tidies: false) { work, tally in
+      work.readDay { work, day, _ in
+        let words = [
+          work.keys.logins(on: day.text), bytes("ok:") + work.user, bytes("fail:") + work.user,
+        ]
+        return work.send([.command("HMGET", words)]) { .reply(Self.reply(tally, logins: $1[0])) }
+      }
     }
-    return
-      "\(padded(civilYear, 4))-\(padded(civil, 2))-\(padded(inYear - (153 * month + 2) / 5 + 1, 2))"
   }
 
-  static func < (left: Day, right: Day) -> Bool { left.number < right.number }
+  private static func reply(_ tally: IndexTally, logins: RESPValue) -> SessionReply {
+    .map([
+      ("sessions", .integer(tally.count)),
+      ("seen", tally.seenMilliseconds > 0 ? .integer(tally.seenMilliseconds) : .null),
+      ("logins_ok_today", logins.count(at: 0)), ("logins_fail_today", logins.count(at: 1)),
+    ])
+  }
 }
 
 /// `SESSION.STATS DURATION`: how long sessions have been in use, of a sample.

@@ -47,6 +47,15 @@ extension Procedure {
     }
   }
 
+  /// See ``LegacyScript/mirror``.
+  func mirroring(_ member: [UInt8], of user: [UInt8], ttlMilliseconds: Int64) -> RedisCall {
+    let index = keys.index(ofUser: user)
+    let life = min(
+      max(ttlMilliseconds, context.configuration.absoluteSeconds * 1000),
+      SessionKeys.lastingMilliseconds)
+    return RedisCall(LegacyScript.mirror, [index], [member, bytes(life), index], .aside).optional
+  }
+
   /// Removes attached keys from the user's session index, under both of its names. A copy left
   /// there would let this user's logout delete the key after it was reused for someone else.
   func droppingCopies(_ members: [[UInt8]], of user: [UInt8]) -> [RedisCall] {

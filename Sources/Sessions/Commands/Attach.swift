@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+extension SessionContext {
+  func attach(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+    let user = try reader.user(configuration)
+    let member = try attachable(reader.next(), reader)
+    var address: Address?
+    var meta: [UInt8] = []
+    while let option = try reader.option() {
+      switch option {
+      case "IP": address = try reader.address()
+      case "META": meta = try reader.meta(configuration)
+      default: throw reader.unknown("IP, META")
+      }
+    }
+    let ip = address.map { bytes($0.text) } ?? []
+    return SessionAttach(
+      self, user: user, IndexEntry(member: member),
+      about: ip.isEmpty && meta.isEmpty ? nil : ip + bytes("\n") + meta)
+  }
+
+  /// A framework's own session key in the client's database, as an entry of a user's index.
+  func attachable(_ key: [UInt8], _ reader: ArgumentReader) throws(Refusal) -> [UInt8] {
+    guard (1...1024).contains(key.count) else {
+      throw reader.failure("the key must be 1 to 1024 bytes long")
+    }
+    // A logout deletes what is attached: not what Holdfast itself lives on.
+    let database = reader.clientDatabase ?? configuration.database
+    if database == configuration.database && keys.isOwn(key) {
+      throw reader.failure("this key belongs to Holdfast; use USER to assign a native session")
+    }
+    return bytes("k\(database):") + key
+  }
+}
+
+/// `SESSION.ATTACH`.
+struct SessionAttach: Procedure {
+  var flow: Flow<Self>
+  private let user: [UInt8]
+  private let entry: IndexEntry
+  /// Its address, a line feed, and its `META`; nil: it has neither.
+  private let about: [UInt8]?
+  private var isPruned = false
+
+  init(_ context: SessionContext, user: [UInt8], _ entry: IndexEntry, about: [UInt8]?) {
+    flow = Flow(context)
+    self.user = user
+    self.entry = entry
+    self.about = about
+  }
+
+  mutating func begin() -> SessionStep {
+    knowLayout { work in
+      work.examine([work.entry], of: work.user) {
+        guard let key = $1.first, key.isLiving else { return .reply(.noKey) }
+        return $0.attach(ttlMilliseconds: key.details.last?.clampedInteger ?? 0)
+      }
+    }
+  }
+
+  private mutating func attach(ttlMilliseconds: Int64) -> SessionStep {
+    let describing = about.map {
+      RedisCall(UserScript.describe, [keys.aboutAttached(toUser: user)], [entry.member, $0])
+    }
+    let mirror = mirroring(entry.member, of: user, ttlMilliseconds: ttlMilliseconds)
+    let others = [mirror] + (describing.map { [$0] } ?? [])
+    let call = RedisCall(
+      UserScript.attach, [keys.attached(toUser: user)], [entry.member, context.perUserMax])
+    return run(call, behind: others) { work, answer in
+      work.flow.outcome = .value(.simple("OK"))
+      let oldest = IndexEntry.all(in: answer[1]).filter { $0.member != work.entry.member }
+      return work.examine(oldest, of: work.user) { $0.trim($1, excess: answer.integer(0) ?? 0) }
+    }
+  }
+
+  /// Entries whose keys are gone go, a few at a time: a login a day must not pile up. Of too many
+  /// that live the oldest end.
+  private mutating func trim(_ oldest: [Sighting], excess: Int64) -> SessionStep {
+    let dead = oldest.filter { !$0.isLiving }.map(\.entry)
+    // Expired entries beyond this page must not cost a live key its place.
+    if excess > dead.count, oldest.count >= Fragment.pageEntries - 1, !isPruned {
+      isPruned = true
+      return pruneAttached(of: user) { $0.begin() }
+    }
+    let living = oldest.filter(\.isLiving).prefix(Int(max(0, excess - Int64(dead.count))))
+    let ending = Ending(
+      user: user, index: keys.attached(toUser: user), why: .evicted, nonce: bytes(0))
+    return end(living.map(\.entry), ending, dropping: dead) { _, _ in .reply(.value(.simple("OK")))
+    }
+  }
+}
+
+extension SessionReply {
+  static let noKey = SessionReply.error(
+    "\(ErrorWord.noKey) there is no such key in the selected database")
+}

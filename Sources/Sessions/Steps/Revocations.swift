@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// Why a session is no more, by the word that its tombstone has.
+enum SessionEnd: String {
+  case destroyed, killed, logout, evicted, regenerated, expired, denied, unknown
+
+  private var text: String {
+    switch self {
+    case .destroyed: "the session was destroyed"
+    case .killed: "the session was revoked"
+    case .logout, .denied: "the user logged out everywhere"
+    case .evicted: "the user logged in on too many devices"
+    case .regenerated: "the session has a new ID"
+    case .expired: "the session reached its maximum lifetime"
+    case .unknown: "the session has expired or never existed"
+    }
+  }
+
+  var reply: SessionReply {
+    .error("\(ErrorWord.noSession) \(self == .denied ? Self.logout.rawValue : rawValue): \(text)")
+  }
+}
+
+/// The end of commands whose effect must survive a failover.
+enum Confirmation {
+  static func value(_ isConfirmed: Bool) -> RESPValue {
+    .text(isConfirmed ? "confirmed" : "pending")
+  }
+
+  static func reply(count: Int64, isConfirmed: Bool) -> SessionReply {
+    .fields([.init("count", .integer(count)), .init("state", value(isConfirmed))])
+  }
+
+  /// There is no master for the next step of a logout: "nothing was executed" would be untrue.
+  static let interrupted = SessionStep.reply(
+    .error(
+      "\(ErrorWord.uncertain) the master was lost during the logout, so some sessions may still be "
+        + "active; run the command again"))
+}
+
+extension Procedure {
+  /// Passes whether the master reports evicted keys. An evicted index looks like an empty one, so a
+  /// revocation that depends on an index cannot be confirmed on such a master.
+  mutating func checkEviction(then next: @escaping Then<Bool>) -> SessionStep {
+    send([.command("INFO", [bytes("stats")]).optional]) { work, replies in
+      let lines = (replies[0].text ?? "").split(whereSeparator: \.isNewline)
+      return next(&work, lines.contains { $0.hasPrefix("evicted_keys:") && $0 != "evicted_keys:0" })
+    }
+  }
+}
+
+/// What ``SessionOperation/retry(_:_:)`` runs: what was ended, once more, at a master that may not
+/// have heard of it.
+struct DenialRetry: Procedure {
+  var flow: Flow<Self>
+  private let denial: PendingDenial
+  private let earlierEpochs: Set<[UInt8]>
+
+  init(_ denial: PendingDenial, _ context: SessionContext, after earlierEpochs: Set<[UInt8]>) {
+    self.earlierEpochs = earlierEpochs
+    flow = Flow(context)
+    self.denial = denial
+  }
+
+  mutating func begin() -> SessionStep {
+    guard let epoch = denial.epoch, !epoch.current.isEmpty else { return tell(from: 0) }
+    return restoreMarker(of: epoch) { work in
+      guard !epoch.former.isEmpty else { return work.tell(from: 0) }
+      let key = work.keys.epoch(ofUser: epoch.user)
+      return work.requireEpoch(notIn: work.earlierEpochs, at: key) { work in
+        work.repeatLogout(epoch) { $0.tell(from: 0) }
+      }
+    }
+  }
+
+  /// A logout may have ended very many keys: a page at a time.
+  private mutating func tell(from place: Int) -> SessionStep {
+    let page = denial.members.dropFirst(place).prefix(Fragment.pageEntries)
+    guard !page.isEmpty else { return revokeByHandle() }
+    let ending = Ending(user: [], index: nil, why: .denied, nonce: bytes(0))
+    return end(page.map { IndexEntry(member: $0) }, ending) { work, _ in
+      work.tell(from: place + page.count)
+    }
+  }
+
+  /// The state file has only handles for entries that contain a session id, so after a restart the
+  /// entries are looked up in the user's indexes.
+  private mutating func revokeByHandle() -> SessionStep {
+    let user = denial.epoch?.user ?? denial.user
+    guard !user.isEmpty, !denial.handlesAlone.isEmpty else { return finish() }
+    let indexes = [
+      keys.attached(toUser: user), keys.index(ofUser: user), keys.formerIndex(ofUser: user),
+    ]
+    // A new epoch has already revoked the native sessions.
+    let hasNewEpoch = denial.epoch.map { !$0.former.isEmpty } ?? false
+    let scans = indexes.compactMap { $0 }.map {
+      IndexScan($0, includesSessions: !hasNewEpoch)
+    }
+    return revoke(Set(denial.handlesAlone), of: user, in: scans[...])
+  }
+
+  private mutating func revoke(
+    _ handles: Set<String>, of user: [UInt8], in scans: ArraySlice<IndexScan>
+  ) -> SessionStep {
+    guard let scan = scans.first else { return finish() }
+    return revoke(scan, of: user, why: .denied) {
+      handles.contains(IndexMember.handle(of: $0.member))
+    } then: { work, _ in
+      work.revoke(handles, of: user, in: scans.dropFirst())
+    }
+  }
+
+  private mutating func finish() -> SessionStep {
+    let count = Int64(denial.members.count)
+    return confirm { .reply(Confirmation.reply(count: count, isConfirmed: $1)) }
+  }
+}
