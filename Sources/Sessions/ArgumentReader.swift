@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Arguments that cannot be accepted. The text names option and what is allowed, and repeats
-/// nothing of what was given: it may be an id, a token or data.
-struct Refusal: Error, Equatable {
+/// An error in a command's arguments. The text names the option and its allowed values. It never
+/// repeats the input, which may be an id, a token or data.
+struct CommandError: Error, Equatable {
   let text: String
   init(_ text: String) { self.text = text }
 }
@@ -14,38 +14,35 @@ struct ArgumentReader {
   static let secondsMax: Int64 = 315_360_000
 
   let command: SessionCommand
-  /// The database that the client selected; nil where nobody did.
+  /// The database that the client selected, if any.
   let clientDatabase: Int64?
-  /// The command's data, if they were compressed before.
+  /// The command's data, if it was already compressed.
   var packed: StoredData?
   private let arguments: RequestArguments
   private var position = 1
   private var given: Set<String> = []
 
-  /// Checks their number.
   init(
     _ command: SessionCommand, _ arguments: RequestArguments, clientDatabase: Int64? = nil
-  ) throws(Refusal) {
+  ) throws(CommandError) {
     self.command = command
     self.clientDatabase = clientDatabase
     self.arguments = arguments
     guard arguments.count >= command.arity.lowerBound else {
-      throw Refusal("ERR too few arguments; usage: \(command.name) \(command.usage)")
+      throw CommandError("ERR too few arguments; usage: \(command.name) \(command.usage)")
     }
     guard arguments.count <= command.arity.upperBound else {
-      throw Refusal("ERR too many arguments; usage: \(command.name) \(command.usage)")
+      throw CommandError("ERR too many arguments; usage: \(command.name) \(command.usage)")
     }
   }
 
-  /// The next argument, which the arity promises.
+  /// The next argument. The arity check guarantees that it exists.
   mutating func next() -> [UInt8] {
     defer { position += 1 }
     return arguments.argument(position).map { Array($0) } ?? []
   }
 
-  /// Data as Redis is to hold them: compressed, then encrypted.
-  ///
-  /// - Parameter session: The stored id of the session that they are for.
+  /// Compresses and then encrypts data for the session with this stored id.
   func stored(
     _ data: [UInt8], of session: [UInt8], _ configuration: SessionConfiguration,
     isCompressed: Bool = true
@@ -58,8 +55,8 @@ struct ArgumentReader {
       of: session)
   }
 
-  /// The next option's name in upper case; nil at the end.
-  mutating func option() throws(Refusal) -> String? {
+  /// The next option's name in uppercase, or nil at the end.
+  mutating func option() throws(CommandError) -> String? {
     guard position < arguments.count else { return nil }
     let word = Self.word(arguments[position])
     guard given.insert(word).inserted else {
@@ -69,21 +66,19 @@ struct ArgumentReader {
     return word
   }
 
-  /// The option just read is none of these.
-  func unknown(_ allowed: String) -> Refusal {
+  func unknown(_ allowed: String) -> CommandError {
     failure("argument \(position - 1) is not a valid option; allowed: \(allowed)")
   }
 
-  /// The value behind an option.
-  mutating func value(of option: String) throws(Refusal) -> [UInt8] {
+  mutating func value(of option: String) throws(CommandError) -> [UInt8] {
     guard position < arguments.count else { throw failure("\(option) needs a value") }
     return next()
   }
 
-  /// A whole number behind an option.
+  /// Reads an option's integer value.
   mutating func number(
     of option: String, in range: ClosedRange<Int64>, unit: String
-  ) throws(Refusal) -> Int64 {
+  ) throws(CommandError) -> Int64 {
     let text = try value(of: option)
     guard text.count <= 19, !text.isEmpty, text.allSatisfy({ (0x30...0x39).contains($0) }),
       let number = Int64(String(decoding: text, as: UTF8.self)), range.contains(number)
@@ -94,18 +89,15 @@ struct ArgumentReader {
     return number
   }
 
-  /// A time in seconds behind an option.
-  mutating func seconds(of option: String) throws(Refusal) -> Int64 {
+  mutating func seconds(of option: String) throws(CommandError) -> Int64 {
     try number(of: option, in: 1...Self.secondsMax, unit: "seconds")
   }
 
-  /// The keys a second behind `RATE`.
-  mutating func rate() throws(Refusal) -> Int64 {
+  mutating func rate() throws(CommandError) -> Int64 {
     try number(of: "RATE", in: 1...1_000_000, unit: "keys per second")
   }
 
-  /// What is behind `META`.
-  mutating func meta(_ configuration: SessionConfiguration) throws(Refusal) -> [UInt8] {
+  mutating func meta(_ configuration: SessionConfiguration) throws(CommandError) -> [UInt8] {
     let meta = try value(of: "META")
     guard (1...configuration.metaBytesMax).contains(meta.count) else {
       throw failure("META must be 1 to \(configuration.metaBytesMax) bytes long")
@@ -113,7 +105,7 @@ struct ArgumentReader {
     return meta
   }
 
-  /// The next argument if it is one of these words.
+  /// Consumes the next argument if it is one of these keywords.
   mutating func keyword(_ allowed: [String]) -> String? {
     guard position < arguments.count else { return nil }
     let word = Self.word(arguments[position])
@@ -122,8 +114,7 @@ struct ArgumentReader {
     return word
   }
 
-  /// A user's name.
-  mutating func user(_ configuration: SessionConfiguration) throws(Refusal) -> [UInt8] {
+  mutating func user(_ configuration: SessionConfiguration) throws(CommandError) -> [UInt8] {
     guard position < arguments.count else { throw failure("USER needs a value") }
     let user = next()
     guard (1...configuration.userBytesMax).contains(user.count) else {
@@ -136,23 +127,22 @@ struct ArgumentReader {
   }
 
   /// The value of `ID`: a session id that the application generated.
-  mutating func givenID() throws(Refusal) -> SessionID {
+  mutating func givenID() throws(CommandError) -> SessionID {
     guard let id = SessionID(try value(of: "ID")) else {
       throw failure("ID must be 16 to 256 printable ASCII characters without spaces")
     }
     return id
   }
 
-  /// The address behind `IP`.
-  mutating func address() throws(Refusal) -> Address {
+  mutating func address() throws(CommandError) -> Address {
     guard let address = Address(try value(of: "IP")) else {
       throw failure("IP must be an IPv4 or IPv6 address")
     }
     return address
   }
 
-  /// A network and, if it follows, the mode.
-  mutating func binding() throws(Refusal) -> Binding {
+  /// Reads a network and its optional mode.
+  mutating func binding() throws(CommandError) -> Binding {
     guard let network = Network(try value(of: "BIND")) else {
       throw failure("BIND must be an IPv4 or IPv6 address, or a network in CIDR notation")
     }
@@ -160,18 +150,17 @@ struct ArgumentReader {
     return Binding(network: network, mode: mode ?? .enforce)
   }
 
-  /// Nothing may be left.
-  func finish() throws(Refusal) {
+  /// Throws if any argument is left.
+  func finish() throws(CommandError) {
     guard position >= arguments.count else {
       throw failure("unexpected argument \(position); usage: \(command.name) \(command.usage)")
     }
   }
 
-  /// An error about this command.
-  func failure(_ text: String) -> Refusal { Refusal("ERR \(command.name): \(text)") }
+  func failure(_ text: String) -> CommandError { CommandError("ERR \(command.name): \(text)") }
 
   private static func word(_ bytes: UnsafeRawBufferPointer) -> String {
-    // No option is longer; what is longer need not be turned into a text.
+    // No option is longer, so a longer argument need not be decoded.
     bytes.count > 16 ? "" : String(decoding: bytes, as: UTF8.self).uppercased()
   }
 }

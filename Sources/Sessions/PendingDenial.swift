@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Sessions that were ended, where no replica has confirmed it yet: a failover could bring them
-/// back.
+/// A revocation that no replica has confirmed, so a failover could undo it.
 public struct PendingDenial: Sendable, Hashable {
-  /// A user's epoch, as it was and as it is now.
+  /// A change of an epoch.
   public struct Epoch: Sendable, Hashable {
-    /// The user; empty: the epoch is that of all users.
+    /// The user, or empty for the global epoch.
     public var user: [UInt8]
-    /// What it was; sessions of this one must not live. Empty: there was none.
+    /// The revoked epoch, or empty if there was none.
     public var former: [UInt8]
-    /// What it is now.
+    /// The new epoch.
     public var current: [UInt8]
-    /// The stored id of the session that the logout left alone; empty: none.
+    /// The stored id of the session that the logout spared, or empty.
     public var spared: [UInt8]
 
-    /// An epoch of these.
+    /// Creates an epoch change.
     public init(user: [UInt8], former: [UInt8], current: [UInt8], spared: [UInt8] = []) {
       self.user = user
       self.former = former
@@ -23,22 +22,23 @@ public struct PendingDenial: Sendable, Hashable {
     }
   }
 
-  /// What ended: entries of users' indexes (see ``IndexMember``). Some hold credentials, and must
-  /// stay in memory: see ``withoutIDs``.
+  /// The revoked index entries (see ``IndexMember``). Some contain credentials and must stay in
+  /// memory; see ``withoutIDs``.
   public var members: [[UInt8]]
   /// Revoked entries that are known only by their handles. A retry looks them up in the user's
   /// indexes; if the user is unknown, they can only be refused on this host.
   public var handlesAlone: [String] = []
   /// The user whose entries were revoked, if ``epoch`` is nil. Empty if unknown.
   public var user: [UInt8] = []
-  /// Whether ids are stored as cookies carry them.
+  /// Whether ids are stored unhashed.
   public var hasPlainIDs = false
-  /// The user whose epoch was replaced, for a logout everywhere.
+  /// The epoch change, if this is a `SESSION.LOGOUTALL`.
   public var epoch: Epoch?
-  /// The denial begins so much later: the old id of a regenerated session is still good that long.
+  /// The delay before the revocation takes effect: the grace period of a regenerated session's old
+  /// id.
   public var delayMilliseconds: Int64
 
-  /// A denial of these.
+  /// Creates a pending revocation.
   public init(
     members: [[UInt8]], epoch: Epoch? = nil, delayMilliseconds: Int64 = 0,
     hasPlainIDs: Bool = false
@@ -49,10 +49,10 @@ public struct PendingDenial: Sendable, Hashable {
     self.hasPlainIDs = hasPlainIDs
   }
 
-  /// The handles to be denied on this host.
+  /// The handles that this host must refuse.
   public var handles: [String] { members.map { IndexMember.handle(of: $0) } + handlesAlone }
 
-  /// Whether Redis can be told of it again.
+  /// Whether the revocation can be repeated on Redis.
   public var isRetryable: Bool {
     !members.isEmpty || epoch != nil || !user.isEmpty && !handlesAlone.isEmpty
   }
@@ -64,8 +64,8 @@ public struct PendingDenial: Sendable, Hashable {
     return !epoch.user.isEmpty && epoch.former.isEmpty && members.isEmpty && handlesAlone.isEmpty
   }
 
-  /// The same as it may be written to a file: what opens a session is named by its handle. A hash
-  /// opens none; a framework's own key ends in the id of its cookie.
+  /// A copy that is safe to write to a file, with handles in place of credentials. A hashed id is
+  /// not a credential, but a framework's key ends with its cookie's id.
   public var withoutIDs: PendingDenial {
     var denial = self
     if hasPlainIDs { denial.epoch?.spared = [] }

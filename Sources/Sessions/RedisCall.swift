@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// One command for Redis, on the database of sessions, as it is sent.
+/// An encoded Redis command for the session database.
 public struct RedisCall: Sendable, Equatable {
-  /// What may be done when its outcome is unknown.
+  /// Whether a call may be retried when its outcome is unknown.
   public enum Replay: Sendable, Equatable {
     /// Changes nothing.
     case read
-    /// Carries a token, version or nonce: a second run returns the first one's answer.
+    /// Carries a token, version or nonce, so a retry returns the first attempt's result.
     case guarded
     /// Never sent twice.
     case once
@@ -15,54 +15,53 @@ public struct RedisCall: Sendable, Equatable {
 
   /// A script with its keys and arguments, or a plain command.
   public enum Body: Sendable, Equatable {
-    /// `EVALSHA`; the script is loaded first where Redis does not know it.
+    /// `EVALSHA`. The script is loaded first if Redis does not have it.
     case script(Script, keys: [[UInt8]], arguments: [[UInt8]])
     /// Any other command, its name first.
     case command([[UInt8]])
   }
 
-  /// The whole request, behind those of ``lead``; empty once it was forgotten.
+  /// The encoded leading requests, then this one. Empty after ``forgetFrame()``.
   private var frame: [UInt8]
   /// The script that it runs.
   public private(set) var script: Script?
-  /// How many keys are named: from the fourth argument on.
+  /// The number of keys, which start at the fourth argument.
   public let keyCount: Int
   /// See ``Replay``.
   public let replay: Replay
-  /// Whether it writes: such a call waits while writes are fenced.
+  /// Whether it writes. Such a call waits for a write fence.
   public let isWrite: Bool
-  /// Whether its reply says that something is written, by this call or before it: the reply is held
-  /// for as long as that is not certain enough.
+  /// Whether its reply acknowledges a write, by this call or an earlier one. The reply is held
+  /// until that write is sufficiently durable.
   public internal(set) var acknowledgesWrite: Bool
-  /// Whether its command goes on where it fails.
+  /// Whether the session command continues if this call fails.
   private(set) var isOptional = false
   private var lead = Lead()
 
-  /// What a call does.
   enum Effect {
     case read
     case write
-    /// A write that no reply waits for: a later call is held until it is certain too, or nothing
+    /// A write whose durability no reply waits for, because a later call covers it or nothing
     /// depends on it.
-    case aside
+    case background
   }
 
-  /// Requests that go right before a call.
+  /// The requests that are pipelined before a call.
   struct Lead: Equatable {
     var count = 0
-    /// Where the second one begins, where further ones do, and where the call itself does.
+    /// The offsets of the second request, of further ones, and of the call itself.
     var secondOffset = 0
     var furtherOffsets: [Int] = []
     var byteCount = 0
   }
 
-  /// How many requests go right before it on the same connection. Each reply goes to
+  /// The number of requests pipelined before this call. Pass each of their replies to
   /// ``SessionOperation/receivedLead(_:)``.
   public var leadCount: Int { lead.count }
-  /// Bytes of the request without these.
+  /// The size of the request without the leading ones.
   public var byteCount: Int { frame.count - lead.byteCount }
 
-  /// Hands out each request in order, the call itself last. Nothing is left once it was forgotten.
+  /// Passes each request in order, the call itself last. They are empty after ``forgetFrame()``.
   public func forEachRequest(_ body: (UnsafeRawBufferPointer, _ isLead: Bool) -> Void) {
     frame.withUnsafeBytes { bytes in
       func part(_ range: Range<Int>, isLead: Bool) {
@@ -79,7 +78,7 @@ public struct RedisCall: Sendable, Equatable {
     }
   }
 
-  /// A call of these.
+  /// Encodes a call.
   public init(_ body: Body, replay: Replay, isWrite: Bool) {
     switch body {
     case .command(let arguments):
@@ -100,7 +99,7 @@ public struct RedisCall: Sendable, Equatable {
     }
   }
 
-  /// A call of a script that may be run twice.
+  /// A script call that is safe to retry.
   init(_ script: Script, _ keys: [[UInt8]], _ arguments: [[UInt8]], _ effect: Effect = .write) {
     self.init(.script(script, keys: keys, arguments: arguments), effect)
   }
@@ -110,26 +109,26 @@ public struct RedisCall: Sendable, Equatable {
     acknowledgesWrite = effect == .write
   }
 
-  /// A plain command that may be run twice.
+  /// A plain command that is safe to retry.
   static func command(_ name: String, _ words: [[UInt8]], _ effect: Effect = .read) -> RedisCall {
     RedisCall(.command([bytes(name)] + words), effect)
   }
 
-  /// A read of keys that may have the former spelling.
+  /// A read of keys that may be in key format 1.
   static func command(_ name: String, movable keys: [[UInt8]], _ rest: [[UInt8]] = []) -> RedisCall
   {
     RedisCall(LayoutScript.command, keys, [bytes(name)] + rest, .read)
   }
 
-  /// Single calls in one write; there is at least one.
+  /// Pipelines one or more single calls.
   init(together calls: [RedisCall]) {
     let last = calls[calls.count - 1]
     var frame: [UInt8] = []
     frame.reserveCapacity(calls.reduce(0) { $0 + $1.frame.count })
     var lead = Lead(count: calls.count - 1)
-    for (place, call) in calls.enumerated() {
-      if place == 1 { lead.secondOffset = frame.count }
-      if place > 1, place < lead.count { lead.furtherOffsets.append(frame.count) }
+    for (position, call) in calls.enumerated() {
+      if position == 1 { lead.secondOffset = frame.count }
+      if position > 1, position < lead.count { lead.furtherOffsets.append(frame.count) }
       lead.byteCount = frame.count
       frame += call.frame
     }
@@ -138,15 +137,15 @@ public struct RedisCall: Sendable, Equatable {
     self.lead = lead
   }
 
-  /// The same, and its command goes on where it fails.
+  /// A copy whose failure does not end the session command.
   var optional: RedisCall {
     var call = self
     call.isOptional = true
     return call
   }
 
-  /// The same single call for a Redis whose keys may have the former spelling: another script, with
-  /// the prefix as one argument more.
+  /// Adapts a single call to a Redis that may have key format 1: it uses the translating script,
+  /// and appends the key prefix.
   func inTransition(_ keys: SessionKeys) -> RedisCall {
     guard let script, let other = script.inTransition,
       let headEnd = frame.firstIndex(of: UInt8(ascii: "\r")),
@@ -160,7 +159,7 @@ public struct RedisCall: Sendable, Equatable {
     return call
   }
 
-  /// A plain read as it is sent, behind others.
+  /// An already encoded read, with its leading requests.
   init(reading frame: [UInt8], after lead: Lead = Lead()) {
     self.init(frame, nil, keyCount: 0, .read, false)
     self.lead = lead
@@ -179,7 +178,7 @@ public struct RedisCall: Sendable, Equatable {
 
   private static let digits = (0...9).map { bytes($0) }
 
-  /// It is sent, and whoever sends it again keeps it: data need not be in memory once more.
+  /// Frees the encoded request after it was sent. The sender keeps its own copy for retries.
   public mutating func forgetFrame() {
     frame = []
     lead.byteCount = 0

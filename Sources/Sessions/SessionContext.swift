@@ -1,19 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What native commands are read and run with: a configuration, and what follows from it, once for
-/// all of them.
+/// The configuration and derived values that all session commands share.
 public final class SessionContext: Sendable {
   let configuration: SessionConfiguration
   let keys: SessionKeys
-  // As scripts are given them.
   let slidingPercent: [UInt8]
   let perUserMax: [UInt8]
   let erased: [UInt8]
   let tombstone: [UInt8]
   let pendingEpochs: PendingEpochs
 
-  /// The context of a configuration.
+  /// Creates the context for a configuration.
   public convenience init(_ configuration: SessionConfiguration) {
     self.init(configuration, pendingEpochs: PendingEpochs())
   }
@@ -31,11 +29,11 @@ public final class SessionContext: Sendable {
 
   var storesPlainIDs: Bool { configuration.idStorage == .plain }
 
-  /// Compressing less takes a fraction of a millisecond.
-  static let packingBytesMin = 16 << 10
+  /// Smaller data compresses in a fraction of a millisecond.
+  static let largeDataBytesMin = 16 << 10
 
-  /// The data of a command if they take longer to compress than others should wait: to be packed
-  /// elsewhere, before the command is parsed.
+  /// Returns a command's data if it is too large to compress on the event loop. Compress it on
+  /// another thread before parsing the command.
   public func dataToPack(
     _ kind: SessionCommand.Kind, _ arguments: RequestArguments
   ) -> [UInt8]? {
@@ -47,17 +45,17 @@ public final class SessionContext: Sendable {
       .login, .stats, .sweep, .lock, .extend, .unlock, .help:
       return nil
     }
-    guard let data, data.count >= Self.packingBytesMin,
+    guard let data, data.count >= Self.largeDataBytesMin,
       data.count >= configuration.compressionBytesMin, data.count <= configuration.dataBytesMax
     else { return nil }
     return Array(data)
   }
 
-  /// The work of one command. Its own arguments are read in order, then its options.
+  /// Parses a command into its state machine.
   func work(
     for command: SessionCommand, _ reader: inout ArgumentReader,
     _ random: inout some RandomNumberGenerator
-  ) throws(Refusal) -> any SessionWork {
+  ) throws(CommandError) -> any SessionWork {
     switch command.kind {
     case .create, .import: return try create(&reader, &random)
     case .get: return try get(&reader)
@@ -79,7 +77,7 @@ public final class SessionContext: Sendable {
     }
   }
 
-  /// The next argument as a session; nil for what can be none.
+  /// Reads a session id. Returns nil if it is invalid.
   func target(_ reader: inout ArgumentReader) -> SessionTarget? {
     SessionID(reader.next()).map { SessionTarget($0, configuration.idStorage) }
   }
@@ -88,10 +86,10 @@ public final class SessionContext: Sendable {
     Hexadecimal.random(bytes: 8, &random)
   }
 
-  func tooBig(_ data: [UInt8]) -> Refusal? {
+  func tooBig(_ data: [UInt8]) -> CommandError? {
     data.count <= configuration.dataBytesMax
       ? nil
-      : Refusal(
+      : CommandError(
         "\(ErrorWord.tooBig) the session data is \(data.count) bytes, which exceeds "
           + "sessions.dataBytes (\(configuration.dataBytesMax) bytes); nothing was written"
       )

@@ -1,41 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What a native command needs next.
+/// What a session command needs next.
 public enum SessionStep: Sendable, Equatable {
-  /// Send this to the master; its reply goes to
+  /// Send this call to the master, and pass the reply to
   /// ``SessionOperation/received(_:isWhole:nowMilliseconds:)``.
   case call(RedisCall)
-  /// Wait until a replica has all that was written so far, or the time is over; whether it has goes
-  /// to ``SessionOperation/confirmed(_:nowMilliseconds:)``.
+  /// Wait until a replica has all writes so far or the timeout passes, and pass the result to
+  /// ``SessionOperation/confirmed(_:nowMilliseconds:)``.
   case confirm(timeoutMilliseconds: Int64)
-  /// Go on with ``SessionOperation/resumed(nowMilliseconds:)`` after this time.
+  /// Call ``SessionOperation/resumed(nowMilliseconds:)`` after this delay.
   case pause(milliseconds: Int64)
-  /// Answer the client with this: it is over.
+  /// Send this reply to the client. The command is finished.
   case reply(SessionReply)
 }
 
-/// One native command under way: a pure state machine between a client's arguments and its answer.
+/// A session command in progress, as a pure state machine.
 ///
-/// The caller carries out each ``SessionStep`` and hands its outcome back, which gives the next
-/// step, until a step is a reply. A command that was called again because its outcome was unknown
-/// gets the second run's reply: its calls are made so that this is the first one's.
+/// The caller performs each ``SessionStep`` and reports its outcome to get the next one, until a
+/// step is a reply. The caller may retry a call whose outcome is unknown; the retry returns the
+/// first attempt's result.
 ///
-/// It prints nothing of its arguments: they hold ids, tokens and data.
+/// Its description omits the arguments, which contain ids, tokens and data.
 public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflectable {
-  /// What arguments became.
+  /// The result of parsing a command.
   public enum Parsed: Sendable {
-    /// To be started.
+    /// A command that is ready to start.
     case operation(SessionOperation)
-    /// To be answered at once: an error.
+    /// An error to send immediately.
     case refused(SessionReply)
   }
 
-  /// What it runs.
+  /// The command that it runs.
   public let command: SessionCommand
   private var work: any SessionWork
-  /// The error of a call that may have been executed, while another one is to find it out.
-  private var doubt: String?
+  /// The error of a call that may have been executed, kept while another call checks the outcome.
+  private var uncertainError: String?
 
   init(_ command: SessionCommand, _ work: consuming any SessionWork) {
     self.command = command
@@ -47,13 +47,12 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   /// No children: `dump` shows nothing.
   public var customMirror: Mirror { Mirror(self, children: [:]) }
 
-  /// Reads a command; `arguments[0]` is its name, in any case. Nothing of the view is kept.
+  /// Parses any session command except the lock commands. `arguments[0]` is its name, in any case.
+  /// The view is not retained.
   ///
-  /// The commands of locks are not read here.
   /// - Parameters:
-  ///   - random: Where ids and nonces come from: `SystemRandomNumberGenerator`, but in tests.
-  ///   - clientDatabase: The database that the client selected: `SESSION.ATTACH` looks for its key
-  ///     there. Sessions themselves are on that of the configuration.
+  ///   - random: The source of ids and nonces: `SystemRandomNumberGenerator`, except in tests.
+  ///   - clientDatabase: The client's selected database, where attached and imported keys are.
   public static func parse(
     _ arguments: RequestArguments, _ context: SessionContext,
     clientDatabase: Int64? = nil, random: inout some RandomNumberGenerator
@@ -64,15 +63,16 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     return parse(command, arguments, context, clientDatabase: clientDatabase, random: &random)
   }
 
-  /// The same for a command that is known already.
+  /// Parses the arguments of a command that was already looked up.
   ///
-  /// - Parameter packed: Its data, compressed before (``SessionContext/dataToPack(_:_:)``).
+  /// - Parameter packed: Its data, if compressed in advance. See
+  ///   ``SessionContext/dataToPack(_:_:)``.
   public static func parse(
     _ command: SessionCommand, _ arguments: RequestArguments, _ context: SessionContext,
     packed: StoredData? = nil, clientDatabase: Int64? = nil,
     random: inout some RandomNumberGenerator
   ) -> Parsed {
-    do throws(Refusal) {
+    do throws(CommandError) {
       var reader = try ArgumentReader(command, arguments, clientDatabase: clientDatabase)
       reader.packed = packed
       let work = try context.work(for: command, &reader, &random)
@@ -83,10 +83,10 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     }
   }
 
-  /// The first step; also the first step anew, before a reply came.
+  /// Returns the first step. It may be called again until the first reply arrives.
   ///
-  /// - Parameter isFenced: A write fence stands: `SESSION.GET` then reads without sliding the
-  ///   expiry instead of waiting. Other commands that write do so, and their calls say it.
+  /// - Parameter isFenced: Writes are fenced. `SESSION.GET` then skips sliding the expiry instead
+  ///   of waiting. Other commands' calls wait if they write.
   public mutating func start(
     nowMilliseconds: Int64, isFenced: Bool = false, hints: SessionHints = SessionHints()
   ) -> SessionStep {
@@ -94,14 +94,14 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     return work.start(isFenced: isFenced, nowMilliseconds: nowMilliseconds)
   }
 
-  /// The reply to the next of the requests before the last call, as Redis sent it.
+  /// Handles the raw reply to the next leading request of the current call.
   public mutating func receivedLead(_ reply: UnsafeRawBufferPointer) { work.receivedLead(reply) }
 
-  /// The reply to the last call. An error that says that the command was not executed is the
-  /// caller's to handle first; any error that comes here is the answer.
+  /// Handles the reply to the current call. The caller must first handle errors that mean the call
+  /// was not executed; an error passed here is final.
   ///
-  /// - Parameter isWhole: Whether the replies to all reads before it came from the same master, and
-  ///   right before it.
+  /// - Parameter isWhole: Whether all leading replies came from the same master, directly before
+  ///   it.
   public mutating func received(
     _ reply: RESPValue, isWhole: Bool = true, nowMilliseconds: Int64
   ) -> SessionStep {
@@ -109,12 +109,12 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
       let word = ErrorWord(of: text)
       let step = work.failed(word)
       guard word == .noMaster else {
-        if word?.wasExecuted == .perhaps { doubt = text }
+        if word?.wasExecuted == .perhaps { uncertainError = text }
         return step ?? .reply(.error(Self.withoutScript(text)))
       }
-      // The time is over: no other call could end otherwise.
+      // The wait has timed out, so another call would fail the same way.
       if case .reply? = step, let step { return step }
-      return .reply(.error(doubt ?? text))
+      return .reply(.error(uncertainError ?? text))
     }
     if !isWhole, let step = work.missedLead() { return step }
     return work.received(reply, nowMilliseconds: nowMilliseconds)
@@ -124,69 +124,67 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   /// to be retried, unless it ``isOutdated``.
   public mutating func writeReplyWasLost() { work.writeReplyWasLost() }
 
-  /// What it has found out about its session and was not known.
+  /// New information for the cache, if any.
   public var learned: SessionHint? { work.learned }
 
-  /// Whether a replica has all that was written before the last step,
-  /// ``SessionStep/confirm(timeoutMilliseconds:)``.
+  /// Reports the result of ``SessionStep/confirm(timeoutMilliseconds:)``.
   public mutating func confirmed(_ isConfirmed: Bool, nowMilliseconds: Int64) -> SessionStep {
     work.confirmed(isConfirmed)
   }
 
-  /// The pause of the last step is over.
+  /// Continues after a pause.
   public mutating func resumed(nowMilliseconds: Int64) -> SessionStep {
     work.resumed(nowMilliseconds: nowMilliseconds)
   }
 
-  /// The master's generation changed: a scan begins again at its next step, and counts each key
-  /// once; what was done in several steps is said again from the first one. The call under way is
-  /// to be sent (again), unless it ``isOutdated``.
+  /// Reports a new master. A scan restarts at its next step and still counts each key once, and a
+  /// command of several steps restarts from its first. Send the current call, unless it
+  /// ``isOutdated``.
   public mutating func masterChanged() { work.masterChanged() }
 
-  /// Whether the call under way stands on steps that the present master may lack. It must not be
-  /// sent there: null in the place of its reply lets the command begin again.
+  /// Whether the current call depends on steps that the current master may lack. Do not send it;
+  /// pass null as its reply to restart the command.
   public var isOutdated: Bool { work.isOutdated }
 
-  /// The handle of the session that the command is about now (after a grace period's successor it
-  /// is that one's): to be compared with handles denied on this host, before the first and each
-  /// later call. Nil for commands that name no session.
+  /// The handle of the current session, which changes when the command follows a successor. Check
+  /// it against this host's pending revocations before every call. Nil if the command names no
+  /// session.
   public var sessionHandle: String? { work.target.map { IndexMember.handle(of: $0.member) } }
 
-  /// The answer where ``sessionHandle`` is denied on this host: as if there were no such session.
+  /// The reply if ``sessionHandle`` has a pending revocation: the same as for a missing session.
   var denial: SessionReply { SessionOperation.denial(of: command) }
 
-  /// Its session was ended, which no replica has confirmed yet: what to answer; nil: Redis is to be
-  /// asked why it ended, and whatever lives there is not given out.
-  public mutating func deny() -> SessionReply? { work.asksWhyDenied() ? nil : denial }
+  /// Reports that the session has a pending revocation, and returns the reply. If it returns nil,
+  /// the command continues to read the reason from Redis, but never returns the session.
+  public mutating func deny() -> SessionReply? { work.continuesIfRevoked() ? nil : denial }
 
-  /// Whether it is there to change something. Such a command does not begin under a fence, though
-  /// its first step may be a read, and is finished where its client leaves.
+  /// Whether the command's purpose is to write. It then does not start during a write fence, even
+  /// if its first step is a read, and it completes if its client disconnects.
   public var isChange: Bool { command.isWrite && command.kind != .get && command.kind != .sweep }
 
-  /// Whether it goes through all keys: few of its kind may at a time.
+  /// Whether it scans the keyspace. Only a few such commands may run at a time.
   public var isWalk: Bool { work.isWalk }
 
-  /// Whether it counts a good login, besides what it is called.
+  /// Whether it also counts a successful login.
   public var isLogin: Bool { work.isLogin }
 
-  /// What is to be logged, once the command was answered.
+  /// The events to log after the reply.
   public var notes: [SessionNote] { work.notes }
 
-  /// What the answer `pending` stands for; empty unless it was given. To be denied on this host at
-  /// once, and made so by ``retry(_:_:)`` until that answers `confirmed`.
+  /// The revocations behind a `pending` reply. Enforce them on this host immediately, and run
+  /// ``retry(_:_:)`` until it replies `confirmed`.
   public var pendingDenials: [PendingDenial] { work.pendingDenials }
 
-  /// The session that the first step makes, where the caller is to have it counted, in the same
-  /// write: ``activating(_:_:)`` takes those of many commands at once.
+  /// The session that the first step creates, if the caller must add it to `sessions:active` in the
+  /// same socket write. ``activating(_:_:)`` batches these for many commands.
   public var activation: Activation? { work.activation }
 
-  /// What is left to be tidied up once the client has its answer, which holds already; nil:
-  /// nothing.
+  /// Cleanup to run after the reply, which does not depend on it.
   public var remainder: SessionOperation? {
     work.remainder.map { SessionOperation(command, $0) }
   }
 
-  /// Makes sure that what was ended stays so, though the master that heard of it may be lost.
+  /// Repeats a revocation, which a failover may have lost.
   public static func retry(
     _ denial: PendingDenial, _ context: SessionContext
   ) -> SessionOperation {
@@ -197,17 +195,17 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
       return SessionOperation(
         .of(.logoutAll), EverybodyLogout(context, retrying: epoch, after: earlier))
     }
-    return SessionOperation(.of(.logoutAll), DenialRetry(denial, context, after: earlier))
+    return SessionOperation(.of(.logoutAll), RevocationRetry(denial, context, after: earlier))
   }
 
-  /// Whether the answer of ``retry(_:_:)`` says that a replica has it; nil: perhaps not even the
-  /// master has.
+  /// Whether a reply of ``retry(_:_:)`` says that a replica has the revocation. Nil if even the
+  /// master may lack it.
   public static func isConfirmed(_ reply: SessionReply) -> Bool? {
     guard case .fields(let fields) = reply else { return nil }
     return fields.contains { $0.name == "state" && $0.value == Confirmation.value(true) }
   }
 
-  /// Whether a script has refused what it was asked for: it has written nothing.
+  /// Whether a script refused its request without writing anything.
   public static func isRefusal(_ reply: RESPValue) -> Bool {
     guard let answer = ScriptAnswer(reply) else { return false }
     return switch answer.word {
@@ -226,22 +224,22 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     }
   }
 
-  /// Redis' own words without the place in the script, which says nothing to a client.
+  /// Removes the script location from a Redis error, because it means nothing to a client.
   static func withoutScript(_ text: String) -> String {
     // The arguments of a disabled command may include session ids.
     let text = Redaction.withoutArguments(text)
     for mark in [" script: ", ", on @user_script"] {
       if let end = text.firstRange(of: mark) { return String(text[..<end.lowerBound]) }
     }
-    // Redis 6.2 has it in front: `ERR Error running script (call to f_…): @user_script:7: words`.
-    guard let place = text.firstRange(of: "): @user_script:") else { return text }
-    let words = text[place.upperBound...].drop { $0.isNumber || ": -".contains($0) }
+    // Redis 6.2 puts it first: `ERR Error running script (call to f_…): @user_script:7: words`.
+    guard let location = text.firstRange(of: "): @user_script:") else { return text }
+    let words = text[location.upperBound...].drop { $0.isNumber || ": -".contains($0) }
     return words.prefix(3).allSatisfy(\.isUppercase) && !words.isEmpty ? String(words) : text
   }
 }
 
-/// Something that happened in a command and belongs into a log. It names sessions by handle.
+/// A log event from a session command. It identifies sessions by handle.
 public enum SessionNote: Sendable, Equatable {
-  /// A session was used from where it is not bound to, or without `IP`; refused if enforced.
+  /// A session was used outside its binding, or without `IP`. If enforced, the command was refused.
   case bindingMismatch(handle: String, address: String?, isEnforced: Bool)
 }

@@ -1,26 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What a client is answered.
+/// The reply to a session command.
 public enum SessionReply: Sendable, Equatable {
   /// One value.
   case value(RESPValue)
-  /// Several: an array in this order in RESP2, a map with these names in RESP3.
+  /// An array in this order in RESP2, and a map with these names in RESP3.
   case fields([Field])
-  /// Rows of a list, each as ``fields(_:)``, behind the cursor to go on with; in RESP3 a map of
-  /// `cursor` and `rows`.
+  /// A cursor followed by rows, each encoded like ``fields(_:)``. In RESP3, a map of `cursor` and
+  /// `rows`.
   case rows(cursor: String, [[Field]])
-  /// An error, beginning with its word.
+  /// An error, beginning with its code.
   case error(String)
 
-  /// A named value of an answer.
+  /// A named value in a reply.
   public struct Field: Sendable, Equatable {
     /// Its name in RESP3.
     public var name: String
-    /// Its value; null for what is absent.
+    /// Its value, or null if absent.
     public var value: RESPValue
 
-    /// A field of these.
+    /// Creates a field.
     public init(_ name: String, _ value: RESPValue) {
       self.name = name
       self.value = value
@@ -40,7 +40,7 @@ extension SessionReply {
     .value(.map(pairs.map { RESPValue.Pair(key: .bulk(Array($0.0.utf8)), value: $0.1) }))
   }
 
-  /// Appends the reply as a connection of this version reads it.
+  /// Appends the reply in the given protocol version.
   public func write(into bytes: inout [UInt8], _ version: RESPVersion) {
     switch self {
     case .value(let value): bytes.write(value, version)

@@ -1,51 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What one family of commands does between its arguments and its answer.
+/// The state machine behind a ``SessionOperation``, which documents the members without a comment.
 protocol SessionWork: Sendable {
-  /// What to do first, or again. `isFenced`: writes are fenced; only a read is sent at once.
   mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep
-  /// What is known of its session; comes before the first step.
+  /// Passes the cache before the first step.
   mutating func expect(_ hints: SessionHints)
-  /// A script's or command's reply, which is no error.
+  /// Handles a reply that is not an error.
   mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep
-  /// See ``SessionOperation/receivedLead(_:)``.
   mutating func receivedLead(_ reply: UnsafeRawBufferPointer)
-  /// See ``SessionOperation/learned``.
   var learned: SessionHint? { get }
-  /// What to do where a call was answered with an error; nil: the error is the client's. After
-  /// `NOMASTER` no other call can be sent.
+  /// Handles an error reply. Returns nil to pass the error to the client. No call can follow
+  /// `NOMASTER`.
   ///
-  /// - Parameter word: The error's, where it is the daemon's own.
+  /// - Parameter word: The error code, if it is one of the daemon's own.
   mutating func failed(_ word: ErrorWord?) -> SessionStep?
-  /// What to do where the replies before that to the last call are missing, or another master's;
-  /// nil: that does not matter.
+  /// Handles leading replies that are missing or came from another master. Returns nil to ignore
+  /// that.
   mutating func missedLead() -> SessionStep?
-  /// See ``SessionOperation/writeReplyWasLost()``.
   mutating func writeReplyWasLost()
-  /// Whether a replica has it.
   mutating func confirmed(_ isConfirmed: Bool) -> SessionStep
-  /// A pause is over.
   mutating func resumed(nowMilliseconds: Int64) -> SessionStep
-  /// See ``SessionOperation/deny()``. Returns whether it goes on.
-  mutating func asksWhyDenied() -> Bool
-  /// Another master: what a scan has seen so far means nothing there.
+  /// Reports a pending revocation of the session. Returns whether the command continues.
+  mutating func continuesIfRevoked() -> Bool
   mutating func masterChanged()
-  /// See ``SessionOperation/isOutdated``.
   var isOutdated: Bool { get }
-  /// The session that it is about now.
+  /// The session that it currently applies to.
   var target: SessionTarget? { get }
-  /// See ``SessionOperation/isWalk``.
   var isWalk: Bool { get }
-  /// See ``SessionOperation/isLogin``.
   var isLogin: Bool { get }
-  /// See ``SessionOperation/notes``.
   var notes: [SessionNote] { get }
-  /// See ``SessionOperation/pendingDenials``.
   var pendingDenials: [PendingDenial] { get }
-  /// See ``SessionOperation/activation``.
   var activation: Activation? { get }
-  /// See ``SessionOperation/remainder``.
   var remainder: (any SessionWork)? { get }
 }
 
@@ -58,7 +44,7 @@ extension SessionWork {
   mutating func writeReplyWasLost() {}
   mutating func confirmed(_ isConfirmed: Bool) -> SessionStep { .unexpected }
   mutating func resumed(nowMilliseconds: Int64) -> SessionStep { .unexpected }
-  mutating func asksWhyDenied() -> Bool { false }
+  mutating func continuesIfRevoked() -> Bool { false }
   mutating func masterChanged() {}
   var isOutdated: Bool { false }
   var target: SessionTarget? { nil }
@@ -73,7 +59,8 @@ extension SessionWork {
 extension SessionStep {
   static let unexpected = SessionStep.reply(
     .error("ERR Redis sent an unexpected reply to a session command"))
-  /// There is no master for the next step: "nothing was executed" would be untrue.
+  /// The master was lost between steps, so `NOMASTER` would wrongly claim that nothing was
+  /// executed.
   static let interrupted = SessionStep.reply(
     .error(
       "\(ErrorWord.uncertain) the master was lost during this command, so it may have been partly "
@@ -83,28 +70,26 @@ extension SessionStep {
     .error("ERR too many concurrent changes to the same sessions; try again"))
 }
 
-/// Yes or no, as scripts take it.
 func flag(_ isSet: Bool) -> [UInt8] { [UInt8(ascii: isSet ? "1" : "0")] }
 
 extension RESPValue {
-  /// The bytes of a bulk string.
   var bulk: [UInt8]? { if case .bulk(let bytes) = self { bytes } else { nil } }
 }
 
-/// Answers without Redis.
-struct Settled: SessionWork {
+/// A command that replies without Redis.
+struct ImmediateReply: SessionWork {
   let reply: SessionReply
 
   mutating func start(isFenced: Bool, nowMilliseconds: Int64) -> SessionStep { .reply(reply) }
   mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep { .unexpected }
 }
 
-/// The session that a command names, and its successors within their grace.
+/// The session that a command names, or its successor during a grace period.
 struct SessionTarget: Sendable, Equatable {
   private(set) var id: SessionID
-  /// `h`, see ``SessionID/stored(as:)``.
+  /// See ``SessionID/stored(as:)``.
   private(set) var stored: [UInt8]
-  /// How often it was followed to a successor.
+  /// The number of successors followed.
   private(set) var hops = 0
   /// The stored id before the last hop. Nil before the first one.
   private(set) var previous: [UInt8]?
@@ -125,7 +110,7 @@ struct SessionTarget: Sendable, Equatable {
     stored = id.stored(as: storage)
   }
 
-  /// Goes to the successor; false if it cannot be opened or the chain is too long.
+  /// Follows a sealed successor. Returns false if it cannot be opened or the chain is too long.
   mutating func follow(_ sealed: [UInt8]) -> Bool {
     guard hops < Self.hopsMax, let next = Seal.open(sealed, under: id) else { return false }
     previous = stored
@@ -135,16 +120,15 @@ struct SessionTarget: Sendable, Equatable {
     return true
   }
 
-  /// Goes to the successor that a script has named.
+  /// Follows the successor that a script returned.
   mutating func follow(_ answer: ScriptAnswer) -> Bool { follow(answer.bytes(0) ?? []) }
 
   var member: [UInt8] { IndexMember.session(stored) }
   var handle: String { IndexMember.handle(of: member) }
 }
 
-/// A script's answer: a word that says how it went, and values.
+/// A script's reply: a status, followed by values.
 struct ScriptAnswer {
-  /// How it went.
   enum Word: String {
     case ok = "OK"
     case none = "NONE"
@@ -155,14 +139,14 @@ struct ScriptAnswer {
     case limit = "LIMIT"
     case taken = "TAKEN"
     case more = "MORE"
-    /// The session does not fit the epochs that the script was given.
+    /// The session does not match the epochs that the script was given.
     case epoch = "EPOCH"
     /// The session is frozen.
     case wait = "WAIT"
   }
 
-  /// An epoch has ended the session.
-  static let loggedOut = ScriptAnswer(.none, [.null, .text(SessionEnd.logout.rawValue)])
+  /// An epoch change has revoked the session.
+  static let loggedOut = ScriptAnswer(.none, [.null, .text(EndReason.logout.rawValue)])
 
   let word: Word
   private let values: ArraySlice<RESPValue>
@@ -178,16 +162,15 @@ struct ScriptAnswer {
     values = elements.dropFirst()
   }
 
-  /// The value at a place behind the word; null where there is none.
-  subscript(_ place: Int) -> RESPValue {
-    place + 1 < values.endIndex ? values[place + 1] : .null
+  /// The value at this position after the status, or null.
+  subscript(_ position: Int) -> RESPValue {
+    position + 1 < values.endIndex ? values[position + 1] : .null
   }
 
-  func bytes(_ place: Int) -> [UInt8]? { self[place].bulk }
+  func bytes(_ position: Int) -> [UInt8]? { self[position].bulk }
 
   /// Within `RESPValue.clampedIntegerMax`.
-  func integer(_ place: Int) -> Int64? { self[place].clampedInteger }
+  func integer(_ position: Int) -> Int64? { self[position].clampedInteger }
 
-  /// All values behind the word.
   var rest: [RESPValue] { Array(values) }
 }

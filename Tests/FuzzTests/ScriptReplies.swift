@@ -26,15 +26,15 @@ enum ScriptReplies {
   /// By the digest that `EVALSHA` names.
   static let scripts = Dictionary(
     uniqueKeysWithValues: [
-      SessionScript.create, SessionScript.visit, SessionScript.discard, SessionScript.get,
+      SessionScript.create, SessionScript.createAnonymous, SessionScript.discard, SessionScript.get,
       SessionScript.set, SessionScript.change, SessionScript.destroy, SessionScript.bind,
       SessionScript.peek, SessionScript.end, SessionScript.keep, SessionScript.duration,
       RegenerationScript.read, RegenerationScript.copy, RegenerationScript.commit,
-      UserScript.epoch, UserScript.enrol, UserScript.claim, UserScript.drop, UserScript.page,
+      UserScript.epoch, UserScript.addToIndex, UserScript.claim, UserScript.drop, UserScript.page,
       UserScript.find, RevocationScript.purge, RevocationScript.attached, RevocationScript.count,
       IndexScript.reserve, IndexScript.rename, StatisticsScript.prolong,
       UserScript.logoutAll, UserScript.logoutEverybody, UserScript.logoutAgain, UserScript.attach,
-      UserScript.describe, KeyScript.lifetime, KeyScript.erase, KeyScript.fetch, KeyScript.mend,
+      UserScript.describe, KeyScript.lifetime, KeyScript.erase, KeyScript.fetch, KeyScript.fixTTL,
       StatisticsScript.login, StatisticsScript.active, StatisticsScript.activate,
       LayoutScript.command, LayoutScript.move, LockScript.change, LockScript.extend,
       LockScript.release, LegacyScript.scan, LegacyScript.mirror, LegacyScript.lockExpiry,

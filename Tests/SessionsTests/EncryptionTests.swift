@@ -26,7 +26,7 @@ import Testing
       if count == 4 { data = EncryptionKeys.mark }
       for keys in [keys, EncryptionKeys()] {
         let stored = keys.seal(StoredData(packing: data, from: 1024), of: [1])
-        #expect(try keys.open(stored).unpacked(atMost: 5000) == data)
+        #expect(try keys.open(stored).decompressed(atMost: 5000) == data)
       }
     }
   }

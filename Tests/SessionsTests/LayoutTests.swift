@@ -28,7 +28,7 @@ import Testing
     try await withSessions { rig, runner in
       try Self.set(.former, runner)
       let id = try rig.connect().create("a", "USER", "u")
-      let lock = runner.keys.formerLock(try runner.stored(id))
+      let lock = runner.keys.legacyLock(try runner.stored(id))
       _ = try runner.redis(bytes("SETEX"), lock, bytes(600), bytes("ab:1"))
       try Self.set(nil, runner)
       try body(rig, try rig.connect(), text(id))

@@ -213,14 +213,14 @@ import Testing
       let session = try host.keys.prefix + bytes("session:") + host.stored(bytes(id))
       _ = try host.redis(bytes("HSET"), session, bytes("former"), bytes("before"))
       _ = try host.redis(
-        bytes("SETEX"), host.keys.formerLock(bytes("before")), bytes(600), bytes("ab:1"))
+        bytes("SETEX"), host.keys.legacyLock(bytes("before")), bytes(600), bytes("ab:1"))
       if isUpgraded { try host.run("SWEEP", "UPGRADE", "RATE", "1000000") }
       #expect(try host.run("SET", id, "b", "TOKEN", "ab:2").word == "LOCKLOST")
       #expect(try host.run("REGENERATE", id, "TOKEN", "ab:2").word == "LOCKLOST")
       // A holder of the new id's lock takes precedence.
       let lock =
         try isUpgraded
-        ? host.keys.lock(host.stored(bytes(id))) : host.keys.formerLock(host.stored(bytes(id)))
+        ? host.keys.lock(host.stored(bytes(id))) : host.keys.legacyLock(host.stored(bytes(id)))
       _ = try host.redis(bytes("SETEX"), lock, bytes(600), bytes("cd:3"))
       #expect(try host.run("SET", id, "c", "TOKEN", "ab:1").word == "LOCKLOST")
       _ = try host.redis(bytes("DEL"), lock)

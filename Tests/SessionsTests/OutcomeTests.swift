@@ -37,9 +37,9 @@ import Testing
       SessionHint(
         stored: SessionID(id)?.stored(as: .hashed) ?? [], user: nil,
         content: SessionHint.Content(
-          version: 1, digest: 0, isPacked: false, idleMilliseconds: 1000, epoch: nil,
+          version: 1, digest: 0, isCompressed: false, idleMilliseconds: 1000, epoch: nil,
           slidesMilliseconds: 1000),
-        globalEpoch: GlobalEpoch(value: nil, layout: bytes("braces"), askedMilliseconds: 0)))
+        globalEpoch: GlobalEpoch(value: nil, layout: bytes("braces"), sentMilliseconds: 0)))
     return hints
   }
 

@@ -90,7 +90,7 @@ import Testing
       let letters = UInt8(round % 7 == 0 ? 255 : 3)
       let data = (0..<count).map { _ in UInt8.random(in: 0...letters, using: &random) }
       let stored = StoredData(packing: data, from: 1024)
-      #expect(try stored.unpacked(atMost: 5000) == data)
+      #expect(try stored.decompressed(atMost: 5000) == data)
       #expect(stored.bytes.count <= data.count)
       if count < 1024 { #expect(stored.expandedBytes == nil) }
       if let expanded = stored.expandedBytes {
@@ -106,7 +106,7 @@ import Testing
     let data = (0..<50_000).map { _ in UInt8.random(in: 0...9, using: &random) &* 7 }
     let (fast, small) = (StoredData(packing: data, level: 1), StoredData(packing: data, level: 9))
     #expect(small.bytes.count < fast.bytes.count)
-    #expect(try small.unpacked(atMost: 50_000) == data)
+    #expect(try small.decompressed(atMost: 50_000) == data)
   }
 
   @Test func noiseStaysRaw() {
@@ -117,18 +117,18 @@ import Testing
 
   @Test func damageAndBombsAreRefused() throws {
     let bomb = StoredData(packing: [UInt8](repeating: 0, count: 1 << 20), from: 0)
-    #expect(throws: StoredData.Damage.tooBig) { try bomb.unpacked(atMost: 1000) }
+    #expect(throws: StoredData.Damage.tooBig) { try bomb.decompressed(atMost: 1000) }
     for lie in [0, -1, 1, 1000, 1 << 20 - 1, 1 << 20 + 1] {
       let claimed = StoredData(bytes: bomb.bytes, expandedBytes: lie)
-      #expect(throws: StoredData.Damage.notZlib) { try claimed.unpacked(atMost: 2 << 20) }
+      #expect(throws: StoredData.Damage.notZlib) { try claimed.decompressed(atMost: 2 << 20) }
     }
     for index in 0..<min(40, bomb.bytes.count) {
       var damaged = bomb
       damaged.bytes[index] ^= 0xFF
-      #expect(throws: StoredData.Damage.self) { try damaged.unpacked(atMost: 2 << 20) }
+      #expect(throws: StoredData.Damage.self) { try damaged.decompressed(atMost: 2 << 20) }
     }
     #expect(throws: StoredData.Damage.notZlib) {
-      try StoredData(bytes: [], expandedBytes: 10).unpacked(atMost: 100)
+      try StoredData(bytes: [], expandedBytes: 10).decompressed(atMost: 100)
     }
   }
 }

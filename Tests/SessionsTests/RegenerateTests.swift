@@ -201,7 +201,7 @@ import Testing
     try await withSessions { _, runner in
       let id = try runner.create("1")
       let stored = try runner.stored(id)
-      let way = bytes("moved:") + runner.keys.formerLock(stored)
+      let way = bytes("moved:") + runner.keys.legacyLock(stored)
       _ = try runner.redis(bytes("SETEX"), runner.keys.lock(stored), bytes(60), way)
       #expect(try lock(runner, "LOCK", text(id)).word == "ERR")
     }

@@ -2,7 +2,7 @@
 import RESP
 
 extension SessionContext {
-  func attach(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func attach(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     let user = try reader.user(configuration)
     let member = try attachable(reader.next(), reader)
     var address: Address?
@@ -20,12 +20,12 @@ extension SessionContext {
       about: ip.isEmpty && meta.isEmpty ? nil : ip + bytes("\n") + meta)
   }
 
-  /// A framework's own session key in the client's database, as an entry of a user's index.
-  func attachable(_ key: [UInt8], _ reader: ArgumentReader) throws(Refusal) -> [UInt8] {
+  /// Returns the index entry for a framework's session key in the client's database.
+  func attachable(_ key: [UInt8], _ reader: ArgumentReader) throws(CommandError) -> [UInt8] {
     guard (1...1024).contains(key.count) else {
       throw reader.failure("the key must be 1 to 1024 bytes long")
     }
-    // A logout deletes what is attached: not what Holdfast itself lives on.
+    // A logout deletes attached keys, so Holdfast's own keys cannot be attached.
     let database = reader.clientDatabase ?? configuration.database
     if database == configuration.database && keys.isOwn(key) {
       throw reader.failure("this key belongs to Holdfast; use USER to assign a native session")
@@ -39,7 +39,7 @@ struct SessionAttach: Procedure {
   var flow: Flow<Self>
   private let user: [UInt8]
   private let entry: IndexEntry
-  /// Its address, a line feed, and its `META`; nil: it has neither.
+  /// The address, a line feed and the `META`. Nil if neither was given.
   private let about: [UInt8]?
   private var isPruned = false
 
@@ -51,9 +51,9 @@ struct SessionAttach: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    knowLayout { work in
+    readLayoutIfNeeded { work in
       work.examine([work.entry], of: work.user) {
-        guard let key = $1.first, key.isLiving else { return .reply(.noKey) }
+        guard let key = $1.first, key.isLive else { return .reply(.noKey) }
         return $0.attach(ttlMilliseconds: key.details.last?.clampedInteger ?? 0)
       }
     }
@@ -74,19 +74,20 @@ struct SessionAttach: Procedure {
     }
   }
 
-  /// Entries whose keys are gone go, a few at a time: a login a day must not pile up. Of too many
-  /// that live the oldest end.
-  private mutating func trim(_ oldest: [Sighting], excess: Int64) -> SessionStep {
-    let dead = oldest.filter { !$0.isLiving }.map(\.entry)
+  /// Drops a few entries whose keys no longer exist, so that daily logins do not accumulate. If too
+  /// many live keys remain, revokes the oldest.
+  private mutating func trim(_ oldest: [EntryStatus], excess: Int64) -> SessionStep {
+    let dead = oldest.filter { !$0.isLive }.map(\.entry)
     // Expired entries beyond this page must not cost a live key its place.
     if excess > dead.count, oldest.count >= Fragment.pageEntries - 1, !isPruned {
       isPruned = true
       return pruneAttached(of: user) { $0.begin() }
     }
-    let living = oldest.filter(\.isLiving).prefix(Int(max(0, excess - Int64(dead.count))))
-    let ending = Ending(
-      user: user, index: keys.attached(toUser: user), why: .evicted, nonce: bytes(0))
-    return end(living.map(\.entry), ending, dropping: dead) { _, _ in .reply(.value(.simple("OK")))
+    let live = oldest.filter(\.isLive).prefix(Int(max(0, excess - Int64(dead.count))))
+    let revocation = Revocation(
+      user: user, index: keys.attached(toUser: user), reason: .evicted, nonce: bytes(0))
+    return end(live.map(\.entry), revocation, dropping: dead) { _, _ in
+      .reply(.value(.simple("OK")))
     }
   }
 }

@@ -2,7 +2,7 @@
 import RESP
 
 extension SessionContext {
-  func bind(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func bind(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     let target = target(&reader)
     let isNone = reader.keyword(["NONE"]) != nil
     let binding = isNone ? nil : try reader.binding()
@@ -10,19 +10,19 @@ extension SessionContext {
     if isNone, try reader.option() != nil {
       throw reader.failure("NONE cannot be combined with ENFORCE or REPORT")
     }
-    guard let target else { return Settled(reply: .noSession) }
+    guard let target else { return ImmediateReply(reply: .noSession) }
     return SessionBind(target, self, binding)
   }
 }
 
-/// `SESSION.BIND`: a session, or its successor within the grace, is bound or unbound.
+/// `SESSION.BIND`. During a grace period, it applies to the session's successor.
 struct SessionBind: Procedure {
   var flow: Flow<Self>
   private var followed: SessionTarget
   private let binding: Binding?
 
   init(_ target: SessionTarget, _ context: SessionContext, _ binding: Binding?) {
-    flow = Flow(context, beginsAgain: false)
+    flow = Flow(context, canRestart: false)
     followed = target
     self.binding = binding
   }
@@ -31,7 +31,7 @@ struct SessionBind: Procedure {
 
   mutating func begin() -> SessionStep {
     let (key, arguments) = (keys.session(followed.stored), Binding.scriptArguments(binding))
-    return ask {
+    return runWithEpochs {
       RedisCall(SessionScript.bind, [key], $0.arguments + arguments)
     } then: {
       $0.bound($1)

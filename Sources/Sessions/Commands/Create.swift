@@ -2,10 +2,10 @@
 import RESP
 
 extension SessionContext {
-  /// `SESSION.CREATE`, and `SESSION.IMPORT` with the key that holds the data.
+  /// Parses `SESSION.CREATE` and `SESSION.IMPORT`.
   func create(
     _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
-  ) throws(Refusal) -> any SessionWork {
+  ) throws(CommandError) -> any SessionWork {
     let isImport = reader.command.kind == .import
     let first = reader.next()
     if !isImport, let tooBig = tooBig(first) { throw tooBig }
@@ -33,7 +33,7 @@ extension SessionContext {
     // Compressing large data here would stall the worker's other clients.
     let stored = replacement.map {
       reader.stored(
-        $0, of: target.stored, configuration, isCompressed: $0.count < Self.packingBytesMin)
+        $0, of: target.stored, configuration, isCompressed: $0.count < Self.largeDataBytesMin)
     }
     let source: SessionCreate.Source =
       isImport
@@ -48,30 +48,29 @@ extension SessionContext {
   }
 }
 
-/// `SESSION.CREATE` and `SESSION.IMPORT`: the user's epoch, the session, its entry in the index.
+/// `SESSION.CREATE` and `SESSION.IMPORT`. Writes the user's epoch, the session and its index entry,
+/// in that order.
 struct SessionCreate: Procedure {
-  /// Where the data come from.
+  /// Where the data comes from.
   enum Source {
     case data(StoredData)
-    /// A framework's own session key, which is gone afterwards. `replacement` is stored instead
-    /// of its value, and `checksLogouts` is the option `IFNOTREVOKED`.
+    /// A framework's session key, which is deleted. `replacement` is stored instead of its value,
+    /// and `checksLogouts` is the option `IFNOTREVOKED`.
     case key(IndexEntry, replacement: StoredData?, checksLogouts: Bool)
   }
 
-  /// A shorter life is counted by Redis itself: a call may be sent again for minutes.
+  /// Redis computes a shorter lifetime itself, because a call may be retried for minutes.
   private static let knownMillisecondsMin: Int64 = 3_600_000
 
   var flow: Flow<Self>
   private let new: SessionTarget
   private let options: LoginOptions
   private let nonce: [UInt8]
-  /// Whether the app has made the id.
   private let isGiven: Bool
   let isLogin: Bool
   private let imported: IndexEntry?
   private var replacement: StoredData?
   private var checksLogouts = false
-  /// Nil: still to be read from the key.
   private var data: StoredData?
   private var idleMilliseconds: Int64
   private var lifeMilliseconds: Int64
@@ -80,8 +79,8 @@ struct SessionCreate: Procedure {
   private(set) var activation: Activation?
   private var hasMasterChanged = false
   private var isMade = false
-  /// The imported key may be gone.
-  private var isTaken = false
+  /// The imported key may have been deleted.
+  private var mayHaveDeletedKey = false
 
   init(
     _ context: SessionContext, _ new: SessionTarget, _ source: Source, _ options: LoginOptions,
@@ -128,7 +127,8 @@ struct SessionCreate: Procedure {
         work.unlessRevoked { $0.send($0.reserving) { work, _ in work.create(data) } }
       }
     }
-    return visit(data) ?? knowEpochs(of: nil) { $0.unlessRevoked { $0.create(data) } }
+    return createAnonymous(data)
+      ?? readEpochsIfNeeded(of: nil) { $0.unlessRevoked { $0.create(data) } }
   }
 
   /// The client knows a given id even if this command is interrupted, so the id is indexed first.
@@ -146,16 +146,16 @@ struct SessionCreate: Procedure {
     return [data.bytes] + size + options.fields.flatMap { [bytes($0.name), $0.value] }
   }
 
-  /// Most sessions are nobody's at first, by an id that nobody has. Where Redis' clock and the
-  /// epoch of all users were read a moment ago, Redis has only to write.
-  private mutating func visit(_ data: StoredData) -> SessionStep? {
+  /// The fast path for an anonymous session with a random id. If Redis' clock and the global epoch
+  /// are cached, Redis only has to write.
+  private mutating func createAnonymous(_ data: StoredData) -> SessionStep? {
     let global = flow.epochs.global
     guard !isGiven, imported == nil, let now = clock?.milliseconds(at: flow.nowMilliseconds),
       global.isFresh(at: flow.nowMilliseconds),
       lifeMilliseconds >= max(idleMilliseconds, Self.knownMillisecondsMin)
     else { return nil }
     let call = RedisCall(
-      SessionScript.visit, [keys.session(new.stored)],
+      SessionScript.createAnonymous, [keys.session(new.stored)],
       [bytes(idleMilliseconds), bytes(now), bytes(now + lifeMilliseconds)] + content(data)
         + (global.value.map { [bytes("all"), $0] } ?? []))
     let expiry = now + idleMilliseconds
@@ -163,19 +163,19 @@ struct SessionCreate: Procedure {
     return send([call]) { work, replies in
       guard replies == [.integer(1)] else { return .unexpected }
       guard work.hasMasterChanged else { return .reply(work.result) }
-      // Perhaps only the former master has counted it.
+      // Only the previous master may have counted the session.
       let again = work.context.activating(work.new.stored, at: now, until: expiry)
       return work.reply(work.result, after: [again])
     }
   }
 
   private mutating func create(_ data: StoredData) -> SessionStep {
-    let asked = flow.nowMilliseconds
+    let sent = flow.nowMilliseconds
     let call = RedisCall(
       SessionScript.create, [keys.session(new.stored)],
       flow.epochs.arguments + [
         bytes(idleMilliseconds), bytes(lifeMilliseconds), isGiven ? nonce : [], options.user,
-      ] + content(data), options.user.isEmpty ? .write : .aside)
+      ] + content(data), options.user.isEmpty ? .write : .background)
     return run(call) { work, answer in
       if answer.word == .taken {
         let user = work.reserving.isEmpty ? nil : work.options.user
@@ -183,34 +183,36 @@ struct SessionCreate: Procedure {
       }
       guard answer.word == .ok else { return .unexpected }
       work.isMade = true
-      // A second run, and the session has ended since.
+      // This is a retry, and the session was revoked after the first attempt.
       guard let made = answer.integer(0), let absolute = answer.integer(1) else {
-        return work.take { .reply($0.result) }
+        return work.deleteImportedKey { .reply($0.result) }
       }
       if let now = answer.integer(2) {
         work.clock = RedisClock(
-          now, askedMilliseconds: asked, answeredMilliseconds: work.flow.nowMilliseconds)
+          now, sentMilliseconds: sent, answeredMilliseconds: work.flow.nowMilliseconds)
         work.isClockNew = true
       }
       return work.admit(madeMilliseconds: made, absoluteMilliseconds: absolute)
     }
   }
 
-  /// An imported key goes once nothing can refuse the session, and before others end for it.
+  /// An imported key is deleted once the session cannot be refused, and before others are evicted.
   private mutating func admit(madeMilliseconds made: Int64, absoluteMilliseconds: Int64)
     -> SessionStep
   {
     let expiry = min(made.addingClamped(idleMilliseconds), absoluteMilliseconds)
     let activation = [context.activating(new.stored, at: made, until: expiry)]
-    guard !options.user.isEmpty else { return take { $0.reply($0.result, after: activation) } }
-    let enrolment = options.enrolment(of: new.stored, absoluteMilliseconds, nonce: nonce)
-    guard options.isRejecting, !isTaken else {
-      return take {
-        $0.enrol(enrolment.admitted, behind: activation) { work, _ in work.finish() }
+    guard !options.user.isEmpty else {
+      return deleteImportedKey { $0.reply($0.result, after: activation) }
+    }
+    let addition = options.addition(of: new.stored, absoluteMilliseconds, nonce: nonce)
+    guard options.isRejecting, !mayHaveDeletedKey else {
+      return deleteImportedKey {
+        $0.addToIndex(addition.admitted, behind: activation) { work, _ in work.finish() }
       }
     }
-    return enrol(enrolment, behind: activation) { work, isAdmitted in
-      isAdmitted ? work.take { $0.finish() } : work.discard(LoginOptions.limitReached)
+    return addToIndex(addition, behind: activation) { work, isAdmitted in
+      isAdmitted ? work.deleteImportedKey { $0.finish() } : work.discard(LoginOptions.limitReached)
     }
   }
 
@@ -218,33 +220,31 @@ struct SessionCreate: Procedure {
   private mutating func finish() -> SessionStep {
     guard isLogin else { return .reply(result) }
     flow.outcome = result
-    return countLogin(Login(user: options.user, isGood: true, nonce: nonce)) { work, _ in
+    return countLogin(Login(user: options.user, isSuccess: true, nonce: nonce)) { work, _ in
       .reply(work.result)
     }
   }
 
   private mutating func discard(_ refusal: SessionReply) -> SessionStep {
-    (isMade, isTaken) = (false, false)
+    (isMade, mayHaveDeletedKey) = (false, false)
     let dropping = options.user.isEmpty ? [] : context.dropping(new.member, of: options.user)
-    let call = RedisCall(SessionScript.discard, [keys.session(new.stored)], [], .aside)
+    let call = RedisCall(SessionScript.discard, [keys.session(new.stored)], [], .background)
     return reply(refusal, after: context.deactivating([new.stored]) + dropping + [call])
   }
 
   private var result: SessionReply {
     .fields([
       .init("id", .bulk(new.id.text)), .init("version", .integer(1)),
-      .init("evicted", .array(flow.ended.handles)), .init("handle", .text(new.handle)),
+      .init("evicted", .array(flow.revoked.handles)), .init("handle", .text(new.handle)),
     ])
   }
 
-  /// The session is there. Where the imported key is gone, its client must hear of the session.
+  /// Once the imported key is deleted, the client must get the session despite the error.
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
     if let outcome = flow.outcome { return .reply(outcome) }
-    if isTaken { return .reply(result) }
+    if mayHaveDeletedKey { return .reply(result) }
     return isMade && word == .noMaster ? .interrupted : nil
   }
-
-  // MARK: A framework's key
 
   private mutating func fetch() -> SessionStep {
     guard let (database, key) = imported?.attached else { return .unexpected }
@@ -287,38 +287,38 @@ struct SessionCreate: Procedure {
   private mutating func refuseRevoked() -> SessionStep {
     guard let imported, let (database, key) = imported.attached else { return .unexpected }
     // If an attempt on a previous master created the session, the logout has revoked it.
-    (isMade, isTaken) = (false, false)
+    (isMade, mayHaveDeletedKey) = (false, false)
     return send(context.marking([imported])) { work, _ in
       work.send([RedisCall(KeyScript.erase, [key], [database])]) { _, _ in .reply(.noKey) }
     }
   }
 
-  /// It lives on for at least as long as it would have, but for what was said of it here.
+  /// The session lasts at least as long as the key would have, unless the options say otherwise.
   private mutating func fetched(_ value: StoredData, ttl: Int64) -> SessionStep {
     data = value
     if options.idleSeconds == nil {
-      idleMilliseconds = max(idleMilliseconds, min(ttl, SessionKeys.lastingMilliseconds))
+      idleMilliseconds = max(idleMilliseconds, min(ttl, SessionKeys.lifetimeMillisecondsMax))
     }
     if options.absoluteSeconds == nil { lifeMilliseconds = max(lifeMilliseconds, idleMilliseconds) }
     return begin()
   }
 
-  /// Deletes the imported key, if there is one. Of imports at the same time the first one wins.
-  private mutating func take(then next: @escaping Next) -> SessionStep {
+  /// Deletes the imported key, if there is one. The first of several concurrent imports wins.
+  private mutating func deleteImportedKey(then next: @escaping Next) -> SessionStep {
     guard let imported, let (database, key) = imported.attached else { return next(&self) }
-    // A second run could not tell who has deleted the key: where that is unknown, this one has won.
+    // A retry could not tell who deleted the key. If the outcome is unknown, this import wins.
     let call = RedisCall(
       .script(KeyScript.erase, keys: [key], arguments: [database]), replay: .once, isWrite: true)
     return send(context.marking([imported])) { work, _ in
-      let mayHaveTaken = work.isTaken
-      work.isTaken = true
+      let mayHaveDeleted = work.mayHaveDeletedKey
+      work.mayHaveDeletedKey = true
       return work.send([call.optional]) { work, replies in
         guard replies[0] != .null else {
           // The key may still exist, and its cookie could be imported again after a logout.
           let retry = RedisCall(KeyScript.erase, [key], [database])
           return work.send([retry]) { work, _ in next(&work) }
         }
-        let isLost = ScriptAnswer(replies[0])?.integer(0) == 0 && !mayHaveTaken
+        let isLost = ScriptAnswer(replies[0])?.integer(0) == 0 && !mayHaveDeleted
         return isLost ? work.discard(.noKey) : next(&work)
       }
     }

@@ -6,13 +6,13 @@ extension SessionContext {
     _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
   ) -> any SessionWork {
     guard let target = target(&reader) else {
-      return Settled(reply: Confirmation.reply(count: 0, isConfirmed: true))
+      return ImmediateReply(reply: Confirmation.reply(count: 0, isConfirmed: true))
     }
     return SessionDestroy(target, self, nonce: nonce(&random))
   }
 }
 
-/// `SESSION.DESTROY`. Within a grace period the successor is what the caller means.
+/// `SESSION.DESTROY`. During a grace period, it applies to the session's successor.
 struct SessionDestroy: Procedure {
   var flow: Flow<Self>
   private var followed: SessionTarget
@@ -26,12 +26,12 @@ struct SessionDestroy: Procedure {
     self.nonce = nonce
   }
 
-  /// Nil once it has ended here: another command's denial of it changes nothing any more.
+  /// Nil once this command has revoked the session, so that other pending revocations are ignored.
   var target: SessionTarget? { count == 0 ? followed : nil }
 
   mutating func begin() -> SessionStep {
     let (key, arguments) = (keys.session(followed.stored), [nonce, context.tombstone])
-    return ask {
+    return runWithEpochs {
       RedisCall(SessionScript.destroy, [key], $0.arguments + arguments)
     } then: {
       $0.destroyed($1)
@@ -44,7 +44,7 @@ struct SessionDestroy: Procedure {
       count = 1
       let dropping = flow.epochs.user.map { context.dropping(followed.member, of: $0) } ?? []
       return send(context.deactivating([followed.stored]) + dropping) { work, _ in work.finish() }
-    // Also for none: an earlier try may have ended it, and was told `pending`.
+    // Confirmed too, because an earlier command may have revoked the session and got `pending`.
     case .none: return finish()
     case .moved: return followed.follow(answer) ? begin() : followed.limitError ?? finish()
     case .mismatch, .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: return .unexpected

@@ -2,7 +2,7 @@
 import RESP
 
 extension SessionContext {
-  func get(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func get(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     let target = target(&reader)
     var options = SessionGet.Options()
     while let option = try reader.option() {
@@ -10,7 +10,7 @@ extension SessionContext {
       case "IP": options.address = try reader.address()
       case "NOTOUCH": options.slides = false
       case "FULL": options.isFull = true
-      case "REASON": options.asksWhy = true
+      case "REASON": options.wantsReason = true
       case "SLIDE":
         options.intervalMilliseconds =
           try reader.number(of: option, in: 0...ArgumentReader.secondsMax, unit: "seconds") * 1000
@@ -20,7 +20,7 @@ extension SessionContext {
     guard options.slides || options.intervalMilliseconds == nil else {
       throw reader.failure("SLIDE and NOTOUCH cannot be combined")
     }
-    guard let target else { return Settled(reply: options.missing(.unknown)) }
+    guard let target else { return ImmediateReply(reply: options.missing(.unknown)) }
     return SessionGet(target, self, options)
   }
 }
@@ -34,9 +34,9 @@ struct SessionGet: Procedure {
     /// The `SLIDE` option: the expiry slides once the last slide is this old.
     var intervalMilliseconds: Int64?
     var isFull = false
-    var asksWhy = false
+    var wantsReason = false
 
-    func missing(_ end: SessionEnd) -> SessionReply { asksWhy ? end.reply : .value(.null) }
+    func missing(_ end: EndReason) -> SessionReply { wantsReason ? end.reply : .value(.null) }
   }
 
   private enum Stage {
@@ -60,7 +60,7 @@ struct SessionGet: Procedure {
   private var known: SessionHint?
 
   init(_ target: SessionTarget, _ context: SessionContext, _ options: Options) {
-    flow = Flow(context, beginsAgain: false)
+    flow = Flow(context, canRestart: false)
     followed = target
     self.options = options
   }
@@ -74,8 +74,8 @@ struct SessionGet: Procedure {
     flow.epochs.global = hints.globalEpoch
   }
 
-  mutating func asksWhyDenied() -> Bool {
-    isDenied = options.asksWhy
+  mutating func continuesIfRevoked() -> Bool {
+    isDenied = options.wantsReason
     return isDenied
   }
 
@@ -101,15 +101,15 @@ struct SessionGet: Procedure {
   }
 
   mutating func receivedLead(_ reply: UnsafeRawBufferPointer) {
-    if case .script = stage { take(lead: reply) } else { plain?.receiveLead(reply) }
+    if case .script = stage { handle(lead: reply) } else { plain?.receiveLead(reply) }
   }
 
   mutating func received(_ answer: RESPValue, nowMilliseconds now: Int64) -> SessionStep {
     switch stage {
-    case .script: return take(answer, nowMilliseconds: now)
+    case .script: return handle(answer, nowMilliseconds: now)
     case .plain:
       switch plain?.receive(answer, nowMilliseconds: now) {
-      case .living(let record, let ttl): return .reply(found(record, ttl, now))
+      case .live(let record, let ttl): return .reply(found(record, ttl, now))
       case .missing: return .reply(options.missing(.unknown))
       case .needsEpoch(let user, let record, let ttl):
         stage = .epoch(record, ttlMilliseconds: ttl)
@@ -128,7 +128,7 @@ struct SessionGet: Procedure {
   }
 
   /// After an error in a plain read, the script reports the real cause.
-  mutating func failed(_ word: ErrorWord?) -> SessionStep? { missedLead() ?? take(error: word) }
+  mutating func failed(_ word: ErrorWord?) -> SessionStep? { missedLead() ?? handle(error: word) }
 
   mutating func missedLead() -> SessionStep? {
     if case .script = stage { return nil }
@@ -142,7 +142,7 @@ struct SessionGet: Procedure {
     hint = plain?.hint(
       followed.stored, record, ttlMilliseconds: ttl, nowMilliseconds: now, known: known,
       flow.epochs.global)
-    return unpack(record.data) { data in
+    return decode(record.data) { data in
       fields(
         data: data, version: .integer(record.version), user: record.user.map { .bulk($0) } ?? .null,
         ttl: .integer(ttl))
@@ -159,9 +159,9 @@ struct SessionGet: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    ask { [context, options, isSliding, stored = followed.stored] epochs in
+    runWithEpochs { [context, options, isSliding, stored = followed.stored] epochs in
       context.reading(
-        options.isFull || options.asksWhy ? .full : .data, of: stored, epochs,
+        options.isFull || options.wantsReason ? .full : .data, of: stored, epochs,
         from: options.address, isSliding: isSliding,
         intervalMilliseconds: options.intervalMilliseconds)
     } then: {
@@ -175,7 +175,7 @@ struct SessionGet: Procedure {
     switch answer.word {
     case .ok:
       return reply(found(answer), after: upkeep(of: followed, after: answer, isFenced: isFenced))
-    case .none: return .reply(options.missing(answer[0].text.flatMap(SessionEnd.init) ?? .unknown))
+    case .none: return .reply(options.missing(answer[0].text.flatMap(EndReason.init) ?? .unknown))
     case .moved:
       if !isDenied, followed.follow(answer) { return begin() }
       return followed.limitError ?? .reply(options.missing(.regenerated))
@@ -198,7 +198,7 @@ struct SessionGet: Procedure {
       }
       more.append(.init("handle", .text(followed.handle)))
     }
-    return unpack(stored) { data in
+    return decode(stored) { data in
       fields(
         data: data, version: answer[4], user: answer[5], ttl: answer[0], more,
         isMismatch: answer.integer(1) == 0)
@@ -207,12 +207,12 @@ struct SessionGet: Procedure {
 
   // MARK: The reply
 
-  private func unpack(
+  private func decode(
     _ stored: StoredData, _ reply: (RESPValue) -> SessionReply
   ) -> SessionReply {
     do throws(StoredData.Damage) {
       let plain = try context.configuration.encryptionKeys.open(stored)
-      return reply(.bulk(try plain.unpacked(atMost: context.configuration.dataBytesMax)))
+      return reply(.bulk(try plain.decompressed(atMost: context.configuration.dataBytesMax)))
     } catch .tooBig {
       return .error(
         "\(ErrorWord.tooBig) the stored session data exceeds sessions.dataBytes "
@@ -230,8 +230,7 @@ struct SessionGet: Procedure {
     }
   }
 
-  /// The last field is there only where it says something: that a binding which reports does not
-  /// fit.
+  /// The field `mismatch` is present only if a `REPORT` binding does not match.
   private func fields(
     data: RESPValue, version: RESPValue, user: RESPValue, ttl: RESPValue,
     _ more: [SessionReply.Field] = [], isMismatch: Bool = false

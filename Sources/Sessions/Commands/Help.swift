@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension SessionContext {
-  func help(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func help(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     let name = reader.next()
     let all = SessionCommand.all
-    guard !name.isEmpty else { return Settled(reply: .text(all.map(\.help).joined())) }
+    guard !name.isEmpty else { return ImmediateReply(reply: .text(all.map(\.help).joined())) }
     let prefixed = SessionCommand.named(name) ?? .named(Array("SESSION.".utf8) + name)
     guard let prefixed else {
       throw reader.failure("unknown command; omit the argument to list all commands")
     }
-    return Settled(reply: .text(prefixed.help))
+    return ImmediateReply(reply: .text(prefixed.help))
   }
 }

@@ -4,18 +4,18 @@ import RESP
 extension SessionContext {
   func kill(
     _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
-  ) throws(Refusal) -> any SessionWork {
+  ) throws(CommandError) -> any SessionWork {
     let user = try reader.user(configuration)
     let handle = reader.next()
     guard handle.count == 24, handle.allSatisfy(Hexadecimal.isDigit) else {
-      return Settled(reply: Confirmation.reply(count: 0, isConfirmed: true))
+      return ImmediateReply(reply: Confirmation.reply(count: 0, isConfirmed: true))
     }
     return SessionKill(self, user: user, nonce: nonce(&random), handle: handle)
   }
 }
 
-/// `SESSION.KILL`: the handle is looked for page by page, among sessions and then attached keys.
-/// If the session was regenerated since it was listed, its current id is revoked.
+/// `SESSION.KILL`. Searches the user's sessions and then the attached keys for the handle, a page
+/// at a time. If the session was regenerated since it was listed, its current id is revoked.
 struct SessionKill: Procedure {
   var flow: Flow<Self>
   private let user: [UInt8]
@@ -23,7 +23,7 @@ struct SessionKill: Procedure {
   private let handle: [UInt8]
   private var pages = 0
   private var hops = 0
-  /// It was found alive: at another master ``Flow/recall`` ends it.
+  /// The session was found live. After a failover, ``Flow/revokeAgain`` revokes it again.
   private var isFound = false
   private var hasTriedStrandedIndex = false
   private(set) var pendingDenials: [PendingDenial] = []
@@ -71,14 +71,15 @@ struct SessionKill: Procedure {
     }
   }
 
-  private mutating func kill(_ found: [Sighting], _ index: [UInt8]) -> SessionStep {
+  private mutating func kill(_ found: [EntryStatus], _ index: [UInt8]) -> SessionStep {
     if let successor = found.first?.successor { return follow(successor) }
-    let living = found.filter(\.isLiving).map(\.entry)
-    isFound = !living.isEmpty
-    let ending = Ending(user: user, index: index, why: .killed, nonce: nonce)
-    return end(living, ending, dropping: found.filter { !$0.isLiving }.map(\.entry)) {
+    let live = found.filter(\.isLive).map(\.entry)
+    isFound = !live.isEmpty
+    let revocation = Revocation(user: user, index: index, reason: .killed, nonce: nonce)
+    return end(live, revocation, dropping: found.filter { !$0.isLive }.map(\.entry)) {
       work, isMissed in
-      guard let entry = found.first?.entry, entry.stored != nil, work.flow.ended.all.isEmpty else {
+      guard let entry = found.first?.entry, entry.stored != nil, work.flow.revoked.all.isEmpty
+      else {
         return work.finish()
       }
       return isMissed
@@ -103,7 +104,7 @@ struct SessionKill: Procedure {
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
-    word == .noMaster && !flow.ended.all.isEmpty ? answer(isConfirmed: false) : nil
+    word == .noMaster && !flow.revoked.all.isEmpty ? answer(isConfirmed: false) : nil
   }
 
   private mutating func finish() -> SessionStep {
@@ -114,12 +115,12 @@ struct SessionKill: Procedure {
   }
 
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
-    let ended = flow.ended.all
-    if !isConfirmed, !ended.isEmpty {
-      var denial = PendingDenial(members: ended, hasPlainIDs: context.storesPlainIDs)
+    let revoked = flow.revoked.all
+    if !isConfirmed, !revoked.isEmpty {
+      var denial = PendingDenial(members: revoked, hasPlainIDs: context.storesPlainIDs)
       denial.user = user
       pendingDenials = [denial]
     }
-    return .reply(Confirmation.reply(count: Int64(ended.count), isConfirmed: isConfirmed))
+    return .reply(Confirmation.reply(count: Int64(revoked.count), isConfirmed: isConfirmed))
   }
 }

@@ -2,7 +2,7 @@
 import RESP
 
 extension SessionContext {
-  func list(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func list(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     let user = try reader.user(configuration)
     var first = SessionList.Position(.sessions)
     var count: Int64 = 100
@@ -78,7 +78,7 @@ struct SessionList: Procedure {
     switch index {
     case .sessions: keys.index(ofUser: user)
     case .attached: keys.attached(toUser: user)
-    case .stranded: keys.formerIndex(ofUser: user)
+    case .stranded: keys.legacyIndex(ofUser: user)
     }
   }
 
@@ -137,14 +137,14 @@ struct SessionList: Procedure {
   private mutating func describe(_ entries: [IndexEntry], then next: @escaping Then<[Row]>)
     -> SessionStep
   {
-    examineWithSuccessors(entries, of: user, withDetails: true) { work, sightings in
-      let living = sightings.filter(\.isLiving)
-      let attached = living.filter { $0.entry.stored == nil }.map(\.entry.member)
+    examineWithSuccessors(entries, of: user, withDetails: true) { work, statuses in
+      let live = statuses.filter(\.isLive)
+      let attached = live.filter { $0.entry.stored == nil }.map(\.entry.member)
       let about = [work.keys.aboutAttached(toUser: work.user)] + attached
       return work.send(attached.isEmpty ? [] : [.command("HMGET", about).optional]) {
         work, replies in
         var notes = (replies.first?.elements ?? [])[...]
-        let rows = living.map {
+        let rows = live.map {
           Self.row($0, $0.entry.stored == nil ? notes.popFirst()?.bulk : nil)
         }
         return next(&work, rows)
@@ -153,12 +153,12 @@ struct SessionList: Procedure {
   }
 
   /// - Parameter about: An attached key's address, a line feed, and its `META`.
-  private static func row(_ sighting: Sighting, _ about: [UInt8]?) -> Row {
+  private static func row(_ status: EntryStatus, _ about: [UInt8]?) -> Row {
     let notes = (about ?? [])
       .split(separator: UInt8(ascii: "\n"), maxSplits: 1, omittingEmptySubsequences: false)
       .map { $0.isEmpty ? RESPValue.null : .bulk(Array($0)) }
-    let handle = RESPValue.text(IndexMember.handle(of: sighting.entry.member))
-    let values = [handle] + sighting.details + notes + [.null]
+    let handle = RESPValue.text(IndexMember.handle(of: status.entry.member))
+    let values = [handle] + status.details + notes + [.null]
     return zip(["handle", "created", "seen", "ttl", "ip", "meta"], values).map { .init($0, $1) }
   }
 }

@@ -4,7 +4,7 @@ import RESP
 extension SessionContext {
   func login(
     _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
-  ) throws(Refusal) -> any SessionWork {
+  ) throws(CommandError) -> any SessionWork {
     let user = try reader.user(configuration)
     guard let outcome = reader.keyword(["OK", "FAIL"]) else {
       throw reader.failure("the login result must be OK or FAIL")
@@ -14,35 +14,35 @@ extension SessionContext {
       guard option == "IP" else { throw reader.unknown("IP") }
       address = try reader.address()
     }
-    let login = Login(user: user, isGood: outcome == "OK", address: address, nonce: nonce(&random))
+    let login = Login(
+      user: user, isSuccess: outcome == "OK", address: address, nonce: nonce(&random))
     return SessionLogin(self, login)
   }
 }
 
-/// A login that is to be counted.
 struct Login: Sendable {
   let user: [UInt8]
-  let isGood: Bool
+  let isSuccess: Bool
   var address: Address?
   let nonce: [UInt8]
 }
 
-/// `SESSION.LOGIN`. It does not begin again at another master: rankings would count twice.
+/// `SESSION.LOGIN`. It does not restart after a failover, because the rankings would count twice.
 struct SessionLogin: Procedure {
   var flow: Flow<Self>
   private let login: Login
 
   init(_ context: SessionContext, _ login: Login) {
-    flow = Flow(context, beginsAgain: false)
+    flow = Flow(context, canRestart: false)
     self.login = login
   }
 
-  mutating func begin() -> SessionStep { knowLayout { $0.count() } }
+  mutating func begin() -> SessionStep { readLayoutIfNeeded { $0.count() } }
 
   private mutating func count() -> SessionStep {
     countLogin(login) { work, counted in
       let result = SessionReply.map([("ok", counted.answer[0]), ("fail", counted.answer[1])])
-      guard !work.login.isGood else { return .reply(result) }
+      guard !work.login.isSuccess else { return .reply(result) }
       work.flow.outcome = result
       return work.send(work.ranking("users", work.login.user, counted.day)) { work, _ in
         let address = work.login.address.map { bytes($0.siteText) }
@@ -51,7 +51,7 @@ struct SessionLogin: Procedure {
     }
   }
 
-  /// A ranking keeps no answer for a second run: in a flood these would be as many keys again.
+  /// A ranking stores no result for retries, which would take one key per login during a flood.
   private func ranking(_ kind: String, _ name: [UInt8]?, _ day: Day) -> [RedisCall] {
     guard let name else { return [] }
     var call = RedisCall(
@@ -64,10 +64,10 @@ struct SessionLogin: Procedure {
 }
 
 extension Procedure {
-  /// So many earlier days are asked whether a user is known.
+  /// Maximum number of earlier days that are searched for a user.
   private static var daysMax: Int64 { 31 }
 
-  /// Reads the day by Redis' clock, along with other calls.
+  /// Reads the current day from Redis' clock, together with other calls.
   mutating func readDay(
     along calls: [RedisCall] = [],
     then next: @escaping @Sendable (inout Self, Day, [RESPValue]) -> SessionStep
@@ -80,7 +80,7 @@ extension Procedure {
     }
   }
 
-  /// Counts a login of today, and tells the user's logins of that day.
+  /// Counts a login, and passes the user's counts for today.
   mutating func countLogin(
     _ login: Login, then next: @escaping Then<(day: Day, answer: ScriptAnswer)>
   ) -> SessionStep {
@@ -89,7 +89,7 @@ extension Procedure {
       let hasKeys = replies != [.integer(0)]
       return work.run(work.counting(login, on: day, hasKeys, wasHere: nil)) { work, answer in
         guard answer.word == .more else { return next(&work, (day, answer)) }
-        return work.send(work.askingEarlierDays(about: login.user, before: day)) { work, replies in
+        return work.send(work.readingEarlierDays(about: login.user, before: day)) { work, replies in
           let call = work.counting(login, on: day, hasKeys, wasHere: replies.contains(.integer(1)))
           return work.run(call) { next(&$0, (day, $1)) }
         }
@@ -97,7 +97,7 @@ extension Procedure {
     }
   }
 
-  private func askingEarlierDays(about user: [UInt8], before day: Day) -> [RedisCall] {
+  private func readingEarlierDays(about user: [UInt8], before day: Day) -> [RedisCall] {
     (0..<Int(min(context.configuration.statisticsDays, Self.daysMax))).map { back in
       let key = keys.logins(on: Day(number: max(0, day.number - back - 1)).text)
       return .command("HEXISTS", [key, bytes("ok:") + user])
@@ -109,7 +109,7 @@ extension Procedure {
     return RedisCall(
       StatisticsScript.login, [key, keys.once(login.nonce, beside: key)],
       [
-        login.user, bytes(login.isGood ? "ok" : "fail"),
+        login.user, bytes(login.isSuccess ? "ok" : "fail"),
         bytes(context.configuration.countedUsersMax), context.statisticsMilliseconds,
         context.tombstone, flag(hasKeys), wasHere.map(flag) ?? [],
       ])

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What a new session, or a login, may say of itself.
+/// The options that `CREATE`, `IMPORT` and `REGENERATE` share.
 struct LoginOptions {
   static let names = "USER, IDLE, ABSOLUTE, IP, BIND, META, LIMIT"
 
@@ -11,15 +11,15 @@ struct LoginOptions {
   private(set) var address: Address?
   private(set) var binding: Binding?
   private(set) var meta: [UInt8] = []
-  /// How many sessions the user may have; 0: it was not said.
+  /// Maximum sessions of the user, or 0 if not given.
   private(set) var limit: Int64 = 0
-  /// Whether a session beyond the limit is refused; else the oldest ones end.
+  /// Whether a session over the limit is refused. Otherwise the oldest are evicted.
   private(set) var isRejecting = false
 
-  /// Reads an option's value. False: the option is none of these.
+  /// Reads an option's value. Returns false if it is not one of these options.
   mutating func read(
     _ option: String, _ reader: inout ArgumentReader, _ configuration: SessionConfiguration
-  ) throws(Refusal) -> Bool {
+  ) throws(CommandError) -> Bool {
     switch option {
     case "USER": user = try reader.user(configuration)
     case "IDLE": idleSeconds = try reader.seconds(of: option)
@@ -38,25 +38,25 @@ struct LoginOptions {
     return true
   }
 
-  /// All are read.
-  func validate(_ reader: ArgumentReader) throws(Refusal) {
+  func validate(_ reader: ArgumentReader) throws(CommandError) {
     guard limit == 0 || !user.isEmpty else {
       throw reader.failure("LIMIT requires USER")
     }
   }
 
-  /// The fields of a session that these options set as they are.
+  /// The session fields that these options set directly.
   var fields: [(name: String, value: [UInt8])] {
     let values = [address.map { bytes($0.text) } ?? [], meta] + Binding.scriptArguments(binding)
     return zip(["ip", "meta", "network", "bits", "mode", "bind"], values).filter { !$1.isEmpty }
   }
 
-  /// How a session comes into the index of the user who logs in.
-  func enrolment(of stored: [UInt8], _ absoluteMilliseconds: Int64, nonce: [UInt8]) -> Enrolment {
-    var enrolment = Enrolment(
+  /// Describes how the session is added to its user's index.
+  func addition(of stored: [UInt8], _ absoluteMilliseconds: Int64, nonce: [UInt8]) -> IndexAddition
+  {
+    var addition = IndexAddition(
       user: user, stored: stored, absoluteMilliseconds: absoluteMilliseconds, nonce: nonce)
-    (enrolment.limit, enrolment.isRejecting) = (limit, isRejecting)
-    return enrolment
+    (addition.limit, addition.isRejecting) = (limit, isRejecting)
+    return addition
   }
 
   static let limitReached = SessionReply.error(

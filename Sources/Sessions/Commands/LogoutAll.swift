@@ -5,7 +5,7 @@ import RESP
 extension SessionContext {
   func logoutAll(
     _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
-  ) throws(Refusal) -> any SessionWork {
+  ) throws(CommandError) -> any SessionWork {
     if reader.keyword([SessionCommand.everybody]) != nil {
       try reader.finish()
       return EverybodyLogout(self, nonce: nonce(&random))
@@ -18,7 +18,7 @@ extension SessionContext {
       if reader.keyword(["KEY"]) != nil {
         spared = try attachable(try reader.value(of: "EXCEPT KEY"), reader)
       } else {
-        // An id that can be none excepts nothing.
+        // An invalid id spares nothing.
         except = SessionID(try reader.value(of: option)).map {
           SessionTarget($0, configuration.idStorage)
         }
@@ -28,20 +28,20 @@ extension SessionContext {
   }
 }
 
-/// `SESSION.LOGOUTALL`. A new epoch ends all sessions at once; a session that is spared learns of
-/// that epoch before. Then the first page of sessions is buried, and frameworks' keys are deleted
-/// one page after another, before the answer.
+/// `SESSION.LOGOUTALL uid`. A new epoch revokes all of the user's sessions atomically; a spared
+/// session is given that epoch first. Before the reply, the first page of sessions is replaced with
+/// tombstones, and all attached keys are deleted.
 struct UserLogout: Procedure {
   var flow: Flow<Self>
   private let user: [UInt8]
   private let nonce: [UInt8]
   private var except: SessionTarget?
-  /// The framework's key that is kept.
+  /// The index entry of the attached key to keep.
   private let spared: [UInt8]
   private var tries = 0
-  /// Ended sessions that still lie there.
+  /// Revoked sessions that have no tombstone yet.
   private var left: Int64 = 0
-  /// Nil: the epoch is not changed yet.
+  /// Nil until the epoch has changed.
   private var denial: PendingDenial?
   private(set) var pendingDenials: [PendingDenial] = []
 
@@ -56,7 +56,9 @@ struct UserLogout: Procedure {
     self.spared = spared
   }
 
-  var remainder: (any SessionWork)? { left > 0 ? IndexTidy(flow: Flow(context), user: user) : nil }
+  var remainder: (any SessionWork)? {
+    left > 0 ? IndexCleanup(flow: Flow(context), user: user) : nil
+  }
 
   mutating func begin() -> SessionStep {
     guard let except else { return changeEpoch(to: nonce) }
@@ -67,7 +69,7 @@ struct UserLogout: Procedure {
       if let earlier = context.pendingEpochs.unappliedLogout(work.flow.epochs) {
         return work.repeatLogout(earlier) { $0.tryAgain() }
       }
-      return work.ask {
+      return work.runWithEpochs {
         let epochs = context.pendingEpochs.adjust($0, for: except.stored)
         return context.keeping(
           except.stored, of: user, epochs, for: Self.epoch(after: epochs, nonce))
@@ -77,8 +79,8 @@ struct UserLogout: Procedure {
     }
   }
 
-  /// Another one for each try, and never the nonce itself: a session that was to be spared must not
-  /// live by an epoch that comes without it.
+  /// Differs for each attempt and is never the nonce itself, so that a session that was to be
+  /// spared cannot match the epoch of a logout that does not spare it.
   private static func epoch(after epochs: Epochs, _ nonce: [UInt8]) -> [UInt8] {
     Array(Hexadecimal.text(SHA256.hash(data: nonce + (epochs.ofUser ?? []))).prefix(16))
   }
@@ -92,8 +94,8 @@ struct UserLogout: Procedure {
     return begin()
   }
 
-  /// - Parameter expected: The epoch by which the spared session lived. After another logout that
-  ///   session must not come back.
+  /// - Parameter expected: The epoch that the spared session matched. If another logout has
+  ///   replaced it, that session must stay revoked.
   private mutating func changeEpoch(to epoch: [UInt8], from expected: [UInt8] = []) -> SessionStep {
     let index = keys.index(ofUser: user)
     let call = RedisCall(
@@ -108,7 +110,7 @@ struct UserLogout: Procedure {
 
   private mutating func tryAgain() -> SessionStep {
     tries += 1
-    return tries < Self.asksMax ? begin() : .contended
+    return tries < Self.attemptsMax ? begin() : .contended
   }
 
   private mutating func changedEpoch(_ answer: ScriptAnswer) -> SessionStep {
@@ -119,13 +121,14 @@ struct UserLogout: Procedure {
     denial = PendingDenial(members: [], epoch: epoch, hasPlainIDs: context.storesPlainIDs)
     let page = IndexEntry.all(in: answer[2]).filter { $0.member != except?.member }
     left = max(0, (answer.integer(3) ?? 0) - Int64(page.count))
-    let ending = Ending(
-      user: user, index: keys.index(ofUser: user), why: .logout, nonce: nonce, sparedEpoch: current)
+    let revocation = Revocation(
+      user: user, index: keys.index(ofUser: user), reason: .logout, nonce: nonce,
+      sparedEpoch: current)
     let settling = except.map { context.settling($0.stored, of: user, by: current) }
     return readEpochs(of: nil, along: settling.map { [$0] } ?? []) { work, _ in
-      // Those count that lived by the former epoch.
+      // Only sessions of the former epoch count.
       work.flow.epochs.ofUser = former
-      return work.end(page.filter { $0.member != work.spared }, ending) { work, _ in
+      return work.end(page.filter { $0.member != work.spared }, revocation) { work, _ in
         work.detach(work.user, sparing: work.spared) { $0.detachFromIndex(after: page) }
       }
     }
@@ -136,7 +139,7 @@ struct UserLogout: Procedure {
     guard left > 0 else { return detachStranded() }
     let alreadyCounted = Int64(page.count { $0.member == spared })
     return detach(from: keys.index(ofUser: user)) { work, count in
-      // `left` took these entries for sessions; the deleted ones are now in `flow.ended`.
+      // `left` counted these entries as sessions; the deleted ones are now in `flow.revoked`.
       work.left = max(0, work.left - count + alreadyCounted)
       return work.detachStranded()
     }
@@ -153,7 +156,7 @@ struct UserLogout: Procedure {
   {
     let spared = spared
     return revoke(
-      IndexScan(index), of: user, why: .logout, where: { $0.member != spared }, then: next)
+      IndexScan(index), of: user, reason: .logout, where: { $0.member != spared }, then: next)
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
@@ -166,45 +169,44 @@ struct UserLogout: Procedure {
     checkEviction { work, hasEvicted in
       work.confirm { work, isConfirmed in
         if !isConfirmed { work.deny() }
-        let count = work.left.addingClamped(Int64(work.flow.ended.all.count))
+        let count = work.left.addingClamped(Int64(work.flow.revoked.all.count))
         return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed && !hasEvicted))
       }
     }
   }
 
   private mutating func deny() {
-    denial?.members = flow.ended.all
+    denial?.members = flow.revoked.all
     if let denial, denial.isRetryable { pendingDenials = [denial] }
   }
 }
 
 extension SessionContext {
-  /// Lets a session that fits `epochs` live by the epoch `coming` too (``SessionScript/keep``).
+  /// Lets a session that matches `epochs` also match `coming`. See ``SessionScript/keep``.
   func keeping(
     _ stored: [UInt8], of user: [UInt8], _ epochs: Epochs, for coming: [UInt8],
     insists: Bool = false
   ) -> RedisCall {
     let arguments = epochs.arguments + [user, coming, flag(insists)]
-    return RedisCall(SessionScript.keep, [keys.session(stored)], arguments, .aside)
+    return RedisCall(SessionScript.keep, [keys.session(stored)], arguments, .background)
   }
 
-  /// Makes the new epoch a spared session's own: reads without a script know no other one, nor do
-  /// earlier versions.
+  /// Makes the new epoch a spared session's primary one. Plain reads and earlier releases check no
+  /// other.
   func settling(_ stored: [UInt8], of user: [UInt8], by epoch: [UInt8]) -> RedisCall {
     keeping(stored, of: user, Epochs(ofUser: epoch), for: []).optional
   }
 }
 
-/// What a logout leaves behind of very many sessions, which no key opens any more.
-private struct IndexTidy: Procedure {
-  /// Between two pages.
+/// Removes the revoked sessions beyond a logout's first page, in the background.
+private struct IndexCleanup: Procedure {
   private static let pauseMilliseconds: Int64 = 20
 
   var flow: Flow<Self>
   let user: [UInt8]
 
   mutating func begin() -> SessionStep {
-    walkSessions(of: user, tidies: true, pauseMilliseconds: Self.pauseMilliseconds) { _, _ in
+    scanSessions(of: user, prunes: true, pauseMilliseconds: Self.pauseMilliseconds) { _, _ in
       .reply(.value(.null))
     }
   }

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// `SESSION.LOGOUTALL *`: what to do when cookies have leaked.
+/// `SESSION.LOGOUTALL *`, for when cookies have leaked.
 ///
 /// A new global epoch revokes all native sessions immediately. Before the reply, a scan deletes the
 /// attached keys, which have no epoch, and replaces the revoked sessions with tombstones, so that
 /// they stay revoked if Redis evicts the epoch.
 struct EverybodyLogout: ScanningProcedure {
-  /// It is an emergency, and a step of Redis still takes less than a millisecond.
+  /// A high rate suits an emergency, and each step still takes Redis less than a millisecond.
   private static let keysPerSecond: Int64 = 50_000
-  /// More than any host takes the former epoch for the present one.
+  /// Longer than any host caches the global epoch.
   private static let waitMilliseconds = GlobalEpoch.freshMilliseconds + 50
 
-  /// For so long a repeat is known as one. It must not take the place of a later logout's epoch.
+  /// How long a retry is recognized, so that it cannot overwrite a later logout's epoch.
   private static let onceMilliseconds = bytes(86_400_000)
 
   /// Every scan also deletes the keys attached since the logout, so one that keeps failing, such as
@@ -22,10 +22,10 @@ struct EverybodyLogout: ScanningProcedure {
   var flow: Flow<Self>
   var scan: Scan
   private let nonce: [UInt8]
-  /// Sessions that lived, and attached keys that were deleted.
-  private var ended: Int64 = 0
+  /// The numbers of revoked sessions and of deleted attached keys.
+  private var revoked: Int64 = 0
   private var detached: Int64 = 0
-  /// Nil: the epoch is not changed yet.
+  /// Nil until the epoch has changed.
   private var denial: PendingDenial?
   private var isReplicated = false
   /// The epoch change to repeat, if this is the retry of a pending logout.
@@ -75,9 +75,9 @@ struct EverybodyLogout: ScanningProcedure {
       }
     }
     let counting = RedisCall(StatisticsScript.active, [keys.active], [], .read).optional
-    // The layout may still have to be read from the sessions that live.
+    // The key format may still have to be detected, which needs the live sessions.
     return send([.command("GET", movable: [keys.layout]), counting]) { work, replies in
-      work.ended = max(work.ended, ScriptAnswer(replies[1])?.integer(0) ?? 0)
+      work.revoked = max(work.revoked, ScriptAnswer(replies[1])?.integer(0) ?? 0)
       return work.changeEpoch()
     }
   }
@@ -92,7 +92,7 @@ struct EverybodyLogout: ScanningProcedure {
     return run(call) { work, answer in
       let epoch = PendingDenial.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)
       work.denial = PendingDenial(members: [], epoch: epoch)
-      return work.send([.command("UNLINK", [work.keys.active], .aside)]) { work, _ in
+      return work.send([.command("UNLINK", [work.keys.active], .background)]) { work, _ in
         work.scanAfterEpochSpreads()
       }
     }
@@ -101,7 +101,7 @@ struct EverybodyLogout: ScanningProcedure {
   private mutating func retry(_ epoch: PendingDenial.Epoch) -> SessionStep {
     let call = RedisCall(
       UserScript.logoutAgain, [keys.globalEpoch],
-      [epoch.former, epoch.current, bytes(SessionKeys.lastingMilliseconds)])
+      [epoch.former, epoch.current, bytes(SessionKeys.lifetimeMillisecondsMax)])
     return send([.command("EXISTS", [completionMarker]).optional, call]) { work, replies in
       replies[0] == .integer(1) ? work.answer(hasEvicted: false) : work.retryScan()
     }
@@ -135,7 +135,7 @@ struct EverybodyLogout: ScanningProcedure {
       let current = work.flow.epochs.global.value ?? work.nonce
       let arguments = [work.nonce, current, work.context.tombstone]
       let calls = sessions.prefix(Fragment.pageEntries).map {
-        RedisCall(RevocationScript.purge, [$0], arguments, .aside)
+        RedisCall(RevocationScript.purge, [$0], arguments, .background)
       }
       return work.send(calls) { work, _ in
         work.purge(sessions.dropFirst(Fragment.pageEntries), then: next)
@@ -160,15 +160,15 @@ struct EverybodyLogout: ScanningProcedure {
     from scans: ArraySlice<IndexScan>, thenFrom users: [[UInt8]]
   ) -> SessionStep {
     guard let scan = scans.first else { return detach(users[...]) }
-    return revoke(scan, of: [], why: .logout, where: { _ in true }) { work, _ in
+    return revoke(scan, of: [], reason: .logout, where: { _ in true }) { work, _ in
       work.detach(from: scans.dropFirst(), thenFrom: users)
     }
   }
 
   private mutating func detach(_ users: ArraySlice<[UInt8]>) -> SessionStep {
-    detached += Int64(flow.ended.all.count)
-    flow.ended = EndedMembers()
-    guard let user = users.first else { return scanOn() }
+    detached += Int64(flow.revoked.all.count)
+    flow.revoked = RevokedMembers()
+    guard let user = users.first else { return continueScan() }
     return detach(user) { $0.detach(users.dropFirst()) }
   }
 
@@ -179,14 +179,14 @@ struct EverybodyLogout: ScanningProcedure {
     }
     countsFailure = false
     let counting = RedisCall(
-      RevocationScript.count, [failureCounter], [Self.onceMilliseconds], .aside)
+      RevocationScript.count, [failureCounter], [Self.onceMilliseconds], .background)
     return send([counting]) { _, _ in .reply(.error("ERR Redis returned an error during the scan"))
     }
   }
 
   mutating func finish() -> SessionStep {
     let marking = RedisCall(
-      KeyScript.mark, [completionMarker], [[], Self.onceMilliseconds], .aside)
+      KeyScript.mark, [completionMarker], [[], Self.onceMilliseconds], .background)
     return send([marking.optional]) { work, _ in
       // A retry's reply only says whether a replica has the logout.
       guard work.retried == nil else { return work.answer(hasEvicted: false) }
@@ -197,7 +197,7 @@ struct EverybodyLogout: ScanningProcedure {
   private mutating func answer(hasEvicted: Bool) -> SessionStep {
     confirm { work, isConfirmed in
       work.isReplicated = isConfirmed
-      let count = work.ended.addingClamped(work.detached)
+      let count = work.revoked.addingClamped(work.detached)
       return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed && !hasEvicted))
     }
   }

@@ -4,7 +4,7 @@ import RESP
 extension SessionContext {
   func regenerate(
     _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
-  ) throws(Refusal) -> any SessionWork {
+  ) throws(CommandError) -> any SessionWork {
     let target = target(&reader)
     var grace: Int64?
     var options = LoginOptions()
@@ -31,16 +31,16 @@ extension SessionContext {
     try options.validate(reader)
     guard !isLogin || !options.user.isEmpty else { throw reader.failure("LOGIN requires USER") }
     if let data, let tooBig = tooBig(data) { throw tooBig }
-    guard let target else { return Settled(reply: .noSession) }
+    guard let target else { return ImmediateReply(reply: .noSession) }
     let new = id ?? SessionID(random: &random)
     let given = id.map {
       GivenID($0, replacing: target.id, user: options.user, data: data, run: nonce(&random))
     }
-    // A login's data are small: compressing large ones here would hold up others.
+    // A login's data is usually small. Compressing large data here would stall other clients.
     let stored = data.map {
       reader.stored(
         $0, of: new.stored(as: configuration.idStorage), configuration,
-        isCompressed: $0.count < Self.packingBytesMin)
+        isCompressed: $0.count < Self.largeDataBytesMin)
     }
     let request = SessionRegenerate.Request(
       options: options, condition: condition, data: stored,
@@ -54,24 +54,22 @@ extension SessionContext {
   }
 }
 
-/// `SESSION.REGENERATE`. The session is read, and written under the new id, which nobody knows yet.
-/// Then the old id ends if nothing has changed meanwhile: that one step decides.
+/// `SESSION.REGENERATE`. Reads the session and writes a copy under the new id. The commit then
+/// retires the old id atomically, provided that the session has not changed.
 ///
-/// Where something has changed, the session is frozen for the next try, so that a stream of writes
-/// does not keep a login out.
+/// After a conflict, the next attempt freezes the session, so that writes cannot starve a login.
 struct SessionRegenerate: Procedure {
-  /// What the client has asked for, with all that is random in the command.
+  /// The command's arguments and all of its random values.
   struct Request {
     let options: LoginOptions
     let condition: WriteCondition
-    /// New data; nil: they stay.
+    /// Nil keeps the current data.
     let data: StoredData?
     let graceMilliseconds: Int64
     let sealNonce: [UInt8]
     let nonce: [UInt8]
-    /// For a user who has none.
+    /// Used if the user has no epoch yet.
     let epoch: [UInt8]
-    /// Nil: no login is counted.
     let loginNonce: [UInt8]?
   }
 
@@ -81,19 +79,18 @@ struct SessionRegenerate: Procedure {
   private var followed: SessionTarget
   private var new: SessionTarget
   private let request: Request
-  /// Nil if the new id is random.
   private var given: GivenID?
   /// This host has a pending revocation of the old id.
   private var isRevoked = false
   private var tries = 0
-  /// The copy that was written last, which is to go unless it wins.
+  /// The most recent copy, which must be deleted unless it is committed.
   private var copy: SessionCopy?
-  /// The old id may have ended for that copy.
+  /// The commit for that copy may have run.
   private var isCommitting = false
   private var hasWon = false
-  /// Another one has won, whose id is the answer.
+  /// A concurrent regeneration won, and its id is the reply.
   private var isFollowing = false
-  private var isEnrolled = false
+  private var isIndexed = false
   private(set) var pendingDenials: [PendingDenial] = []
 
   init(
@@ -107,28 +104,28 @@ struct SessionRegenerate: Procedure {
     self.request = request
   }
 
-  /// Nil once the old id may be gone: the client must hear of the new one.
+  /// Nil once the old id may be retired, because the client must then get the new one.
   var target: SessionTarget? { isCommitting ? nil : followed }
   var isLogin: Bool { request.loginNonce != nil }
 
   var remainder: (any SessionWork)? {
-    guard !isEnrolled, let copy else { return nil }
+    guard !isIndexed, let copy else { return nil }
     // The copy of an anonymous session can expire by itself, unless the client knows its id.
     guard copy.user != nil || given != nil && !hasWon else { return nil }
-    return RegenerationRemainder(
+    return RegenerationCleanup(
       flow: Flow(context), former: followed.stored, new: new.stored, nonce: request.nonce,
-      enrolment: enrolment(of: copy)?.replacing, hasWon: hasWon, given: given)
+      addition: addition(of: copy)?.replacing, hasWon: hasWon, given: given)
   }
 
   /// The pending revocation may come from an earlier run of this command, which Redis can tell.
-  mutating func asksWhyDenied() -> Bool {
+  mutating func continuesIfRevoked() -> Bool {
     isRevoked = given != nil && copy == nil
     return isRevoked
   }
 
   mutating func begin() -> SessionStep {
-    if isFollowing { return askForSuccessor() }
-    // Another master may have the end of the old id, and not the copy.
+    if isFollowing { return readSuccessor() }
+    // A new master may have the commit but not the copy.
     if isCommitting, let copy { return prepare(copy) }
     (isCommitting, hasWon) = (false, false)
     return readSession(heldUntil: nil)
@@ -143,8 +140,9 @@ struct SessionRegenerate: Procedure {
         request.options.address?.hexadecimal ?? [], condition.version.map { bytes($0) } ?? [],
         condition.token, flag(freezes),
       ] + (heldUntil.map { [$0] } ?? [])
-    return ask {
-      RedisCall(RegenerationScript.read, names, $0.arguments + arguments, freezes ? .aside : .read)
+    return runWithEpochs {
+      RedisCall(
+        RegenerationScript.read, names, $0.arguments + arguments, freezes ? .background : .read)
     } then: { work, answer in
       guard work.given != nil, answer.word == .none || answer.word == .moved else {
         return work.read(answer, hasCheckedFormerLock: heldUntil != nil)
@@ -162,13 +160,13 @@ struct SessionRegenerate: Procedure {
       guard followed.follow(answer) else {
         return giveUp(followed.limitError ?? .reply(.noSession))
       }
-      // A login is more than a new id: it happens to the successor, and ends its id at once. So do
-      // new data, what they depend on, and a given id.
+      // A login applies to the successor and retires its id immediately. So do new data, a write
+      // condition and a given id.
       guard request.options.user.isEmpty, request.data == nil, request.condition.isEmpty,
         given == nil
       else { return begin() }
       isFollowing = true
-      return discardCopy { $0.askForSuccessor() }
+      return discardCopy { $0.readSuccessor() }
     case .mismatch: return giveUp(.reply(.bindingMismatch(hasAddress: true)))
     case .conflict: return giveUp(.reply(.conflict(answer.integer(0) ?? 0)))
     case .lockLost where hasCheckedFormerLock: return giveUp(.reply(.lockLost))
@@ -180,16 +178,16 @@ struct SessionRegenerate: Procedure {
     }
   }
 
-  /// A session keeps its own epoch unless its user changes: a new id undoes no logout.
+  /// A session keeps its epoch unless its user changes, so that a new id cannot undo a logout.
   private mutating func prepare(_ copy: SessionCopy) -> SessionStep {
     guard let user = copy.user, user != copy.formerUser else { return write(copy) }
     return ensureEpoch(
       of: user, candidate: request.epoch,
       lifeMilliseconds: copy.absoluteMilliseconds - copy.nowMilliseconds, isUrgent: true
-    ) { work, epoch in work.write(copy.living(by: epoch)) }
+    ) { work, epoch in work.write(copy.with(epoch: epoch)) }
   }
 
-  /// A limit that refuses must be asked before the old id ends.
+  /// A `REJECT` limit is checked before the old id is retired.
   private mutating func write(_ copy: SessionCopy) -> SessionStep {
     self.copy = copy
     return send(reserving(copy)) { work, _ in
@@ -218,10 +216,10 @@ struct SessionRegenerate: Procedure {
       tries += 1
       return begin()
     }
-    guard request.options.isRejecting, !isCommitting, let enrolment = enrolment(of: copy) else {
+    guard request.options.isRejecting, !isCommitting, let addition = addition(of: copy) else {
       return commit(copy)
     }
-    return enrol(enrolment) { work, isAdmitted in
+    return addToIndex(addition) { work, isAdmitted in
       isAdmitted ? work.commit(copy) : work.giveUp(.reply(LoginOptions.limitReached))
     }
   }
@@ -235,12 +233,12 @@ struct SessionRegenerate: Procedure {
       RegenerationScript.commit, [keys.session(followed.stored), keys.lock(followed.stored)],
       [
         request.nonce, copy.stamp, bytes(copy.lockEndsMilliseconds), sealed,
-        bytes(copy.graceMilliseconds), context.tombstone, keys.formerLock(new.stored),
+        bytes(copy.graceMilliseconds), context.tombstone, keys.legacyLock(new.stored),
         copy.keptUser == nil ? [] : new.member,
       ])
     return run(call) { work, answer in
       work.hasWon = answer.word == .ok
-      if work.hasWon { return work.rename(for: copy.keptUser) { $0.announce(copy) } }
+      if work.hasWon { return work.rename(for: copy.keptUser) { $0.updateIndexes(copy) } }
       work.isCommitting = false
       work.tries += 1
       return work.begin()
@@ -269,7 +267,7 @@ struct SessionRegenerate: Procedure {
       // The copy is the live session now, and must not be cleaned up.
       work.copy = nil
       let names = [work.keys.session(work.new.stored), work.keys.lock(work.new.stored)]
-      return work.ask {
+      return work.runWithEpochs {
         RedisCall(RegenerationScript.read, names, $0.arguments + [[], [], [], flag(false)], .read)
       } then: { work, answer in
         if answer.word == .none { return .reply(.noSession) }
@@ -277,40 +275,40 @@ struct SessionRegenerate: Procedure {
         work.copy = SessionCopy(answer, work.request)
         work.copy?.graceMilliseconds = found[2].clampedInteger ?? 0
         guard let copy = work.copy else { return work.finish() }
-        return work.rename(for: found[1] == .null ? nil : copy.user) { $0.announce(copy) }
+        return work.rename(for: found[1] == .null ? nil : copy.user) { $0.updateIndexes(copy) }
       }
     }
   }
 
-  /// Tells the indexes of the new id.
-  private mutating func announce(_ copy: SessionCopy) -> SessionStep {
+  /// Updates the indexes with the new id.
+  private mutating func updateIndexes(_ copy: SessionCopy) -> SessionStep {
     var calls = context.deactivating([followed.stored])
     calls.append(
       context.activating(new.stored, at: copy.nowMilliseconds, until: copy.expiryMilliseconds))
     if let former = copy.formerUser, former != copy.user {
       calls += context.dropping(followed.member, of: former)
     }
-    guard let enrolment = enrolment(of: copy) else {
+    guard let addition = addition(of: copy) else {
       return send(calls) { work, _ in work.finish() }
     }
-    return enrol(enrolment.replacing, behind: calls) { work, _ in
-      work.isEnrolled = true
+    return addToIndex(addition.replacing, behind: calls) { work, _ in
+      work.isIndexed = true
       guard let nonce = work.request.loginNonce else { return work.finish() }
-      return work.countLogin(Login(user: enrolment.user, isGood: true, nonce: nonce)) { work, _ in
+      return work.countLogin(Login(user: addition.user, isSuccess: true, nonce: nonce)) { work, _ in
         work.finish()
       }
     }
   }
 
-  private func enrolment(of copy: SessionCopy) -> Enrolment? {
+  private func addition(of copy: SessionCopy) -> IndexAddition? {
     guard let user = copy.user else { return nil }
-    var enrolment = request.options.enrolment(
+    var addition = request.options.addition(
       of: new.stored, copy.absoluteMilliseconds, nonce: request.nonce)
-    (enrolment.user, enrolment.former) = (user, followed.member)
-    return enrolment
+    (addition.user, addition.former) = (user, followed.member)
+    return addition
   }
 
-  // MARK: Another one has won
+  // MARK: Losing to another command
 
   private mutating func giveUp(_ step: SessionStep) -> SessionStep {
     if case .reply(let reply) = step { flow.outcome = reply }
@@ -322,10 +320,10 @@ struct SessionRegenerate: Procedure {
     return removeCopy(new.stored, of: user, given: given, then: next)
   }
 
-  /// It may have been ended since, or have got another id in turn.
-  private mutating func askForSuccessor() -> SessionStep {
+  /// The successor may have been revoked or regenerated in turn.
+  private mutating func readSuccessor() -> SessionStep {
     let (context, stored, address) = (context, followed.stored, request.options.address)
-    return ask {
+    return runWithEpochs {
       context.reading(.ttl, of: stored, $0, from: address, isSliding: false)
     } then: {
       $0.foundSuccessor($1)
@@ -343,15 +341,13 @@ struct SessionRegenerate: Procedure {
       return send([context.renaming(previous, to: new.stored, of: user)]) { work, _ in work.finish()
       }
     case .moved:
-      return followed.follow(answer) ? askForSuccessor() : followed.limitError ?? .reply(.noSession)
+      return followed.follow(answer) ? readSuccessor() : followed.limitError ?? .reply(.noSession)
     case .none: return .reply(.noSession)
     case .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: return .unexpected
     }
   }
 
-  // MARK: The answer
-
-  /// The old id is gone: the client must hear of the new one, counted or not.
+  /// Once the old id is retired, the client must get the new one, even if it is not indexed.
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
     guard hasWon else { return flow.outcome.map { .reply($0) } }
     return word == .noMaster ? answer(isConfirmed: false) : finish()
@@ -371,7 +367,7 @@ struct SessionRegenerate: Procedure {
       .fields([
         .init("id", .bulk(new.id.text)), .init("won", .integer(hasWon ? 1 : 0)),
         .init("state", Confirmation.value(isConfirmed)), .init("handle", .text(new.handle)),
-        .init("evicted", .array(flow.ended.handles)),
+        .init("evicted", .array(flow.revoked.handles)),
       ]))
   }
 }

@@ -4,7 +4,7 @@ import RESP
 extension SessionContext {
   func set(
     _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
-  ) throws(Refusal) -> any SessionWork {
+  ) throws(CommandError) -> any SessionWork {
     let target = target(&reader)
     let data = reader.next()
     if let tooBig = tooBig(data) { throw tooBig }
@@ -23,7 +23,7 @@ extension SessionContext {
     guard base == nil || condition.version != nil else {
       throw reader.failure("MERGE requires VERSION")
     }
-    guard let target else { return Settled(reply: .noSession) }
+    guard let target else { return ImmediateReply(reply: .noSession) }
     let stored = reader.stored(data, of: target.stored, configuration)
     return SessionSet(
       target, self, nonce: SessionSet.nonce(&random), stored,
@@ -32,22 +32,21 @@ extension SessionContext {
   }
 }
 
-/// What must still be so when a session is written.
+/// The `VERSION` and `TOKEN` preconditions of a write.
 struct WriteCondition {
-  /// Beyond 2^53 Lua's numbers skip some.
+  /// Lua cannot represent every integer above 2^53.
   static let versionMax: Int64 = 1 << 53
 
-  /// Nil: any.
   private(set) var version: Int64?
-  /// The lock that must be held; empty: none.
+  /// The token of the lock that must be held, or empty.
   private(set) var token: [UInt8] = []
 
   var isEmpty: Bool { version == nil && token.isEmpty }
 
-  /// Reads an option's value. False: the option is none of these.
+  /// Reads an option's value. Returns false if it is not one of these options.
   mutating func read(
     _ option: String, _ reader: inout ArgumentReader
-  ) throws(Refusal) -> Bool {
+  ) throws(CommandError) -> Bool {
     switch option {
     case "VERSION":
       version = try reader.number(of: option, in: 1...Self.versionMax, unit: "version number")
@@ -63,7 +62,7 @@ struct WriteCondition {
 }
 
 extension SessionReply {
-  /// Another write has come first.
+  /// The session no longer has the expected version.
   static func conflict(_ version: Int64) -> SessionReply {
     .error(
       "\(ErrorWord.conflict) \(version) is the current version; read the session and try again")
@@ -82,14 +81,14 @@ extension SessionReply {
     "\(ErrorWord.uncertain) the write may have been executed; read the session before retrying")
 }
 
-/// `SESSION.SET`: a write to a session, or to its successor within the grace.
+/// `SESSION.SET`. During a grace period, it applies to the session's successor.
 ///
-/// Nearly always the session was read or written here before. Then Redis has little to do: the same
-/// data are only compared, and others are written by a short script if the version is still the one
-/// that is known. ``SessionScript/set`` decides all else.
+/// The session is usually cached here. Unchanged data is then only compared, and new data is
+/// written by a short script that checks the cached version. ``SessionScript/set`` handles every
+/// other case.
 struct SessionSet: Procedure {
-  /// Eight letters: a session keeps the nonces of its last writes. No letter has a meaning in Lua's
-  /// patterns.
+  /// Eight characters, because a session stores the nonces of its last writes. None of them is
+  /// special in a Lua pattern.
   static func nonce(_ random: inout some RandomNumberGenerator) -> [UInt8] {
     let bits = UInt64.random(in: 0...UInt64.max, using: &random)
     return (0..<8).map { letters[Int(bits >> (6 * $0) & 63)] }
@@ -100,7 +99,8 @@ struct SessionSet: Procedure {
 
   private enum Stage {
     case comparing(PlainRead)
-    /// The short script writes. `awaitsEpochs`: until a read right before it finds them unchanged.
+    /// The short script is running. `awaitsEpochs` holds until the preceding read confirms the
+    /// epochs.
     case writing(SessionHint, SessionHint.Content, awaitsEpochs: Bool)
     case script
   }
@@ -109,11 +109,10 @@ struct SessionSet: Procedure {
   private var followed: SessionTarget
   private let nonce: [UInt8]
   private var data: StoredData
-  /// Made once: it takes a look at each byte.
+  /// Cached, because computing it reads all of the data.
   private var digest: UInt64
-  /// Nil: any.
   private var version: Int64?
-  /// The lock that must be held; empty: none.
+  /// The token of the lock that must be held, or empty.
   private let token: [UInt8]
   private let slides: Bool
   private var merge: SessionMerge?
@@ -133,7 +132,7 @@ struct SessionSet: Procedure {
     version: Int64?, token: [UInt8], slides: Bool, merge: SessionMerge? = nil
   ) {
     followed = target
-    flow = Flow(context, beginsAgain: false)
+    flow = Flow(context, canRestart: false)
     self.nonce = nonce
     self.data = data
     digest = data.digest
@@ -169,8 +168,8 @@ struct SessionSet: Procedure {
     }
     guard content.digest != digest, version ?? content.version == content.version,
       content.version < WriteCondition.versionMax, !slides || now < content.slidesMilliseconds,
-      // Redis would have to be asked whether the session was packed, to take the mark away.
-      !content.isPacked || data.expandedBytes != nil
+      // The short script cannot remove the compression marker.
+      !content.isCompressed || data.expandedBytes != nil
     else { return runScript(now) }
     let awaitsEpochs = known.user != nil || !global.isFresh(at: now)
     stage = .writing(known, content, awaitsEpochs: awaitsEpochs)
@@ -187,19 +186,19 @@ struct SessionSet: Procedure {
     case .writing(let known, let content, awaitsEpochs: true):
       let isFresh = flow.epochs.global.isFresh(at: beganMilliseconds)
       guard let value = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?.value,
-        flow.epochs.receive(value, withGlobal: !isFresh, askedMilliseconds: beganMilliseconds),
+        flow.epochs.receive(value, withGlobal: !isFresh, sentMilliseconds: beganMilliseconds),
         flow.epochs.ofUser == content.epoch, flow.epochs.global.value == known.globalEpoch.value
       else { return }
       stage = .writing(known, content, awaitsEpochs: false)
     case .writing: break
-    case .script: take(lead: reply)
+    case .script: handle(lead: reply)
     }
   }
 
-  /// Whatever is wrong, the script says it as it is; but what was written needs no second look.
+  /// After an error, the full script reports the real cause, unless the write was executed.
   mutating func failed(_ word: ErrorWord?) -> SessionStep? {
     isOutdated = false
-    if case .script = stage { return take(error: word) }
+    if case .script = stage { return handle(error: word) }
     if case .writing = stage, word == .uncertain { mayHaveWritten = true }
     return word?.wasExecuted == .yes ? nil : missedLead()
   }
@@ -224,7 +223,7 @@ struct SessionSet: Procedure {
   mutating func received(_ answer: RESPValue, nowMilliseconds now: Int64) -> SessionStep {
     switch stage {
     case .comparing(var read):
-      guard case .living(let record, let ttl) = read.receive(answer, nowMilliseconds: now),
+      guard case .live(let record, let ttl) = read.receive(answer, nowMilliseconds: now),
         record.data == data,
         version ?? record.version == record.version
       else {
@@ -244,7 +243,7 @@ struct SessionSet: Procedure {
       }
       content.version += 1
       content.digest = digest
-      content.isPacked = data.expandedBytes != nil
+      content.isCompressed = data.expandedBytes != nil
       known.content = content
       known.globalEpoch = flow.epochs.global
       hint = known
@@ -253,13 +252,13 @@ struct SessionSet: Procedure {
       isOutdated = false
       flow.epochs.forget()
       return runScript(now)
-    case .script: return take(answer, nowMilliseconds: now)
+    case .script: return handle(answer, nowMilliseconds: now)
     }
   }
 
   private func writing(_ content: SessionHint.Content) -> RedisCall {
     var names = [keys.session(followed.stored)]
-    var expected = [Self.text(of: content.version, isPacked: content.isPacked)]
+    var expected = [Self.text(of: content.version, isCompressed: content.isCompressed)]
     if !token.isEmpty {
       names.append(keys.lock(followed.stored))
       expected.append(token)
@@ -270,11 +269,11 @@ struct SessionSet: Procedure {
       SessionScript.write, names,
       expected + [
         bytes("w\(version % 8)"), nonce + bytes(":\(version)"),
-        Self.text(of: version, isPacked: !size.isEmpty), data.bytes,
+        Self.text(of: version, isCompressed: !size.isEmpty), data.bytes,
       ] + size)
   }
 
-  // MARK: By the long script
+  // MARK: With the full script
 
   private mutating func runScript(_ now: Int64) -> SessionStep {
     stage = .script
@@ -283,7 +282,7 @@ struct SessionSet: Procedure {
 
   mutating func begin() -> SessionStep {
     guard baseVersion == nil else { return write(heldUntil: nil) }
-    return knowLayout { work in
+    return readLayoutIfNeeded { work in
       let (key, field) = (work.keys.session(work.followed.stored), bytes("version"))
       let call: RedisCall =
         work.flow.epochs.global.layout == .braces
@@ -304,7 +303,7 @@ struct SessionSet: Procedure {
       mayHaveWritten ? bytes(baseVersion ?? 0) : [],
     ]
     if let heldUntil { arguments.append(heldUntil) }
-    return ask { [arguments] in
+    return runWithEpochs { [arguments] in
       RedisCall(SessionScript.set, names, $0.arguments + arguments)
     } then: {
       $0.scriptAnswered($1, hasCheckedFormerLock: heldUntil != nil)
@@ -341,7 +340,7 @@ struct SessionSet: Procedure {
 
   private mutating func readForMerge() -> SessionStep {
     let key = keys.session(followed.stored)
-    return ask {
+    return runWithEpochs {
       RedisCall(SessionScript.current, [key], $0.arguments, .read)
     } then: {
       $0.writeMerged(into: $1)
@@ -366,8 +365,8 @@ struct SessionSet: Procedure {
     }
   }
 
-  /// What was written by an earlier run of the script may have changed since: it says no more than
-  /// the version then.
+  /// Caches the result. A retry returns only the version, because the session may have changed
+  /// since.
   private mutating func learn(_ answer: ScriptAnswer) {
     guard let version = answer.integer(0), let rest = answer.integer(2),
       let idle = answer.integer(3)
@@ -376,14 +375,14 @@ struct SessionSet: Procedure {
     hint = SessionHint(
       stored: followed.stored, user: user,
       content: SessionHint.Content(
-        version: version, digest: digest, isPacked: data.expandedBytes != nil,
+        version: version, digest: digest, isCompressed: data.expandedBytes != nil,
         idleMilliseconds: idle, epoch: user == nil ? nil : flow.epochs.ofUser,
         slidesMilliseconds: flow.nowMilliseconds.addingClamped(rest)),
       globalEpoch: flow.epochs.global)
   }
 
-  /// As ``SessionScript/write`` has it.
-  static func text(of version: Int64, isPacked: Bool) -> [UInt8] {
-    bytes(isPacked ? "0\(version)" : "\(version)")
+  /// The version in the format of ``SessionScript/write``.
+  static func text(of version: Int64, isCompressed: Bool) -> [UInt8] {
+    bytes(isCompressed ? "0\(version)" : "\(version)")
   }
 }

@@ -2,7 +2,7 @@
 import RESP
 
 extension SessionContext {
-  func statistics(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func statistics(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     switch reader.keyword(["LOGINS", "FAILURES", "ACTIVE", "DURATION", "USER"]) {
     case "LOGINS": return try logins(&reader)
     case "FAILURES": return try failures(&reader)
@@ -20,7 +20,7 @@ extension SessionContext {
     }
   }
 
-  private func logins(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  private func logins(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     guard let first = Day(reader.next()), let last = Day(reader.next()), first <= last,
       last.number - first.number < Day.rangeMax
     else {
@@ -30,19 +30,19 @@ extension SessionContext {
     }
     let days = (first.number...last.number).map { Day(number: $0).text }
     let fields = ["total:ok", "total:fail", "users"].map { bytes($0) }
-    return Question(self, days.map { .command("HMGET", [keys.logins(on: $0)] + fields) }) {
+    return SimpleQuery(self, days.map { .command("HMGET", [keys.logins(on: $0)] + fields) }) {
       replies in
       .map(
         zip(days, replies).map { day, reply in
-          let counts = ["ok", "fail", "users"].enumerated().map { place, name in
-            RESPValue.Pair(key: .text(name), value: reply.count(at: place))
+          let counts = ["ok", "fail", "users"].enumerated().map { position, name in
+            RESPValue.Pair(key: .text(name), value: reply.count(at: position))
           }
           return (day, .map(counts))
         })
     }
   }
 
-  private func failures(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  private func failures(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     guard let day = Day(reader.next()) else {
       throw reader.failure("FAILURES requires a date (YYYY-MM-DD)")
     }
@@ -57,7 +57,7 @@ extension SessionContext {
     let calls = kinds.map {
       RedisCall.command("ZREVRANGE", [keys.failures(of: $0, on: day.text)] + range)
     }
-    return Question(self, calls) { replies in
+    return SimpleQuery(self, calls) { replies in
       .map(
         zip(kinds, replies).map { kind, reply in
           let words = reply.elements ?? []
@@ -72,14 +72,13 @@ extension SessionContext {
 }
 
 extension RESPValue {
-  /// A count in a reply of `HMGET`; 0 where there is none.
-  func count(at place: Int) -> RESPValue {
-    .integer(elements?.dropFirst(place).first?.clampedInteger ?? 0)
+  /// A count in the reply to `HMGET`, or 0 if it is missing.
+  func count(at position: Int) -> RESPValue {
+    .integer(elements?.dropFirst(position).first?.clampedInteger ?? 0)
   }
 }
 
-/// `SESSION.STATS ACTIVE`: sessions whose expiry is still to come, and how many sessions the user
-/// has who has most.
+/// `SESSION.STATS ACTIVE`: the number of unexpired sessions, and the most that one user has.
 struct ActiveCount: Procedure {
   var flow: Flow<Self>
 
@@ -87,7 +86,7 @@ struct ActiveCount: Procedure {
     let calls = [
       .command("ZRANGE", [keys.crowded, bytes(0), bytes(9)]),
       RedisCall(StatisticsScript.active, [keys.active], [], .read),
-      // This one finds the layout out where nobody has yet.
+      // This also detects the key format if it is still unknown.
       .command("GET", movable: [keys.layout]),
     ]
     return readEpochs(of: nil, along: calls) { work, replies in
@@ -119,7 +118,7 @@ struct UserCount: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    walkSessions(of: user, tidies: false) { work, tally in
+    scanSessions(of: user, prunes: false) { work, tally in
       work.readDay { work, day, _ in
         let words = [
           work.keys.logins(on: day.text), bytes("ok:") + work.user, bytes("fail:") + work.user,
@@ -138,13 +137,13 @@ struct UserCount: Procedure {
   }
 }
 
-/// `SESSION.STATS DURATION`: how long sessions have been in use, of a sample.
+/// `SESSION.STATS DURATION`: how long a sample of sessions has been in use.
 struct SessionDurations: ScanningProcedure {
-  /// It ends with so many sessions, or so many keys looked at: a client waits for it.
+  /// The sample is limited because a client is waiting for it.
   static let sessionsMax = 10_000
   static let keysMax: Int64 = 50_000
-  /// No session lives longer; a damaged one must not spoil the mean.
-  static let durationMillisecondsMax = SessionKeys.lastingMilliseconds
+  /// No session lives longer. The cap keeps a damaged session from distorting the mean.
+  static let durationMillisecondsMax = SessionKeys.lifetimeMillisecondsMax
 
   var flow: Flow<Self>
   var scan: Scan
@@ -152,17 +151,17 @@ struct SessionDurations: ScanningProcedure {
   private var durations: [Int64] = []
 
   init(_ context: SessionContext, scan: Scan) {
-    flow = Flow(context, beginsAgain: false)
+    flow = Flow(context, canRestart: false)
     self.scan = scan
   }
 
   var name: String { "SESSION.STATS" }
-  var isEnough: Bool { durations.count >= Self.sessionsMax || scan.lookedAt >= Self.keysMax }
+  var isEnough: Bool { durations.count >= Self.sessionsMax || scan.examinedCount >= Self.keysMax }
 
   mutating func visit(_ found: [[UInt8]]) -> SessionStep {
     let stored = found.compactMap { keys.stored(ofSession: $0) }.filter { seen.insert($0) }
-    guard !stored.isEmpty else { return scanOn() }
-    return knowEpochs(of: nil) { work in
+    guard !stored.isEmpty else { return continueScan() }
+    return readEpochsIfNeeded(of: nil) { work in
       let calls = stored.map {
         RedisCall(
           SessionScript.duration, [work.keys.session($0)], work.flow.epochs.arguments, .read)
@@ -183,7 +182,7 @@ struct SessionDurations: ScanningProcedure {
         if session.bytes(1) != nil, epochs.popFirst()?.bulk ?? [] != session.bytes(2) { continue }
         work.durations.append(min(max(0, session.integer(0) ?? 0), Self.durationMillisecondsMax))
       }
-      return work.scanOn()
+      return work.continueScan()
     }
   }
 
@@ -200,7 +199,6 @@ struct SessionDurations: ScanningProcedure {
       ]))
   }
 
-  /// The least value that so many percent do not exceed.
   static func percentile(_ percent: Int, of sorted: [Int64]) -> Int64 {
     guard !sorted.isEmpty else { return 0 }
     return sorted[max(0, (sorted.count * percent + 99) / 100 - 1)]

@@ -2,7 +2,7 @@
 import RESP
 
 extension SessionContext {
-  func sweep(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func sweep(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     if reader.keyword(["UPGRADE"]) != nil { return try upgrade(&reader) }
     var task: String?
     var pattern: [UInt8]?
@@ -56,8 +56,8 @@ extension SessionContext {
 }
 
 extension SessionContext {
-  /// What is encrypted must not lie open in Redis because of a word too much in the settings.
-  private func checkKeys(isPlain: Bool, _ reader: ArgumentReader) throws(Refusal) {
+  /// Requires `PLAIN`, so that a mistake in the settings cannot decrypt all sessions.
+  private func checkKeys(isPlain: Bool, _ reader: ArgumentReader) throws(CommandError) {
     guard configuration.encryptionKeys.isWriting == isPlain else { return }
     throw reader.failure(
       isPlain
@@ -68,7 +68,7 @@ extension SessionContext {
   }
 }
 
-/// `SESSION.SWEEP`: each batch of keys is asked for its TTLs, and those without are mended.
+/// `SESSION.SWEEP`: finds keys without a TTL, and sets one or deletes them.
 struct SessionSweep: ScanningProcedure {
   enum Mode: String {
     case dryRun = "found"
@@ -86,12 +86,12 @@ struct SessionSweep: ScanningProcedure {
   private var seen = CountedKeys()
   private var offenders = CountedKeys()
   private var scanned: Int64 = 0
-  private var lasting: Int64 = 0
-  private var mended: Int64 = 0
+  private var withoutTTL: Int64 = 0
+  private var fixed: Int64 = 0
   private var examples: [RESPValue] = []
 
   init(_ context: SessionContext, mode: Mode, scan: Scan, hasPattern: Bool = false) {
-    flow = Flow(context, beginsAgain: false)
+    flow = Flow(context, canRestart: false)
     self.mode = mode
     self.hasPattern = hasPattern
     self.scan = scan
@@ -106,44 +106,43 @@ struct SessionSweep: ScanningProcedure {
       database.isEmpty
         ? .command("PTTL", [$0]) : RedisCall(KeyScript.lifetime, [$0], [database], .read)
     }
-    return send(calls) { $0.mend(zip(found, $1).filter { $1 == .integer(-1) }.map(\.0)) }
+    return send(calls) { $0.fixTTL(zip(found, $1).filter { $1 == .integer(-1) }.map(\.0)) }
   }
 
-  private mutating func mend(_ keys: [[UInt8]]) -> SessionStep {
+  private mutating func fixTTL(_ keys: [[UInt8]]) -> SessionStep {
     let new = keys.filter { offenders.insert($0) }
-    lasting += Int64(new.count)
+    withoutTTL += Int64(new.count)
     examples += new.prefix(Self.examplesMax - examples.count).map {
       .text(Self.masked($0, foundBy: scan.pattern))
     }
     let ttl: [UInt8]
     switch mode {
-    case .dryRun: return scanOn()
+    case .dryRun: return continueScan()
     case .repair: ttl = bytes(context.configuration.idleSeconds * 1000)
     case .remove: ttl = []
     }
-    // To those alone that still have none: what it counts is what was found.
+    // The script skips keys that have gained a TTL since. They still count as fixed.
     let arguments = [scan.database, ttl, flag(!hasPattern)]
-    return send(keys.map { RedisCall(KeyScript.mend, [$0], arguments) }) { work, replies in
+    return send(keys.map { RedisCall(KeyScript.fixTTL, [$0], arguments) }) { work, replies in
       let skipped = Set(zip(keys, replies).filter { ScriptAnswer($1)?.integer(0) == 0 }.map(\.0))
-      work.mended += Int64(new.count { !skipped.contains($0) })
-      return work.scanOn()
+      work.fixed += Int64(new.count { !skipped.contains($0) })
+      return work.continueScan()
     }
   }
 
   mutating func finish() -> SessionStep {
     .reply(
       .fields([
-        .init("scanned", .integer(scanned)), .init("without_ttl", .integer(lasting)),
-        .init(mode == .dryRun ? "changed" : mode.rawValue, .integer(mended)),
+        .init("scanned", .integer(scanned)), .init("without_ttl", .integer(withoutTTL)),
+        .init(mode == .dryRun ? "changed" : mode.rawValue, .integer(fixed)),
         .init("examples", .array(examples)), .init("cursor", .bulk(scan.cursor)),
       ]))
   }
 
-  /// A key as an operator may see it: what names the kind of key, and four letters of the rest if
-  /// that leaves enough hidden.
+  /// Masks a key for display. It keeps the prefix, and four more characters if enough stay hidden.
   ///
-  /// Ids may have any sign but a colon: what is before the last one, or what the pattern itself
-  /// begins with, is no part of an id.
+  /// An id may contain any character but a colon, so neither the part up to the last colon nor the
+  /// pattern's literal prefix belongs to an id.
   static func masked(_ key: [UInt8], foundBy pattern: [UInt8]) -> String {
     let named = pattern.prefix { !Array("*?[\\".utf8).contains($0) }
     let start = key.starts(with: named) ? named.count : 0

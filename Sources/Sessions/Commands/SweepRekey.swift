@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// `SESSION.SWEEP REKEY`: data that the present key has not written are written anew, one session
-/// after another. Their version stays: those who read them find the same.
+/// `SESSION.SWEEP REKEY`: re-encrypts sessions with the current key, one at a time. Their versions
+/// stay the same because their content does.
 struct SessionRekey: ScanningProcedure {
   var flow: Flow<Self>
   var scan: Scan
   private var scanned: Int64 = 0
   private var rewritten: Int64 = 0
-  /// Written by a key that nobody named, or damaged, or no session.
+  /// Keys that are encrypted with an unknown key, damaged, or not sessions.
   private var unreadable: Int64 = 0
 
   init(_ context: SessionContext, scan: Scan) {
-    flow = Flow(context, beginsAgain: false)
+    flow = Flow(context, canRestart: false)
     self.scan = scan
   }
 
@@ -21,7 +21,7 @@ struct SessionRekey: ScanningProcedure {
   mutating func visit(_ found: [[UInt8]]) -> SessionStep { read(found[...]) }
 
   private mutating func read(_ sessions: ArraySlice<[UInt8]>) -> SessionStep {
-    guard let key = sessions.first else { return scanOn() }
+    guard let key = sessions.first else { return continueScan() }
     return send([.command("HMGET", [key, bytes("data"), bytes("size")]).optional]) {
       work, replies in
       work.send(work.rewriting(key, replies[0]).map { [$0] } ?? []) { work, replies in
@@ -31,7 +31,7 @@ struct SessionRekey: ScanningProcedure {
     }
   }
 
-  /// Puts the data in Redis that the present key would have written; nil: there is nothing to do.
+  /// Returns the call that re-encrypts the data, or nil if there is nothing to do.
   private mutating func rewriting(_ key: [UInt8], _ reply: RESPValue) -> RedisCall? {
     guard let fields = reply.elements, fields.count == 2 else {
       unreadable += 1

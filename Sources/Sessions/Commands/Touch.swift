@@ -2,7 +2,7 @@
 import RESP
 
 extension SessionContext {
-  func touch(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func touch(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     let target = target(&reader)
     var address: Address?
     var changes = SessionTouch.Changes()
@@ -15,13 +15,14 @@ extension SessionContext {
       default: throw reader.unknown("IP, IDLE, ABSOLUTE, META")
       }
     }
-    guard let target else { return Settled(reply: .value(.null)) }
+    guard let target else { return ImmediateReply(reply: .value(.null)) }
     let isChanging = !(changes.idle + changes.absolute + changes.meta).isEmpty
     return SessionTouch(target, self, address, changes: isChanging ? changes : nil)
   }
 }
 
-/// `SESSION.TOUCH`. It always slides the expiry, so unlike `SESSION.GET` it waits for a write fence.
+/// `SESSION.TOUCH`. It always slides the expiry, so unlike `SESSION.GET` it waits for a write
+/// fence.
 struct SessionTouch: Procedure {
   /// New values, as the script takes them. An empty value changes nothing.
   struct Changes {
@@ -41,7 +42,7 @@ struct SessionTouch: Procedure {
 
   init(_ target: SessionTarget, _ context: SessionContext, _ address: Address?, changes: Changes?) {
     // Only a new deadline takes several steps that depend on each other.
-    flow = Flow(context, beginsAgain: changes?.absolute.isEmpty == false)
+    flow = Flow(context, canRestart: changes?.absolute.isEmpty == false)
     followed = target
     self.address = address
     self.changes = changes
@@ -58,7 +59,7 @@ struct SessionTouch: Procedure {
   mutating func begin() -> SessionStep {
     guard let life = changes?.absolute, !life.isEmpty else { return touch() }
     let (context, stored, address) = (context, followed.stored, address)
-    return ask {
+    return runWithEpochs {
       context.reading(.ttl, of: stored, $0, from: address, isSliding: false)
     } then: { work, answer in
       guard answer.word == .ok else { return work.touched(answer) }
@@ -70,7 +71,7 @@ struct SessionTouch: Procedure {
 
   private mutating func touch() -> SessionStep {
     let (context, stored, address, changes) = (context, followed.stored, address, changes)
-    return ask { epochs in
+    return runWithEpochs { epochs in
       guard let changes else {
         return context.reading(.ttl, of: stored, epochs, from: address, isSliding: true)
       }
@@ -103,9 +104,9 @@ struct SessionTouch: Procedure {
       let absolute = answer.integer(3)
     else { return reply(result, after: calls) }
     hasNewDeadline = true
-    let enrolment = Enrolment(
+    let addition = IndexAddition(
       user: user, stored: followed.stored, absoluteMilliseconds: absolute, nonce: bytes(0))
-    return enrol(enrolment, behind: calls) { _, _ in .reply(result) }
+    return addToIndex(addition, behind: calls) { _, _ in .reply(result) }
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {

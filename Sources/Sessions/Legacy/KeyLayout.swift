@@ -1,33 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// How keys are spelt in a Redis, as its key `sessions:layout` says.
+/// The key format of a Redis, as stored in `sessions:layout`.
 ///
-/// Earlier versions wrote no braces, and do not find a key that has them. So a Redis that holds
-/// their sessions keeps their spelling until an operator says that no such daemon is left.
+/// Earlier releases use key format 1, without hash tags, and cannot find keys in format 2. A Redis
+/// with their sessions therefore keeps format 1 until an operator runs `SESSION.SWEEP UPGRADE`.
 enum KeyLayout: String, Sendable {
-  /// Without braces.
+  /// Key format 1.
   case former
-  /// A key gets braces when it is used, or when `SESSION.SWEEP UPGRADE` comes to it.
+  /// A key is converted when it is used, or when `SESSION.SWEEP UPGRADE` reaches it.
   case moving
-  /// With braces.
+  /// Key format 2, with hash tags.
   case braces
 }
 
 extension SessionKeys {
-  /// A lock as the lock of a former id names it: earlier versions read that too.
-  func formerLock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:", stored) }
+  /// A lock's name in key format 1. Lock redirects use it, because earlier releases read them too.
+  func legacyLock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:", stored) }
 
-  /// The stored id in such a name.
-  func stored(ofFormerLock key: [UInt8]) -> [UInt8]? { name(in: key, "lock:session:") }
+  /// The stored id in such a lock name.
+  func stored(ofLegacyLock key: [UInt8]) -> [UInt8]? { name(in: key, "lock:session:") }
 
   /// A user's session index in key format 1. Returns nil for a name in braces, because that key
   /// is another user's index in key format 2.
-  func formerIndex(ofUser user: [UInt8]) -> [UInt8]? {
+  func legacyIndex(ofUser user: [UInt8]) -> [UInt8]? {
     let index = key("user:", user, ":sessions")
     return braced(index) == nil ? nil : index
   }
 
-  /// How a key of the former spelling is spelt now; nil for any other key.
+  /// Converts a key name from format 1 to format 2. Returns nil for any other key.
   func braced(_ former: [UInt8]) -> [UInt8]? {
     let kinds = [
       ("session:", ""), ("lock:session:", ""), ("user:", ":sessions"), ("user:", ":epoch"),
@@ -42,7 +42,7 @@ extension SessionKeys {
 }
 
 extension GlobalEpoch {
-  /// A single call as it finds keys in this Redis.
+  /// Adapts a single call to the key format of this Redis.
   func adapt(_ call: RedisCall, _ keys: SessionKeys) -> RedisCall {
     layout == .braces ? call : call.inTransition(keys)
   }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The scripts about keys in the former spelling, without braces (``KeyLayout``).
+/// Scripts that translate key names while a Redis may have key format 1. See ``KeyLayout``.
 enum LayoutScript {
-  /// Goes before a script for as long as there may be such keys. Points `KEYS` to where the keys
-  /// are, and moves them once that is allowed. The last of `ARGV` is the prefix, and is taken away.
+  /// Prepended to a script. Points `KEYS` to where the keys really are, and renames them once that
+  /// is allowed. The last `ARGV` is the key prefix, which it removes.
   ///
-  /// This piece alone builds names of keys: both spellings are never in one hash slot, and the
-  /// former one was never in a cluster.
+  /// No other script builds key names. The two formats never share a hash slot, but format 1 was
+  /// never used in a cluster.
   static let transition = """
     local moved = 0
     do
@@ -26,7 +26,7 @@ enum LayoutScript {
           end
         end
         layout = former == 0 and 'braces' or braced == 0 and 'former' or 'moving'
-        redis.pcall('SET', p .. 'sessions:layout', layout, 'PX', \(SessionKeys.lastingMilliseconds))
+        redis.pcall('SET', p .. 'sessions:layout', layout, 'PX', \(SessionKeys.lifetimeMillisecondsMax))
       end
       -- An app's key of the same name stays where it is.
       local function isOwn(kind, key)
@@ -61,8 +61,7 @@ enum LayoutScript {
 
     """
 
-  /// One command on keys that may have either spelling. `ARGV`: its name, and what follows the
-  /// keys.
+  /// Runs one command on keys in either format. `ARGV`: its name, and the arguments after the keys.
   static let command = Script(
     movable: "command",
     """
@@ -71,7 +70,7 @@ enum LayoutScript {
     return redis.call(unpack(words))
     """)
 
-  /// Moves a key, and answers whether it has. Fails where the key stays.
+  /// Converts a key and returns whether it did. Fails if the key cannot be renamed.
   static let move = Script(
     "move",
     "local wanted = KEYS[1]\n" + transition + """

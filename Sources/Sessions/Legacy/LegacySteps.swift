@@ -38,7 +38,7 @@ extension Procedure {
   mutating func findStrandedIndex(
     of user: [UInt8], then next: @escaping Then<[UInt8]?>
   ) -> SessionStep {
-    guard let index = keys.formerIndex(ofUser: user) else { return next(&self, nil) }
+    guard let index = keys.legacyIndex(ofUser: user) else { return next(&self, nil) }
     let layout: [RedisCall] =
       flow.epochs.global.layout == .braces ? [] : [.command("GET", movable: [keys.layout])]
     return send(layout + [IndexScan(index).call]) { work, replies in
@@ -52,22 +52,23 @@ extension Procedure {
     let index = keys.index(ofUser: user)
     let life = min(
       max(ttlMilliseconds, context.configuration.absoluteSeconds * 1000),
-      SessionKeys.lastingMilliseconds)
-    return RedisCall(LegacyScript.mirror, [index], [member, bytes(life), index], .aside).optional
+      SessionKeys.lifetimeMillisecondsMax)
+    return RedisCall(LegacyScript.mirror, [index], [member, bytes(life), index], .background)
+      .optional
   }
 
   /// Removes attached keys from the user's session index, under both of its names. A copy left
   /// there would let this user's logout delete the key after it was reused for someone else.
   func droppingCopies(_ members: [[UInt8]], of user: [UInt8]) -> [RedisCall] {
-    [keys.formerIndex(ofUser: user), keys.index(ofUser: user)].compactMap { $0 }.map {
-      RedisCall.command("ZREM", [$0] + members, .aside).optional
+    [keys.legacyIndex(ofUser: user), keys.index(ofUser: user)].compactMap { $0 }.map {
+      RedisCall.command("ZREM", [$0] + members, .background).optional
     }
   }
 
   /// Scans an index, and revokes and removes the entries that `isRevoked` selects. Passes the
   /// number of entries scanned, selected or not.
   mutating func revoke(
-    _ scan: IndexScan, of user: [UInt8], why: SessionEnd,
+    _ scan: IndexScan, of user: [UInt8], reason: EndReason,
     where isRevoked: @escaping @Sendable (IndexEntry) -> Bool, then next: @escaping Then<Int64>
   ) -> SessionStep {
     run(scan.call) { work, answer in
@@ -81,12 +82,12 @@ extension Procedure {
         guard cursor != bytes(0), rest.pageCount < Self.pagesMax else {
           return next(&work, rest.entryCount)
         }
-        return work.revoke(rest, of: user, why: why, where: isRevoked, then: next)
+        return work.revoke(rest, of: user, reason: reason, where: isRevoked, then: next)
       }
       let revoked = entries.filter(isRevoked)
       guard !revoked.isEmpty else { return proceed(&work) }
-      let ending = Ending(user: user, index: scan.index, why: why, nonce: bytes(0))
-      return work.end(revoked, ending) { work, _ in proceed(&work) }
+      let revocation = Revocation(user: user, index: scan.index, reason: reason, nonce: bytes(0))
+      return work.end(revoked, revocation) { work, _ in proceed(&work) }
     }
   }
 

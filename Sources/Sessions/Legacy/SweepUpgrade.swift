@@ -2,10 +2,10 @@
 import RESP
 
 extension SessionContext {
-  func upgrade(_ reader: inout ArgumentReader) throws(Refusal) -> any SessionWork {
+  func upgrade(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     var rate = configuration.scanKeysPerSecond
     while let option = try reader.option() {
-      // A walk that began in the middle would leave keys behind, and their users logged out.
+      // No `CURSOR`: a partial scan would leave keys behind and log their users out.
       guard option == "RATE" else { throw reader.unknown("RATE") }
       rate = try reader.rate()
     }
@@ -13,14 +13,13 @@ extension SessionContext {
   }
 }
 
-/// `SESSION.SWEEP UPGRADE`: no daemon is left that needs the former spelling (``KeyLayout``).
+/// `SESSION.SWEEP UPGRADE`: converts to key format 2 once no daemon needs format 1.
 ///
-/// From its first step on no such key is made any more, and each is moved when it is used. So one
-/// walk finds all that are left. Cut short, it leaves the layout `moving`, in which all works.
+/// After its first step, no key is created in format 1 and keys are converted on use, so one scan
+/// finds the rest. An interruption leaves the layout `moving`, in which everything works.
 struct LayoutUpgrade: ScanningProcedure {
   var flow: Flow<Self>
   var scan: Scan
-  /// The walk as it begins.
   private let newScan: Scan
   private var moved: Int64 = 0
 
@@ -34,8 +33,8 @@ struct LayoutUpgrade: ScanningProcedure {
 
   var name: String { "SESSION.SWEEP" }
 
-  /// Once it is over, a key without braces is from an earlier daemon that ran on too long.
-  /// No logout since has reached its session, which therefore must not come back.
+  /// After a completed upgrade, a key in format 1 comes from an old daemon that kept running. Later
+  /// logouts have missed that session, so it must not be converted.
   mutating func begin() -> SessionStep {
     send([.command("GET", movable: [keys.layout])]) { work, replies in
       guard replies[0].text != KeyLayout.braces.rawValue else { return work.answer }
@@ -50,15 +49,15 @@ struct LayoutUpgrade: ScanningProcedure {
 
   mutating func visit(_ found: [[UInt8]]) -> SessionStep {
     let calls = found.compactMap { keys.braced($0) }.map {
-      RedisCall(LayoutScript.move, [$0], [keys.prefix], .aside)
+      RedisCall(LayoutScript.move, [$0], [keys.prefix], .background)
     }
     return send(calls) { work, replies in
       work.moved += Int64(replies.count { ScriptAnswer($0)?.integer(0) == 1 })
-      return work.scanOn()
+      return work.continueScan()
     }
   }
 
-  /// No host looks for the former spelling afterwards, so a failover must not bring it back.
+  /// No host looks for format 1 afterwards, so a failover must not bring those keys back.
   mutating func finish() -> SessionStep {
     confirm { work, isConfirmed in
       guard isConfirmed else { return .reply(Self.unconfirmed) }
@@ -67,7 +66,7 @@ struct LayoutUpgrade: ScanningProcedure {
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
-    word == .noMaster && scan.lookedAt > 0 ? .interrupted : nil
+    word == .noMaster && scan.examinedCount > 0 ? .interrupted : nil
   }
 
   private static let unconfirmed = SessionReply.error(
@@ -77,6 +76,6 @@ struct LayoutUpgrade: ScanningProcedure {
 
   private func setting(_ layout: KeyLayout) -> RedisCall {
     let words = [keys.layout, bytes(layout.rawValue), bytes("PX")]
-    return .command("SET", words + [bytes(SessionKeys.lastingMilliseconds)], .write)
+    return .command("SET", words + [bytes(SessionKeys.lifetimeMillisecondsMax)], .write)
   }
 }

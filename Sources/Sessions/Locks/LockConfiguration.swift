@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Bounds of the queue of locks.
+/// Limits of the lock table.
 public struct LockConfiguration: Sendable, Equatable {
   /// How long a lock is held without `TTL`.
   public var ttlMilliseconds: Int64 = 10_000
@@ -8,19 +8,18 @@ public struct LockConfiguration: Sendable, Equatable {
   public var ttlMillisecondsMax: Int64 = 3_600_000
   /// Longest `WAIT`.
   public var waitMillisecondsMax: Int64 = 600_000
-  /// Attempts of one waiter without `RETRIES`: as many as fit into `WAIT`.
+  /// Attempts per waiter without `RETRIES`: as many as `WAIT` allows.
   public var retries = Int64.max
-  /// Longest pause between attempts at a lock that another host holds; after some seconds five
-  /// times that.
+  /// Maximum pause between attempts to get a lock that another host holds. It is five times as long
+  /// after several seconds.
   public var backoffMilliseconds: Int64 = 20
-  /// So often in a row a lock goes from one client of this host to the next while another host
-  /// waits for it.
+  /// Maximum consecutive handovers between this host's clients while another host is waiting.
   public var handOversMax = 4
-  /// Waiters for one lock.
+  /// Maximum waiters for one lock.
   public var waitersPerLockMax = 1000
-  /// Waiters of the host.
+  /// Maximum waiters on this host.
   public var waitersMax = 10_000
-  /// Locks held by one process or connection.
+  /// Maximum locks held by one process or connection.
   public var locksPerOwnerMax = 10_000
 
   /// The defaults.
@@ -31,17 +30,17 @@ public struct LockConfiguration: Sendable, Equatable {
 public struct LockName: Hashable, Sendable {
   /// The key.
   public var key: [UInt8]
-  /// The database of a framework driver's own lock; nil for those of native sessions.
+  /// The database of a framework driver's lock, or nil for a native session's lock.
   public var database: Int?
 
-  /// A key in a database.
+  /// Creates a lock name.
   public init(_ key: [UInt8], database: Int? = nil) {
     self.key = key
     self.database = database
   }
 }
 
-/// In this order several locks are dealt with: that of a hash differs from run to run.
+/// Locks are processed in this order, because hash order differs between runs.
 extension LockName: Comparable {
   /// By key, then by database.
   public static func < (left: LockName, right: LockName) -> Bool {
@@ -51,33 +50,33 @@ extension LockName: Comparable {
   }
 }
 
-/// Whose a lock is.
+/// The owner whose exit releases a lock.
 public enum LockOwner: Hashable, Sendable {
-  /// A process: its connections come and go.
+  /// A process, which may open and close connections.
   case process(UInt64)
   /// One connection.
   case connection(UInt64)
-  /// Nobody whose end would be heard of: the lock ends with its time.
+  /// An owner whose exit cannot be observed. The lock expires by its TTL.
   case nobody
 }
 
-/// Who asks for something.
+/// The sender of a lock command.
 public struct LockClient: Sendable, Equatable {
-  /// Its connection, by a name that no other connection ever had.
+  /// The connection's identifier, which is never reused.
   public var connection: UInt64
-  /// Which of its commands it is.
+  /// The command's position among the connection's commands.
   public var position: UInt64
-  /// Its process by the same rule; nil where that is not known.
+  /// The process's identifier, which is never reused. Nil if unknown.
   public var process: UInt64?
-  /// For the operator's eyes; 0 where unknown.
+  /// The process ID, for display only. 0 if unknown.
   public var pid: Int32
-  /// For the operator's eyes.
+  /// The user ID, for display only.
   public var uid: UInt32
-  /// The process that has opened the connection is gone, and another one uses it: what that takes
-  /// is the connection's.
+  /// The process that opened the connection has exited, and another one uses it. Its locks belong
+  /// to the connection.
   public var isInherited = false
 
-  /// A client of these.
+  /// Creates a client.
   public init(
     connection: UInt64, position: UInt64, process: UInt64?, pid: Int32 = 0, uid: UInt32 = 0
   ) {
@@ -89,33 +88,33 @@ public struct LockClient: Sendable, Equatable {
   }
 }
 
-/// What the queue of locks wants done.
+/// An action that the lock table's caller must perform.
 public enum LockAction: Sendable, Equatable {
-  /// Send this to the master; its reply goes to
+  /// Send this call to the master, and pass the reply to
   /// ``LockTable/answered(_:_:nowMilliseconds:random:)``.
   case call(ticket: UInt64, RedisCall)
-  /// A lock that a framework's driver took was freed: its other waiters may try.
+  /// A framework driver's lock was released, so its other waiters may retry.
   case freed(LockName)
-  /// Answer this client's command.
+  /// Reply to this client's command.
   case answer(connection: UInt64, position: UInt64, SessionReply)
-  /// The daemon stops before this client's wait is over, with so much time left. The next daemon is
-  /// asked, by this one or by the client's driver, whose connection is closed; or answer the client
-  /// where other replies are due.
+  /// The daemon is stopping before this client's wait ends. Hand the remaining wait to the new
+  /// process, or close the connection so that the driver retries. If other replies are due, send
+  /// this reply.
   case leave(connection: UInt64, position: UInt64, SessionReply, leftMilliseconds: Int64)
 }
 
-/// A lock that a client holds, for the daemon that serves the client next.
+/// A held lock, as it is passed to the new process in a graceful restart.
 public struct HeldLock: Sendable, Equatable {
-  /// Its name.
+  /// The lock's key.
   public var name: LockName
-  /// What frees it.
+  /// The token that releases it.
   public var token: [UInt8]
-  /// When it ends by itself.
+  /// When it expires.
   public var expiryMilliseconds: Int64
-  /// Whether it ends with the client's connection, else with the client's process.
+  /// Whether it belongs to the client's connection rather than its process.
   public var isConnectionScope: Bool
 
-  /// A lock as given.
+  /// Creates a held lock.
   public init(
     name: LockName, token: [UInt8], expiryMilliseconds: Int64, isConnectionScope: Bool
   ) {
@@ -126,34 +125,34 @@ public struct HeldLock: Sendable, Equatable {
   }
 }
 
-/// Counts since the start.
+/// Lock counters since the daemon started.
 public struct LockStatistics: Sendable, Equatable {
-  /// Locks given.
+  /// Locks granted.
   public var granted: UInt64 = 0
-  /// Of these: from one client of this host to the next in one step.
+  /// Locks granted by a direct handover between two clients of this host.
   public var handedOver: UInt64 = 0
-  /// Refused, or waited for in vain.
+  /// Requests that were refused or timed out.
   public var busy: UInt64 = 0
   /// Refused because no master was verified.
   public var noMaster: UInt64 = 0
-  /// Freed because their owner was gone.
+  /// Locks released because their owner exited.
   public var freedByDeath: UInt64 = 0
-  /// How long those waited who were given a lock.
+  /// The wait times of granted requests.
   public var waits = WaitHistogram()
 
   /// All zero.
   public init() {}
 }
 
-/// A lock as the operator sees it.
+/// A lock as shown to an operator.
 public struct LockView: Sendable, Equatable {
-  /// Names it without giving the session away.
+  /// Identifies the lock without revealing the session id.
   public var handle: String
-  /// The holder's process, 0 where unknown; nil where another host holds it.
+  /// The holder's process ID, or 0 if unknown. Nil if another host holds the lock.
   public var pid: Int32?
   /// The holder's user.
   public var uid: UInt32?
-  /// How long it is still held, as far as this host knows; nil: not known, or not held.
+  /// The remaining TTL as far as this host knows. Nil if unknown or not held.
   public var ttlMilliseconds: Int64?
   /// Clients of this host that wait for it.
   public var waiters: Int

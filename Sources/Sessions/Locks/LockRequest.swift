@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A command about a lock.
 enum LockRequest: Equatable {
-  /// `SESSION.LOCK`.
   struct Acquire: Equatable {
     var name: LockName
     var ttlMilliseconds: Int64
@@ -16,21 +14,21 @@ enum LockRequest: Equatable {
   case extend(name: LockName, token: [UInt8], milliseconds: Int64)
   case release(name: LockName, token: [UInt8])
 
-  /// Reads one; `arguments[0]` is the command's name. Nil for an id that cannot be one.
+  /// Parses a command whose name is `arguments[0]`. Returns nil if the session id is invalid.
   static func parse(
     _ arguments: [[UInt8]], _ configuration: LockConfiguration, _ sessions: SessionConfiguration
-  ) -> Result<LockRequest?, Refusal> {
+  ) -> Result<LockRequest?, CommandError> {
     RequestArguments.withView(of: arguments) { view in
-      Result { () throws(Refusal) in try parse(view, configuration, sessions) }
+      Result { () throws(CommandError) in try parse(view, configuration, sessions) }
     }
   }
 
   private static func parse(
     _ arguments: RequestArguments, _ configuration: LockConfiguration,
     _ sessions: SessionConfiguration
-  ) throws(Refusal) -> LockRequest? {
+  ) throws(CommandError) -> LockRequest? {
     guard let command = arguments.argument(0).flatMap({ SessionCommand.named($0) }) else {
-      throw Refusal("ERR unknown SESSION command; see SESSION.HELP")
+      throw CommandError("ERR unknown SESSION command; see SESSION.HELP")
     }
     var reader = try ArgumentReader(command, arguments)
     let id = SessionID(reader.next())
@@ -57,31 +55,31 @@ enum LockRequest: Equatable {
 
   private static func parseLock(
     _ reader: inout ArgumentReader, _ name: LockName, _ configuration: LockConfiguration
-  ) throws(Refusal) -> Acquire {
-    var take = Acquire(
+  ) throws(CommandError) -> Acquire {
+    var acquire = Acquire(
       name: name, ttlMilliseconds: configuration.ttlMilliseconds, retries: configuration.retries)
     while let option = try reader.option() {
       switch option {
       case "TTL":
-        take.ttlMilliseconds = try reader.number(
+        acquire.ttlMilliseconds = try reader.number(
           of: option, in: 1...configuration.ttlMillisecondsMax, unit: "milliseconds")
       case "WAIT":
-        take.waitMilliseconds = try reader.number(
+        acquire.waitMilliseconds = try reader.number(
           of: option, in: 0...configuration.waitMillisecondsMax, unit: "milliseconds")
       case "RETRIES":
-        take.retries = try reader.number(of: option, in: 0...1_000_000, unit: "attempts")
+        acquire.retries = try reader.number(of: option, in: 0...1_000_000, unit: "attempts")
       case "SCOPE":
         guard let scope = reader.keyword(["PROCESS", "CONNECTION"]) else {
           throw reader.failure("SCOPE must be PROCESS or CONNECTION")
         }
-        take.isConnectionScope = scope == "CONNECTION"
+        acquire.isConnectionScope = scope == "CONNECTION"
       default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE")
       }
     }
-    return take
+    return acquire
   }
 
-  private static func token(_ reader: inout ArgumentReader) throws(Refusal) -> [UInt8] {
+  private static func token(_ reader: inout ArgumentReader) throws(CommandError) -> [UInt8] {
     let token = reader.next()
     guard (1...256).contains(token.count) else {
       throw reader.failure("the token must be one returned by SESSION.LOCK")

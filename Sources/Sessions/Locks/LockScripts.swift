@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What is done to locks in Redis. A lock's value is its token: `random:fencing number`, made here,
-/// so that a script that is run again finds its own number. A freed lock leaves `freed:token` for
-/// as long as a call may be repeated. The lock of a session that has another id now leaves
-/// `moved-until:ms:key`: until then, who knows the old id alone means that one. Later, or after a
-/// login at once, the old id frees and extends what is held, and takes nothing.
+/// Scripts for locks. A lock's value is its token, `random:fencing number`, so that a retry finds
+/// its own number. A released lock leaves `freed:token` for as long as a call may be retried.
+///
+/// A regenerated session's lock leaves the redirect `moved-until:ms:key`. Until that time, the old
+/// id stands for the new lock. Afterwards, or immediately after a login, it can only release and
+/// extend.
 enum LockScript {
-  /// Reads the lock, `held`. Where the key leads to another lock, answers `MORE`, its name, and
-  /// whether the old id is late. The way to a lock lasts as long as the lock may: `ms`.
+  /// Reads the lock into `held`. For a redirect, returns `MORE`, the target, and whether the old id
+  /// has expired. The redirect is extended to outlast a lock with the TTL `ms`.
   private static let follow = """
     local held = call('GET', key)
     local till, next = (held or ''):match('^moved%-until:(%d+):(.*)$')
@@ -23,17 +24,18 @@ enum LockScript {
 
     """
 
-  /// The lock at the end of the way is taken a little later.
+  /// Covers the delay until the redirect's target is acquired.
   private static let marginMilliseconds = 20_000
 
-  /// Frees a lock, takes one, or hands one over, in one step.
+  /// Releases, acquires or hands over a lock atomically.
   ///
-  /// KEYS: the lock, the mark of another host that waits, the session. ARGV: the token to be freed
-  /// or nothing (`random:` where its number is not known), the random part of the one to be put in
-  /// its place or nothing, its time in ms, the least fencing number, `wait` where the taker goes on
-  /// waiting or `yield` where it also gives way to other hosts, and whether it has come by an id
-  /// that is over. Answers whether it freed, behind `OK`, with token, number and time left; `NONE`,
-  /// with the holder's time left, and 1 where it gave way; or `MOVED` where the id is over.
+  /// `KEYS`: the lock, the marker of another waiting host, the session. `ARGV`: the token to
+  /// release, if any (`random:` if its number is unknown); the random part of the new token, if
+  /// any; its TTL in ms; the minimum fencing number; `wait` if the client keeps waiting, or `yield`
+  /// if it also yields to other hosts; whether it came through an expired id.
+  ///
+  /// Returns a status and whether it released a lock. `OK` adds the token, number and TTL. `NONE`
+  /// adds the holder's TTL, and 1 if it yielded. `MOVED` means that the id has expired.
   static let change = Script(
     movable: "lock",
     """
@@ -83,8 +85,8 @@ enum LockScript {
       return {'OK', freed, own .. text, number, tonumber(ms)}
       """)
 
-  /// Holds a lock for longer. KEYS: the lock. ARGV: its token, the time in ms. Answers 1, or 0 if
-  /// it is not held.
+  /// Extends the lock `KEYS[1]`. `ARGV`: its token, the TTL in ms. Returns 1, or 0 if it is not
+  /// held.
   static let extend = Script(
     movable: "extend",
     "local call, key, ms = redis.call, KEYS[1], ARGV[2]\n" + follow + """
@@ -93,7 +95,7 @@ enum LockScript {
       return {'OK', 1}
       """)
 
-  /// Frees the lock of a framework's driver. ARGV: its database, its token.
+  /// Releases a framework driver's lock. `ARGV`: its database, its token.
   static let release = Script(
     "release",
     Fragment.select + "return {'OK', call('GET', key) == ARGV[2] and call('DEL', key) or 0}")

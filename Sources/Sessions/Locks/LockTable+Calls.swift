@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-// What Redis says.
 extension LockTable {
-  /// The reply to a call; an error where Redis could not be asked. A ticket that is not known is
-  /// ignored.
+  /// Handles the reply to a call, which is an error if Redis was unreachable. Ignores unknown
+  /// tickets.
   public mutating func answered(
     _ ticket: UInt64, _ reply: RESPValue, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
@@ -13,8 +12,8 @@ extension LockTable {
       let attempt = entry.attempt, attempt.ticket == ticket
     else { return }
     var (answer, reply) = (ScriptAnswer(reply), reply)
-    if let way = answer, way.word == .more {
-      if follow(way, attempt, of: name) { return }
+    if let redirect = answer, redirect.word == .more {
+      if follow(redirect, attempt, of: name) { return }
       answer = nil
       if attempt.hops >= SessionTarget.hopsMax { reply = .error(SessionTarget.tooManyHops) }
     }
@@ -29,36 +28,38 @@ extension LockTable {
     entries[name] = entry
     advance(name, now, &random)
     switch attempt.task {
-    // Where Redis could not be asked, the holder still is one.
+    // If Redis was unreachable, the holder keeps the lock.
     case .release(let client?, let token, _):
-      if answer != nil, held != token { _ = takeHolder(token, of: client, now, &random) }
+      if answer != nil, held != token { _ = removeHolder(token, of: client, now, &random) }
     case .extend(let client, let token, let milliseconds):
       guard answer?.integer(0) == 1, entries[name]?.holder?.token != token,
-        var holder = takeHolder(token, of: client, now, &random)
+        var holder = removeHolder(token, of: client, now, &random)
       else { break }
       holder.expiryMilliseconds = attempt.beganMilliseconds + milliseconds
-      note(holder, of: name)
+      record(holder, of: name)
     case .release(nil, _, _), nil: break
     }
   }
 
-  /// Goes on to the lock of the session's next id, which is in another hash slot. False: the way is
-  /// too long, or damaged.
-  private mutating func follow(_ way: ScriptAnswer, _ attempt: Attempt, of name: LockName) -> Bool {
+  /// Follows a redirect to the lock of the session's next id, which is in another hash slot.
+  /// Returns false if the chain is too long or damaged.
+  private mutating func follow(_ redirect: ScriptAnswer, _ attempt: Attempt, of name: LockName)
+    -> Bool
+  {
     guard attempt.hops < SessionTarget.hopsMax,
-      let stored = way.bytes(0).flatMap({ keys.stored(ofFormerLock: $0) })
+      let stored = redirect.bytes(0).flatMap({ keys.stored(ofLegacyLock: $0) })
     else { return false }
     var next = attempt
     next.hops += 1
-    next.isLate = attempt.isLate || way.integer(1) == 1
+    next.isLate = attempt.isLate || redirect.integer(1) == 1
     let sent = send(next, of: name, to: keys.lock(stored))
     entries[name]?.attempt = sent
     return true
   }
 
-  /// A session may have got another id under the lock, which was freed or extended by the new one:
-  /// then the old one still has the holder here.
-  private mutating func takeHolder(
+  /// Removes a holder that is recorded under a session's old id, after its lock was released or
+  /// extended through the new id.
+  private mutating func removeHolder(
     _ token: [UInt8], of client: LockClient, _ now: Int64,
     _ random: inout some RandomNumberGenerator
   ) -> Holder? {
@@ -100,13 +101,13 @@ extension LockTable {
         &entry, isGone ? nil : waiter, token, number,
         from: attempt.beganMilliseconds, until: attempt.beganMilliseconds + ttl, now)
     } else if reply.word == .moved {
-      if !isGone { answer(waiter.client, SessionEnd.regenerated.reply) }
+      if !isGone { answer(waiter.client, EndReason.regenerated.reply) }
     } else {
-      // Without a time, as an app may have set it: until when is not known.
+      // A lock that an application set may have no TTL.
       let held = reply.integer(1).flatMap { $0 < 0 ? nil : $0 }
       backOff(&entry, isGone ? nil : waiter, held, now, &random)
       entry.handOvers = 0
-      // It gave way: whoever waits at another host asks within this time.
+      // It yielded, and a waiter on another host retries within this time.
       if reply.integer(2) == 1 {
         entry.pauseMilliseconds = now + configuration.backoffMilliseconds + 5
       }
@@ -123,15 +124,15 @@ extension LockTable {
     entry.failures = 0
     entry.pauseMilliseconds = .min
     entry.foreignMilliseconds = nil
-    // Replicas may have been waited for until most of its time was over.
+    // Waiting for replicas may have used up most of the TTL.
     let isOld = now - began > Self.lateMilliseconds && now - began > expiry - now
-    // Too late for who has given up or is gone, and worth nothing where the master is not verified,
-    // as when a call was sent again to the next one: freed, for the next in line.
+    // Release the lock for the next waiter if this one has left. Do the same if the master is not
+    // verified, as when the call was retried on a new one.
     guard let waiter, isVerified, !isOld else {
       entry.tasks.append(.release(nil, token: token, untilMilliseconds: max(expiry, now)))
       guard let waiter else { return }
       if waiter.deadlineMilliseconds > now {
-        waitOn(&entry, waiter)
+        requeue(&entry, waiter)
       } else {
         refuse(waiter, entry, now)
       }
@@ -150,8 +151,8 @@ extension LockTable {
     refuseImmediate(&entry, now)
   }
 
-  /// The longest pause before the next attempt at a lock that another host holds. Most are held for
-  /// a few milliseconds, and some for long.
+  /// The maximum pause before the next attempt to get a lock that another host holds. Most locks
+  /// are held for a few milliseconds, but some for much longer.
   private func pauseMilliseconds(failures: Int) -> Int64 {
     switch failures {
     case ..<4: min(4 << Int64(failures), configuration.backoffMilliseconds)
@@ -160,7 +161,7 @@ extension LockTable {
     }
   }
 
-  /// Another host holds it.
+  /// Schedules the next attempt to get a lock that another host holds.
   private mutating func backOff(
     _ entry: inout Entry, _ waiter: Waiter?, _ heldMilliseconds: Int64?, _ now: Int64,
     _ random: inout some RandomNumberGenerator
@@ -172,7 +173,7 @@ extension LockTable {
       if waiter.isImmediate || waiter.attemptsLeft <= 0 || waiter.deadlineMilliseconds <= now {
         refuse(waiter, entry, now)
       } else {
-        waitOn(&entry, waiter)
+        requeue(&entry, waiter)
       }
     }
     let pause = pauseMilliseconds(failures: entry.failures)
@@ -181,20 +182,20 @@ extension LockTable {
     entry.pauseMilliseconds = now + max(1, min(random, heldMilliseconds.map { $0 + 1 } ?? random))
   }
 
-  /// First again: it has waited longest.
-  private mutating func waitOn(_ entry: inout Entry, _ waiter: Waiter) {
+  /// The waiter returns to the front because it has waited longest.
+  private mutating func requeue(_ entry: inout Entry, _ waiter: Waiter) {
     entry.waiters.insert(waiter, at: 0)
     waiterCount += 1
   }
 
-  /// Redis could not be asked, or refused.
+  /// Handles a call that Redis refused or did not answer.
   private mutating func fail(
     _ entry: inout Entry, _ attempt: Attempt, _ reply: RESPValue, _ now: Int64,
     _ random: inout some RandomNumberGenerator
   ) {
     let text: String
-    if case .error(let said) = reply {
-      text = SessionOperation.withoutScript(said)
+    if case .error(let message) = reply {
+      text = SessionOperation.withoutScript(message)
     } else {
       text = "ERR Redis sent an unexpected reply to a lock command"
     }
@@ -213,7 +214,7 @@ extension LockTable {
     let word = ErrorWord(of: text)
     let mayHold = word.map { $0.wasExecuted != .no } ?? false
     if mayHold {
-      // Nobody was told the number. What frees this one must never free the next one's.
+      // The fencing number is unknown. A new secret keeps this release from freeing the next lock.
       entry.tasks.append(
         .release(
           nil, token: waiter.secret + [UInt8(ascii: ":")],
@@ -224,7 +225,7 @@ extension LockTable {
     if !waiter.isImmediate, waiter.deadlineMilliseconds > now,
       attempt.task != nil || mayHold || word == .noMaster
     {
-      waitOn(&entry, waiter)
+      requeue(&entry, waiter)
     } else {
       answer(waiter.client, .error(text))
     }

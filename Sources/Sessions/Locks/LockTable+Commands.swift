@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-// What clients ask.
 extension LockTable {
-  /// The words of a `SESSION.LOCK`, with another time to wait.
+  /// Returns the arguments of a `SESSION.LOCK` with a different `WAIT`.
   public static func waiting(_ words: [[UInt8]], milliseconds: Int64) -> [[UInt8]] {
     var words = words
     for index in stride(from: 2, to: words.count - 1, by: 2)
@@ -13,8 +12,8 @@ extension LockTable {
     return words
   }
 
-  /// Takes `SESSION.LOCK`, `SESSION.EXTEND` or `SESSION.UNLOCK`; each is answered once, now or
-  /// later.
+  /// Handles `SESSION.LOCK`, `SESSION.EXTEND` or `SESSION.UNLOCK`. Each gets exactly one reply, now
+  /// or later.
   public mutating func execute(
     _ arguments: [[UInt8]], of client: LockClient, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
@@ -24,7 +23,7 @@ extension LockTable {
     {
       return answer(client, list(now))
     }
-    do throws(Refusal) {
+    do throws(CommandError) {
       guard let request = try LockRequest.parse(arguments, configuration, sessions).get() else {
         return answer(client, .noSession)
       }
@@ -44,10 +43,9 @@ extension LockTable {
     }
   }
 
-  /// What operators ask for.
   private static let listing = "HOLDFAST.LOCKS"
 
-  /// Each lock by a name that gives no session away: holder's pid and uid, time left, waiters.
+  /// The reply to `HOLDFAST.LOCKS`, which reveals no session id.
   private func list(_ now: Int64) -> SessionReply {
     let rows = views(nowMilliseconds: now).sorted { $0.handle < $1.handle }.map { view in
       RESPValue.map(
@@ -96,22 +94,22 @@ extension LockTable {
       ttlMilliseconds: wanted.ttlMilliseconds, beganMilliseconds: now,
       deadlineMilliseconds: now + wanted.waitMilliseconds,
       isImmediate: wanted.waitMilliseconds == 0 || isStopping,
-      isPatient: wanted.waitMilliseconds > 0, attemptsLeft: max(1, wanted.retries))
+      wantsToWait: wanted.waitMilliseconds > 0, attemptsLeft: max(1, wanted.retries))
     if waiter.isImmediate, !isVerified || isHeld(entry, now) {
       return refuse(waiter, entry, now)
     }
     addToIndex(&entry, wanted.name, to: client)
     entry.waiters.append(waiter)
     waiterCount += 1
-    // Whoever does not wait is not kept by the pause of those who do.
+    // A request without `WAIT` is not delayed by the backoff of other waiters.
     if waiter.isImmediate { entry.pauseMilliseconds = .min }
     entries[wanted.name] = entry
     advance(wanted.name, now, &random)
   }
 
-  /// How long a connection still holds a lock that it would wait for in vain. Nobody else frees
-  /// what belongs to a connection, and what it sends behind the wait is not read before the wait's
-  /// end. Locks of a process may be freed by any connection of its pool.
+  /// The remaining TTL of a lock on which a connection would deadlock. Only that connection can
+  /// release it, and its later commands are not read during the wait. A process's locks differ: any
+  /// of its connections can release them.
   private func ownLock(
     _ entry: Entry, _ client: LockClient, until deadline: Int64, _ now: Int64
   ) -> Int64? {
@@ -123,10 +121,10 @@ extension LockTable {
   }
 
   private func isHeld(_ entry: Entry, _ now: Int64) -> Bool {
-    if let holder = entry.holder, holder.expiryMilliseconds > now, !holder.isHearsay {
+    if let holder = entry.holder, holder.expiryMilliseconds > now, !holder.isExternal {
       return true
     }
-    // Others of this host are before it.
+    // Other clients of this host are ahead in the queue.
     return entry.waiters.contains { !$0.isImmediate }
   }
 

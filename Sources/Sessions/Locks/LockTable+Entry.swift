@@ -1,19 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// What is known of one lock: who holds it, who waits, what is under way.
 extension LockTable {
-  /// A lock that this host holds.
+  /// The client of this host that holds a lock.
   struct Holder {
     let token: [UInt8]
     let owner: LockOwner
     let client: LockClient
     var expiryMilliseconds: Int64
-    /// It was not given here: others may have freed it, or have it by now. Redis is asked as if
-    /// another host held it.
-    var isHearsay = false
+    /// This table did not grant the lock, so it may have changed hands unnoticed. Redis is asked as
+    /// if another host held it.
+    var isExternal = false
   }
 
-  /// Someone who wants a lock.
+  /// A client that has requested a lock.
   struct Waiter {
     let client: LockClient
     let owner: LockOwner
@@ -22,21 +21,21 @@ extension LockTable {
     let ttlMilliseconds: Int64
     let beganMilliseconds: Int64
     let deadlineMilliseconds: Int64
-    /// It does not wait: the next answer decides.
+    /// Redis' next reply is final for this waiter.
     var isImmediate: Bool
-    /// It would wait if the daemon went on.
-    let isPatient: Bool
+    /// The client passed `WAIT`, even if a shutdown prevents waiting.
+    let wantsToWait: Bool
     var attemptsLeft: Int64
   }
 
-  /// What is to be done to a lock before others are let in.
+  /// An operation that runs before any waiter's attempt.
   enum Task {
     case extend(LockClient, token: [UInt8], milliseconds: Int64)
-    /// Without a client: a lock of one who is gone. Tried until its time would be over.
+    /// Without a client, it releases an abandoned lock, and is retried until that would expire.
     case release(LockClient?, token: [UInt8], untilMilliseconds: Int64)
 
-    /// Whether it is to be tried at once, whatever came before.
-    var isAsked: Bool {
+    /// A client's task runs immediately, regardless of any backoff.
+    var hasClient: Bool {
       switch self {
       case .extend: true
       case .release(let client, _, _): client != nil
@@ -51,43 +50,43 @@ extension LockTable {
     }
   }
 
-  /// The call under way.
+  /// The call in flight.
   struct Attempt {
     var ticket: UInt64 = 0
-    /// When it was asked: Redis counts a lock's time from then on, however late the answer comes.
+    /// When the call was sent. The TTL counts from then, however late the reply arrives.
     let beganMilliseconds: Int64
-    /// What it frees, and for whom.
+    /// The release or extension that the call performs.
     let task: Task?
-    /// Whom it is to give the lock.
+    /// The waiter for which it acquires the lock.
     var waiter: Waiter?
-    /// Whether that one gives way to other hosts.
+    /// Whether that waiter yields to other hosts.
     let isYielding: Bool
-    /// How often it was led on to the lock of its session's next id.
+    /// The number of redirects followed.
     var hops = 0
-    /// One of these ids is over: it frees and extends what is held, and takes nothing.
+    /// One of the redirects has expired, so the call can only release or extend.
     var isLate = false
-    /// The waiter is gone, or has waited long enough.
+    /// The waiter has left or timed out.
     var isWaiterGone = false
   }
 
-  /// A lock by its key.
+  /// The state of one lock.
   struct Entry {
     var holder: Holder?
     var waiters: [Waiter] = []
     var tasks: [Task] = []
     var attempt: Attempt?
-    /// Not before this time, where another host holds it or Redis could not be asked.
+    /// The end of the backoff after another host held the lock or a call failed.
     var pauseMilliseconds: Int64 = .min
     var failures = 0
-    /// How often in a row it went from one client of this host to the next.
+    /// Consecutive handovers between this host's clients.
     var handOvers = 0
-    /// Until when another host holds it, as far as is known.
+    /// When another host's hold on the lock expires, if known.
     var foreignMilliseconds: Int64?
-    /// Processes and connections by which it is found, and the time (``LockIndex``).
+    /// The owners and the deadline under which ``LockIndex`` has this lock.
     var owners: [LockOwner] = []
-    var notedMilliseconds = Int64.max
+    var indexedMilliseconds = Int64.max
 
-    /// When time has something to do with it; nil: never.
+    /// The next deadline, if any.
     var dueMilliseconds: Int64? {
       var due = holder?.expiryMilliseconds ?? .max
       for waiter in waiters where !waiter.isImmediate {
@@ -103,13 +102,13 @@ extension LockTable {
       return due == .max ? nil : due
     }
 
-    /// Until when it is held, here or elsewhere; nil: not known, or not held.
+    /// When the lock expires, on any host. Nil if unknown or not held.
     var heldUntilMilliseconds: Int64? { holder?.expiryMilliseconds ?? foreignMilliseconds }
 
     /// `LOCKBUSY` would be a guess until Redis has answered. Expired waiters therefore stay
     /// for that answer, like those without `WAIT`.
     mutating func keepExpiredWaitersUntilAnswered(_ now: Int64) {
-      guard attempt != nil, holder?.isHearsay ?? true, failures == 0 else { return }
+      guard attempt != nil, holder?.isExternal ?? true, failures == 0 else { return }
       if attempt?.waiter?.deadlineMilliseconds ?? .max <= now {
         attempt?.waiter?.isImmediate = true
       }

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-// The ends of processes and connections.
 extension LockTable {
-  /// A process or a connection is gone: it waits for nothing any more. What it holds is freed once
-  /// it is settled.
+  /// Cancels the waits of a process or connection that is gone. Its locks are released once it has
+  /// settled.
   ///
-  /// A process may leave its connection to a child. Who waits there is told, so that the connection
-  /// goes on.
+  /// A child may inherit a process's connection, so waiters get a reply that unblocks the
+  /// connection.
   public mutating func ownerGone(
     _ owner: LockOwner, nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
@@ -16,7 +15,7 @@ extension LockTable {
       let before = entry.waiters.count
       entry.waiters.removeAll { waiter in
         guard Self.isOf(waiter, owner) else { return false }
-        tell(waiter, owner)
+        notify(waiter, owner)
         return true
       }
       waiterCount -= before - entry.waiters.count
@@ -24,15 +23,15 @@ extension LockTable {
         Self.isOf(waiter, owner)
       {
         entry.attempt?.isWaiterGone = true
-        tell(waiter, owner)
+        notify(waiter, owner)
       }
       entries[name] = entry
       advance(name, now, &random)
     }
   }
 
-  /// A connection has ended, and its client has not read the answer to this command. If that was a
-  /// lock, nobody knows its token.
+  /// A connection closed before its client read the reply to this command. If that reply granted a
+  /// lock, the lock is released, because no one has its token.
   public mutating func answerUnread(
     _ connection: UInt64, _ position: UInt64, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
@@ -45,8 +44,7 @@ extension LockTable {
     }
   }
 
-  /// Nothing that a gone process or connection has sent can reach Redis any more: its locks are
-  /// freed.
+  /// Releases a departed owner's locks, once none of its commands can still reach Redis.
   public mutating func ownerSettled(
     _ owner: LockOwner, nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
@@ -66,7 +64,7 @@ extension LockTable {
     advance(name, now, &random)
   }
 
-  /// The locks that a connection has taken and holds.
+  /// The locks that a connection has acquired and still holds.
   public func held(by connection: UInt64) -> [HeldLock] {
     names(of: .connection(connection)).compactMap { name in
       guard let holder = entries[name]?.holder, holder.client.connection == connection else {
@@ -78,21 +76,21 @@ extension LockTable {
     }
   }
 
-  /// A lock is held that was not asked for here: a framework's driver has taken it by itself, with
-  /// `SET NX PX`, or the daemon before has given it.
+  /// Records a lock that this table did not grant: a framework's driver acquired it with `SET NX
+  /// PX`, or the old process granted it.
   public mutating func driverTook(_ lock: HeldLock, _ client: LockClient) {
     let owner = owner(of: client, isConnectionScope: lock.isConnectionScope)
     guard owner != .nobody, heldCounts[owner, default: 0] < configuration.locksPerOwnerMax else {
       return
     }
-    note(
+    record(
       Holder(
         token: lock.token, owner: owner, client: client,
-        expiryMilliseconds: lock.expiryMilliseconds, isHearsay: true),
+        expiryMilliseconds: lock.expiryMilliseconds, isExternal: true),
       of: lock.name)
   }
 
-  /// The daemon before has given a lock to a process that has ended since: it is freed.
+  /// Releases a lock that the old process granted to a process that has since exited.
   public mutating func holderGone(
     _ lock: HeldLock, _ client: LockClient, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
@@ -101,12 +99,12 @@ extension LockTable {
     let holder = Holder(
       token: lock.token, owner: .nobody, client: client,
       expiryMilliseconds: lock.expiryMilliseconds)
-    note(holder, of: lock.name)
+    record(holder, of: lock.name)
     free(lock.name, holder, now, &random)
   }
 
-  /// Somebody holds a lock, or holds it by another name.
-  mutating func note(_ holder: Holder, of name: LockName) {
+  /// Records a lock's holder.
+  mutating func record(_ holder: Holder, of name: LockName) {
     var entry = entries[name] ?? Entry()
     forgetHolder(&entry)
     addToIndex(&entry, name, to: holder.client)
@@ -115,7 +113,7 @@ extension LockTable {
     store(entry, of: name)
   }
 
-  /// A driver has freed a lock by itself.
+  /// Records that a driver has released its own lock.
   public mutating func driverFreed(_ name: LockName) {
     guard var entry = entries[name] else { return }
     forgetHolder(&entry)
@@ -123,7 +121,7 @@ extension LockTable {
     actions.append(.freed(name))
   }
 
-  private mutating func tell(_ waiter: Waiter, _ owner: LockOwner) {
+  private mutating func notify(_ waiter: Waiter, _ owner: LockOwner) {
     switch owner {
     case .process:
       answer(

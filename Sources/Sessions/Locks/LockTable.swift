@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// The locks that a host's processes hold and wait for: a pure state machine.
+/// The locks that a host's processes hold and wait for, as a pure state machine.
 ///
-/// For each lock at most one call is under way. Waiters are served in the order they came; a lock
-/// that is freed goes to the next of them in the same step. What another host holds is asked for
-/// again after pauses.
-///
-/// Files: `+Entry` is what is known of one lock, `+Commands` takes what clients ask, `+Calls` what
-/// Redis says, `+Owners` the ends of processes.
+/// Each lock has at most one call in flight. Waiters are served in order, and a released lock
+/// passes to the next waiter in the same call. A lock that another host holds is polled with a
+/// backoff.
 public struct LockTable: Sendable {
   private(set) var configuration: LockConfiguration
   private(set) var sessions: SessionConfiguration
@@ -19,24 +16,24 @@ public struct LockTable: Sendable {
   var ticketCount: UInt64 = 0
   var waiterCount = 0
   var heldCounts: [LockOwner: Int] = [:]
-  /// Above every fencing number given here.
+  /// Greater than every fencing number granted here.
   var fenceFloor: Int64 = 1
   var actions: [LockAction] = []
-  /// Nobody may wait any more.
+  /// During shutdown, clients cannot wait.
   private(set) var isStopping = false
-  /// Whether locks may be given: the master is verified, neither provisional nor fenced.
+  /// Whether locks may be granted: the master is verified, and neither provisional nor fenced.
   public private(set) var isVerified = false
   /// See ``LockStatistics``.
   public internal(set) var statistics = LockStatistics()
 
-  /// A table without locks.
+  /// Creates an empty table.
   public init(_ configuration: LockConfiguration, sessions: SessionConfiguration) {
     self.configuration = configuration
     self.sessions = sessions
     keys = SessionKeys(prefix: sessions.prefix)
   }
 
-  /// Bounds and session settings may change; what is queued stays.
+  /// Applies new limits and session settings, and keeps the queued waiters.
   public mutating func reconfigure(
     _ configuration: LockConfiguration, sessions: SessionConfiguration
   ) {
@@ -45,14 +42,14 @@ public struct LockTable: Sendable {
     keys = SessionKeys(prefix: sessions.prefix)
   }
 
-  /// What is to be done, in order; forgotten with this.
+  /// Removes and returns the pending actions, in order.
   public mutating func takeActions() -> [LockAction] {
     defer { actions = [] }
     return actions
   }
 
-  /// The master is verified, or no longer. Who waits goes on waiting; nobody is given a lock
-  /// meanwhile.
+  /// Reports whether the master is verified. While it is not, waiters stay queued and no lock is
+  /// granted.
   public mutating func masterVerified(
     _ isVerified: Bool, nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
@@ -64,15 +61,15 @@ public struct LockTable: Sendable {
     }
   }
 
-  /// The daemon stops: who waits is sent to the next daemon, and nobody waits from here on. What is
-  /// under way is finished.
+  /// Begins shutdown: sends waiters to the new process and refuses new waits. Calls in flight
+  /// complete.
   public mutating func stop(
     nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
     isStopping = true
     for name in entries.keys.sorted() {
       guard var entry = entries[name] else { continue }
-      // Whoever does not wait hears from Redis in a moment.
+      // A request without `WAIT` is about to get Redis' reply.
       if let waiter = entry.attempt?.waiter, entry.attempt?.isWaiterGone == false,
         !waiter.isImmediate
       {
@@ -87,7 +84,7 @@ public struct LockTable: Sendable {
     }
   }
 
-  /// Ends waits whose time is over and goes on where a pause is.
+  /// Times out waiters, and retries the locks whose backoff has ended.
   public mutating func expire(
     nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
@@ -118,17 +115,17 @@ public struct LockTable: Sendable {
     var names: [LockName] = []
     while let (name, due) = index.first, due <= now {
       index.removeFirst()
-      guard entries[name]?.notedMilliseconds == due else { continue }
-      entries[name]?.notedMilliseconds = .max
+      guard entries[name]?.indexedMilliseconds == due else { continue }
+      entries[name]?.indexedMilliseconds = .max
       names.append(name)
     }
     return names
   }
 
-  /// When ``expire(nowMilliseconds:random:)`` has something to do; nil if nothing waits for time.
+  /// When to call ``expire(nowMilliseconds:random:)`` next. Nil if there is no deadline.
   public var nextDeadlineMilliseconds: Int64? { index.first?.milliseconds }
 
-  /// Keeps an entry, or forgets it where there is nothing to be known of it.
+  /// Stores an entry, or removes it if it is idle.
   mutating func store(_ entry: Entry, of name: LockName) {
     if entry.isIdle {
       entries[name] = nil
@@ -141,40 +138,39 @@ public struct LockTable: Sendable {
     if index.isStale(entries.count) {
       index.rebuild(
         entries.compactMap { name, entry in
-          entry.notedMilliseconds == .max ? nil : (name, entry.notedMilliseconds)
+          entry.indexedMilliseconds == .max ? nil : (name, entry.indexedMilliseconds)
         })
     }
-    // What is first is true: else a quiet host would wake for nothing.
+    // Keep the first deadline accurate, so that an idle host does not wake up needlessly.
     while let (name, noted) = index.first {
-      guard var entry = entries[name], entry.notedMilliseconds == noted else {
+      guard var entry = entries[name], entry.indexedMilliseconds == noted else {
         index.removeFirst()
         continue
       }
       guard entry.dueMilliseconds != noted else { return }
       index.removeFirst()
-      entry.notedMilliseconds = .max
+      entry.indexedMilliseconds = .max
       indexDeadline(&entry, name)
       entries[name] = entry
     }
   }
 
   private mutating func indexDeadline(_ entry: inout Entry, _ name: LockName) {
-    guard let due = entry.dueMilliseconds, due < entry.notedMilliseconds else { return }
-    entry.notedMilliseconds = due
+    guard let due = entry.dueMilliseconds, due < entry.indexedMilliseconds else { return }
+    entry.indexedMilliseconds = due
     index.addDeadline(name, dueMilliseconds: due)
   }
 
-  /// Lets a lock be found by its client's connection and process.
+  /// Indexes a lock under its client's connection and process.
   mutating func addToIndex(_ entry: inout Entry, _ name: LockName, to client: LockClient) {
     var owners = [LockOwner.connection(client.connection)]
     if let process = client.process { owners.append(.process(process)) }
     for owner in owners where index.add(name, of: owner) { entry.owners.append(owner) }
   }
 
-  /// Locks with which a process or a connection has to do.
+  /// The locks that an owner holds or has requested.
   func names(of owner: LockOwner) -> [LockName] { index.names(of: owner) }
 
-  /// Nothing is left of it.
   mutating func removeFromIndex(_ name: LockName, from owner: LockOwner) {
     index.remove(name, of: owner)
     entries[name]?.owners.removeAll { $0 == owner }
@@ -191,9 +187,7 @@ public struct LockTable: Sendable {
     }
   }
 
-  // MARK: What happens next to a lock
-
-  /// Makes the next call about a lock, if there is something to do and nothing under way.
+  /// Starts a lock's next call, if it has work to do and no call in flight.
   mutating func advance(
     _ name: LockName, _ now: Int64, _ random: inout some RandomNumberGenerator
   ) {
@@ -202,10 +196,10 @@ public struct LockTable: Sendable {
     if !isVerified { refuseImmediate(&entry, now) }
     guard entry.attempt == nil else { return }
     let isPaused = now < entry.pauseMilliseconds
-    if let task = entry.tasks.first, task.isAsked || !isPaused {
+    if let task = entry.tasks.first, task.hasClient || !isPaused {
       entry.tasks.removeFirst()
       begin(&entry, name, task, now)
-    } else if isVerified, !isPaused, entry.holder?.isHearsay ?? true, !entry.waiters.isEmpty {
+    } else if isVerified, !isPaused, entry.holder?.isExternal ?? true, !entry.waiters.isEmpty {
       begin(&entry, name, nil, now)
     }
   }
@@ -214,7 +208,7 @@ public struct LockTable: Sendable {
     let isFree: Bool
     switch task {
     case .extend: isFree = false
-    // Freed and given to the next one in the same step.
+    // The same call releases the lock and grants it to the next waiter.
     case .release(_, let token, _):
       isFree = isVerified && (entry.holder == nil || entry.holder?.token == token)
     case nil: isFree = true
@@ -230,7 +224,7 @@ public struct LockTable: Sendable {
     entry.attempt = send(attempt, of: name, to: name.key)
   }
 
-  /// Makes an attempt's call at a key: the lock's own, or one that it has moved to.
+  /// Sends an attempt's call for the lock's key or a redirect's target.
   mutating func send(_ attempt: Attempt, of name: LockName, to key: [UInt8]) -> Attempt {
     var attempt = attempt
     ticketCount += 1
@@ -262,7 +256,7 @@ public struct LockTable: Sendable {
 
   // MARK: Refusals
 
-  /// Answers those who do not wait.
+  /// Refuses the requests that cannot wait.
   mutating func refuseImmediate(_ entry: inout Entry, _ now: Int64) {
     if let waiter = entry.attempt?.waiter, entry.attempt?.isWaiterGone == false,
       waiter.isImmediate
@@ -281,7 +275,7 @@ public struct LockTable: Sendable {
   mutating func refuse(_ waiter: Waiter, _ entry: Entry, _ now: Int64) {
     let reply = refusal(entry, now)
     if isVerified { statistics.busy += 1 } else { statistics.noMaster += 1 }
-    if isStopping, waiter.isPatient {
+    if isStopping, waiter.wantsToWait {
       let client = waiter.client
       actions.append(
         .leave(

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// How long waits took, in buckets that are fine around the time of a failover.
+/// A histogram of wait times, with fine buckets around the duration of a failover.
 public struct WaitHistogram: Sendable, Equatable {
   /// Upper bounds of the buckets.
   public static let boundsMilliseconds: [Int64] = [
     1, 5, 10, 50, 100, 200, 300, 500, 1_000, 1_500, 2_000, 3_000, 5_000, 10_000, 15_000, 30_000,
   ]
 
-  /// Waits no longer than each of ``boundsMilliseconds``, and longer than the one before.
+  /// The count of each bucket, not cumulative.
   private var counts = [UInt64](repeating: 0, count: boundsMilliseconds.count)
-  /// All waits.
+  /// The number of waits.
   public private(set) var count: UInt64 = 0
-  /// Their sum.
+  /// The total wait time.
   public private(set) var sumMilliseconds: UInt64 = 0
 
-  /// No waits yet.
+  /// Creates an empty histogram.
   public init() {}
 
   /// Waits no longer than each of ``boundsMilliseconds``.
@@ -31,15 +31,15 @@ public struct WaitHistogram: Sendable, Equatable {
     let milliseconds = max(0, milliseconds)
     count += 1
     sumMilliseconds &+= UInt64(milliseconds)
-    if let place = Self.boundsMilliseconds.firstIndex(where: { milliseconds <= $0 }) {
-      counts[place] += 1
+    if let position = Self.boundsMilliseconds.firstIndex(where: { milliseconds <= $0 }) {
+      counts[position] += 1
     }
   }
 
-  /// Adds others' waits.
+  /// Merges another histogram into this one.
   public static func += (left: inout WaitHistogram, right: WaitHistogram) {
     left.count += right.count
     left.sumMilliseconds &+= right.sumMilliseconds
-    for place in left.counts.indices { left.counts[place] += right.counts[place] }
+    for position in left.counts.indices { left.counts[position] += right.counts[position] }
   }
 }

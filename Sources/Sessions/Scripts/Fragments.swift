@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Pieces that scripts are put together from.
+/// Lua fragments that scripts share.
 ///
-/// Scripts run on Redis 6.2 and later, where effects are replicated and not scripts; so they may
-/// read the clock and then write. A script touches only the keys that it is handed, and these are
-/// in one hash slot.
+/// Scripts need Redis 6.2 or later, which replicates their effects, so they may write after reading
+/// the clock. A script touches only its declared keys, which share a hash slot.
 enum Fragment {
-  /// So many sessions of a user are looked at in one step: others' commands wait behind it.
+  /// Maximum index entries per step, because other clients wait during each step.
   static let pageEntries = 100
 
   /// Defines `now`, Redis' clock in ms, and `int`. Pass computed times to commands through `int`:
@@ -19,8 +18,8 @@ enum Fragment {
 
     """
 
-  /// Keys' lifetimes only ever grow here: what the longest-lived entry needs, and a twentieth more,
-  /// so that the next ones need not write it again. Both are expressions of the script.
+  /// Extends a key's TTL to at least `milliseconds`, plus 5% so that the next entries need not
+  /// write it again. Both parameters are Lua expressions.
   static func lengthen(_ key: String, to milliseconds: String) -> String {
     """
     if call('PTTL', \(key)) < \(milliseconds) then
@@ -30,8 +29,7 @@ enum Fragment {
     """
   }
 
-  /// Drops entries of a sorted set that are over, a few at a time, so that no call has to clear up
-  /// after a quiet night.
+  /// Drops a few expired entries of a sorted set, so that no call has to clear a large backlog.
   static func clear(atMost count: Int) -> String {
     """
     local over = call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, \(count))
@@ -40,10 +38,9 @@ enum Fragment {
     """
   }
 
-  /// The fields `s` of the session `KEYS[1]`, and its `refusal` if it does not live. `ARGV` begins
-  /// with the epoch of all users and that of the session's user, as ``Epochs`` has read them.
-  ///
-  /// What is damaged, by an app that wrote to the key itself, is no session.
+  /// Defines `load`, which returns the fields `s` of the session `KEYS[1]`, and a `refusal` unless
+  /// it is live. `ARGV` begins with the global epoch and the user's epoch (see ``Epochs``). A
+  /// damaged session counts as missing.
   static let load =
     clock + """
       local global, epoch = ARGV[1], ARGV[2]
@@ -75,17 +72,17 @@ enum Fragment {
 
       """
 
-  /// Ends the script unless its session lives; needs ``load``.
-  static let living = """
+  /// Returns from the script unless the session is live. Needs ``load``.
+  static let requireLive = """
     local s, refusal = load(call)
     if refusal then return refusal end
 
     """
 
-  /// For so long a regeneration may keep others from changing a session.
+  /// How long a regeneration may block changes to a session.
   static let frozenMilliseconds = 100
 
-  /// Whether the session `s` is frozen: it is about to get another id.
+  /// Whether a regeneration has frozen the session `s`.
   static let isFrozen =
     "math.abs((tonumber(s.frozen) or 0) - now - \(frozenMilliseconds / 2)) "
     + "<= \(frozenMilliseconds / 2)"
@@ -102,12 +99,12 @@ enum Fragment {
     if now >= tonumber(heldUntil) then return {'LOCKLOST'} end
     """
 
-  /// Makes the epoch that a spared session lives by its own, so that it is read without a script
-  /// again. It keeps the other one: a failover may bring that back.
+  /// Makes the epoch that a spared session matches its primary one, so that plain reads work again.
+  /// The other epoch is kept, because a failover may restore it.
   static let settle =
     "if s.user and s.epoch ~= epoch then call('HSET', key, 'epoch', epoch, 'coming', s.epoch or '') end"
 
-  /// Sliding. `slid` is what `sessions:active` is to be told; a script answers it last.
+  /// Defines `touch`, which slides the expiry. Scripts return `slid` last, for `sessions:active`.
   static let touch = """
     local slid = 0
     -- Slides the expiry, capped by the absolute deadline; the write is spared while less than
@@ -136,9 +133,9 @@ enum Fragment {
 
     """
 
-  /// The nonces of a session's last writes, with the versions that they made. A write that changes
-  /// the session puts its nonce into one of eight fields, by the version, and need not read the
-  /// others. Writes that change nothing share one field, as all do in a tombstone.
+  /// Defines `written`: the nonces of a session's last writes, with the resulting versions. A write
+  /// that changes the data uses one of eight fields, chosen by version, and need not read the
+  /// others. Writes that change nothing share one field, as do all writes in a tombstone.
   static let written = """
     local function written()
       local all = call('HMGET', key, 'writes', 'w0', 'w1', 'w2', 'w3', 'w4', 'w5', 'w6', 'w7')
@@ -148,8 +145,8 @@ enum Fragment {
 
     """
 
-  /// Tombstones.
-  static let bury =
+  /// Defines `bury`, which replaces a session with a tombstone.
+  static let tombstone =
     written + """
       -- Ends a session; the tombstone outlives every retry and every slow write. It keeps what a
       -- second run of an earlier command answers.
@@ -178,7 +175,7 @@ enum Fragment {
 
     """
 
-  /// Goes to the database `ARGV[1]`, unless that is empty. Scripts do not change the caller's.
+  /// Selects the database `ARGV[1]` unless it is empty. This does not affect the connection.
   static let select = """
     local call, key = redis.call, KEYS[1]
     if ARGV[1] ~= '' then call('SELECT', ARGV[1]) end

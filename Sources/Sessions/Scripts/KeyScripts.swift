@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The scripts about keys that are not Holdfast's own, or may not be. `ARGV[1]` is their database,
-/// where that is not the one of sessions.
+/// Scripts for keys that may belong to an application. `ARGV[1]` is their database, or empty for
+/// the session database.
 enum KeyScript {
-  /// The ttl of a key, as `PTTL` has it; -2 also where there is no such database.
+  /// Returns the `PTTL` of a key, or -2 if the database does not exist.
   static let lifetime = Script(
     "lifetime",
     """
@@ -11,11 +11,12 @@ enum KeyScript {
     return redis.call('PTTL', KEYS[1])
     """)
 
-  /// Returns the `PTTL` of a key. Like ``fetch``, it fails with `WRONGTYPE` unless that is a string.
+  /// Returns the `PTTL` of a key. Like ``fetch``, it fails with `WRONGTYPE` unless that is a
+  /// string.
   static let stringLifetime = Script(
     "stringlifetime", Fragment.select + "call('STRLEN', key) return call('PTTL', key)")
 
-  /// Keeps a late write of a framework's from bringing its session back, as `Repairs` has it.
+  /// Writes a marker that keeps a framework's late write from restoring its session. See `Repairs`.
   static let mark = Script(
     "mark",
     Fragment.select + """
@@ -25,7 +26,7 @@ enum KeyScript {
       return {'OK'}
       """)
 
-  /// Deletes a framework's session, and answers whether it was there.
+  /// Deletes a framework's session, and returns whether it existed.
   static let erase = Script(
     "erase",
     """
@@ -37,7 +38,7 @@ enum KeyScript {
     return {'OK', redis.call('DEL', KEYS[1])}
     """)
 
-  /// A framework's session and its ttl, if it has at most `ARGV[2]` bytes.
+  /// Returns a framework's session and its TTL, if it has at most `ARGV[2]` bytes.
   static let fetch = Script(
     "fetch",
     Fragment.select + """
@@ -50,13 +51,13 @@ enum KeyScript {
       return value and {'OK', value, call('PTTL', key)} or {'NONE'}
       """)
 
-  /// A batch of the keys of another database: a cursor, a pattern and a count.
+  /// Runs `SCAN` in another database. `ARGV` continues with the cursor, the pattern and the count.
   static let scan = Script(
     "scan", Fragment.select + "return call('SCAN', ARGV[2], 'MATCH', ARGV[3], 'COUNT', ARGV[4])")
 
   /// Gives a key the ttl `ARGV[2]`, or removes it, if it still has none. If `ARGV[3]` is 1, skips
   /// a key that is neither a native session nor a tombstone, and returns 0 for it.
-  static let mend = Script(
+  static let fixTTL = Script(
     "mend",
     Fragment.select + """
       if ARGV[3] == '1' and not (\(Fragment.isSession)) and not (call('TYPE', key).ok == 'hash'

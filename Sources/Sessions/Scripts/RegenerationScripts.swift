@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The three steps by which a session gets another id, which is in another hash slot. `KEYS` are a
-/// session and its lock.
+/// The steps that move a session to a new id, which is in another hash slot. `KEYS` are a session
+/// and its lock.
 enum RegenerationScript {
-  /// What tells whether anything but the expiry has changed.
+  /// Defines `stamp`, a hash that changes with everything but the session's expiry.
   private static let stamp = """
     local function stamp()
       local all = call('HMGET', key, 'version', 'gone', 'idle', 'absolute', 'created', 'epoch',
@@ -14,12 +14,11 @@ enum RegenerationScript {
 
     """
 
-  /// Reads the session and its lock. `ARGV`: the epochs, the address that must fit, the version and
-  /// the token that must be there, and whether the session is frozen for a moment. Answers as
-  /// ``SessionCopy`` reads it.
+  /// Reads the session and its lock for ``SessionCopy``. `ARGV`: the epochs, the client's address,
+  /// the required version and token, and whether to freeze the session briefly.
   static let read = Script(
     movable: "read",
-    Fragment.load + Fragment.bound + stamp + Fragment.living + """
+    Fragment.load + Fragment.bound + stamp + Fragment.requireLive + """
       local address, expected, token, freezes, heldUntil = unpack(ARGV, 3)
       if address ~= '' and s.mode == 'ENFORCE' and not bound(s, address) then
         return {'MISMATCH'}
@@ -43,8 +42,8 @@ enum RegenerationScript {
         number(call('HGET', key, 'life')) or s.absolute - s.created, lock, call('PTTL', KEYS[2])}
       """)
 
-  /// Writes the copy under the new id. `ARGV`: whether clients may know that id already, when the
-  /// session ends, the lock and its time, then fields and values.
+  /// Writes the copy under the new id. `ARGV`: whether clients may already know that id, the
+  /// expiry, the lock and its TTL, then fields and values.
   static let copy = Script(
     movable: "copy",
     """
@@ -96,14 +95,14 @@ enum RegenerationScript {
     return {call('EXISTS', key) == 0 and 'OK' or 'TAKEN'}
     """)
 
-  /// Ends the old id if the copy is still true; the first one wins, and the tombstone keeps the
-  /// winner's nonce. The old lock leads to the new one for as long as anyone may use it.
+  /// Retires the old id if the copy is still current. The first commit wins, and the tombstone
+  /// keeps its nonce. The old lock redirects to the new one for as long as it may be used.
   ///
-  /// `ARGV`: the nonce, the stamp, when the copied lock ends, the sealed successor, the grace, how
-  /// long the tombstone stays, the new lock, and the new index entry if the user stays the same.
+  /// `ARGV`: the nonce, the stamp, the copied lock's expiry, the sealed successor, the grace
+  /// period, the tombstone's TTL, the new lock, and the new index entry if the user stays the same.
   static let commit = Script(
     movable: "commit",
-    Fragment.clock + Fragment.bury + stamp + """
+    Fragment.clock + Fragment.tombstone + stamp + """
       local nonce, expected, lockEnds, sealed, grace, tomb, newLock, entry = unpack(ARGV)
       if call('HGET', key, 'nonce') == nonce then return {'OK'} end
       local left = call('PTTL', KEYS[2])

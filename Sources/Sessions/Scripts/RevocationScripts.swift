@@ -6,7 +6,7 @@ enum RevocationScript {
   /// `ARGV[2]`. `ARGV[3]` is the tombstone's lifetime. The key name comes from `SCAN`.
   static let purge = Script(
     "purge",
-    "local call, key = redis.call, KEYS[1]\n" + Fragment.bury + """
+    "local call, key = redis.call, KEYS[1]\n" + Fragment.tombstone + """
       if not (\(Fragment.isSession)) then return {'OK'} end
       local epoch = call('HGET', key, 'all')
       if epoch ~= ARGV[1] and epoch ~= ARGV[2] then bury('logout', ARGV[3], '') end

@@ -2,27 +2,27 @@
 import Crypto
 import RESP
 
-/// A Lua script that Redis runs, atomically.
+/// A Lua script for Redis.
 public final class Script: Sendable, Hashable {
-  /// What it does, for errors and help.
+  /// A short name for diagnostics.
   public let name: String
-  /// Its text.
+  /// The Lua source.
   public let source: String
-  /// The SHA-1 of its text in lower-case hex, as `EVALSHA` names it.
+  /// The SHA-1 of the source in lowercase hex, for `EVALSHA`.
   public let digest: String
-  /// `EVALSHA` and the digest, as a request has them behind its count.
+  /// The encoded arguments `EVALSHA` and the digest.
   public let call: [UInt8]
 
-  /// The same for a Redis whose keys may have the former spelling (``KeyLayout``); nil: its keys
-  /// have only one.
+  /// The variant for a Redis that may have key format 1. Nil if the keys are the same in both
+  /// formats.
   public let inTransition: Script?
 
-  /// A script with this text.
+  /// Creates a script from its source.
   public convenience init(_ name: String, _ source: String) {
     self.init(name, source, inTransition: nil)
   }
 
-  /// A script whose keys had no braces in earlier versions.
+  /// A script whose keys have different names in key format 1.
   convenience init(movable name: String, _ source: String) {
     self.init(name, source, inTransition: Script(name, LayoutScript.transition + source))
   }
@@ -38,16 +38,16 @@ public final class Script: Sendable, Hashable {
     self.call = call
   }
 
-  /// How Redis names a script with this text (`eval.c`, `sha1hex`); nothing secret hangs on it.
+  /// The digest by which Redis names this source (`sha1hex` in `eval.c`). It protects no secret.
   public static func digest(of source: UnsafeRawBufferPointer) -> String {
     var hash = Insecure.SHA1()
     hash.update(bufferPointer: source)
     return String(decoding: Hexadecimal.text(hash.finalize()), as: UTF8.self)
   }
 
-  /// Two are the same if their texts are.
+  /// Scripts are equal if their sources are.
   public static func == (left: Script, right: Script) -> Bool { left.digest == right.digest }
 
-  /// By the digest alone.
+  /// Hashes the digest.
   public func hash(into hasher: inout Hasher) { hasher.combine(digest) }
 }

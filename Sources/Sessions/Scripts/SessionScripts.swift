@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The scripts about one session. `KEYS[1]` is its key, and `KEYS[2]` its lock.
+/// Scripts for one session. `KEYS[1]` is its key, and `KEYS[2]` its lock.
 ///
-/// Each is one atomic step, and says the same when it is run a second time after an unknown
-/// outcome. `ARGV` begins with the two epochs, where the script has ``Fragment/load``.
+/// Each returns the same result when it is retried. If it uses ``Fragment/load``, `ARGV` begins
+/// with the two epochs.
 enum SessionScript {
-  /// The id is this call's alone, so what is there already is what its first run made; but for an
-  /// id that the application made, which must be new: then it is this call's if the nonce is.
+  /// Creates a session. With a random id, an existing key must come from this call's first attempt.
+  /// With a given id, the nonce has to prove that.
   ///
-  /// `ARGV`: the epochs, the idle time, the absolute lifetime, the nonce of a given id, the user,
-  /// the data, then other fields and values. Answers when it was made, when it ends, and the time.
+  /// `ARGV`: the epochs, the idle timeout, the absolute lifetime, the nonce of a given id, the
+  /// user, the data, then other fields and values. Returns the creation time, the deadline and the
+  /// current time.
   static let create = Script(
     movable: "create",
     Fragment.clock + """
@@ -33,10 +34,10 @@ enum SessionScript {
       return {'OK', made, made + life, now}
       """)
 
-  /// Makes the session of a visitor, who has no user yet, where time and epoch are known. A second
-  /// run does the same once more, since nobody knows the id before it answers. `ARGV`: the idle
-  /// time, now, the absolute deadline, the data, then other fields and values.
-  static let visit = Script(
+  /// Creates an anonymous session from a cached time and epoch. A retry simply overwrites it,
+  /// because no client knows the id yet. `ARGV`: the idle timeout, the current time, the absolute
+  /// deadline, the data, then other fields and values.
+  static let createAnonymous = Script(
     movable: "visit",
     """
     local call, key, idle, now = redis.call, KEYS[1], ARGV[1], ARGV[2]
@@ -45,16 +46,15 @@ enum SessionScript {
     return call('PEXPIRE', key, idle)
     """)
 
-  /// Removes a session, and its lock, of which no client has heard.
+  /// Deletes a session that no client knows, and its lock.
   static let discard = Script(movable: "discard", "redis.call('DEL', unpack(KEYS)) return {'OK'}")
 
-  /// The binding is checked before anything is touched, in the same step. What ``PlainRead`` finds
-  /// out needs no script. `ARGV`: the address in hex, whether the expiry may slide, after how many
-  /// percent, the address as text, and how much is wanted: `ttl`, `data` or `full`. An optional
-  /// last argument is the interval of `SLIDE` in ms.
+  /// Checks the binding, and then reads and slides a session. `ARGV`: the address in hex, whether
+  /// the expiry may slide, the sliding percentage, the address as text, and the extent: `ttl`,
+  /// `data` or `full`. An optional last argument is the interval of `SLIDE` in ms.
   static let get = Script(
     movable: "get",
-    Fragment.load + Fragment.touch + Fragment.bound + Fragment.living + """
+    Fragment.load + Fragment.touch + Fragment.bound + Fragment.requireLive + """
       local address, slides, percent, ip, wanted, interval = unpack(ARGV, 3)
       if interval and now - s.seen >= tonumber(interval) then percent = 0 end
       local fits = bound(s, address) and 1 or 0
@@ -74,14 +74,14 @@ enum SessionScript {
   /// the session's binding.
   static let current = Script(
     movable: "current",
-    Fragment.load + Fragment.living
+    Fragment.load + Fragment.requireLive
       + "return {'OK', tonumber(s.version), unpack(call('HMGET', key, 'data', 'size'))}")
 
-  /// New lifetimes and `META`; an empty argument changes nothing. Answers the ttl, whether the
-  /// address fits, the user and the absolute deadline.
+  /// Sets the lifetimes and `META`; an empty argument changes nothing. Returns the TTL, whether the
+  /// address matches, the user and the absolute deadline.
   static let change = Script(
     movable: "change",
-    Fragment.load + Fragment.touch + Fragment.bound + Fragment.living + Fragment.thawed + """
+    Fragment.load + Fragment.touch + Fragment.bound + Fragment.requireLive + Fragment.thawed + """
       local address, ip, idle, life, meta = unpack(ARGV, 3)
       local fits = bound(s, address) and 1 or 0
       if fits == 0 and s.mode == 'ENFORCE' then return {'MISMATCH'} end
@@ -100,7 +100,7 @@ enum SessionScript {
       return {'OK', ttl, fits, s.user, tonumber(s.absolute), slid}
       """)
 
-  /// Puts data in the place of those that were read, if nobody has written since.
+  /// Replaces the data unless it has changed since it was read.
   static let rekey = Script(
     "rekey",
     """
@@ -111,14 +111,16 @@ enum SessionScript {
     return {'OK', 1}
     """)
 
-  /// A write to a session whose version is known. `KEYS`: the session; and its lock, where that
-  /// matters. `ARGV`: what version and lock are to be; then the field for the write's nonce and
-  /// what it is to have (``Fragment/written``), the new version, the data, and `size` with the size
-  /// of packed ones. The epochs are read right before it, and judged by the daemon.
+  /// Writes a session whose version is cached. The daemon checks the epochs, which it reads just
+  /// before.
   ///
-  /// Answers 0 where anything else is there. A version has a zero in front where the data are
-  /// packed, and two where the idle time was changed or the session frozen since it was written:
-  /// whoever knows it otherwise is refused without a look at more fields.
+  /// `KEYS`: the session, and optionally its lock. `ARGV`: the expected version and token; the
+  /// field for the nonce and its value (see ``Fragment/written``); the new version; the data; and,
+  /// if that is compressed, `size` and its value.
+  ///
+  /// Returns 0 on any mismatch. A stored version has one leading zero if the data is compressed,
+  /// and two if the idle timeout changed or the session was frozen since the last write. One
+  /// comparison therefore rejects a stale cache.
   static let write = Script(
     "write",
     """
@@ -130,11 +132,11 @@ enum SessionScript {
     return 1
     """)
 
-  /// Never creates. A second run finds its nonce, also when others wrote in between. Answers the
-  /// version, the user, in how many ms the expiry is next to slide, and the idle time.
+  /// Writes an existing session. A retry finds its nonce even after other writes. Returns the
+  /// version, the user, the ms until the next slide, and the idle timeout.
   ///
   /// A retry passes `base`, a version from before its first attempt. If more than eight writes have
-  /// followed that version, its nonce may have been overwritten, and it answers `MORE`.
+  /// followed that version, its nonce may have been overwritten, and it returns `MORE`.
   static let set = Script(
     movable: "set",
     Fragment.load + Fragment.touch + Fragment.written + """
@@ -175,11 +177,10 @@ enum SessionScript {
           slid}
         """)
 
-  /// Counts what lived, and says so again to the same nonce. `ARGV`: the nonce, and how long the
-  /// tombstone stays.
+  /// Returns `OK` if this nonce revoked a live session. `ARGV`: the nonce, and the tombstone's TTL.
   static let destroy = Script(
     movable: "destroy",
-    Fragment.load + Fragment.bury + """
+    Fragment.load + Fragment.tombstone + """
       local s, refusal = load(call)
       if not refusal then bury('destroyed', ARGV[4], ARGV[3]) end
       return call('HGET', key, 'nonce') == ARGV[3] and {'OK'} or refusal
@@ -188,7 +189,7 @@ enum SessionScript {
   /// Empty arguments unbind.
   static let bind = Script(
     movable: "bind",
-    Fragment.load + Fragment.living + Fragment.thawed + """
+    Fragment.load + Fragment.requireLive + Fragment.thawed + """
       if ARGV[3] == '' then
         call('HDEL', key, 'network', 'bits', 'mode', 'bind')
       else
@@ -197,10 +198,10 @@ enum SessionScript {
       return {'OK'}
       """)
 
-  // MARK: As one of a user's sessions
+  // MARK: For entries of a user's index
 
-  /// Whether it is a living session of the user `ARGV[3]`. Answers when it was made and seen; with
-  /// `ARGV[4]` also its ttl, address and `META`.
+  /// Checks for a live session of the user `ARGV[3]`. Returns the times of its creation and last
+  /// use; with `ARGV[4]`, also its TTL, address and `META`.
   static let peek = Script(
     movable: "peek",
     Fragment.load + """
@@ -215,12 +216,12 @@ enum SessionScript {
       return result
       """)
 
-  /// Ends it, or buries what an epoch has ended. `ARGV`: its user (empty: any), why, how long the
-  /// tombstone stays, the nonce, and an epoch whose sessions are spared. Answers `lived`, `spared`,
-  /// or why it had ended before.
+  /// Replaces a session with a tombstone, even if an epoch has already revoked it. `ARGV`: its user
+  /// (empty for any), the reason, the tombstone's TTL, the nonce, and an epoch whose sessions are
+  /// spared. Returns `lived`, `spared`, or the reason why it had already ended.
   static let end = Script(
     movable: "end",
-    Fragment.load + Fragment.bury + """
+    Fragment.load + Fragment.tombstone + """
       local user, why, tomb, nonce, spared = unpack(ARGV, 3)
       local s, refusal = load(redis.pcall)
       if s.gone then return {'OK', call('HGET', key, 'nonce') == nonce and 'lived' or s.gone} end
@@ -230,12 +231,12 @@ enum SessionScript {
       return {'OK', refusal and why or 'lived'}
       """)
 
-  /// Lets a session of the user `ARGV[3]` live by the epoch `ARGV[4]` too, which is about to come.
-  /// Answers that epoch. Logouts that spare the same session at the same time all get the first
-  /// one's, unless `ARGV[5]` insists: the session has only one epoch to wait for.
+  /// Lets a session of the user `ARGV[3]` also match the upcoming epoch `ARGV[4]`, and returns that
+  /// epoch. A session stores only one upcoming epoch, so concurrent logouts that spare it all get
+  /// the first one's, unless `ARGV[5]` forces a replacement.
   static let keep = Script(
     movable: "keep",
-    Fragment.load + Fragment.living + Fragment.thawed + """
+    Fragment.load + Fragment.requireLive + Fragment.thawed + """
       if s.user ~= ARGV[3] then return {'NONE'} end
       call('HDEL', key, '')
       \(Fragment.settle)
@@ -245,7 +246,7 @@ enum SessionScript {
       return {'OK', call('HGET', key, 'coming')}
       """)
 
-  /// How long it has been in use, with its user and the epoch that it lives by.
+  /// Returns how long a session has been in use, its user and its epoch.
   static let duration = Script(
     movable: "duration",
     Fragment.load + """

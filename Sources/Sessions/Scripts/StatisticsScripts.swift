@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The scripts about statistics.
 enum StatisticsScript {
-  /// So many users and addresses of failed logins are kept a day.
+  /// Maximum users or addresses in a day's ranking of failed logins.
   static let rankedMax = 1000
-  /// From so many sessions on a user is noted as one who has many.
+  /// A user with at least this many sessions is recorded in `stats:crowded`.
   static let crowdedFrom = 100
 
-  /// Notes until when sessions live. `ARGV`: now, then the expiry and the stored id of each, the
-  /// latest expiry first.
-  ///
-  /// Times stay text: a number costs Redis twice as much as an argument.
+  /// Records when sessions expire. `ARGV`: the current time, then each session's expiry and stored
+  /// id, the latest expiry first. Times stay strings, because a numeric argument costs Redis twice
+  /// as much.
   static let activate = Script(
     "activate",
     """
@@ -29,11 +27,11 @@ enum StatisticsScript {
     "activate",
     "if type(redis.pcall('ZREM', KEYS[1], '')) == 'table' then return 1 end\n" + activate.source)
 
-  /// How many sessions live.
+  /// Counts the unexpired sessions.
   static let active = Script(
     "active", Fragment.clock + "return {'OK', call('ZCOUNT', key, now, '+inf')}")
 
-  /// Notes that the user `ARGV[1]` has `ARGV[2]` sessions: that is worth an operator's look.
+  /// Records that the user `ARGV[1]` has `ARGV[2]` sessions, for operators to review.
   static let crowded = Script(
     "crowded",
     """
@@ -45,13 +43,13 @@ enum StatisticsScript {
     return {'OK'}
     """)
 
-  /// Counts a login. A flood of made-up names must neither fill the memory nor take the places of
-  /// users that there are. So one who is known (with sessions, an epoch, or a good login on another
-  /// kept day) is always counted by name; of others, at most `most` who logged in, and half as many
-  /// whose logins have only failed. The rest are counted as one.
+  /// Counts a login. A flood of invented names must neither fill memory nor displace real users. A
+  /// known user (with sessions, an epoch, or a successful login on another retained day) is always
+  /// counted by name. So are up to `most` other users who logged in, and half as many who only
+  /// failed. The rest share one counter.
   ///
-  /// `KEYS`: the day, the answer for a second run. Answers `MORE` where it must be told whether the
-  /// user was here on another day.
+  /// `KEYS`: the day, and the result for a retry. Returns `MORE` if it needs to know whether the
+  /// user logged in on another day.
   static let login = Script(
     "login",
     """
@@ -94,9 +92,9 @@ enum StatisticsScript {
     return result
     """)
 
-  /// Who fails most, or from where. Of very many the rarest makes room and leaves its count to the
-  /// next: whoever has more than a thousandth of all failures is there, with at most so many.
-  /// `ARGV`: the name, and how long the day is kept.
+  /// Ranks users or addresses by failed logins. When the ranking is full, a new name replaces the
+  /// lowest and inherits its count. Counts are thus upper bounds, and any name with more than 0.1%
+  /// of all failures is present. `ARGV`: the name, and the ranking's TTL.
   static let rank = Script(
     "rank",
     """

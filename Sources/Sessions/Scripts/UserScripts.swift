@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The scripts about a user's indexes and epoch. None looks at a session, and none at more than a
-/// page of entries, however many a user has.
 enum UserScript {
-  /// Answers the epoch `KEYS[1]`, which lives as long as the user's latest session may. `ARGV`: an
-  /// epoch for a user who has none, the session's lifetime, whether a full memory is passed over.
+  /// Returns the epoch `KEYS[1]`, and extends it to outlast the new session. `ARGV`: an epoch for a
+  /// user who has none, the session's lifetime, and whether to write even at `maxmemory`.
   static let epoch = Script(
     movable: "epoch",
     """
@@ -14,14 +12,16 @@ enum UserScript {
 
     """ + Fragment.lengthen("key", to: "ARGV[2] + 0") + "return {'OK', call('GET', key)}")
 
-  /// Puts a session into the index `KEYS[1]`; `KEYS[2]` is the epoch. `ARGV`: the entry, its
-  /// deadline, an entry that does not count, an entry that goes, how many the user may have,
-  /// and `refuse` where more are refused, or `look` where it was added before. Answers how many
-  /// others there are, and of too many the first ones. With a seventh argument, the index contains
-  /// attached keys (key format 1), and only the sessions among its first ``legacyEntriesMax``
-  /// entries are counted and returned. An unread entry must never cause an eviction. The reply
-  /// ends with the entries that ``claim`` has marked in `KEYS[3]`.
-  static let enrol = Script(
+  /// Adds a session to the index `KEYS[1]`; `KEYS[2]` is the epoch. `ARGV`: the entry, its
+  /// deadline, an entry that does not count, an entry to remove, the user's limit, and a mode:
+  /// `refuse` rejects a session over the limit, and `look` means that it was already added. Returns
+  /// the number of other entries, the first ones if there are too many, and those that ``claim``
+  /// has marked in `KEYS[3]`.
+  ///
+  /// With a seventh argument, the index contains attached keys (key format 1). Only the sessions
+  /// among its first ``legacyEntriesMax`` entries count, because an unread entry must never cause
+  /// an eviction.
+  static let addToIndex = Script(
     movable: "enrol",
     Fragment.clock + """
       local member, absolute, former, dropped, room, mode, skips = unpack(ARGV)
@@ -82,7 +82,7 @@ enum UserScript {
     return {'OK'}
     """)
 
-  /// Drops entries. `ARGV`: each with the score that it must still have, or nothing.
+  /// Removes entries. `ARGV`: each entry, and the score that it must still have or an empty string.
   static let drop = Script(
     movable: "drop",
     """
@@ -94,8 +94,8 @@ enum UserScript {
     return {'OK'}
     """)
 
-  /// A page of an index. `ARGV`: the first score, how many entries of that score were seen, how
-  /// many are wanted. Answers the entries, and where the next page begins.
+  /// Returns a page of an index and the next cursor. `ARGV`: the first score, the number of entries
+  /// with that score to skip, and the page size.
   static let page = Script(
     movable: "page",
     """
@@ -109,8 +109,8 @@ enum UserScript {
     return {'OK', page, #page == 2 * count and last .. '-' .. string.format('%d', same)}
     """)
 
-  /// Looks for the handle `ARGV[1]` in a page from the cursor `ARGV[2]` on. Answers the entry that
-  /// has it, and the next cursor. ``IndexMember/handle(of:)`` makes the same handles.
+  /// Searches one page from the cursor `ARGV[2]` for the handle `ARGV[1]`. Returns the matching
+  /// entry and the next cursor. The handles must equal those of ``IndexMember/handle(of:)``.
   static let find = Script(
     movable: "find",
     """
@@ -127,10 +127,10 @@ enum UserScript {
   /// Writes the logout marker, which `SESSION.IMPORT IFNOTREVOKED` checks.
   private static let setMarker = "call('SET', marker, '1', 'PX', '\(30 * 86_400_000)')"
 
-  /// The new epoch ends all sessions, also those that the index may have missed. `KEYS`: the index,
-  /// the epoch, the answer for a second run, the logout marker. `ARGV`: the new epoch, the one that
-  /// must still be there or nothing, how long the answer is kept, an entry that does not count.
-  /// Answers both epochs, the first entries, and how many there are.
+  /// Replaces a user's epoch, which also revokes sessions that the index lacks. `KEYS`: the index,
+  /// the epoch, the result for a retry, the logout marker. `ARGV`: the new epoch, the expected one
+  /// or an empty string, the result's TTL, an entry that does not count. Returns both epochs, the
+  /// first entries, and the number of entries.
   static let logoutAll = Script(
     movable: "logoutall",
     """
@@ -151,8 +151,8 @@ enum UserScript {
     return result
     """)
 
-  /// The new epoch of all users. `KEYS`: that, the answer for a second run, and the logout marker.
-  /// `ARGV`: the epoch, and how long the answer is kept. Answers the former epoch.
+  /// Replaces the global epoch and returns the former one. `KEYS`: the epoch, the result for a
+  /// retry, the logout marker. `ARGV`: the new epoch, and the result's TTL.
   static let logoutEverybody = Script(
     "logouteverybody",
     """
@@ -162,7 +162,7 @@ enum UserScript {
     former = call('GET', epoch) or ''
     -- First what a Redis allows whose memory is full: behind it, everything is.
     call('DEL', once)
-    call('SET', epoch, ARGV[1], 'PX', \(SessionKeys.lastingMilliseconds))
+    call('SET', epoch, ARGV[1], 'PX', \(SessionKeys.lifetimeMillisecondsMax))
     \(setMarker)
     call('SET', once, former, 'PX', ARGV[2])
     return {'OK', former}
@@ -183,9 +183,9 @@ enum UserScript {
     return {'OK'}
     """)
 
-  /// A logout once more, at a master that may not have heard of it: the epoch `ARGV[1]` becomes
-  /// `ARGV[2]`. Sessions that began meanwhile end too. Only the epoch of all users can be the first
-  /// one, and have none before it.
+  /// Repeats a logout on a master that may lack it: the epoch `ARGV[1]` becomes `ARGV[2]`. This
+  /// also revokes sessions created in the meantime. Only for the global epoch can `ARGV[1]` be
+  /// empty.
   static let logoutAgain = Script(
     movable: "logoutagain",
     """
@@ -200,9 +200,9 @@ enum UserScript {
   /// No browser keeps a cookie for longer than 400 days (RFC 6265bis).
   private static let attachedMilliseconds = 400 * 86_400_000
 
-  /// Adds the entry `ARGV[1]` to a user's frameworks' keys, of which there may be `ARGV[2]`. It
-  /// stays for as long as its key is there, whatever slides the expiry. Answers how many are too
-  /// many, and the oldest ones.
+  /// Adds the entry `ARGV[1]` to a user's attached keys, whose limit is `ARGV[2]`. The entry stays
+  /// while its key exists, however that key's expiry slides. Returns the excess and the oldest
+  /// entries.
   static let attach = Script(
     "attach",
     Fragment.clock + """
@@ -219,7 +219,7 @@ enum UserScript {
         call('ZRANGE', key, 0, excess > 0 and \(Fragment.pageEntries - 1) or 9, 'WITHSCORES')}
       """)
 
-  /// Notes address and `META` of an attached key, unless an application uses the same key name.
+  /// Stores an attached key's address and `META`, unless an application uses the same key name.
   static let describe = Script(
     "describe",
     """

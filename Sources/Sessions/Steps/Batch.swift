@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Calls that go to Redis in one write. Each may be run twice, and their order does not matter.
+/// Calls that are pipelined in one write. Each is safe to retry, and their order does not matter.
 ///
-/// The data path loads the script of the last call alone, and sends that one alone again. So an
-/// earlier call that has failed, or whose reply is missing, gets a turn of its own.
+/// The proxy loads the script of the last call only, and retries only that call. An earlier call
+/// that fails or gets no reply is therefore retried separately.
 struct Batch: Sendable {
   private var calls: [RedisCall]
   private var replies: [RESPValue?]
-  /// The places of the calls under way.
+  /// The positions of the calls in flight.
   private var sent: [Int] = []
   private var leadReplies: [RESPValue] = []
 
@@ -20,13 +20,13 @@ struct Batch: Sendable {
   /// All replies in the order of the calls, once ``nextCall()`` has no call left.
   var allReplies: [RESPValue] { replies.compactMap { $0 } }
 
-  /// Whether the command goes on where the last call under way fails.
+  /// Whether the command continues if the last call in flight fails.
   var isOptional: Bool { sent.last.map { calls[$0].isOptional } ?? false }
 
-  /// Whether some of the calls have written, and others are still open.
+  /// Whether a write in this batch has already completed.
   var isHalfWritten: Bool { zip(calls, replies).contains { $0.isWrite && $1 != nil } }
 
-  /// What is to be sent; nil: all calls are answered.
+  /// Returns the next call to send, or nil once all calls have replies.
   mutating func nextCall() -> RedisCall? {
     let open = replies.indices.filter { replies[$0] == nil }
     guard let first = open.first else { return nil }
@@ -42,14 +42,14 @@ struct Batch: Sendable {
     leadReplies.append(value ?? .error("ERR Redis sent a reply that could not be parsed"))
   }
 
-  /// Takes the reply to the last call under way.
+  /// Handles the reply to the last call in flight.
   mutating func receive(_ reply: RESPValue) {
     guard let last = sent.last else { return }
     replies[last] = reply
     guard leadReplies.count == sent.count - 1 else { return }
-    for (place, reply) in zip(sent, leadReplies) {
+    for (position, reply) in zip(sent, leadReplies) {
       if case .error = reply { continue }
-      replies[place] = reply
+      replies[position] = reply
     }
   }
 }

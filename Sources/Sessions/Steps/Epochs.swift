@@ -1,38 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// The epochs that a session lives by. They are in other hash slots than the session, so they are
-/// read first, and handed to its script.
+/// The epochs that a live session must match. They are in other hash slots, so they are read first
+/// and passed to the session's script.
 ///
-/// A session that fits them lived when they were read, which is while its command was under way.
-/// A session that does not fit is dead only if they are the same afterwards: a logout that spares
-/// it may have come in between.
+/// A session that matches was live when they were read, during its command. One that does not match
+/// is revoked only if the epochs are still the same afterwards, because a logout that spares it may
+/// have run in between.
 struct Epochs: Sendable {
-  /// Whose epoch is wanted; nil: nobody's.
+  /// The user whose epoch is needed, if any.
   var user: [UInt8]?
-  /// That user's epoch; nil: not read, empty: there is none.
+  /// That user's epoch. Nil if not read, and empty if there is none.
   var ofUser: [UInt8]?
   var global = GlobalEpoch()
   /// The user's epoch as Redis has it, if ``PendingEpochs`` was applied to ``ofUser``.
   var storedOfUser: [UInt8]?
 
-  /// As scripts take them.
   var arguments: [[UInt8]] { [global.value ?? [], ofUser ?? []] }
 
-  /// What the next commands need not ask for.
+  /// The global epoch, for later commands to reuse.
   var hint: SessionHint? {
-    global.askedMilliseconds.map { _ in SessionHint(stored: [], globalEpoch: global) }
+    global.sentMilliseconds.map { _ in SessionHint(stored: [], globalEpoch: global) }
   }
 
   func isKnown(at now: Int64) -> Bool { global.isFresh(at: now) && (user == nil || ofUser != nil) }
 
   func isSame(as other: Epochs) -> Bool { user == other.user && arguments == other.arguments }
 
-  /// Another master may have other ones.
+  /// Discards the values, because a new master may have different ones.
   mutating func forget() { self = Epochs(user: user) }
 
-  /// Asks for the user's epoch, where keys have braces; `withGlobal`: also for that of all users,
-  /// and for the layout.
+  /// Reads the user's epoch in key format 2. `withGlobal` adds the global epoch and the key format.
   func call(_ keys: SessionKeys, withGlobal: Bool = true) -> RedisCall {
     let names =
       (user.map { [keys.epoch(ofUser: $0)] } ?? [])
@@ -40,14 +38,14 @@ struct Epochs: Sendable {
     return .command("MGET", names)
   }
 
-  /// The same for keys of either spelling. The replies' elements together are those of that call.
+  /// The same read for either key format. The concatenated replies equal the reply to that call.
   func calls(_ keys: SessionKeys) -> [RedisCall] {
     guard let user, global.layout != .braces else { return [call(keys)] }
     return [.command("MGET", movable: [keys.epoch(ofUser: user)]), Epochs().call(keys)]
   }
 
-  /// Takes the reply to ``call(_:withGlobal:)``. False: it is none.
-  mutating func receive(_ reply: RESPValue, withGlobal: Bool = true, askedMilliseconds: Int64)
+  /// Handles the reply to ``call(_:withGlobal:)``. Returns false if it is malformed.
+  mutating func receive(_ reply: RESPValue, withGlobal: Bool = true, sentMilliseconds: Int64)
     -> Bool
   {
     guard var values = reply.elements?.map(\.bulk)[...],
@@ -57,28 +55,29 @@ struct Epochs: Sendable {
     if withGlobal {
       global = GlobalEpoch(
         value: values.removeFirst(), layout: values.removeFirst(),
-        askedMilliseconds: askedMilliseconds)
+        sentMilliseconds: sentMilliseconds)
     }
     return true
   }
 }
 
 extension Procedure {
-  /// How often a session is asked anew because epochs have changed, or it was frozen.
-  static var asksMax: Int { 200 }
-  /// A regeneration ends within a few round trips, and a pause lasts until the shard's next tick.
-  private static var quickAsksMax: Int { 10 }
+  /// Maximum attempts while the epochs keep changing or the session is frozen.
+  static var attemptsMax: Int { 200 }
+  /// Attempts without a pause. A regeneration takes a few round trips, but a pause lasts a whole
+  /// tick.
+  private static var immediateAttemptsMax: Int { 10 }
 
-  /// Reads the epoch of all users, and that of one user.
+  /// Reads the global epoch and a user's epoch.
   mutating func readEpochs(
     of user: [UInt8]?, along calls: [RedisCall] = [], then next: @escaping Then<[RESPValue]>
   ) -> SessionStep {
     (flow.epochs.user, flow.epochs.ofUser, flow.epochs.storedOfUser) = (user, nil, nil)
-    let (asked, reads) = (flow.nowMilliseconds, flow.epochs.calls(keys))
+    let (sent, reads) = (flow.nowMilliseconds, flow.epochs.calls(keys))
     let count = reads.count
     return send(reads + calls) { work, replies in
       let values = RESPValue.array(replies.prefix(count).flatMap { $0.elements ?? [] })
-      guard work.flow.epochs.receive(values, askedMilliseconds: asked) else { return .unexpected }
+      guard work.flow.epochs.receive(values, sentMilliseconds: sent) else { return .unexpected }
       let pending = work.context.pendingEpochs
       if !pending.isEmpty {
         let session = work.target?.stored
@@ -88,51 +87,52 @@ extension Procedure {
     }
   }
 
-  /// The same, unless they were read in this command.
-  mutating func knowEpochs(of user: [UInt8]?, then next: @escaping Next) -> SessionStep {
+  /// Reads the epochs unless this command already has them.
+  mutating func readEpochsIfNeeded(of user: [UInt8]?, then next: @escaping Next) -> SessionStep {
     if flow.epochs.user == user, flow.epochs.isKnown(at: flow.nowMilliseconds) {
       return next(&self)
     }
     return readEpochs(of: user) { work, _ in next(&work) }
   }
 
-  /// For a command that needs no epoch: a host that has only such commands learns the layout too.
-  mutating func knowLayout(then next: @escaping Next) -> SessionStep {
-    flow.epochs.global.layout == .braces ? next(&self) : knowEpochs(of: nil, then: next)
+  /// For commands that need no epoch, so that a host with only such commands learns the key format
+  /// too.
+  mutating func readLayoutIfNeeded(then next: @escaping Next) -> SessionStep {
+    flow.epochs.global.layout == .braces ? next(&self) : readEpochsIfNeeded(of: nil, then: next)
   }
 
-  /// Runs a script about one session, with the epochs that the session lives by. One that an epoch
-  /// has ended is told as `NONE`.
+  /// Runs a session's script with the right epochs. A session that an epoch has revoked yields
+  /// `NONE`.
   ///
-  /// - Parameter call: Makes the call; its arguments begin with those of the epochs.
-  mutating func ask(
+  /// - Parameter call: Builds the call, whose arguments begin with the epochs.
+  mutating func runWithEpochs(
     _ call: @escaping @Sendable (Epochs) -> RedisCall, then next: @escaping Then<ScriptAnswer>
   ) -> SessionStep {
-    knowEpochs(of: flow.epochs.user) { $0.ask(call, tries: 1, then: next) }
+    readEpochsIfNeeded(of: flow.epochs.user) { $0.runWithEpochs(call, tries: 1, then: next) }
   }
 
-  private mutating func ask(
+  private mutating func runWithEpochs(
     _ call: @escaping @Sendable (Epochs) -> RedisCall, tries: Int,
     then next: @escaping Then<ScriptAnswer>
   ) -> SessionStep {
-    guard tries <= Self.asksMax else { return .contended }
+    guard tries <= Self.attemptsMax else { return .contended }
     let used = flow.epochs
     return run(call(used)) { work, answer in
       if answer.word == .wait {
-        guard tries >= Self.quickAsksMax else {
-          return work.ask(call, tries: tries + 1, then: next)
+        guard tries >= Self.immediateAttemptsMax else {
+          return work.runWithEpochs(call, tries: tries + 1, then: next)
         }
-        return work.pause(milliseconds: 2) { $0.ask(call, tries: tries + 1, then: next) }
+        return work.pause(milliseconds: 2) { $0.runWithEpochs(call, tries: tries + 1, then: next) }
       }
       guard answer.word == .epoch else { return next(&work, answer) }
       return work.readEpochs(of: answer.bytes(0)) { work, _ in
         work.flow.epochs.isSame(as: used)
-          ? next(&work, .loggedOut) : work.ask(call, tries: tries + 1, then: next)
+          ? next(&work, .loggedOut) : work.runWithEpochs(call, tries: tries + 1, then: next)
       }
     }
   }
 
-  /// Tells `sessions:active` of an expiry that a script has slid.
+  /// Updates `sessions:active` if a script has slid the expiry.
   func activating(_ stored: [UInt8], after answer: ScriptAnswer) -> [RedisCall] {
     guard let times = answer.rest.last?.elements?.compactMap(\.clampedInteger), times.count == 2
     else { return [] }

@@ -63,7 +63,7 @@ extension Procedure {
     _ stored: [UInt8], of user: [UInt8]?, writtenBy run: [UInt8], then next: @escaping Next
   ) -> SessionStep {
     let names = [keys.session(stored), keys.lock(stored)]
-    let release = RedisCall(RegenerationScript.release, names, [run], .aside)
+    let release = RedisCall(RegenerationScript.release, names, [run], .background)
     return send([release.optional]) { work, replies in
       guard let user, ScriptAnswer(replies[0]) != nil else { return next(&work) }
       return work.cancelReservation(of: stored, for: user, then: next)
@@ -82,8 +82,8 @@ extension Procedure {
     of stored: [UInt8], for user: [UInt8], then next: @escaping Next
   ) -> SessionStep {
     let member = IndexMember.session(stored)
-    return examineWithSuccessors([IndexEntry(member: member)], of: user) { work, sightings in
-      let isOwned = sightings.contains { $0.isLiving || $0.state == .loggedOut }
+    return examineWithSuccessors([IndexEntry(member: member)], of: user) { work, statuses in
+      let isOwned = statuses.contains { $0.isLive || $0.state == .loggedOut }
       return work.send(isOwned ? [] : work.context.dropping(member, of: user)) { work, _ in
         next(&work)
       }

@@ -16,7 +16,7 @@ extension SessionContext {
   func reserving(_ stored: [UInt8], of user: [UInt8], lifeMilliseconds: [UInt8]) -> RedisCall {
     RedisCall(
       IndexScript.reserve, [keys.index(ofUser: user), keys.epoch(ofUser: user)],
-      [IndexMember.session(stored), lifeMilliseconds], .aside)
+      [IndexMember.session(stored), lifeMilliseconds], .background)
   }
 
   /// See ``IndexScript/rename``. Both ids are stored ids.
@@ -27,14 +27,14 @@ extension SessionContext {
     let alias = keys.alias(ofHandle: bytes(IndexMember.handle(of: member)), user: user)
     return RedisCall(
       IndexScript.rename, [keys.index(ofUser: user), alias],
-      [member, IndexMember.session(new), flag(mayWait)], .aside
+      [member, IndexMember.session(new), flag(mayWait)], .background
     ).optional
   }
 
   /// Completes the regenerations that have not yet updated these entries.
-  func renaming(_ sightings: [Sighting], of user: [UInt8]) -> [RedisCall] {
-    sightings.compactMap { sighting in
-      guard let old = sighting.entry.stored, let new = sighting.successor?.stored else {
+  func renaming(_ statuses: [EntryStatus], of user: [UInt8]) -> [RedisCall] {
+    statuses.compactMap { status in
+      guard let old = status.entry.stored, let new = status.successor?.stored else {
         return nil
       }
       return renaming(old, to: new, of: user)
@@ -46,15 +46,15 @@ extension Procedure {
   /// Examines entries, and appends the successors of regenerated sessions. Writes nothing.
   mutating func examineWithSuccessors(
     _ entries: [IndexEntry], of user: [UInt8], withDetails: Bool = false, seen: Set<[UInt8]> = [],
-    hops: Int = 0, then next: @escaping Then<[Sighting]>
+    hops: Int = 0, then next: @escaping Then<[EntryStatus]>
   ) -> SessionStep {
-    examine(entries, of: user, withDetails: withDetails) { work, sightings in
+    examine(entries, of: user, withDetails: withDetails) { work, statuses in
       let seen = seen.union(entries.map(\.member))
-      let successors = sightings.compactMap(\.successor).filter { !seen.contains($0.member) }
-      guard !successors.isEmpty, hops < SessionTarget.hopsMax else { return next(&work, sightings) }
+      let successors = statuses.compactMap(\.successor).filter { !seen.contains($0.member) }
+      guard !successors.isEmpty, hops < SessionTarget.hopsMax else { return next(&work, statuses) }
       return work.examineWithSuccessors(
         successors, of: user, withDetails: withDetails, seen: seen, hops: hops + 1
-      ) { work, more in next(&work, sightings + more) }
+      ) { work, more in next(&work, statuses + more) }
     }
   }
 
@@ -68,10 +68,10 @@ extension Procedure {
       guard let parts = replies[0].elements, parts.count == 2, let cursor = parts[0].bulk else {
         return .unexpected
       }
-      return work.examine(IndexEntry.all(in: parts[1]), of: user) { work, sightings in
-        let dead = sightings.filter { !$0.isLiving }.map(\.entry)
-        let ending = Ending(user: user, index: index, why: .evicted, nonce: bytes(0))
-        return work.end([], ending, dropping: dead) { work, _ in
+      return work.examine(IndexEntry.all(in: parts[1]), of: user) { work, statuses in
+        let dead = statuses.filter { !$0.isLive }.map(\.entry)
+        let revocation = Revocation(user: user, index: index, reason: .evicted, nonce: bytes(0))
+        return work.end([], revocation, dropping: dead) { work, _ in
           guard cursor != bytes(0), pages < Self.pagesMax else { return next(&work) }
           return work.pruneAttached(of: user, from: cursor, pages: pages + 1, then: next)
         }

@@ -8,7 +8,7 @@ struct SessionMerge: Sendable {
     case write(StoredData)
     case unmergeable
     case tooManyMembers
-    case refused(Refusal)
+    case refused(CommandError)
   }
 
   /// An attempt fails only if another write succeeded, so this many concurrent merges all succeed.
@@ -49,7 +49,7 @@ struct SessionMerge: Sendable {
     let configuration = context.configuration
     let bytesMax = configuration.dataBytesMax
     // SESSION.GET reports why data is unreadable.
-    guard let current = try? configuration.encryptionKeys.open(found).unpacked(atMost: bytesMax)
+    guard let current = try? configuration.encryptionKeys.open(found).decompressed(atMost: bytesMax)
     else { return .unmergeable }
     processedBytes += current.count
     if current == base { return .write(data == base ? found : original) }
@@ -68,7 +68,7 @@ struct SessionMerge: Sendable {
     if merged == current { return .write(found) }
     if let refusal = context.tooBig(merged) { return .refused(refusal) }
     // Compressing a large result here would stall the worker's other clients.
-    let isSmall = merged.count < SessionContext.packingBytesMin
+    let isSmall = merged.count < SessionContext.largeDataBytesMin
     let compressed = StoredData(
       packing: merged, from: isSmall ? configuration.compressionBytesMin : .max,
       level: configuration.compressionLevel)

@@ -7,7 +7,7 @@ import RESP
 /// The fields are read before the user's epoch, so a logout between the two is not missed.
 struct PlainRead: Sendable {
   enum Outcome {
-    case living(SessionRecord, ttlMilliseconds: Int64)
+    case live(SessionRecord, ttlMilliseconds: Int64)
     case missing
     /// The session belongs to an unexpected user, whose epoch must still be checked.
     case needsEpoch(of: [UInt8], SessionRecord, ttlMilliseconds: Int64)
@@ -46,7 +46,8 @@ struct PlainRead: Sendable {
     if let intervalMilliseconds, let idle = known?.content?.idleMilliseconds {
       // The cached time of the last slide is approximate, so the exact times are read a bit early.
       let lastSlide = due.addingClamped(-(idle * slidingPercent / 100))
-      due = min(due, lastSlide.addingClamped(intervalMilliseconds - Self.expiryToleranceMilliseconds))
+      due = min(
+        due, lastSlide.addingClamped(intervalMilliseconds - Self.expiryToleranceMilliseconds))
     }
     var form = ReadQuery.Form.full
     if nowMilliseconds < due, let cached = known?.content?.end {
@@ -97,7 +98,7 @@ struct PlainRead: Sendable {
     if query.expectedUser != nil { epoch = values[0].bulk }
     globalEpoch = GlobalEpoch(
       value: values[values.count - 2].bulk, layout: values[values.count - 1].bulk,
-      askedMilliseconds: beganMilliseconds)
+      sentMilliseconds: beganMilliseconds)
   }
 
   private func outcome(ttl: Int64) -> Outcome {
@@ -111,7 +112,7 @@ struct PlainRead: Sendable {
       }
       guard let user = record.user, user != query.expectedUser else {
         return record.user == nil || epoch != nil && record.epoch == epoch
-          ? .living(record, ttlMilliseconds: ttl) : .inconclusive
+          ? .live(record, ttlMilliseconds: ttl) : .inconclusive
       }
       return .needsEpoch(of: user, record, ttlMilliseconds: ttl)
     }
@@ -136,9 +137,10 @@ struct PlainRead: Sendable {
     return unseen > -1000 && !(slides && unseen >= times.slidingMilliseconds(slidingPercent))
   }
 
-  /// What a read has found out about a session; nil: nothing new.
+  /// Returns the hint for a session that was read, or nil if the cache is up to date.
   func hint(
-    _ stored: [UInt8], _ record: SessionRecord, ttlMilliseconds ttl: Int64, nowMilliseconds now: Int64,
+    _ stored: [UInt8], _ record: SessionRecord, ttlMilliseconds ttl: Int64,
+    nowMilliseconds now: Int64,
     known: SessionHint?, _ knownEpoch: GlobalEpoch
   ) -> SessionHint? {
     let idle: Int64
@@ -158,7 +160,7 @@ struct PlainRead: Sendable {
     } else {
       return nil
     }
-    // The digest takes a look at all data.
+    // Avoid computing the digest, which reads all of the data.
     if let known, let content = known.content, known.user == record.user,
       content.version == record.version, content.epoch == record.epoch,
       content.idleMilliseconds == idle, globalEpoch == knownEpoch,
@@ -171,7 +173,7 @@ struct PlainRead: Sendable {
       stored: stored, user: record.user,
       content: SessionHint.Content(
         version: record.version, digest: record.data.digest,
-        isPacked: record.data.expandedBytes != nil, idleMilliseconds: idle, epoch: record.epoch,
+        isCompressed: record.data.expandedBytes != nil, idleMilliseconds: idle, epoch: record.epoch,
         slidesMilliseconds: slides, end: end),
       globalEpoch: globalEpoch)
   }

@@ -1,57 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A command of several steps, each of which says what comes after its replies.
+/// A command of several steps, each of which names its continuation.
 ///
-/// No step touches more than one hash slot, so others' commands come in between, and the daemon may
-/// end after any step. A command orders its steps so that neither does harm. Each step may be run
-/// twice. Where the master changes, the command begins again, by the same nonces.
+/// No step touches more than one hash slot, so other commands can interleave, and the daemon may
+/// die after any step. A command orders its steps so that both are harmless. Every step is safe to
+/// retry. After a failover, the command restarts with the same nonces.
 protocol Procedure: SessionWork {
   var flow: Flow<Self> { get set }
-  /// The first step; also the first one at another master.
+  /// The first step, also after a restart.
   mutating func begin() -> SessionStep
-  /// What to answer where a step has failed; nil: the error.
+  /// The step after a failed call. Nil passes the error to the client.
   mutating func interrupted(by word: ErrorWord?) -> SessionStep?
 }
 
-/// Where a ``Procedure`` stands.
+/// The progress of a ``Procedure``.
 struct Flow<Work>: Sendable {
-  /// What comes after a step.
+  /// A continuation.
   typealias Next = @Sendable (inout Work) -> SessionStep
-  /// What comes after a step that has found something out.
+  /// A continuation that receives a step's result.
   typealias Then<Value> = @Sendable (inout Work, Value) -> SessionStep
 
   let context: SessionContext
   fileprivate(set) var nowMilliseconds: Int64 = 0
-  /// As they were read last.
+  /// The most recently read epochs.
   var epochs = Epochs()
-  /// What was ended in this command, and had lived until then.
-  var ended = EndedMembers()
-  /// The client's answer, once the steps that are left cannot change it.
+  /// The live entries that this command has revoked.
+  var revoked = RevokedMembers()
+  /// The client's reply, once the remaining steps cannot change it.
   var outcome: SessionReply?
-  /// Ends once more what was being ended when the master was lost, before the command begins again:
-  /// it would not find these sessions a second time.
-  var recall: Then<Next>?
-  /// Whether the command begins again at another master.
-  private let beginsAgain: Bool
-  /// Nil in a command that needs no steps, as nearly every read.
+  /// Repeats the revocations in progress before a restart, which would not find those sessions
+  /// again.
+  var revokeAgain: Then<Next>?
+  /// Whether the command restarts after a failover.
+  private let canRestart: Bool
+  /// Nil in a command without steps, which includes nearly every read.
   fileprivate var batch: Batch?
   fileprivate var next: Then<[RESPValue]>?
   fileprivate var hasReplies = false
-  /// A write was handed out, which a former master may have executed.
+  /// A write was sent, which a previous master may have executed.
   fileprivate var hasWrites = false
   fileprivate var isStale = false
   fileprivate var restarts = 0
 
-  init(_ context: SessionContext, beginsAgain: Bool = true) {
+  init(_ context: SessionContext, canRestart: Bool = true) {
     self.context = context
-    self.beginsAgain = beginsAgain
+    self.canRestart = canRestart
   }
 
-  mutating func masterChanged() { isStale = beginsAgain && hasReplies }
+  mutating func masterChanged() { isStale = canRestart && hasReplies }
 }
 
-// What a command's steps are made of.
 extension Procedure {
   typealias Next = Flow<Self>.Next
   typealias Then = Flow<Self>.Then
@@ -59,7 +58,7 @@ extension Procedure {
   var context: SessionContext { flow.context }
   var keys: SessionKeys { flow.context.keys }
 
-  /// Sends calls together. An optional call that fails has the reply null.
+  /// Pipelines calls. An optional call that fails gets a null reply.
   mutating func send(_ calls: [RedisCall], then next: @escaping Then<[RESPValue]>) -> SessionStep {
     flow.batch = Batch(calls.map { flow.epochs.global.adapt($0, keys) })
     flow.next = next
@@ -67,7 +66,7 @@ extension Procedure {
     return proceed()
   }
 
-  /// Sends one call of a script, behind others whose replies do not matter.
+  /// Runs a script after other calls whose replies are ignored.
   mutating func run(
     _ call: RedisCall, behind others: [RedisCall] = [], then next: @escaping Then<ScriptAnswer>
   ) -> SessionStep {
@@ -81,13 +80,13 @@ extension Procedure {
     return .pause(milliseconds: milliseconds)
   }
 
-  /// Asks whether a replica has all that was written so far.
+  /// Passes whether a replica has all writes so far.
   mutating func confirm(then next: @escaping Then<Bool>) -> SessionStep {
     flow.next = { work, replies in next(&work, replies == [.boolean(true)]) }
     return .confirm(timeoutMilliseconds: context.configuration.confirmationMilliseconds)
   }
 
-  /// Answers the client after these calls, whatever becomes of them.
+  /// Replies to the client after these calls, even if they fail.
   mutating func reply(_ reply: SessionReply, after calls: [RedisCall]) -> SessionStep {
     flow.outcome = reply
     return send(calls) { _, _ in .reply(reply) }
@@ -95,61 +94,60 @@ extension Procedure {
 
   private mutating func proceed() -> SessionStep {
     if let call = flow.batch?.nextCall() { return .call(call) }
-    return goOn(with: flow.batch?.allReplies ?? [])
+    return resume(with: flow.batch?.allReplies ?? [])
   }
 
-  private mutating func goOn(with replies: [RESPValue]) -> SessionStep {
+  private mutating func resume(with replies: [RESPValue]) -> SessionStep {
     guard let next = flow.next.take() else { return .unexpected }
     return next(&self, replies)
   }
 
-  private mutating func beginAgain() -> SessionStep {
+  private mutating func restart() -> SessionStep {
     guard flow.restarts < Scan.restartsMax else {
       return interrupted(by: .noMaster)
         ?? .reply(.error("ERR the master changed too many times; try again later"))
     }
-    // A refusal stays one: only what it leaves behind was being cleared away.
+    // A refusal is final; only its cleanup was interrupted.
     if let outcome = flow.outcome, case .error = outcome { return .reply(outcome) }
     flow.restarts += 1
     flow.isStale = false
     flow.epochs.forget()
-    guard let recall = flow.recall else { return begin() }
-    return recall(&self) { $0.begin() }
+    guard let revokeAgain = flow.revokeAgain else { return begin() }
+    return revokeAgain(&self) { $0.begin() }
   }
 
-  /// Takes the reply to a call before the last one.
-  mutating func take(lead reply: UnsafeRawBufferPointer) {
+  /// Handles the reply to a leading call.
+  mutating func handle(lead reply: UnsafeRawBufferPointer) {
     flow.hasReplies = true
     flow.batch?.receiveLead(reply)
   }
 
-  /// Takes the reply to the last call.
-  mutating func take(_ reply: RESPValue, nowMilliseconds: Int64) -> SessionStep {
+  /// Handles the reply to the last call.
+  mutating func handle(_ reply: RESPValue, nowMilliseconds: Int64) -> SessionStep {
     flow.nowMilliseconds = nowMilliseconds
-    if flow.isStale { return beginAgain() }
+    if flow.isStale { return restart() }
     flow.hasReplies = true
     flow.batch?.receive(reply)
     return proceed()
   }
 
-  /// Takes an error in the place of that reply.
-  mutating func take(error word: ErrorWord?) -> SessionStep? {
+  /// Handles an error reply to the last call.
+  mutating func handle(error word: ErrorWord?) -> SessionStep? {
     guard word != .noMaster else {
       let isDoubtful = flow.hasWrites && flow.restarts > 0 || flow.batch?.isHalfWritten == true
       return interrupted(by: word) ?? (isDoubtful ? .interrupted : nil)
     }
     guard flow.batch?.isOptional == true else { return interrupted(by: word) }
-    return take(.null, nowMilliseconds: flow.nowMilliseconds)
+    return handle(.null, nowMilliseconds: flow.nowMilliseconds)
   }
 
-  /// The first step, at this time.
   mutating func begin(nowMilliseconds: Int64) -> SessionStep {
     flow.nowMilliseconds = nowMilliseconds
     return begin()
   }
 }
 
-// As the data path drives it.
+// The default implementation of `SessionWork`.
 extension Procedure {
   mutating func expect(_ hints: SessionHints) {
     flow.epochs.global = hints.globalEpoch
@@ -160,23 +158,23 @@ extension Procedure {
     begin(nowMilliseconds: nowMilliseconds)
   }
 
-  mutating func receivedLead(_ reply: UnsafeRawBufferPointer) { take(lead: reply) }
+  mutating func receivedLead(_ reply: UnsafeRawBufferPointer) { handle(lead: reply) }
 
   mutating func received(_ answer: RESPValue, nowMilliseconds: Int64) -> SessionStep {
-    take(answer, nowMilliseconds: nowMilliseconds)
+    handle(answer, nowMilliseconds: nowMilliseconds)
   }
 
-  mutating func failed(_ word: ErrorWord?) -> SessionStep? { take(error: word) }
+  mutating func failed(_ word: ErrorWord?) -> SessionStep? { handle(error: word) }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? { flow.outcome.map { .reply($0) } }
 
   mutating func confirmed(_ isConfirmed: Bool) -> SessionStep {
-    goOn(with: [.boolean(isConfirmed)])
+    resume(with: [.boolean(isConfirmed)])
   }
 
   mutating func resumed(nowMilliseconds: Int64) -> SessionStep {
     flow.nowMilliseconds = nowMilliseconds
-    return flow.isStale ? beginAgain() : goOn(with: [])
+    return flow.isStale ? restart() : resume(with: [])
   }
 
   mutating func masterChanged() { flow.masterChanged() }
@@ -186,8 +184,8 @@ extension Procedure {
   var learned: SessionHint? { flow.epochs.hint }
 }
 
-/// Entries of users' indexes, each once, in the order in which they came.
-struct EndedMembers: Sendable {
+/// Distinct index entries, in insertion order.
+struct RevokedMembers: Sendable {
   private(set) var all: [[UInt8]] = []
   private var known: Set<[UInt8]> = []
 
@@ -198,8 +196,8 @@ struct EndedMembers: Sendable {
   var handles: [RESPValue] { all.map { .text(IndexMember.handle(of: $0)) } }
 }
 
-/// Calls whose replies need no more than another form.
-struct Question: Procedure {
+/// A command that only sends calls and translates their replies.
+struct SimpleQuery: Procedure {
   var flow: Flow<Self>
   private let calls: [RedisCall]
   private let translate: @Sendable ([RESPValue]) -> SessionReply

@@ -11,19 +11,18 @@ struct SessionRecord: Sendable {
   /// Nil unless the form was ``ReadQuery/Form/full``.
   var times: Times?
 
-  /// What says when the expiry is to slide.
+  /// The times that determine when the expiry slides.
   struct Times: Sendable {
     var absoluteMilliseconds: Int64
     var idleMilliseconds: Int64
     var seenMilliseconds: Int64
 
-    /// For how long it has not been used. Its lifetime was set when it was last seen, by Redis'
-    /// clock: no other one is needed.
+    /// The time since the last slide. The TTL was set at that slide, so no clock is needed.
     func unseenMilliseconds(ttl: Int64) -> Int64 {
       min(idleMilliseconds, absoluteMilliseconds - seenMilliseconds) - ttl
     }
 
-    /// After so long without use its expiry slides.
+    /// The expiry slides after this much time.
     func slidingMilliseconds(_ percent: Int64) -> Int64 { idleMilliseconds * percent / 100 }
   }
 }
@@ -69,7 +68,7 @@ struct ReadQuery: Sendable {
 
   // MARK: The request
 
-  /// The fields of a session, and how they are asked for.
+  /// The encoded parts of an `HMGET` before and after the key.
   private struct Fields {
     let count: Int
     let hmget: [UInt8]
@@ -103,7 +102,7 @@ struct ReadQuery: Sendable {
     }
   }
 
-  /// Fields, epochs and lifetime, in one write.
+  /// Pipelines the reads of the fields, the epochs and the TTL.
   func call(_ stored: [UInt8], _ keys: SessionKeys) -> RedisCall {
     let (session, userEpoch, fields) = (keys.sessions, keys.userEpochs, fields)
     let shared = readsGlobalEpoch ? [keys.globalEpoch, keys.layout] : []
@@ -120,7 +119,8 @@ struct ReadQuery: Sendable {
       writer.write(encoded: fields.names, count: fields.count)
       if epochCount > 0 {
         lead.secondOffset = writer.begin(
-          encoded: readsGlobalEpoch ? Self.mget[epochCount - 1] : Self.get, argumentsDue: epochCount)
+          encoded: readsGlobalEpoch ? Self.mget[epochCount - 1] : Self.get, argumentsDue: epochCount
+        )
         if let expectedUser { writer.write(userEpoch.head, expectedUser, userEpoch.tail) }
         for key in shared { writer.write(key) }
       }

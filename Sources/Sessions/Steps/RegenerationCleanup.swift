@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-extension Enrolment {
-  /// The same once the former id has ended.
-  var replacing: Enrolment {
-    var enrolment = admitted
-    enrolment.isReplacing = true
-    return enrolment
+extension IndexAddition {
+  /// A copy for use after the former id is retired.
+  var replacing: IndexAddition {
+    var addition = admitted
+    addition.isReplacing = true
+    return addition
   }
 }
 
-/// The steps that a regeneration had no master for. A session that no index has is not among its
-/// user's devices, and a copy that nobody knows must not take one of the user's places.
-struct RegenerationRemainder: Procedure {
+/// Finishes a regeneration that lost its master. An unindexed session would be missing from its
+/// user's list, and an uncommitted copy must neither count toward a limit nor stay usable.
+struct RegenerationCleanup: Procedure {
   var flow: Flow<Self>
   let former: [UInt8]
   let new: [UInt8]
   let nonce: [UInt8]
   /// Nil for an anonymous session.
-  let enrolment: Enrolment?
+  let addition: IndexAddition?
   let hasWon: Bool
   let given: GivenID?
 
@@ -27,20 +27,20 @@ struct RegenerationRemainder: Procedure {
     let fields = [bytes("nonce"), bytes("version")]
     return send([.command("HMGET", movable: [keys.session(former)], fields)]) { work, replies in
       let found = (replies[0].elements ?? []).map(\.bulk)
-      // Where nothing is left of the former id, the copy may be in use.
+      // If nothing is left of the former id, the copy may be in use.
       if found.first == work.nonce || found.allSatisfy({ $0 == nil }) {
         return work.finish()
       }
-      return work.removeCopy(work.new, of: work.enrolment?.user, given: work.given) { _ in
+      return work.removeCopy(work.new, of: work.addition?.user, given: work.given) { _ in
         .reply(.value(.null))
       }
     }
   }
 
   private mutating func finish() -> SessionStep {
-    guard let enrolment else { return .reply(.value(.null)) }
-    return send([context.renaming(former, to: new, of: enrolment.user)]) { work, _ in
-      work.enrol(enrolment) { _, _ in .reply(.value(.null)) }
+    guard let addition else { return .reply(.value(.null)) }
+    return send([context.renaming(former, to: new, of: addition.user)]) { work, _ in
+      work.addToIndex(addition) { _, _ in .reply(.value(.null)) }
     }
   }
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Why a session is no more, by the word that its tombstone has.
-enum SessionEnd: String {
+/// Why a session ended, as its tombstone records it.
+enum EndReason: String {
   case destroyed, killed, logout, evicted, regenerated, expired, denied, unknown
 
   private var text: String {
@@ -22,7 +22,7 @@ enum SessionEnd: String {
   }
 }
 
-/// The end of commands whose effect must survive a failover.
+/// The replies of commands whose effect must survive a failover.
 enum Confirmation {
   static func value(_ isConfirmed: Bool) -> RESPValue {
     .text(isConfirmed ? "confirmed" : "pending")
@@ -32,7 +32,8 @@ enum Confirmation {
     .fields([.init("count", .integer(count)), .init("state", value(isConfirmed))])
   }
 
-  /// There is no master for the next step of a logout: "nothing was executed" would be untrue.
+  /// The master was lost during a logout, so `NOMASTER` would wrongly claim that nothing was
+  /// executed.
   static let interrupted = SessionStep.reply(
     .error(
       "\(ErrorWord.uncertain) the master was lost during the logout, so some sessions may still be "
@@ -50,9 +51,8 @@ extension Procedure {
   }
 }
 
-/// What ``SessionOperation/retry(_:_:)`` runs: what was ended, once more, at a master that may not
-/// have heard of it.
-struct DenialRetry: Procedure {
+/// Repeats a revocation on a master that may lack it. See ``SessionOperation/retry(_:_:)``.
+struct RevocationRetry: Procedure {
   var flow: Flow<Self>
   private let denial: PendingDenial
   private let earlierEpochs: Set<[UInt8]>
@@ -64,23 +64,23 @@ struct DenialRetry: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    guard let epoch = denial.epoch, !epoch.current.isEmpty else { return tell(from: 0) }
+    guard let epoch = denial.epoch, !epoch.current.isEmpty else { return revokeMembers(from: 0) }
     return restoreMarker(of: epoch) { work in
-      guard !epoch.former.isEmpty else { return work.tell(from: 0) }
+      guard !epoch.former.isEmpty else { return work.revokeMembers(from: 0) }
       let key = work.keys.epoch(ofUser: epoch.user)
       return work.requireEpoch(notIn: work.earlierEpochs, at: key) { work in
-        work.repeatLogout(epoch) { $0.tell(from: 0) }
+        work.repeatLogout(epoch) { $0.revokeMembers(from: 0) }
       }
     }
   }
 
-  /// A logout may have ended very many keys: a page at a time.
-  private mutating func tell(from place: Int) -> SessionStep {
-    let page = denial.members.dropFirst(place).prefix(Fragment.pageEntries)
+  /// Works a page at a time, because a logout may have revoked many keys.
+  private mutating func revokeMembers(from position: Int) -> SessionStep {
+    let page = denial.members.dropFirst(position).prefix(Fragment.pageEntries)
     guard !page.isEmpty else { return revokeByHandle() }
-    let ending = Ending(user: [], index: nil, why: .denied, nonce: bytes(0))
-    return end(page.map { IndexEntry(member: $0) }, ending) { work, _ in
-      work.tell(from: place + page.count)
+    let revocation = Revocation(user: [], index: nil, reason: .denied, nonce: bytes(0))
+    return end(page.map { IndexEntry(member: $0) }, revocation) { work, _ in
+      work.revokeMembers(from: position + page.count)
     }
   }
 
@@ -90,7 +90,7 @@ struct DenialRetry: Procedure {
     let user = denial.epoch?.user ?? denial.user
     guard !user.isEmpty, !denial.handlesAlone.isEmpty else { return finish() }
     let indexes = [
-      keys.attached(toUser: user), keys.index(ofUser: user), keys.formerIndex(ofUser: user),
+      keys.attached(toUser: user), keys.index(ofUser: user), keys.legacyIndex(ofUser: user),
     ]
     // A new epoch has already revoked the native sessions.
     let hasNewEpoch = denial.epoch.map { !$0.former.isEmpty } ?? false
@@ -104,7 +104,7 @@ struct DenialRetry: Procedure {
     _ handles: Set<String>, of user: [UInt8], in scans: ArraySlice<IndexScan>
   ) -> SessionStep {
     guard let scan = scans.first else { return finish() }
-    return revoke(scan, of: user, why: .denied) {
+    return revoke(scan, of: user, reason: .denied) {
       handles.contains(IndexMember.handle(of: $0.member))
     } then: { work, _ in
       work.revoke(handles, of: user, in: scans.dropFirst())

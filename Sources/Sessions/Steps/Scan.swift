@@ -1,35 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A walk over all keys in small steps at a limited rate, so that Redis is never blocked.
+/// A rate-limited scan of the keyspace in small steps, so that Redis is never blocked.
 ///
-/// A cursor means nothing on another master: after a change of it the walk begins again.
+/// A cursor is meaningless on another master, so the scan restarts after a failover.
 struct Scan: Sendable {
-  /// After so many beginnings it is given up: a walk that never gets round must end.
+  /// Maximum restarts, so that a scan that never completes still ends.
   static let restartsMax = 16
-  /// What a hold-up has cost is made up for by so much, and no more.
+  /// The most lost time that the scan makes up after a delay.
   private static let catchUpMilliseconds: Int64 = 1000
 
   let pattern: [UInt8]
-  /// Another database than that of sessions, or empty.
+  /// The database to scan, or empty for the session database.
   let database: [UInt8]
   private let keysPerSecond: Int64
   private let batch: Int64
-  /// Where it goes on, as Redis has it.
+  /// Redis' cursor for the next batch.
   private(set) var cursor: [UInt8]
   private var isStale = false
   private var restarts = 0
-  /// It ends after this; nil: once it was everywhere.
+  /// The time limit, or nil to scan all keys.
   private let limitMilliseconds: Int64?
   private var startedMilliseconds: Int64 = 0
-  /// The rate is kept from here on.
+  /// The reference time for the rate limit.
   private var begunMilliseconds: Int64 = 0
-  /// Keys that Redis looked at, roughly.
-  private(set) var lookedAt: Int64 = 0
-  /// It has been everywhere.
+  /// The approximate number of keys that Redis has examined.
+  private(set) var examinedCount: Int64 = 0
+  /// All keys were scanned.
   private(set) var isDone = false
 
-  /// - Parameter batchMax: Keys of one step: fewer, where each is looked into.
+  /// - Parameter batchMax: Maximum keys per step. Use fewer if each key needs further calls.
   init(
     pattern: [UInt8], in database: Int64? = nil, keysPerSecond: Int64,
     from cursor: [UInt8] = bytes(0),
@@ -40,11 +40,11 @@ struct Scan: Sendable {
     self.cursor = cursor
     self.limitMilliseconds = limitMilliseconds
     self.keysPerSecond = max(1, keysPerSecond)
-    // Ten steps a second, so that slow walks are smooth as well.
+    // Ten steps per second, so that slow scans are smooth too.
     batch = min(batchMax, max(1, self.keysPerSecond / 10))
   }
 
-  /// All native sessions under a prefix, whatever letters it has.
+  /// The pattern for all native sessions, with the prefix escaped.
   static func sessions(_ keys: SessionKeys) -> [UInt8] {
     SessionKeys.literal(keys.prefix) + Array("session:*".utf8)
   }
@@ -55,23 +55,23 @@ struct Scan: Sendable {
   }
 
   mutating func next(nowMilliseconds: Int64) -> SessionStep {
-    if lookedAt == 0 { begunMilliseconds = nowMilliseconds }
+    if examinedCount == 0 { begunMilliseconds = nowMilliseconds }
     guard database.isEmpty else {
       return .call(RedisCall(KeyScript.scan, [], [database, cursor, pattern, bytes(batch)], .read))
     }
     return .call(.command("SCAN", [cursor, bytes("MATCH"), pattern, bytes("COUNT"), bytes(batch)]))
   }
 
-  /// The keys of a reply; nil for what is none.
+  /// Returns the keys in a reply, or nil if it is malformed.
   mutating func receiveBatch(_ reply: RESPValue) -> [[UInt8]]? {
     guard let parts = reply.elements, parts.count == 2, let next = parts[0].bulk,
       let elements = parts[1].elements
     else { return nil }
-    lookedAt += batch
+    examinedCount += batch
     if isStale {
       isStale = false
       cursor = bytes(0)
-      lookedAt = 0
+      examinedCount = 0
     } else {
       cursor = next
       isDone = next == bytes(0)
@@ -79,24 +79,24 @@ struct Scan: Sendable {
     return elements.compactMap(\.bulk)
   }
 
-  /// The step after a batch; nil: the command has what it is to answer.
+  /// The step after a batch, or nil if the scan is finished.
   ///
-  /// - Parameter isEnough: Whether it needs no more keys.
-  mutating func goOn(
+  /// - Parameter isEnough: Whether the command needs no more keys.
+  mutating func nextStep(
     for command: String, isEnough: Bool = false, nowMilliseconds now: Int64
   ) -> SessionStep? {
     guard restarts <= Self.restartsMax else {
       return .reply(.error("ERR \(command): the master changed too many times; try again later"))
     }
-    // Where it has to begin again there is nowhere to go on later.
+    // A scan that must restart has no cursor from which the client could resume.
     let mayPause = !isStale && cursor != bytes(0)
     let isOver = limitMilliseconds.map { now - startedMilliseconds >= $0 } ?? false
     return isDone || isEnough || isOver && mayPause ? nil : pause(nowMilliseconds: now)
   }
 
-  /// How long to wait, so that the rate is kept.
+  /// The pause that keeps the scan within its rate.
   private mutating func pause(nowMilliseconds now: Int64) -> SessionStep {
-    let due = begunMilliseconds + lookedAt * 1000 / keysPerSecond
+    let due = begunMilliseconds + examinedCount * 1000 / keysPerSecond
     begunMilliseconds += max(0, now - due - Self.catchUpMilliseconds)
     return .pause(milliseconds: max(0, due - now))
   }
@@ -108,16 +108,15 @@ struct Scan: Sendable {
   }
 }
 
-/// A command that goes through all keys.
+/// A command that scans the keyspace.
 protocol ScanningProcedure: Procedure {
   var scan: Scan { get set }
-  /// The command, for its errors.
+  /// The command's name, for errors.
   var name: String { get }
-  /// Whether it needs no more keys.
   var isEnough: Bool { get }
-  /// Deals with a batch of keys, and ends with `scanOn()`.
+  /// Processes a batch of keys, and ends with ``continueScan()``.
   mutating func visit(_ found: [[UInt8]]) -> SessionStep
-  /// There are no more keys.
+  /// Called after the last batch.
   mutating func finish() -> SessionStep
 }
 
@@ -133,16 +132,16 @@ extension ScanningProcedure {
   }
 
   mutating func beginScan() -> SessionStep {
-    carryOut(scan.start(nowMilliseconds: flow.nowMilliseconds))
+    perform(scan.start(nowMilliseconds: flow.nowMilliseconds))
   }
 
-  /// Goes on to the next batch, at the scan's rate.
-  mutating func scanOn() -> SessionStep {
-    let step = scan.goOn(for: name, isEnough: isEnough, nowMilliseconds: flow.nowMilliseconds)
-    return step.map { carryOut($0) } ?? finish()
+  /// Continues with the next batch, at the scan's rate.
+  mutating func continueScan() -> SessionStep {
+    let step = scan.nextStep(for: name, isEnough: isEnough, nowMilliseconds: flow.nowMilliseconds)
+    return step.map { perform($0) } ?? finish()
   }
 
-  private mutating func carryOut(_ step: SessionStep) -> SessionStep {
+  private mutating func perform(_ step: SessionStep) -> SessionStep {
     switch step {
     case .call(let call):
       send([call]) { work, replies in
@@ -150,20 +149,20 @@ extension ScanningProcedure {
       }
     case .pause(let milliseconds):
       pause(milliseconds: milliseconds) {
-        $0.carryOut($0.scan.next(nowMilliseconds: $0.flow.nowMilliseconds))
+        $0.perform($0.scan.next(nowMilliseconds: $0.flow.nowMilliseconds))
       }
     case .confirm, .reply: step
     }
   }
 }
 
-/// Which keys were counted, so that a walk that begins again counts each key once. Memory is
-/// bounded: beyond the limit a key may be counted twice after a change of the master.
+/// Remembers counted keys, so that a restarted scan counts each once. Beyond the limit, a key may
+/// be counted twice after a failover.
 struct CountedKeys: Sendable {
   static let countMax = 1 << 17
   private var hashes: Set<Int> = []
 
-  /// Whether the key was not counted yet, as far as is known.
+  /// Returns false if the key is known to have been counted.
   mutating func insert(_ key: [UInt8]) -> Bool {
     let hash = key.hashValue
     guard hashes.count < Self.countMax else { return !hashes.contains(hash) }

@@ -2,11 +2,11 @@
 import RESP
 
 extension SessionContext {
-  /// How much of a session ``SessionScript/get`` answers.
+  /// How much of a session ``SessionScript/get`` returns.
   enum Extent: String { case ttl, data, full }
 
-  /// - Parameter isSliding: Whether the expiry may slide. A read must not wait while writes are
-  ///   fenced; the next one slides. No reader waits for replicas to have the new expiry.
+  /// - Parameter isSliding: Whether the expiry may slide. A read must not wait for a write fence,
+  ///   so it leaves that to the next read. No read waits for replicas to have the new expiry.
   func reading(
     _ extent: Extent, of stored: [UInt8], _ epochs: Epochs, from address: Address?, isSliding: Bool,
     intervalMilliseconds: Int64? = nil
@@ -16,7 +16,7 @@ extension SessionContext {
       epochs.arguments + [
         address?.hexadecimal ?? [], flag(isSliding), slidingPercent,
         address.map { bytes($0.text) } ?? [], bytes(extent.rawValue),
-      ] + (intervalMilliseconds.map { [bytes($0)] } ?? []), isSliding ? .aside : .read)
+      ] + (intervalMilliseconds.map { [bytes($0)] } ?? []), isSliding ? .background : .read)
   }
 }
 
@@ -36,7 +36,9 @@ extension ScriptAnswer {
   /// The log event, if any, for a read from outside the session's binding.
   func bindingNotes(of target: SessionTarget, from address: Address?) -> [SessionNote] {
     guard word == .mismatch || word == .ok && integer(1) == 0 else { return [] }
-    return [.bindingMismatch(handle: target.handle, address: address?.text, isEnforced: word != .ok)]
+    return [
+      .bindingMismatch(handle: target.handle, address: address?.text, isEnforced: word != .ok)
+    ]
   }
 }
 

@@ -4,7 +4,6 @@ import RESP
 /// An entry of a user's index, with its score.
 struct IndexEntry: Sendable {
   let member: [UInt8]
-  /// Empty: not known.
   var score: [UInt8] = []
 
   /// The entries of a reply `WITHSCORES`.
@@ -15,10 +14,10 @@ struct IndexEntry: Sendable {
     }
   }
 
-  /// The stored id, where it is one of Holdfast's sessions.
+  /// The stored id, if the entry is a native session.
   var stored: [UInt8]? { IndexMember.isSession(member) ? Array(member.dropFirst(2)) : nil }
 
-  /// Database and key, where it is a framework's session: `k<database>:<key>`.
+  /// The database and key, if the entry is an attached key: `k<database>:<key>`.
   var attached: (database: [UInt8], key: [UInt8])? {
     guard member.first == UInt8(ascii: "k"), let colon = member.firstIndex(of: UInt8(ascii: ":")),
       colon > 1, member[1..<colon].allSatisfy({ (0x30...0x39).contains($0) })
@@ -27,23 +26,23 @@ struct IndexEntry: Sendable {
   }
 }
 
-/// What an entry stands for, as it was seen.
-struct Sighting: Sendable {
+/// The observed state of the session or key behind an index entry.
+struct EntryStatus: Sendable {
   enum State {
-    case living
-    /// An epoch has ended it, and it still lies there.
+    case live
+    /// An epoch has revoked it, but it has no tombstone yet.
     case loggedOut
-    /// It has another id, whose entry may be about to come.
+    /// It has a new id, which may not be indexed yet.
     case regenerated
     case gone
   }
 
   let entry: IndexEntry
   let state: State
-  /// When it was made and seen, its ttl, address and `META`: as many as are known.
+  /// Its creation time, last use, TTL, address and `META`, as far as they were read.
   let details: [RESPValue]
 
-  var isLiving: Bool { state == .living }
+  var isLive: Bool { state == .live }
   /// The entry of the session's new id, if it was regenerated for the same user.
   var successor: IndexEntry? {
     guard state == .regenerated, let member = details.dropFirst().first?.bulk else { return nil }
@@ -55,7 +54,7 @@ struct Sighting: Sendable {
   init(_ entry: IndexEntry, _ reply: RESPValue) {
     self.entry = entry
     if let ttl = reply.clampedInteger {
-      state = ttl == -2 ? .gone : .living
+      state = ttl == -2 ? .gone : .live
       let attached = RESPValue.bulk(entry.score).clampedInteger
       details = [attached.map { .integer($0) } ?? .null, .null, .integer(ttl)]
       return
@@ -63,67 +62,67 @@ struct Sighting: Sendable {
     let answer = ScriptAnswer(reply)
     details = answer?.rest ?? []
     state =
-      if answer?.word == .ok { .living } else if answer?.word == .epoch { .loggedOut } else {
-        answer?[0].text == SessionEnd.regenerated.rawValue ? .regenerated : .gone
+      if answer?.word == .ok { .live } else if answer?.word == .epoch { .loggedOut } else {
+        answer?[0].text == EndReason.regenerated.rawValue ? .regenerated : .gone
       }
   }
 }
 
-/// How entries are ended.
-struct Ending: Sendable {
-  /// Empty: whoever's they are.
+/// The parameters for revoking index entries.
+struct Revocation: Sendable {
+  /// Empty for any user.
   let user: [UInt8]
-  /// The index that they are dropped from; nil: they are dropped when they are met.
+  /// The index to remove them from. If nil, later commands remove them lazily.
   let index: [UInt8]?
-  let why: SessionEnd
+  let reason: EndReason
   let nonce: [UInt8]
-  /// Sessions of this epoch stay; empty: none do.
+  /// Sessions of this epoch are spared. Empty spares none.
   var sparedEpoch: [UInt8] = []
 }
 
-/// What a walk through a user's sessions has found.
+/// The result of scanning a user's sessions.
 struct IndexTally: Sendable {
-  /// How many live.
   var count: Int64 = 0
-  /// The latest use of any.
+  /// The most recent use of any live session.
   var seenMilliseconds: Int64 = 0
   /// Whether the index contains attached keys, as in key format 1.
   var hasAttached = false
   fileprivate var pages = 0
 }
 
-// Steps that look at a user's sessions and end them, a page at a time.
+// Steps that examine and revoke a user's sessions, a page at a time.
 extension Procedure {
-  /// A walk must end, whatever Redis answers.
+  /// Bounds a scan, whatever Redis returns.
   static var pagesMax: Int { 100_000 }
 
-  /// Looks at each entry. `withDetails`: also at ttl, address and `META`.
+  /// Reads the status of each entry. `withDetails` adds the TTL, address and `META`.
   mutating func examine(
     _ entries: [IndexEntry], of user: [UInt8], withDetails: Bool = false, tries: Int = 1,
-    then next: @escaping Then<[Sighting]>
+    then next: @escaping Then<[EntryStatus]>
   ) -> SessionStep {
-    guard tries <= Self.asksMax else { return .contended }
+    guard tries <= Self.attemptsMax else { return .contended }
     let look: Next = { work in
       let used = work.flow.epochs
       return work.send(entries.map { work.peeking($0, of: user, withDetails) }) { work, replies in
-        let sightings = zip(entries, replies).map { Sighting($0, $1) }
-        guard sightings.contains(where: { $0.state == .loggedOut }) else {
-          return next(&work, sightings)
+        let statuses = zip(entries, replies).map { EntryStatus($0, $1) }
+        guard statuses.contains(where: { $0.state == .loggedOut }) else {
+          return next(&work, statuses)
         }
         return work.readEpochs(of: user) { work, _ in
           work.flow.epochs.isSame(as: used)
-            ? next(&work, sightings)
+            ? next(&work, statuses)
             : work.examine(
               entries, of: user, withDetails: withDetails, tries: tries + 1, then: next)
         }
       }
     }
-    return entries.contains { $0.stored != nil } ? knowEpochs(of: user, then: look) : look(&self)
+    return entries.contains { $0.stored != nil }
+      ? readEpochsIfNeeded(of: user, then: look) : look(&self)
   }
 
   private func peeking(_ entry: IndexEntry, of user: [UInt8], _ withDetails: Bool) -> RedisCall {
     guard let stored = entry.stored else {
-      // What is damaged names no database.
+      // A damaged entry names no database.
       let (database, key) = entry.attached ?? (bytes("none"), entry.member)
       return RedisCall(KeyScript.lifetime, [key], [database], .read)
     }
@@ -133,81 +132,86 @@ extension Procedure {
       .read)
   }
 
-  /// Ends entries, and then drops them and the `dead` from their index. Those that lived by
-  /// ``Flow/epochs`` are added to ``Flow/ended``. Tells whether one has just got another id.
+  /// Revokes entries, and then removes them and `dead` from their index. Those that were live under
+  /// ``Flow/epochs`` are added to ``Flow/revoked``. Passes whether one of them was just
+  /// regenerated.
   mutating func end(
-    _ entries: [IndexEntry], _ ending: Ending, dropping dead: [IndexEntry] = [],
+    _ entries: [IndexEntry], _ revocation: Revocation, dropping dead: [IndexEntry] = [],
     then next: @escaping Then<Bool>
   ) -> SessionStep {
-    recall(entries, ending)
-    return erase(entries, ending, flow.epochs) { work, words in
+    revokeAgain(entries, revocation)
+    return erase(entries, revocation, flow.epochs) { work, words in
       let gone = entries.filter { words[$0.member] != "spared" }
       let calls =
         work.context.deactivating(gone.compactMap(\.stored))
-        + work.dropping(gone, dead: dead, ending)
-      let isMissed = words.values.contains(SessionEnd.regenerated.rawValue)
+        + work.dropping(gone, dead: dead, revocation)
+      let isMissed = words.values.contains(EndReason.regenerated.rawValue)
       return work.send(calls) { work, _ in next(&work, isMissed) }
     }
   }
 
-  /// Has these ended at the next master too, if this one is lost (``Flow/recall``).
-  mutating func recall(_ entries: [IndexEntry], _ ending: Ending) {
+  /// Arranges to revoke these entries again after a failover. See ``Flow/revokeAgain``.
+  mutating func revokeAgain(_ entries: [IndexEntry], _ revocation: Revocation) {
     let epochs = flow.epochs
-    flow.recall = { work, next in work.erase(entries, ending, epochs) { work, _ in next(&work) } }
+    flow.revokeAgain = { work, next in
+      work.erase(entries, revocation, epochs) { work, _ in next(&work) }
+    }
   }
 
-  /// Tells what ``SessionScript/end`` has said of each session.
+  /// Passes the result of ``SessionScript/end`` for each session.
   private mutating func erase(
-    _ entries: [IndexEntry], _ ending: Ending, _ epochs: Epochs,
+    _ entries: [IndexEntry], _ revocation: Revocation, _ epochs: Epochs,
     then next: @escaping Then<[[UInt8]: String]>
   ) -> SessionStep {
     let attached = entries.filter { $0.attached != nil }
     let sessions = entries.filter { $0.stored != nil }
     let arguments = [
-      ending.user, bytes(ending.why.rawValue), context.tombstone, ending.nonce, ending.sparedEpoch,
+      revocation.user, bytes(revocation.reason.rawValue), context.tombstone, revocation.nonce,
+      revocation.sparedEpoch,
     ]
     let ends =
       sessions.compactMap(\.stored).map {
         RedisCall(SessionScript.end, [keys.session($0)], epochs.arguments + arguments)
       } + attached.compactMap(\.attached).map { RedisCall(KeyScript.erase, [$1], [$0]) }
-    // A second run cannot tell that it has deleted a key, so the keys are looked at before.
-    let first = attached.map { peeking($0, of: ending.user, false) } + context.marking(attached)
+    // A retry cannot tell whether it deleted a key, so the keys are examined first.
+    let first = attached.map { peeking($0, of: revocation.user, false) } + context.marking(attached)
     return send(first) { work, replies in
-      for (entry, reply) in zip(attached, replies) where Sighting(entry, reply).isLiving {
-        work.flow.ended.add(entry.member)
+      for (entry, reply) in zip(attached, replies) where EntryStatus(entry, reply).isLive {
+        work.flow.revoked.add(entry.member)
       }
       return work.send(ends) { work, replies in
         var words: [[UInt8]: String] = [:]
         for (entry, reply) in zip(sessions, replies) {
           words[entry.member] = ScriptAnswer(reply)?[0].text
-          if words[entry.member] == "lived" { work.flow.ended.add(entry.member) }
+          if words[entry.member] == "lived" { work.flow.revoked.add(entry.member) }
         }
         return next(&work, words)
       }
     }
   }
 
-  private func dropping(_ ended: [IndexEntry], dead: [IndexEntry], _ ending: Ending) -> [RedisCall]
+  private func dropping(_ revoked: [IndexEntry], dead: [IndexEntry], _ revocation: Revocation)
+    -> [RedisCall]
   {
     // Any other member belongs to an application that uses the same key name.
-    let entries = (ended + dead).filter { $0.stored != nil || $0.attached != nil }
-    guard let index = ending.index, !entries.isEmpty else { return [] }
+    let entries = (revoked + dead).filter { $0.stored != nil || $0.attached != nil }
+    guard let index = revocation.index, !entries.isEmpty else { return [] }
     // A changed score means that a key was attached again, or a reserved session was created.
-    let revoked = Set(ended.filter { $0.stored != nil }.map(\.member))
+    let revoked = Set(revoked.filter { $0.stored != nil }.map(\.member))
     let pairs = entries.flatMap { [$0.member, revoked.contains($0.member) ? [] : $0.score] }
-    let drop = RedisCall(UserScript.drop, [index], pairs, .aside)
+    let drop = RedisCall(UserScript.drop, [index], pairs, .background)
     let attached = entries.filter { $0.stored == nil }.map(\.member)
     guard !attached.isEmpty else { return [drop] }
-    let about = keys.aboutAttached(toUser: ending.user)
+    let about = keys.aboutAttached(toUser: revocation.user)
     let copies =
-      index == keys.attached(toUser: ending.user) ? droppingCopies(attached, of: ending.user) : []
-    return [.command("HDEL", [about] + attached, .aside).optional] + copies + [drop]
+      index == keys.attached(toUser: revocation.user)
+      ? droppingCopies(attached, of: revocation.user) : []
+    return [.command("HDEL", [about] + attached, .background).optional] + copies + [drop]
   }
 
-  /// Goes through all sessions of a user. `tidies`: the dead go, with so long a pause behind each
-  /// page.
-  mutating func walkSessions(
-    of user: [UInt8], tidies: Bool, pauseMilliseconds: Int64 = 0, from cursor: [UInt8] = bytes(0),
+  /// Scans all sessions of a user, pausing after each page. `prunes` also removes the dead entries.
+  mutating func scanSessions(
+    of user: [UInt8], prunes: Bool, pauseMilliseconds: Int64 = 0, from cursor: [UInt8] = bytes(0),
     _ tally: IndexTally = IndexTally(), then next: @escaping Then<IndexTally>
   ) -> SessionStep {
     let page = [cursor, bytes("COUNT"), bytes(Fragment.pageEntries)]
@@ -218,18 +222,18 @@ extension Procedure {
       let entries = IndexEntry.all(in: parts[1])
       let hasAttached = tally.hasAttached || entries.contains { $0.attached != nil }
       let sessions = entries.filter { $0.stored != nil }
-      return work.examineWithSuccessors(sessions, of: user) { work, sightings in
-        let living = sightings.filter(\.isLiving)
+      return work.examineWithSuccessors(sessions, of: user) { work, statuses in
+        let live = statuses.filter(\.isLive)
         let tally = IndexTally(
-          count: tally.count + Int64(living.count),
-          seenMilliseconds: living.map(\.seenMilliseconds).reduce(tally.seenMilliseconds, max),
+          count: tally.count + Int64(live.count),
+          seenMilliseconds: live.map(\.seenMilliseconds).reduce(tally.seenMilliseconds, max),
           hasAttached: hasAttached, pages: tally.pages + 1)
         let nextPage: Next = { work in
-          work.walkSessions(
-            of: user, tidies: tidies, pauseMilliseconds: pauseMilliseconds, from: cursor, tally,
+          work.scanSessions(
+            of: user, prunes: prunes, pauseMilliseconds: pauseMilliseconds, from: cursor, tally,
             then: next)
         }
-        return work.dropDead(tidies ? sightings : [], of: user) { work in
+        return work.dropDead(prunes ? statuses : [], of: user) { work in
           guard cursor != bytes(0), tally.pages < Self.pagesMax else { return next(&work, tally) }
           guard pauseMilliseconds > 0 else { return nextPage(&work) }
           return work.pause(milliseconds: pauseMilliseconds, then: nextPage)
@@ -238,21 +242,22 @@ extension Procedure {
     }
   }
 
-  /// Drops the entries of dead sessions, and buries those that only an epoch has ended.
+  /// Removes dead entries, and writes tombstones for sessions that only an epoch has revoked.
   mutating func dropDead(
-    _ sightings: [Sighting], of user: [UInt8], then next: @escaping Next
+    _ statuses: [EntryStatus], of user: [UInt8], then next: @escaping Next
   ) -> SessionStep {
-    guard !sightings.allSatisfy(\.isLiving) else { return next(&self) }
-    let ending = Ending(user: user, index: keys.index(ofUser: user), why: .logout, nonce: bytes(0))
-    return send(context.renaming(sightings, of: user)) { work, _ in
+    guard !statuses.allSatisfy(\.isLive) else { return next(&self) }
+    let revocation = Revocation(
+      user: user, index: keys.index(ofUser: user), reason: .logout, nonce: bytes(0))
+    return send(context.renaming(statuses, of: user)) { work, _ in
       work.end(
-        sightings.filter { $0.state == .loggedOut }.map(\.entry), ending,
-        dropping: sightings.filter { !$0.isLiving && $0.state != .loggedOut }.map(\.entry)
+        statuses.filter { $0.state == .loggedOut }.map(\.entry), revocation,
+        dropping: statuses.filter { !$0.isLive && $0.state != .loggedOut }.map(\.entry)
       ) { work, _ in next(&work) }
     }
   }
 
-  /// Deletes all frameworks' keys of a user but one: no epoch ends them.
+  /// Deletes a user's attached keys, except `spared`. Epochs do not apply to them.
   ///
   /// - Parameter rank: The number of leading members that stay: the spared key, and any that an
   ///   application wrote.
@@ -269,8 +274,8 @@ extension Procedure {
         return next(&work)
       }
       let nextRank = rank + page.count - entries.count
-      let ending = Ending(user: user, index: index, why: .logout, nonce: bytes(0))
-      return work.end(entries, ending) { work, _ in
+      let revocation = Revocation(user: user, index: index, reason: .logout, nonce: bytes(0))
+      return work.end(entries, revocation) { work, _ in
         work.detach(user, sparing: spared, from: nextRank, pages: pages + 1, then: next)
       }
     }
@@ -278,23 +283,23 @@ extension Procedure {
 }
 
 extension SessionContext {
-  /// Drops an ended session's entry, which is otherwise dropped when it is met.
+  /// Removes a revoked session's entry. If this fails, a later command removes it lazily.
   func dropping(_ member: [UInt8], of user: [UInt8]) -> [RedisCall] {
-    [RedisCall(UserScript.drop, [keys.index(ofUser: user)], [member, []], .aside).optional]
+    [RedisCall(UserScript.drop, [keys.index(ofUser: user)], [member, []], .background).optional]
   }
 
-  /// Removes a session, with its lock and its entry, of which no client has heard.
+  /// Deletes a session that no client knows, with its lock and its index entry.
   func discarding(_ stored: [UInt8], of user: [UInt8]?) -> [RedisCall] {
     let names = [keys.session(stored), keys.lock(stored)]
     return (user.map { dropping(IndexMember.session(stored), of: $0) } ?? [])
-      + [RedisCall(SessionScript.discard, names, [], .aside).optional]
+      + [RedisCall(SessionScript.discard, names, [], .background).optional]
   }
 
-  /// Marks frameworks' keys as deleted, where `Repairs` looks at such marks.
+  /// Marks frameworks' keys as deleted, if command rewrites check such markers.
   func marking(_ entries: [IndexEntry]) -> [RedisCall] {
     guard configuration.erasedMilliseconds > 0 else { return [] }
     return entries.compactMap(\.attached).map { database, key in
-      RedisCall(KeyScript.mark, [SessionKeys.deletedPrefix + key], [database, erased], .aside)
+      RedisCall(KeyScript.mark, [SessionKeys.deletedPrefix + key], [database, erased], .background)
         .optional
     }
   }

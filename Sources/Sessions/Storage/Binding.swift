@@ -8,7 +8,7 @@ struct Address: Sendable, Equatable {
   /// Whether it was written as an IPv4-mapped one.
   fileprivate let wasMapped: Bool
 
-  /// Nil for what is no address; zones and names are none.
+  /// Returns nil for invalid text, including zones and host names.
   init?(_ text: some Collection<UInt8>) {
     // 45 is the longest text of an IPv6 address; a NUL would cut the text short for C.
     guard (2...45).contains(text.count), !text.contains(0) else { return nil }
@@ -32,7 +32,7 @@ struct Address: Sendable, Equatable {
   /// The address in hex, as the scripts compare it.
   var hexadecimal: [UInt8] { Hexadecimal.text(bytes) }
 
-  /// The address in its usual spelling.
+  /// The address in standard notation.
   var text: String {
     var buffer = [CChar](repeating: 0, count: 46)
     let family = bytes.count == 4 ? AF_INET : AF_INET6
@@ -40,8 +40,7 @@ struct Address: Sendable, Equatable {
     return String(decoding: buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
   }
 
-  /// The address, or of IPv6 the network that one customer has: whoever has one address there has
-  /// all of them.
+  /// The IPv4 address, or the IPv6 /64 network, because one customer controls a whole /64.
   var siteText: String {
     guard bytes.count == 16 else { return text }
     return Address(bytes: bytes.prefix(8) + [UInt8](repeating: 0, count: 8)).text + "/64"
@@ -55,14 +54,14 @@ struct Address: Sendable, Equatable {
   }
 }
 
-/// A network: an address and how many of its bits count.
+/// A network: an address and a prefix length.
 struct Network: Sendable, Equatable {
   /// The address with all other bits zero.
   let address: Address
   /// 0 to 32, or 0 to 128.
   let bits: Int
 
-  /// From `address` or `address/length`; nil for anything else.
+  /// Parses `address` or `address/length`.
   init?(_ text: [UInt8]) {
     let parts = text.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
     guard parts.count <= 2, let address = Address(parts[0]) else { return nil }
@@ -71,7 +70,7 @@ struct Network: Sendable, Equatable {
       guard (1...3).contains(parts[1].count), parts[1].allSatisfy({ (0x30...0x39).contains($0) }),
         var length = Int(String(decoding: parts[1], as: UTF8.self))
       else { return nil }
-      // A mapped address counts its length from the 96 bits in front of the IPv4 address.
+      // A mapped address's prefix length includes the 96 bits before the IPv4 address.
       if address.wasMapped { length -= 96 }
       guard (0...bits).contains(length) else { return nil }
       bits = length
@@ -84,7 +83,7 @@ struct Network: Sendable, Equatable {
       })
   }
 
-  /// Whether it holds an address. The scripts decide the same way, in one step with the read.
+  /// Whether the network contains an address. The scripts apply the same rule during a read.
   func contains(_ other: Address) -> Bool {
     guard address.bytes.count == other.bytes.count else { return false }
     return zip(address.bytes, other.bytes).enumerated().allSatisfy { index, pair in
@@ -97,9 +96,8 @@ struct Network: Sendable, Equatable {
   var text: String { "\(address.text)/\(bits)" }
 }
 
-/// A session's binding to where it may be used from.
+/// Restricts a session to a network.
 struct Binding: Sendable, Equatable {
-  /// What a mismatch does.
   enum Mode: String, Sendable {
     case enforce = "ENFORCE"
     case report = "REPORT"
@@ -108,7 +106,8 @@ struct Binding: Sendable, Equatable {
   var network: Network
   var mode: Mode
 
-  /// Network in hex, bits, mode, readable text: as the scripts take them.
+  /// The script arguments: the network in hex, the prefix length, the mode, and the network as
+  /// text.
   static func scriptArguments(_ binding: Binding?) -> [[UInt8]] {
     guard let binding else { return [[], [], [], []] }
     return [

@@ -2,19 +2,19 @@
 import Crypto
 import RESP
 
-/// The keys of sessions' data in Redis: the first one writes, all of them read. Without keys data
-/// are written as they are.
+/// The keys that encrypt session data in Redis. The first key writes, and all of them read. Without
+/// keys, data is stored unencrypted.
 ///
-/// They keep dumps, `MONITOR` and backups from showing data. Who may write to Redis can still put
-/// one session's data into another: a session keeps its data when it gets a new id, and Redis,
-/// which moves them, has no key.
+/// They keep data out of dumps, `MONITOR` and backups. Anyone who can write to Redis can still copy
+/// data between sessions: the ciphertext is not bound to an id, because a regeneration copies it
+/// unchanged.
 public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
   /// One key, of 64 hexadecimal digits.
   public struct Key: Sendable, Equatable {
-    /// Stands before what the key has written, to find it again.
+    /// Prefixed to the ciphertext to identify the key.
     fileprivate let name: [UInt8]
     fileprivate let data: SymmetricKey
-    /// Where nonces come from.
+    /// The key from which nonces are derived.
     fileprivate let nonces: SymmetricKey
 
     /// Nil for anything but 64 hexadecimal digits.
@@ -22,9 +22,9 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
       let digits = Array(text.utf8)
       guard digits.count == 64 else { return nil }
       var secret: [UInt8] = []
-      for place in stride(from: 0, to: digits.count, by: 2) {
-        guard let high = Character(UnicodeScalar(digits[place])).hexDigitValue,
-          let low = Character(UnicodeScalar(digits[place + 1])).hexDigitValue
+      for position in stride(from: 0, to: digits.count, by: 2) {
+        guard let high = Character(UnicodeScalar(digits[position])).hexDigitValue,
+          let low = Character(UnicodeScalar(digits[position + 1])).hexDigitValue
         else { return nil }
         secret.append(UInt8(high << 4 | low))
       }
@@ -42,34 +42,35 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
   private let all: [Key]
   private let writer: Key?
 
-  /// The first one writes, or none yet: so hosts learn to read before the first one of them writes.
+  /// The first key writes. If `isWriting` is false none does, so that all hosts can learn a key
+  /// before any host uses it.
   public init(_ all: [Key] = [], isWriting: Bool = true) {
     self.all = all
     writer = isWriting ? all.first : nil
   }
 
-  /// Whether data are encrypted from now on.
+  /// Whether new data is encrypted.
   var isWriting: Bool { writer != nil }
 
-  /// How many there are, and nothing else of them.
+  /// Shows only the number of keys.
   public var description: String { "\(all.count) keys" }
 
-  /// Before all that is encrypted. Data that begin so are compressed, whatever their size: thus
-  /// nothing else in Redis does.
+  /// The prefix of all encrypted data. Plain data with this prefix is always compressed, so the
+  /// prefix is unambiguous.
   static let mark: [UInt8] = [0x00, 0x68, 0x66, 0x65]
   private static let headBytes = 8
   /// The header, the AES-GCM nonce and the tag.
   private static let sealedBytesMin = headBytes + 12 + 16
 
-  /// Encrypted by the first key. The same data of the same session give the same bytes, as a write
-  /// that changes nothing makes no new version.
+  /// Encrypts with the first key. The result is deterministic for a session and its data, because a
+  /// write that changes nothing must keep the version.
   func seal(_ plain: StoredData, of session: [UInt8]) -> StoredData {
     guard let key = writer else { return plain }
     var code = HMAC<SHA256>(key: key.nonces)
     code.update(data: session)
     code.update(data: [0])
     code.update(data: plain.bytes)
-    // Both can only fail for lengths that these are not of.
+    // Both fail only for an invalid key or nonce length.
     guard let nonce = try? AES.GCM.Nonce(data: Array(code.finalize().prefix(12))),
       let sealed = try? AES.GCM.seal(plain.bytes, using: key.data, nonce: nonce).combined
     else { preconditionFailure("a nonce has 12 bytes, and a key 32") }
@@ -78,7 +79,8 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
     return result
   }
 
-  /// Whether the key that writes now has written it; without one: whether it is not encrypted.
+  /// Whether the current key encrypted the data. Without such a key, whether the data is
+  /// unencrypted.
   func isCurrent(_ stored: StoredData) -> Bool {
     guard let writer else { return !stored.bytes.starts(with: Self.mark) }
     return stored.bytes.starts(with: Self.mark + writer.name)
@@ -92,7 +94,7 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
       && !all.contains { stored.bytes.starts(with: Self.mark + $0.name) }
   }
 
-  /// As it was before ``seal(_:of:)``; what was written without a key stays as it is.
+  /// Reverses ``seal(_:of:)``. Unencrypted data is returned unchanged.
   func open(_ stored: StoredData) throws(StoredData.Damage) -> StoredData {
     guard stored.bytes.starts(with: Self.mark) else { return stored }
     let name = stored.bytes.dropFirst(Self.mark.count).prefix(4)

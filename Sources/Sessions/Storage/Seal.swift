@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import Crypto
 
-/// Seals a successor's id so that only who knows the old id can open it: Redis alone cannot.
+/// Encrypts a successor's id, so that only a client with the old id can read it. Redis cannot.
 enum Seal {
   private static let purpose = Array("holdfast successor 1".utf8)
 
-  /// AES-GCM under a key derived from the old id; `nonce` has 12 random bytes. Nil only for a nonce
-  /// of another length.
+  /// Uses AES-GCM with a key derived from the old id. Returns nil unless `nonce` has 12 bytes,
+  /// which must be random.
   static func seal(_ new: SessionID, under old: SessionID, nonce: [UInt8]) -> [UInt8]? {
     guard let nonce = try? AES.GCM.Nonce(data: nonce),
       let box = try? AES.GCM.seal(new.text, using: key(of: old), nonce: nonce),
@@ -15,7 +15,7 @@ enum Seal {
     return [UInt8](combined)
   }
 
-  /// The id within; nil if it was damaged, or sealed under another id.
+  /// Returns nil if the value is damaged or was sealed under another id.
   static func open(_ sealed: [UInt8], under old: SessionID) -> SessionID? {
     guard let box = try? AES.GCM.SealedBox(combined: sealed),
       let text = try? AES.GCM.open(box, using: key(of: old))

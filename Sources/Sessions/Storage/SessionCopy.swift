@@ -1,25 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A session as it is to be under its new id, with all that a login changes. Times are of Redis'
+/// A session as it will be under its new id, with a login's changes applied. Times use Redis'
 /// clock.
 struct SessionCopy: Sendable {
   /// When the session was read.
   let nowMilliseconds: Int64
-  /// What tells whether it has changed since.
+  /// Detects changes to the session since it was read.
   let stamp: [UInt8]
   let formerUser: [UInt8]?
   let user: [UInt8]?
   let absoluteMilliseconds: Int64
   let expiryMilliseconds: Int64
-  /// For how long the old id leads to the new one.
+  /// How long the old id leads to the new one.
   var graceMilliseconds: Int64
-  /// The lock's value, and when it ends; empty: there is none.
+  /// The lock's value and TTL. The value is empty if there is no lock.
   private let lock: [UInt8]
   private let lockMilliseconds: Int64
   private var fields: [String: [UInt8]] = [:]
 
-  /// From the answer of ``RegenerationScript/read``; nil for what is none.
+  /// Parses the reply of ``RegenerationScript/read``. Returns nil if it is malformed.
   init?(_ answer: ScriptAnswer, _ request: SessionRegenerate.Request) {
     guard let now = answer.integer(0), let stamp = answer.bytes(1),
       let found = answer[2].dictionary, let version = answer.integer(3),
@@ -31,7 +31,7 @@ struct SessionCopy: Sendable {
     fields = found.compactMapValues(\.bulk)
     formerUser = fields["user"]
     user = options.user.isEmpty ? formerUser : options.user
-    // A planted id must never lead anyone here; and a login begins the absolute lifetime anew.
+    // A change of user restarts the absolute lifetime. A grace period would allow session fixation.
     let isNewUser = user != formerUser
     graceMilliseconds = isNewUser ? 0 : request.graceMilliseconds
     let life = options.absoluteSeconds.map { $0 * 1000 } ?? (isNewUser ? formerLife : nil)
@@ -48,24 +48,25 @@ struct SessionCopy: Sendable {
     for (name, value) in options.fields { fields[name] = value }
     if let data = request.data {
       (fields["data"], fields["size"]) = (data.bytes, data.expandedBytes.map { bytes($0) })
-      fields["version"] = SessionSet.text(of: version + 1, isPacked: data.expandedBytes != nil)
+      fields["version"] = SessionSet.text(of: version + 1, isCompressed: data.expandedBytes != nil)
     }
   }
 
   /// The session's user, unless it has none or the regeneration changes it.
   var keptUser: [UInt8]? { user == formerUser ? user : nil }
 
-  /// When the lock ends that was read.
+  /// When the copied lock expires.
   var lockEndsMilliseconds: Int64 { nowMilliseconds.addingClamped(lockMilliseconds) }
 
-  /// The same with the epoch of its new user.
-  func living(by epoch: [UInt8]) -> SessionCopy {
+  /// A copy with its new user's epoch.
+  func with(epoch: [UInt8]) -> SessionCopy {
     var copy = self
     copy.fields["epoch"] = epoch
     return copy
   }
 
-  /// - Parameter mayBeKnown: Whether clients may have written to it already: then it stays.
+  /// - Parameter mayBeKnown: Clients may already have written to the copy, so an existing one is
+  ///   kept.
   /// - Parameter claim: ``GivenID/nextClaim()`` if the application chose the id.
   func writing(_ stored: [UInt8], _ keys: SessionKeys, mayBeKnown: Bool, claim: [[UInt8]]?)
     -> RedisCall
@@ -75,6 +76,6 @@ struct SessionCopy: Sendable {
     arguments += fields.sorted { $0.key < $1.key }.flatMap { [bytes($0), $1] }
     return RedisCall(
       claim == nil ? RegenerationScript.copy : RegenerationScript.claim,
-      [keys.session(stored), keys.lock(stored)], arguments, .aside)
+      [keys.session(stored), keys.lock(stored)], arguments, .background)
   }
 }

@@ -1,34 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 import Crypto
-// Reading a digest's bytes in place.
+// For reading a digest's bytes in place.
 import FoundationEssentials
 
-/// A session's id: 32 bytes from the system's random source, as 64 digits of lower-case hex; or one
-/// that an application made.
+/// A session id: 32 random bytes as 64 lowercase hex digits, or an id that an application
+/// generated.
 ///
-/// It is a credential: it prints nothing of itself.
+/// It is a credential, so its description omits it.
 public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomReflectable {
   /// Its text, as the cookie carries it.
   public let text: [UInt8]
 
-  /// How long an id may be. Shorter ones can be guessed.
+  /// The allowed lengths. Shorter ids could be guessed.
   static let lengths = 16...256
 
-  /// Nil for what can be none, which is treated as the id of no session: ids are letters, digits
-  /// and signs of ASCII.
+  /// Returns nil unless the text has an allowed length and only printable ASCII without spaces. An
+  /// invalid id is treated as a missing session.
   public init?(_ text: [UInt8]) {
-    // Without an early exit the compiler looks at many bytes at a time.
+    // Without an early exit, the compiler can vectorize the loop.
     guard Self.lengths.contains(text.count), text.reduce(0, { max($0, $1 &- 0x21) }) <= 0x7E - 0x21
     else { return nil }
     self.text = text
   }
 
-  /// A new one.
+  /// Generates a random id.
   public init(random: inout some RandomNumberGenerator) {
     text = Hexadecimal.random(bytes: 32, &random)
   }
 
-  /// What Redis' keys hold of it: `h`.
+  /// The form of the id that appears in Redis keys.
   public func stored(as storage: SessionConfiguration.IDStorage) -> [UInt8] {
     switch storage {
     case .hashed: return Hexadecimal.text(SHA256.hash(data: text))
@@ -36,28 +36,28 @@ public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomRefl
     }
   }
 
-  /// Nothing of the id.
+  /// Omits the id.
   public var description: String { "SessionID" }
   /// No children: `dump` shows nothing.
   public var customMirror: Mirror { Mirror(self, children: [:]) }
 }
 
-/// An entry of a user's index: one of Holdfast's sessions, or a framework's own key.
+/// An entry of a user's index: a native session or a framework's attached key.
 public enum IndexMember {
-  /// Of a session by its stored id.
+  /// The entry for a session's stored id.
   public static func session(_ stored: [UInt8]) -> [UInt8] { Array("s:".utf8) + stored }
 
-  /// Whether it is one of Holdfast's sessions.
+  /// Whether the entry is a native session.
   static func isSession(_ member: [UInt8]) -> Bool { member.starts(with: "s:".utf8) }
 
-  /// The name under which operators and users see a session: no credential, since it is cut from a
-  /// hash of what is stored, whichever way ids are stored. 24 hex digits; scripts make the same.
+  /// The 24 hex digits that identify a session to operators and users. A handle is a truncated
+  /// hash, so it is not a credential, however ids are stored. Scripts compute the same value.
   public static func handle(of member: [UInt8]) -> String {
     String(decoding: Hexadecimal.text(Insecure.SHA1.hash(data: member)).prefix(24), as: UTF8.self)
   }
 }
 
-/// Whether two secrets are equal, in a time that depends on their lengths alone.
+/// Compares two secrets in a time that depends only on their lengths.
 public func isEqualInConstantTime(_ left: [UInt8], _ right: [UInt8]) -> Bool {
   guard left.count == right.count else { return false }
   var difference: UInt8 = 0
@@ -65,7 +65,7 @@ public func isEqualInConstantTime(_ left: [UInt8], _ right: [UInt8]) -> Bool {
   return difference == 0
 }
 
-/// Lower-case hex.
+/// Lowercase hex.
 enum Hexadecimal {
   static func isDigit(_ byte: UInt8) -> Bool {
     (0x30...0x39).contains(byte) || (0x61...0x66).contains(byte)
@@ -90,7 +90,7 @@ enum Hexadecimal {
   private static let digits: StaticString = "0123456789abcdef"
 
   static func random(bytes count: Int, _ random: inout some RandomNumberGenerator) -> [UInt8] {
-    // Each number of the system's generator is a system call: all of its eight bytes are used.
+    // Each random number costs a system call, so all eight of its bytes are used.
     let numbers: [UInt64] = stride(from: 0, to: count, by: 8).map { _ in random.next() }
     return numbers.withUnsafeBytes { text(UnsafeRawBufferPointer(rebasing: $0[..<count])) }
   }

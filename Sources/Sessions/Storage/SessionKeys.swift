@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The names of Redis' keys. What stands in braces decides a key's hash slot (Redis' `cluster.c`,
-/// `keyHashSlot`): a session shares one with its lock, a user's index with the user's epoch.
+/// The names of Redis keys. Hash tags put a session in the same hash slot as its lock, and a user's
+/// index in the same slot as the user's epoch (`keyHashSlot` in Redis' `cluster.c`).
 public struct SessionKeys: Sendable, Equatable {
-  /// Longer than any session may last from now on.
-  static let lastingMilliseconds = ArgumentReader.secondsMax * 1000
+  /// The longest possible remaining lifetime of a session.
+  static let lifetimeMillisecondsMax = ArgumentReader.secondsMax * 1000
 
-  /// What the mark of a framework's deleted key begins with; the key follows.
+  /// The prefix of the marker for a framework's deleted key.
   public static let deletedPrefix = Array("holdfast:deleted:".utf8)
 
-  /// What all keys begin with.
+  /// The prefix of all keys.
   public let prefix: [UInt8]
-  /// The keys that nearly every command names.
-  let sessions: Spelling
-  let userEpochs: Spelling
+  /// Precomputed, because nearly every command uses them.
+  let sessions: KeyTemplate
+  let userEpochs: KeyTemplate
 
-  /// What stands before and behind the name in each key of one kind.
-  struct Spelling: Sendable, Equatable {
+  /// The parts of a key before and after its variable name.
+  struct KeyTemplate: Sendable, Equatable {
     let head: [UInt8]
     let tail: [UInt8]
 
@@ -32,11 +32,11 @@ public struct SessionKeys: Sendable, Equatable {
     }
   }
 
-  /// Keys under this prefix.
+  /// Creates the key names for a prefix.
   public init(prefix: String) {
     self.prefix = bytes(prefix)
-    sessions = Spelling(head: bytes(prefix + "session:{"), tail: bytes("}"))
-    userEpochs = Spelling(head: bytes(prefix + "user:{"), tail: bytes("}:epoch"))
+    sessions = KeyTemplate(head: bytes(prefix + "session:{"), tail: bytes("}"))
+    userEpochs = KeyTemplate(head: bytes(prefix + "user:{"), tail: bytes("}:epoch"))
   }
 
   /// The hash that holds a session, by its stored id ``SessionID/stored(as:)``.
@@ -47,12 +47,12 @@ public struct SessionKeys: Sendable, Equatable {
   public func index(ofUser user: [UInt8]) -> [UInt8] { key("user:{", user, "}:sessions") }
   /// A user's epoch.
   public func epoch(ofUser user: [UInt8]) -> [UInt8] { userEpochs.key(user) }
-  /// Frameworks' own session keys of a user: a sorted set of ``IndexMember`` by when each was
-  /// attached. No script needs another key beside it, so all versions spell it alike.
+  /// A user's attached keys: a sorted set of ``IndexMember`` by attachment time. No script needs
+  /// another key in its hash slot, so it has one name in both key formats.
   public func attached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":keys") }
-  /// Address and `META` of each of these.
+  /// The address and `META` of each attached key.
   func aboutAttached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":about") }
-  /// The epoch of all users; there is none before the first `SESSION.LOGOUTALL *`.
+  /// The global epoch, which the first `SESSION.LOGOUTALL *` creates.
   public var globalEpoch: [UInt8] { key("sessions:epoch", []) }
   /// Exists for 30 days after a `SESSION.LOGOUTALL` of this user, or of all users if `user` is
   /// empty. It is in the hash slot of the matching epoch, and has one name in both key formats.
@@ -62,23 +62,23 @@ public struct SessionKeys: Sendable, Equatable {
   }
   /// See ``KeyLayout``.
   var layout: [UInt8] { key("sessions:layout", []) }
-  /// Living sessions: a sorted set of stored ids by expiry.
+  /// Live sessions: a sorted set of stored ids by expiry.
   public var active: [UInt8] { key("sessions:active", []) }
-  /// The users who have most sessions.
+  /// The users with the most sessions.
   var crowded: [UInt8] { key("stats:crowded", []) }
   /// Logins of a day, written `YYYY-MM-DD`.
   public func logins(on day: String) -> [UInt8] { key("stats:logins:", Array(day.utf8)) }
-  /// Who had failed logins on a day: a sorted set by their number. `kind`: `users` or `addresses`.
+  /// A day's ranking of failed logins, as a sorted set. `kind` is `users` or `addresses`.
   func failures(of kind: String, on day: String) -> [UInt8] {
     key("stats:failures:", Array("\(kind):\(day)".utf8))
   }
 
-  /// The answer that a script once gave, for its second run; in the hash slot of another key.
+  /// A script's stored result for a retry, in the hash slot of another key.
   func once(_ nonce: [UInt8], beside other: [UInt8]) -> [UInt8] {
     key("once:{", Array(Self.hashTag(of: other)), "}:") + nonce
   }
 
-  /// What decides a key's hash slot.
+  /// The part of a key that determines its hash slot.
   static func hashTag(of key: [UInt8]) -> ArraySlice<UInt8> {
     guard let open = key.firstIndex(of: UInt8(ascii: "{")),
       let close = key[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
@@ -86,9 +86,9 @@ public struct SessionKeys: Sendable, Equatable {
     return key[open + 1..<close]
   }
 
-  // MARK: From a key to its name
+  // MARK: Parsing keys
 
-  /// The stored id in a session's key, of either spelling.
+  /// The stored id in a session's key, in either format.
   func stored(ofSession key: [UInt8]) -> [UInt8]? {
     name(in: key, "session:{", "}") ?? name(in: key, "session:")
   }
@@ -102,10 +102,10 @@ public struct SessionKeys: Sendable, Equatable {
   /// Whether the key is named like a session index, in either format.
   func isSessionIndex(_ key: [UInt8]) -> Bool { name(in: key, "user:", ":sessions") != nil }
 
-  /// The user whose key ``attached(toUser:)`` is; nil for another key.
+  /// The user in an ``attached(toUser:)`` key, or nil for any other key.
   func user(ofAttached key: [UInt8]) -> [UInt8]? { name(in: key, "user:", ":keys") }
 
-  /// As a pattern that means these letters alone.
+  /// Escapes text for use in a glob pattern.
   static func literal(_ text: [UInt8]) -> [UInt8] {
     let special = Array("*?[]\\".utf8)
     return text.flatMap { special.contains($0) ? [UInt8(ascii: "\\"), $0] : [$0] }

@@ -1,23 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 import CZlib
 
-/// Data as Redis holds them: raw, or deflated.
+/// Session data as Redis stores it: raw or compressed.
 public struct StoredData: Sendable, Equatable {
   /// The bytes in Redis.
   var bytes: [UInt8]
-  /// The size before compression; nil where they are raw. That is also the marker in the hash.
+  /// The size before compression, or nil if uncompressed. Its presence in the hash marks
+  /// compression.
   var expandedBytes: Int?
 
-  /// What cannot be unpacked.
+  /// Why stored data cannot be read.
   enum Damage: Error, Equatable {
     case notZlib
     case tooBig
-    /// It is encrypted by a key that nobody named.
+    /// It is encrypted with a key that is not configured.
     case keyMissing
     case notAuthentic
   }
 
-  /// Nearly always another one for other data: FNV-1a over eight bytes at a time, for speed.
+  /// A fast, non-cryptographic hash: FNV-1a over eight bytes at a time.
   var digest: UInt64 {
     bytes.withUnsafeBytes { bytes in
       var digest: UInt64 = 0xcbf2_9ce4_8422_2325
@@ -35,29 +36,29 @@ public struct StoredData: Sendable, Equatable {
     }
   }
 
-  /// Data compressed from `bytesMin` on, where that makes them smaller. That takes some
-  /// milliseconds for large ones.
+  /// Compresses data of at least `bytesMin` bytes, if that makes it smaller. Large data takes
+  /// several milliseconds.
   public init(
     packing data: [UInt8], from bytesMin: Int = 0,
     level: Int = SessionConfiguration().compressionLevel
   ) {
     bytes = data
-    let mustPack = data.starts(with: EncryptionKeys.mark)
-    guard data.count >= bytesMin || mustPack, let packed = Self.compress(data, level),
-      packed.count < data.count || mustPack
+    let mustCompress = data.starts(with: EncryptionKeys.mark)
+    guard data.count >= bytesMin || mustCompress, let packed = Self.compress(data, level),
+      packed.count < data.count || mustCompress
     else { return }
     bytes = packed
     expandedBytes = data.count
   }
 
-  /// Data as they were found.
+  /// Wraps data that was read from Redis.
   init(bytes: [UInt8], expandedBytes: Int?) {
     self.bytes = bytes
     self.expandedBytes = expandedBytes
   }
 
-  /// The data. Memory is bounded by `bytesMax`, whatever the stored size says.
-  func unpacked(atMost bytesMax: Int) throws(Damage) -> [UInt8] {
+  /// Decompresses the data. Memory is bounded by `bytesMax`, whatever the stored size says.
+  func decompressed(atMost bytesMax: Int) throws(Damage) -> [UInt8] {
     guard let expandedBytes else { return bytes }
     guard expandedBytes <= bytesMax else { throw .tooBig }
     guard expandedBytes > 0 else { throw .notZlib }

@@ -27,7 +27,7 @@ struct LockCostTests {
         rig.send(1, "SESSION.LOCK \(id)")
         guard case .fields(let fields)? = rig.answers[1]?.last,
           let token = fields.first?.value.text
-        else { throw Refusal("no lock: \(String(describing: rig.answers[1]))") }
+        else { throw CommandError("no lock: \(String(describing: rig.answers[1]))") }
         rig.send(1, "SESSION.UNLOCK \(id) \(token)")
       }
     }
