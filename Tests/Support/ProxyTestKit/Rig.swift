@@ -112,6 +112,7 @@ package final class Rig {
   /// All that the shard has said and asked for, in order, for tests that compare two runs; nil: not
   /// kept.
   package var transcript: [String]?
+  private var digest = TranscriptDigest()
 
   /// Nothing but the events decides what such a shard does.
   package func makeDeterministic(seed: UInt64) {
@@ -253,6 +254,7 @@ package final class Rig {
     if shard.hasNextTurn { shard.takeNextTurn(nowMilliseconds: now) }
     shard.takeClientOutput { id, bytes in
       transcript?.append("client \(id.slot): \(String(decoding: bytes, as: UTF8.self))")
+      digest?.add(bytes, to: Int(id.slot))
       guard let client = clients[id] else { return 0 }
       client.received.append(contentsOf: bytes)
       if !client.isTaking { client.unsentBytes += bytes.count }
@@ -260,6 +262,7 @@ package final class Rig {
     }
     shard.takeLinkOutput { id, bytes in
       transcript?.append("link \(id.slot): \(String(decoding: bytes, as: UTF8.self))")
+      digest?.add(bytes, to: -1 - id.slot)
       if shard.generation(of: id) != shard.view.generation { staleSends += 1 }
       connections[id]?.inbox.append(contentsOf: bytes)
       return bytes.count
@@ -269,6 +272,7 @@ package final class Rig {
 
   private func carryOut(_ action: Action) {
     transcript?.append("\(action)")
+    digest?.add(action)
     onAction?(action)
     switch action {
     case .connect(let id, let address):
