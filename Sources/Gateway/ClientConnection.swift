@@ -16,7 +16,7 @@ final class ClientConnection: StreamOwner {
     var isIdle = false
   }
 
-  private let shard: ShardLoop
+  private let worker: WorkerLoop
   private let entrance: Entrance
   private var socket: StreamSocket?
   private(set) var id: ClientID?
@@ -26,37 +26,37 @@ final class ClientConnection: StreamOwner {
 
   /// Takes an accepted descriptor over.
   init(
-    _ descriptor: CInt, _ entrance: Entrance, shard: ShardLoop, poller: Poller,
+    _ descriptor: CInt, _ entrance: Entrance, worker: WorkerLoop, poller: Poller,
     buffer: UnsafeMutableRawBufferPointer
   ) {
-    self.shard = shard
+    self.worker = worker
     self.entrance = entrance
     socket = StreamSocket(
       descriptor, poller: poller, buffer: buffer, marks: Self.marks, owner: self)
     guard socket != nil else { return }
     let peer = entrance == .socket ? PeerCredentials.read(descriptor) : nil
-    id = shard.clientConnected(self, entrance, peer: peer)
+    id = worker.clientConnected(self, entrance, peer: peer)
   }
 
   func received(_ bytes: UnsafeRawBufferPointer) {
     guard let id, farewell == nil else { return }
-    shard.clientReceived(id, bytes, seenIn: &seenIn)
+    worker.clientReceived(id, bytes, seenIn: &seenIn)
   }
 
   func writable(_ isWritable: Bool) {
     guard let id else { return }
-    shard.clientWritable(id, isWritable)
+    worker.clientWritable(id, isWritable)
   }
 
   func sent(left: Int) {
     guard let id else { return }
-    shard.clientTook(id, unsentBytes: left)
+    worker.clientTook(id, unsentBytes: left)
   }
 
   func ended(isOver: Bool) {
     // The client may still read: its requests are answered before it is closed.
     guard !isOver, farewell?.isIdle != true, let id else { return close() }
-    shard.clientInputEnded(id)
+    worker.clientInputEnded(id)
   }
 
   /// Tells a client between two requests that nothing more comes. Returns false where it was told
@@ -73,7 +73,7 @@ final class ClientConnection: StreamOwner {
     socket.endOutput()
     socket.setReading(true)
     farewell = Farewell(
-      left: 0, deadlineMilliseconds: nowMilliseconds + shard.configuration.leaveMilliseconds,
+      left: 0, deadlineMilliseconds: nowMilliseconds + worker.configuration.leaveMilliseconds,
       isIdle: true)
     return true
   }
@@ -120,7 +120,7 @@ final class ClientConnection: StreamOwner {
 
   func setReading(_ isReading: Bool) { socket?.setReading(isReading) }
 
-  /// Closes at once. The shard is told after its current work.
+  /// Closes at once. The worker is told after its current work.
   func close() {
     guard let open = socket else { return }
     socket = nil
@@ -129,7 +129,7 @@ final class ClientConnection: StreamOwner {
     open.close()
     guard let id else { return }
     self.id = nil
-    shard.clientClosed(id, self, hasUnread: hasUnread)
+    worker.clientClosed(id, self, hasUnread: hasUnread)
   }
 
   /// Closes once all replies are certain to arrive, or when the client reads nothing for a while. A
@@ -151,7 +151,7 @@ final class ClientConnection: StreamOwner {
     } else {
       farewell = Farewell(
         left: left,
-        deadlineMilliseconds: nowMilliseconds + shard.lingerMilliseconds)
+        deadlineMilliseconds: nowMilliseconds + worker.lingerMilliseconds)
     }
     // The client can read what a Unix-domain socket has taken, even after this end is closed.
     let isCertain = socket.isSettled && (entrance == .socket || unread == 0)

@@ -8,9 +8,9 @@ import Proxy
 import RESP
 import Sessions
 
-/// The data plane: listening sockets, and shards that share their clients.
+/// The data plane: listening sockets, and workers that share their clients.
 public final class Gateway: Sendable {
-  private let shards: [NIOLoopBound<ShardLoop>]
+  private let workers: [NIOLoopBound<WorkerLoop>]
   private let reactors: [Reactor]
   private let shared: SharedParts
   private let listeners = NIOLockedValueBox(Listeners())
@@ -20,7 +20,7 @@ public final class Gateway: Sendable {
     var channels: [any Channel] = []
   }
 
-  /// Makes the shards, each with a thread. `report` is called on these threads.
+  /// Makes the workers, each with a thread. `report` is called on these threads.
   ///
   /// - Parameter group: Event loops that speak TLS.
   public init(
@@ -31,27 +31,28 @@ public final class Gateway: Sendable {
     let directory = try Self.stateDirectory(configuration)
     let shared = SharedParts(configuration, directory, group: group)
     self.shared = shared
-    var shards: [NIOLoopBound<ShardLoop>] = []
+    var workers: [NIOLoopBound<WorkerLoop>] = []
     var reactors: [Reactor] = []
     for index in 0..<configuration.shards {
       var reactor: Reactor?
-      shards.append(
+      workers.append(
         await withCheckedContinuation { made in
           reactor = Reactor.start(named: "shard \(index)") { reactor, poller in
-            let shard = ShardLoop(
+            let worker = WorkerLoop(
               loop: reactor, poller: poller, index: index, configuration: configuration,
               shared: shared, report: report)
-            made.resume(returning: NIOLoopBound(shard, eventLoop: reactor))
-            return shard
+            made.resume(returning: NIOLoopBound(worker, eventLoop: reactor))
+            return worker
           }
         })
       if let reactor { reactors.append(reactor) }
     }
-    self.shards = shards
+    self.workers = workers
     self.reactors = reactors
-    shared.placement.setShards(shards)
-    shared.denials.setShards(shards, hasPlainIDs: configuration.proxy.sessions.idStorage == .plain)
-    shared.locks.setShards(shards)
+    shared.placement.setWorkers(workers)
+    shared.denials.setWorkers(
+      workers, hasPlainIDs: configuration.proxy.sessions.idStorage == .plain)
+    shared.locks.setWorkers(workers)
   }
 
   /// The state directory; nil where none is set or usable. An unusable one is logged, and the
@@ -87,7 +88,7 @@ public final class Gateway: Sendable {
   private func serve(_ descriptor: CInt, _ entrance: Entrance, isKept: Bool) {
     Self.neverBlock(descriptor)
     listeners.withLockedValue { $0.descriptors.append((descriptor, isKept)) }
-    for shard in shards { shard.eventLoop.execute { shard.value.listen(descriptor, entrance) } }
+    for worker in workers { worker.eventLoop.execute { worker.value.listen(descriptor, entrance) } }
   }
 
   /// What another process has opened may be set otherwise.
@@ -99,7 +100,7 @@ public final class Gateway: Sendable {
   public func takeOver(_ descriptor: CInt, _ state: ConnectionState) {
     Self.neverBlock(descriptor)
     let placement = shared.placement
-    placement.hand(descriptor, .socket, state, to: placement.chooseShard(acceptedBy: 0))
+    placement.hand(descriptor, .socket, state, to: placement.chooseWorker(acceptedBy: 0))
   }
 
   /// Takes no more clients from a socket of ``serve(listening:isKept:)``, and closes it.
@@ -112,8 +113,8 @@ public final class Gateway: Sendable {
     guard isServed else { return }
     // From here on connecting fails. TCP would drop those who wait to be accepted.
     if ListeningAddress(of: descriptor).isUnix { shutdown(descriptor, CInt(SHUT_RD)) }
-    for shard in shards {
-      try await shard.eventLoop.submit { shard.value.stopListening(descriptor) }.get()
+    for worker in workers {
+      try await worker.eventLoop.submit { worker.value.stopListening(descriptor) }.get()
     }
     close(descriptor)
   }
@@ -134,7 +135,7 @@ public final class Gateway: Sendable {
     let placement = shared.placement
     do {
       let channel = try await shared.relay.serve(descriptor, tls) { descriptor in
-        placement.hand(descriptor, .tcp, to: placement.chooseShard(acceptedBy: 0))
+        placement.hand(descriptor, .tcp, to: placement.chooseWorker(acceptedBy: 0))
       }
       listeners.withLockedValue { $0.channels.append(channel) }
       return address
@@ -143,9 +144,9 @@ public final class Gateway: Sendable {
     }
   }
 
-  /// Gives every shard the new view of the master. Never blocks.
+  /// Gives every worker the new view of the master. Never blocks.
   public func publish(_ view: MasterView) {
-    for shard in shards { shard.eventLoop.execute { shard.value.masterChanged(view) } }
+    for worker in workers { worker.eventLoop.execute { worker.value.masterChanged(view) } }
     shared.locks.masterChanged(view)
   }
 
@@ -156,31 +157,31 @@ public final class Gateway: Sendable {
     shared.reports.record(timeline, nowMilliseconds: nowMilliseconds)
   }
 
-  /// The last failovers and outages. Every shard answers with these from here on.
+  /// The last failovers and outages. Every worker answers with these from here on.
   public func refreshReports() -> FailoverReports {
     let (reports, hasNews) = shared.reports.read()
     guard hasNews else { return reports }
-    for shard in shards { shard.eventLoop.execute { shard.value.reportsChanged(reports) } }
+    for worker in workers { worker.eventLoop.execute { worker.value.reportsChanged(reports) } }
     return reports
   }
 
   /// Pushes an event to every client that watches.
   public func push(_ event: RESPValue) {
-    for shard in shards { shard.eventLoop.execute { shard.value.pushEvent(event) } }
+    for worker in workers { worker.eventLoop.execute { worker.value.pushEvent(event) } }
   }
 
   /// Applies those settings that may change while clients are connected.
   public func reconfigure(_ configuration: GatewayConfiguration) {
-    for shard in shards { shard.eventLoop.execute { shard.value.reconfigure(configuration) } }
+    for worker in workers { worker.eventLoop.execute { worker.value.reconfigure(configuration) } }
     shared.locks.reconfigure(configuration.locks, sessions: configuration.proxy.sessions)
   }
 
   /// Authenticates open connections to Redis with the password that is configured now.
   public func credentialsChanged() {
-    for shard in shards { shard.eventLoop.execute { shard.value.credentialsChanged() } }
+    for worker in workers { worker.eventLoop.execute { worker.value.credentialsChanged() } }
   }
 
-  /// Whether data connections have been failing for a while. Does not wake the shards.
+  /// Whether data connections have been failing for a while. Does not wake the workers.
   public var areLinksFailing: Bool { shared.linkFailures.isActive }
 
   /// Whether Redis rejects the current password while open connections still use an earlier one.
@@ -192,8 +193,8 @@ public final class Gateway: Sendable {
   /// Every client's connection.
   public func connections() async throws -> [ConnectionView] {
     var all: [ConnectionView] = []
-    for shard in shards {
-      all += try await shard.eventLoop.submit { shard.value.shard.connections }.get()
+    for worker in workers {
+      all += try await worker.eventLoop.submit { worker.value.worker.connections }.get()
     }
     return all
   }
@@ -201,8 +202,8 @@ public final class Gateway: Sendable {
   /// The lines of `CLIENT LIST`.
   public func clientLines(_ filter: ClientFilter) async throws -> String {
     var text = ""
-    for shard in shards {
-      text += try await shard.eventLoop.submit { shard.value.shard.clientLines(filter) }.get()
+    for worker in workers {
+      text += try await worker.eventLoop.submit { worker.value.worker.clientLines(filter) }.get()
     }
     return text
   }
@@ -210,17 +211,17 @@ public final class Gateway: Sendable {
   /// Every connection to Redis.
   public func upstreams() async throws -> [UpstreamView] {
     var all: [UpstreamView] = []
-    for shard in shards {
-      all += try await shard.eventLoop.submit { shard.value.shard.upstreams }.get()
+    for worker in workers {
+      all += try await worker.eventLoop.submit { worker.value.worker.upstreams }.get()
     }
     return all
   }
 
-  /// The traffic of all shards together.
+  /// The traffic of all workers together.
   public func traffic() async throws -> Traffic? {
     var sum: Traffic?
-    for shard in shards {
-      let one = try await shard.eventLoop.submit { shard.value.shard.traffic }.get()
+    for worker in workers {
+      let one = try await worker.eventLoop.submit { worker.value.worker.traffic }.get()
       if sum == nil { sum = one } else { sum? += one }
     }
     return sum
@@ -228,29 +229,29 @@ public final class Gateway: Sendable {
 
   /// Sends a command as a client would, but without a connection.
   public func ask(_ words: [String]) async throws -> RESPValue {
-    let shard = shards[0]
-    return try await shard.eventLoop.flatSubmit { shard.value.askItself(words) }.get()
+    let worker = workers[0]
+    return try await worker.eventLoop.flatSubmit { worker.value.askItself(words) }.get()
   }
 
   /// Locks given, refused and freed since the start.
   public var lockStatistics: LockStatistics { shared.locks.statistics }
 
-  /// Calls `answered` on each shard's loop. A shard that hangs never calls it.
+  /// Calls `answered` on each worker's loop. A worker that hangs never calls it.
   public func checkLiveness(_ answered: @escaping @Sendable () -> Void) {
-    for shard in shards { shard.eventLoop.execute { answered() } }
+    for worker in workers { worker.eventLoop.execute { answered() } }
   }
 
   /// Clients at the TLS entrance that did not finish their handshake.
   public var unfinishedHandshakes: Int { shared.relay.handshakes.unfinishedCount }
 
-  /// How many shards there are.
-  public var shardCount: Int { shards.count }
+  /// How many workers there are.
+  public var shardCount: Int { workers.count }
 
-  /// Counts of all shards together.
-  public func statistics() async throws -> ShardStatistics {
-    var sum = ShardStatistics()
-    for shard in shards {
-      sum += try await shard.eventLoop.submit { shard.value.shard.statistics }.get()
+  /// Counts of all workers together.
+  public func statistics() async throws -> WorkerStatistics {
+    var sum = WorkerStatistics()
+    for worker in workers {
+      sum += try await worker.eventLoop.submit { worker.value.worker.statistics }.get()
     }
     return sum
   }
@@ -267,18 +268,18 @@ public final class Gateway: Sendable {
       return listeners
     }
     for channel in listening.channels { try? await channel.close() }
-    for shard in shards {
-      try await shard.eventLoop.submit { shard.value.stopListening() }.get()
+    for worker in workers {
+      try await worker.eventLoop.submit { worker.value.stopListening() }.get()
     }
     for (descriptor, _) in listening.descriptors { close(descriptor) }
-    for shard in shards { shard.eventLoop.execute { shard.value.drain() } }
+    for worker in workers { worker.eventLoop.execute { worker.value.drain() } }
     shared.locks.stop()
     try await waitUntilDrained(milliseconds: drainMilliseconds)
-    for shard in shards { shard.eventLoop.execute { shard.value.endDrain() } }
+    for worker in workers { worker.eventLoop.execute { worker.value.endDrain() } }
     // Clients that still wait get an error, which needs only a moment.
     try await waitUntilDrained(milliseconds: 200)
-    for shard in shards {
-      try await shard.eventLoop.submit { shard.value.stop() }.get()
+    for worker in workers {
+      try await worker.eventLoop.submit { worker.value.stop() }.get()
     }
     shared.processes.stop()
     await shared.denials.flush()
@@ -298,8 +299,8 @@ public final class Gateway: Sendable {
   }
 
   private func isDrained() async throws -> Bool {
-    for shard in shards {
-      let isDrained = try await shard.eventLoop.submit { shard.value.shard.isDrained }.get()
+    for worker in workers {
+      let isDrained = try await worker.eventLoop.submit { worker.value.worker.isDrained }.get()
       if !isDrained { return false }
     }
     return true

@@ -42,7 +42,7 @@ public struct TCPListener: Sendable {
 
 /// How the data plane is run.
 public struct GatewayConfiguration: Sendable {
-  /// What each shard is allowed. The host's limits are already divided among the shards.
+  /// What each worker is allowed. The host's limits are already divided among the workers.
   public var proxy: ProxyConfiguration
   /// Event loops that share the clients.
   public var shards = 1
@@ -100,7 +100,7 @@ public enum GatewayNote: Sendable, Equatable {
   /// A note about a native command. `leftOut` similar notes were left out before it.
   case session(SessionNote, leftOut: Int)
   /// Something about clients.
-  case shard(ShardNote)
+  case shard(WorkerNote)
   /// What the data connections observe of the master.
   case links(TrackerNote)
   /// Redis refuses a database that the settings name, for this reason.

@@ -3,7 +3,7 @@ import NIOCore
 import Proxy
 import RESP
 
-/// Clients without a connection, by which the daemon itself asks a shard. Each asks once.
+/// Clients without a connection, by which the daemon itself asks a worker. Each asks once.
 struct InnerClients {
   /// What became of a reply.
   enum Received {
@@ -33,7 +33,7 @@ struct InnerClients {
     return request
   }
 
-  /// Takes bytes from the shard. The first reply is that of `HELLO`, the second is the answer.
+  /// Takes bytes from the worker. The first reply is that of `HELLO`, the second is the answer.
   mutating func receive(_ id: ClientID, _ bytes: [UInt8]) -> Received {
     guard !asked.isEmpty, var one = asked[id] else { return .notOne }
     one.received += bytes
@@ -48,7 +48,7 @@ struct InnerClients {
     return .answered(reply, one.promise)
   }
 
-  /// Removes a client that the shard closes. Returns the promise of its answer, if that is still
+  /// Removes a client that the worker closes. Returns the promise of its answer, if that is still
   /// due.
   mutating func end(_ id: ClientID) -> EventLoopPromise<RESPValue>? {
     asked.removeValue(forKey: id)?.promise

@@ -11,7 +11,7 @@ final class LinkConnection: StreamOwner, Watcher {
   private static let marks = StreamSocket.Marks(high: 1 << 20, low: 256 << 10)
 
   let id: LinkID
-  private let shard: ShardLoop
+  private let worker: WorkerLoop
   private let poller: Poller
   private let buffer: UnsafeMutableRawBufferPointer
   private var socket: StreamSocket?
@@ -25,10 +25,10 @@ final class LinkConnection: StreamOwner, Watcher {
   private var isGivenUp = false
 
   init(
-    _ id: LinkID, shard: ShardLoop, poller: Poller, buffer: UnsafeMutableRawBufferPointer
+    _ id: LinkID, worker: WorkerLoop, poller: Poller, buffer: UnsafeMutableRawBufferPointer
   ) {
     self.id = id
-    self.shard = shard
+    self.worker = worker
     self.poller = poller
     self.buffer = buffer
   }
@@ -46,7 +46,7 @@ final class LinkConnection: StreamOwner, Watcher {
     if let literal = try? SocketAddress(ipAddress: address.host, port: address.port) {
       return connect(to: [literal])
     }
-    let (loop, bound) = (shard.loop, NIOLoopBound(self, eventLoop: shard.loop))
+    let (loop, bound) = (worker.loop, NIOLoopBound(self, eventLoop: worker.loop))
     names.addresses(
       of: address.host, port: address.port, on: loop, limitMilliseconds: timeoutMilliseconds
     ).whenComplete { found in
@@ -59,7 +59,7 @@ final class LinkConnection: StreamOwner, Watcher {
     _ address: NodeAddress, _ tls: UpstreamTLS, _ relay: TLSRelay, _ names: NameResolver,
     timeoutMilliseconds: Int64
   ) {
-    let (loop, bound) = (shard.loop, NIOLoopBound(self, eventLoop: shard.loop))
+    let (loop, bound) = (worker.loop, NIOLoopBound(self, eventLoop: worker.loop))
     let connecting = relay.connect(
       to: address, tls, names, timeoutMilliseconds: timeoutMilliseconds
     ) { event in
@@ -99,7 +99,7 @@ final class LinkConnection: StreamOwner, Watcher {
 
   private func tryNext() {
     while let address = addresses.popFirst() {
-      let now = shard.nowMilliseconds
+      let now = worker.nowMilliseconds
       let share = (deadlineMilliseconds - now) / Int64(addresses.count + 1)
       attemptMilliseconds = addresses.isEmpty ? .max : now + max(1, share)
       guard let descriptor = Self.begin(address) else { continue }
@@ -159,29 +159,29 @@ final class LinkConnection: StreamOwner, Watcher {
     socket = StreamSocket(
       descriptor, poller: poller, buffer: buffer, marks: Self.marks, owner: self)
     guard socket != nil else { return fail(.connectFailed) }
-    if !shard.linkConnected(id) { abort() }
+    if !worker.linkConnected(id) { abort() }
   }
 
-  func received(_ bytes: UnsafeRawBufferPointer) { shard.linkReceived(id, bytes) }
+  func received(_ bytes: UnsafeRawBufferPointer) { worker.linkReceived(id, bytes) }
 
-  func writable(_ isWritable: Bool) { shard.linkWritable(id, isWritable) }
+  func writable(_ isWritable: Bool) { worker.linkWritable(id, isWritable) }
 
   /// Does nothing: requests in flight are kept in the link's queue.
   func sent(left: Int) {}
 
   func ended(isOver: Bool) { fail(.closed) }
 
-  /// Closes the connection and tells the shard the reason.
+  /// Closes the connection and tells the worker the reason.
   func fail(_ event: LinkEvent) {
     guard !isGivenUp else { return }
     close(isAborted: false)
-    shard.linkClosed(id, event)
+    worker.linkClosed(id, event)
   }
 
   /// Returns how many bytes the system has taken. The link keeps the rest.
   func write(_ bytes: UnsafeRawBufferPointer) -> Int { socket?.offer(bytes) ?? bytes.count }
 
-  /// Closes with linger 0: unsent bytes are dropped, and Redis learns of the end at once. The shard
+  /// Closes with linger 0: unsent bytes are dropped, and Redis learns of the end at once. The worker
   /// is not told.
   func abort() { close(isAborted: true) }
 

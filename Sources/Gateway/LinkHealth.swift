@@ -2,7 +2,7 @@
 import Failover
 import Proxy
 
-/// Logs lasting problems of one shard's connections to Redis.
+/// Logs lasting problems of one worker's connections to Redis.
 struct LinkHealth {
   /// Connections also fail in the moment before the control plane notices a dead master.
   private static let delayMilliseconds: Int64 = 1000
@@ -10,14 +10,14 @@ struct LinkHealth {
   private var failingSince: Int64?
 
   mutating func check(
-    _ shard: Shard, index: Int, _ shared: SharedParts, nowMilliseconds now: Int64,
+    _ worker: Worker, index: Int, _ shared: SharedParts, nowMilliseconds now: Int64,
     note: (GatewayNote) -> Void
   ) {
-    guard let master = shard.view.address, shard.view.isServing else {
+    guard let master = worker.view.address, worker.view.isServing else {
       failingSince = nil
       return
     }
-    if let problem = shard.connectionProblem, problem.sinceMilliseconds != nil {
+    if let problem = worker.connectionProblem, problem.sinceMilliseconds != nil {
       let since = failingSince ?? now
       failingSince = since
       if now - since >= Self.delayMilliseconds, shared.linkFailures.begin(problem.reason, in: index)
@@ -27,10 +27,10 @@ struct LinkHealth {
     } else {
       failingSince = nil
       if shared.linkFailures.end(in: index) {
-        note(.links(.masterReachable(master, generation: shard.view.generation)))
+        note(.links(.masterReachable(master, generation: worker.view.generation)))
       }
     }
-    if let error = shard.passwordRejection {
+    if let error = worker.passwordRejection {
       guard shared.passwordRejections.begin(error, in: index) else { return }
       let message = "\(error) (open connections keep using the previous password)"
       note(.links(.authenticationFailed(master, isSentinel: false, message: message)))

@@ -2,7 +2,7 @@
 
 /// Counts the requests of a millisecond, their clients, and the requests of a turn.
 ///
-/// A shard that is faster than its clients finds few requests in a turn, and pays a write for each.
+/// A worker that is faster than its clients finds few requests in a turn, and pays a write for each.
 /// Where many clients ask at the same time, a short pause lets requests gather. A few clients never
 /// wait.
 struct RequestPace {

@@ -10,10 +10,10 @@ import NIOTLS
 import Proxy
 import Resolver
 
-/// Speaks TLS on NIO's channels. Each connection is relayed to a pair of sockets, and its shard
+/// Speaks TLS on NIO's channels. Each connection is relayed to a pair of sockets, and its worker
 /// sees plain bytes.
 ///
-/// Towards Redis the shard alone closes the inner pair, so that it first hears why the connection
+/// Towards Redis the worker alone closes the inner pair, so that it first hears why the connection
 /// has ended.
 struct TLSRelay: Sendable {
   private static let sendBytesMax: SocketOptionValue = 128 << 10
@@ -35,7 +35,7 @@ struct TLSRelay: Sendable {
     self.linger = linger
   }
 
-  /// Connects to Redis and agrees on TLS. Returns the shard's end of the pair, which the caller
+  /// Connects to Redis and agrees on TLS. Returns the worker's end of the pair, which the caller
   /// closes.
   ///
   /// - Parameter ended: Called with the reason when the connection ends later on.
@@ -78,7 +78,7 @@ struct TLSRelay: Sendable {
   }
 
   /// Serves TLS clients on a listening socket, and owns that socket from here on. `accepted` gets
-  /// the shard's end of a pair for each client.
+  /// the worker's end of a pair for each client.
   func serve(
     _ listening: CInt, _ context: @escaping @Sendable () -> NIOSSLContext,
     accepted: @escaping @Sendable (CInt) -> Void
@@ -154,14 +154,14 @@ private final class OuterHandler: ChannelInboundHandler {
       agreed.fail(ChannelError.operationUnsupported)
       return context.close(promise: nil)
     }
-    let (inner, shards) = (ends[0], ends[1])
+    let (inner, workers) = (ends[0], ends[1])
     let outer = RelayHandler(isUpstream: ended != nil, linger: linger)
     let other = NIOLoopBound(RelayHandler(behind: outer), eventLoop: context.eventLoop)
     do {
       try context.pipeline.syncOperations.addHandler(outer)
     } catch {
       Glibc.close(inner)
-      Glibc.close(shards)
+      Glibc.close(workers)
       agreed.fail(error)
       return context.close(promise: nil)
     }
@@ -175,9 +175,9 @@ private final class OuterHandler: ChannelInboundHandler {
       .withConnectedSocket(inner)
       .whenComplete { result in
         switch result {
-        case .success: agreed.succeed(shards)
+        case .success: agreed.succeed(workers)
         case .failure(let error):
-          Glibc.close(shards)
+          Glibc.close(workers)
           agreed.fail(error)
         }
       }
@@ -217,11 +217,11 @@ private final class RelayHandler: ChannelDuplexHandler {
   private var isReadDue = false
   /// Bytes that came with the end of the handshake, before the other side was there.
   private var early: [ByteBuffer] = []
-  /// The shard has closed its end: further bytes are dropped.
+  /// The worker has closed its end: further bytes are dropped.
   private var isOver = false
-  /// Whether this side leads to the shard.
+  /// Whether this side leads to the worker.
   private let isInner: Bool
-  /// Whether the connection leads to Redis. When the shard gives it up, nothing more may be
+  /// Whether the connection leads to Redis. When the worker gives it up, nothing more may be
   /// executed.
   private let isUpstream: Bool
 
@@ -300,15 +300,15 @@ private final class RelayHandler: ChannelDuplexHandler {
   func channelInactive(context: ChannelHandlerContext) {
     isActive = false
     if isInner {
-      other?.endWithShard()
+      other?.endWithWorker()
     } else if !isUpstream {
       other?.context?.close(promise: nil)
     }
     context.fireChannelInactive()
   }
 
-  /// The shard has closed its end.
-  private func endWithShard() {
+  /// The worker has closed its end.
+  private func endWithWorker() {
     guard let context else { return }
     isOver = true
     guard isUpstream else {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// When a shard checks its deadlines: often while one may be near, and rarely while nothing
+/// When a worker checks its deadlines: often while one may be near, and rarely while nothing
 /// happens. Times are in milliseconds.
 struct TickPace {
   private static let restlessMilliseconds: Int64 = 20

@@ -6,55 +6,55 @@ import Proxy
 import RESP
 import Sessions
 
-// What the control plane and the parts that all shards share tell a shard.
-extension ShardLoop {
+// What the control plane and the parts that all workers share tell a worker.
+extension WorkerLoop {
   func deny(_ denial: PendingDenial, isOwner: Bool) {
-    shard.deny(denial, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
+    worker.deny(denial, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
   }
 
-  /// Hands a pending revocation to the host, and tells the shard when its reply may be sent.
+  /// Hands a pending revocation to the host, and tells the worker when its reply may be sent.
   func save(_ denial: PendingDenial, in denials: HostDenials, from index: Int) {
     let bound = NIOLoopBound(self, eventLoop: loop)
     denials.add(denial, from: index) { [loop] in
       loop.execute {
-        bound.value.shard.denialSaved(denial, nowMilliseconds: bound.value.nowMilliseconds)
+        bound.value.worker.denialSaved(denial, nowMilliseconds: bound.value.nowMilliseconds)
       }
     }
   }
 
   func run(_ call: RedisCall, ticket: UInt64) {
-    shard.run(call, ticket: ticket, nowMilliseconds: nowMilliseconds)
+    worker.run(call, ticket: ticket, nowMilliseconds: nowMilliseconds)
   }
 
   func credentialsChanged() {
-    shard.credentialsChanged(configuration.credentials(), nowMilliseconds: nowMilliseconds)
+    worker.credentialsChanged(configuration.credentials(), nowMilliseconds: nowMilliseconds)
   }
 
   func driverFreed(_ name: LockName) {
-    shard.driverFreed(name, nowMilliseconds: nowMilliseconds)
+    worker.driverFreed(name, nowMilliseconds: nowMilliseconds)
   }
 
   func answerAsk(_ id: ClientID, _ position: UInt64, _ reply: SessionReply) {
-    shard.answerAsk(id, position, reply, nowMilliseconds: nowMilliseconds)
+    worker.answerAsk(id, position, reply, nowMilliseconds: nowMilliseconds)
   }
 
   func leaveAsk(
     _ id: ClientID, _ position: UInt64, _ reply: SessionReply, leftMilliseconds: Int64
   ) {
-    shard.leaveAsk(
+    worker.leaveAsk(
       id, position, reply, leftMilliseconds: leftMilliseconds, nowMilliseconds: nowMilliseconds)
   }
 
   func processGone(_ key: UInt64) {
-    shard.processGone(key, nowMilliseconds: nowMilliseconds)
+    worker.processGone(key, nowMilliseconds: nowMilliseconds)
   }
 
-  func allow(_ denial: PendingDenial) { shard.allow(denial) }
+  func allow(_ denial: PendingDenial) { worker.allow(denial) }
 
-  func reportsChanged(_ reports: FailoverReports) { shard.host.reports = reports }
+  func reportsChanged(_ reports: FailoverReports) { worker.host.reports = reports }
 
   func pushEvent(_ event: RESPValue) {
-    shard.pushEvent(event, nowMilliseconds: nowMilliseconds)
+    worker.pushEvent(event, nowMilliseconds: nowMilliseconds)
   }
 
   /// Answers an operator's command. That may take long, and does not block this loop.
@@ -66,7 +66,7 @@ extension ShardLoop {
       let answer = await console(question)
       loop.execute {
         if let isWatching = answer.isWatching {
-          bound.value.shard.setWatching(ask.client, isWatching)
+          bound.value.worker.setWatching(ask.client, isWatching)
         }
         bound.value.answerAsk(ask.client, ask.position, .value(answer.reply))
       }
@@ -79,18 +79,18 @@ extension ShardLoop {
     packing.async { [loop, level = configuration.proxy.sessions.compressionLevel] in
       let stored = StoredData(packing: data, level: level)
       loop.execute {
-        let shard = bound.value
-        shard.shard.packed(
-          id, command: command, stored, nowMilliseconds: shard.nowMilliseconds)
+        let worker = bound.value
+        worker.worker.packed(
+          id, command: command, stored, nowMilliseconds: worker.nowMilliseconds)
       }
     }
   }
 
   func drain() {
-    shard.drain(
+    worker.drain(
       handOversMax: configuration.handOversMax / configuration.shards,
       nowMilliseconds: nowMilliseconds)
   }
 
-  func endDrain() { shard.endDrain(nowMilliseconds: nowMilliseconds) }
+  func endDrain() { worker.endDrain(nowMilliseconds: nowMilliseconds) }
 }

@@ -7,12 +7,12 @@ import Proxy
 import RESP
 import Sessions
 
-/// One shard on its thread: moves bytes between sockets and `Shard`, and carries its actions out.
+/// One worker on its thread: moves bytes between sockets and `Worker`, and carries its actions out.
 ///
 /// The output of a turn is gathered and leaves at its end, in one write for each socket.
-final class ShardLoop: ReactorWork {
+final class WorkerLoop: ReactorWork {
   let loop: Reactor
-  let shard: Shard
+  let worker: Worker
   private(set) var configuration: GatewayConfiguration
   private let poller: Poller
   private let index: Int
@@ -27,12 +27,12 @@ final class ShardLoop: ReactorWork {
   /// How long a client may read nothing while its connection is being closed. When the daemon
   /// stops, clients of the next one wait for that.
   var lingerMilliseconds: Int64 {
-    shard.isDraining
+    worker.isDraining
       ? min(1_000, configuration.lingerMilliseconds) : configuration.lingerMilliseconds
   }
   /// The daemon's own questions.
   private var inner = InnerClients()
-  /// Work that must wait until the shard's current work is done.
+  /// Work that must wait until the worker's current work is done.
   private var later: [() -> Void] = []
   /// Compresses sessions' large data, one after another.
   let packing = DispatchQueue(label: "packing")
@@ -58,15 +58,15 @@ final class ShardLoop: ReactorWork {
     self.shared = shared
     self.configuration = configuration
     self.report = report
-    shard = Shard(configuration: configuration.proxy)
+    worker = Worker(configuration: configuration.proxy)
     let figures = shared.figures
-    shard.host.acknowledgesDenials = true
-    shard.host.processFacts = { .now }
-    shard.host.nextClientNumber = { figures.nextClient() }
-    shard.host.statistics = { figures.sum($0, of: index) }
-    shard.host.holdsLock = { [locks = shared.locks] in !locks.held(by: $0, from: index).isEmpty }
-    shard.host.withGuessLimit = { figures.withGuessLimit($0) }
-    shard.host.groupsOf = { [unowned self] in connection($0)?.peerGroups() ?? [] }
+    worker.host.acknowledgesDenials = true
+    worker.host.processFacts = { .now }
+    worker.host.nextClientNumber = { figures.nextClient() }
+    worker.host.statistics = { figures.sum($0, of: index) }
+    worker.host.holdsLock = { [locks = shared.locks] in !locks.held(by: $0, from: index).isEmpty }
+    worker.host.withGuessLimit = { figures.withGuessLimit($0) }
+    worker.host.groupsOf = { [unowned self] in connection($0)?.peerGroups() ?? [] }
     woken(eventCount: 0)
   }
 
@@ -76,65 +76,65 @@ final class ShardLoop: ReactorWork {
 
   func woken(eventCount: Int) {
     readClock()
-    turnMicroseconds = shard.nowMicroseconds
+    turnMicroseconds = worker.nowMicroseconds
     if eventCount > 0 { ticks.disturbed(nowMilliseconds: nowMilliseconds) }
   }
 
   /// Also notices a gap since the last reading: a thread may be held up in the middle of a turn.
   private func readClock() {
     let (now, lastMilliseconds) = (NIODeadline.now().uptimeNanoseconds, nowMilliseconds)
-    shard.nowMicroseconds = Int64(now / 1000)
+    worker.nowMicroseconds = Int64(now / 1000)
     nowMilliseconds = Int64(now / 1_000_000)
     if nowMilliseconds - dueMilliseconds > LinkEvent.standstillMilliseconds {
-      shard.stoodStill(nowMilliseconds: nowMilliseconds)
+      worker.stoodStill(nowMilliseconds: nowMilliseconds)
     } else if nowMilliseconds - lastMilliseconds > LinkEvent.quietMilliseconds {
-      shard.wasQuiet(nowMilliseconds: nowMilliseconds)
+      worker.wasQuiet(nowMilliseconds: nowMilliseconds)
     }
     dueMilliseconds = nowMilliseconds
   }
 
   func turn() -> Int64 {
     if nowMilliseconds >= ticks.nextMilliseconds { tick() }
-    if shard.hasNextTurn { shard.takeNextTurn(nowMilliseconds: nowMilliseconds) }
+    if worker.hasNextTurn { worker.takeNextTurn(nowMilliseconds: nowMilliseconds) }
     repeat {
       // Events of sockets come first: a request that is handed to a lost connection counts as sent.
       var due: [() -> Void] = []
       swap(&due, &later)
       for body in due { body() }
       handOut()
-    } while shard.hasWork || !later.isEmpty
-    let wait = shard.hasNextTurn ? 0 : max(0, ticks.nextMilliseconds - nowMilliseconds)
+    } while worker.hasWork || !later.isEmpty
+    let wait = worker.hasNextTurn ? 0 : max(0, ticks.nextMilliseconds - nowMilliseconds)
     dueMilliseconds = nowMilliseconds + wait
     return wait
   }
 
   /// Ticks move subscribers to a new master, and try its links again.
   func masterChanged(_ view: MasterView) {
-    shard.masterChanged(view, nowMilliseconds: nowMilliseconds)
-    if shard.isRestless { ticks.hurry(nowMilliseconds: nowMilliseconds) }
+    worker.masterChanged(view, nowMilliseconds: nowMilliseconds)
+    if worker.isRestless { ticks.hurry(nowMilliseconds: nowMilliseconds) }
   }
 
   var isGathering: Bool { pace.isGathering(turnMicroseconds) }
 
   private func tick() {
-    shard.tick(nowMilliseconds: nowMilliseconds)
+    worker.tick(nowMilliseconds: nowMilliseconds)
     health.check(
-      shard, index: index, shared, nowMilliseconds: nowMilliseconds, note: configuration.note)
-    if configuration.shards > 1 { shared.figures.publish(shard.statistics, of: index) }
+      worker, index: index, shared, nowMilliseconds: nowMilliseconds, note: configuration.note)
+    if configuration.shards > 1 { shared.figures.publish(worker.statistics, of: index) }
     for link in Array(links.values) { link.expire(nowMilliseconds: nowMilliseconds) }
     closing.removeAll { $0.closeAfterWriting(nowMilliseconds: nowMilliseconds) }
     for acceptor in acceptors where acceptor.isPaused { acceptor.resume() }
     let lockWait = index == 0 ? shared.locks.tick() : nil
     ticks.ticked(
-      isRestless: lockWait.map { $0 < 200 } ?? false || shard.isRestless,
-      mayRest: lockWait == nil && closing.isEmpty && !shard.isOwedReplies && !shard.hasOwnWork
-        && !shard.awaitsMaster && !acceptors.contains { $0.isPaused },
+      isRestless: lockWait.map { $0 < 200 } ?? false || worker.isRestless,
+      mayRest: lockWait == nil && closing.isEmpty && !worker.isOwedReplies && !worker.hasOwnWork
+        && !worker.awaitsMaster && !acceptors.contains { $0.isPaused },
       checkIdleMilliseconds: configuration.proxy.checkIdleMilliseconds,
       nowMilliseconds: nowMilliseconds)
   }
 
   private func handOut() {
-    shard.takeClientOutput { id, bytes in
+    worker.takeClientOutput { id, bytes in
       switch self.inner.receive(id, bytes) {
       case .notOne: return self.connection(id)?.write(&bytes) ?? 0
       case .more: break
@@ -145,8 +145,8 @@ final class ShardLoop: ReactorWork {
       return 0
     }
     // Closed first: a pop whose client has gone must not take what is pushed now.
-    shard.takeActions { self.carryOut($0) }
-    shard.takeLinkOutput { id, bytes in self.links[id]?.write(bytes) ?? bytes.count }
+    worker.takeActions { self.carryOut($0) }
+    worker.takeLinkOutput { id, bytes in self.links[id]?.write(bytes) ?? bytes.count }
   }
 
   // MARK: Events from sockets
@@ -170,7 +170,7 @@ final class ShardLoop: ReactorWork {
   }
 
   private func accept(_ descriptor: CInt, _ entrance: Entrance) {
-    let place = shared.placement.chooseShard(acceptedBy: index)
+    let place = shared.placement.chooseWorker(acceptedBy: index)
     if place == index {
       serve(descriptor, entrance)
     } else {
@@ -183,11 +183,11 @@ final class ShardLoop: ReactorWork {
   /// - Parameter state: What a client of the daemon before has set; nil: the client is new.
   func serve(_ descriptor: CInt, _ entrance: Entrance, _ state: ConnectionState? = nil) {
     let connection = ClientConnection(
-      descriptor, entrance, shard: self, poller: poller, buffer: buffer)
+      descriptor, entrance, worker: self, poller: poller, buffer: buffer)
     guard let id = connection.id else { return shared.placement.clientGone(index) }
     guard var state else { return }
     _ = connection.write(&state.output)
-    shard.clientTakenOver(id, state, nowMilliseconds: nowMilliseconds)
+    worker.clientTakenOver(id, state, nowMilliseconds: nowMilliseconds)
   }
 
   func clientConnected(
@@ -200,7 +200,7 @@ final class ShardLoop: ReactorWork {
         pid: $0.pid, uid: $0.uid, gid: $0.gid, processKey: shared.processes.key(of: $0.pid),
         groups: groups)
     }
-    let id = shard.clientConnected(
+    let id = worker.clientConnected(
       peer: known, entrance: entrance, nowMilliseconds: nowMilliseconds)
     let slot = Int(id.slot)
     while clients.count <= slot { clients.append(nil) }
@@ -212,36 +212,36 @@ final class ShardLoop: ReactorWork {
     _ id: ClientID, _ bytes: UnsafeRawBufferPointer, seenIn: inout UInt32
   ) {
     pace.countRequest(turnMicroseconds, seenIn: &seenIn)
-    shard.clientReceived(id, bytes, nowMilliseconds: nowMilliseconds)
+    worker.clientReceived(id, bytes, nowMilliseconds: nowMilliseconds)
   }
 
   func clientWritable(_ id: ClientID, _ isWritable: Bool) {
     later.append { [self] in
-      shard.clientWritable(id, isWritable, nowMilliseconds: nowMilliseconds)
+      worker.clientWritable(id, isWritable, nowMilliseconds: nowMilliseconds)
     }
   }
 
   func clientTook(_ id: ClientID, unsentBytes: Int) {
-    shard.clientTook(id, unsentBytes: unsentBytes, nowMilliseconds: nowMilliseconds)
+    worker.clientTook(id, unsentBytes: unsentBytes, nowMilliseconds: nowMilliseconds)
   }
 
   func clientInputEnded(_ id: ClientID) {
-    shard.clientInputEnded(id, nowMilliseconds: nowMilliseconds)
+    worker.clientInputEnded(id, nowMilliseconds: nowMilliseconds)
   }
 
-  /// A client's socket is closed. The shard is told after its current work.
+  /// A client's socket is closed. The worker is told after its current work.
   func clientClosed(_ id: ClientID, _ connection: ClientConnection, hasUnread: Bool) {
     shared.placement.clientGone(index)
     if clients[Int(id.slot)] === connection { clients[Int(id.slot)] = nil }
     later.append { [self] in
-      shard.clientClosed(id, hasUnread: hasUnread, nowMilliseconds: nowMilliseconds)
+      worker.clientClosed(id, hasUnread: hasUnread, nowMilliseconds: nowMilliseconds)
     }
   }
 
-  /// Returns false where the shard no longer wants this connection.
+  /// Returns false where the worker no longer wants this connection.
   func linkConnected(_ id: LinkID) -> Bool {
-    guard shard.isCurrent(id) else { return false }
-    shard.linkConnected(
+    guard worker.isCurrent(id) else { return false }
+    worker.linkConnected(
       id, credentials: configuration.credentials(), nowMilliseconds: nowMilliseconds)
     return true
   }
@@ -250,18 +250,18 @@ final class ShardLoop: ReactorWork {
     // A write fence compares the time of a reply with that of a question by the control plane. With
     // an old time a reply could pass for one that came before the question.
     readClock()
-    shard.linkReceived(id, bytes, nowMilliseconds: nowMilliseconds)
+    worker.linkReceived(id, bytes, nowMilliseconds: nowMilliseconds)
   }
 
   func linkWritable(_ id: LinkID, _ isWritable: Bool) {
-    later.append { [self] in shard.linkWritable(id, isWritable) }
+    later.append { [self] in worker.linkWritable(id, isWritable) }
   }
 
   func linkClosed(_ id: LinkID, _ event: LinkEvent) {
     links[id] = nil
     later.append { [self] in
-      guard shard.isCurrent(id) else { return }
-      shard.linkClosed(id, event: event, nowMilliseconds: nowMilliseconds)
+      guard worker.isCurrent(id) else { return }
+      worker.linkClosed(id, event: event, nowMilliseconds: nowMilliseconds)
     }
   }
 
@@ -270,10 +270,10 @@ final class ShardLoop: ReactorWork {
   /// Sends a command as a client would, but without a connection.
   func askItself(_ words: [String]) -> EventLoopFuture<RESPValue> {
     let promise = loop.makePromise(of: RESPValue.self)
-    let id = shard.clientConnected(
+    let id = worker.clientConnected(
       peer: nil, entrance: .inside, nowMilliseconds: nowMilliseconds)
     let request = inner.begin(id, words, promise)
-    request.withUnsafeBytes { shard.clientReceived(id, $0, nowMilliseconds: nowMilliseconds) }
+    request.withUnsafeBytes { worker.clientReceived(id, $0, nowMilliseconds: nowMilliseconds) }
     return promise.futureResult
   }
 
@@ -284,12 +284,12 @@ final class ShardLoop: ReactorWork {
   }
 
   private func closeInner(_ id: ClientID) {
-    later.append { [self] in shard.clientClosed(id, nowMilliseconds: nowMilliseconds) }
+    later.append { [self] in worker.clientClosed(id, nowMilliseconds: nowMilliseconds) }
   }
 
   func reconfigure(_ configuration: GatewayConfiguration) {
     self.configuration = configuration
-    shard.reconfigure(configuration.proxy)
+    worker.reconfigure(configuration.proxy)
   }
 
   /// Closes everything at once.
@@ -345,13 +345,13 @@ final class ShardLoop: ReactorWork {
       shared.databases.note(number, refusal: refusal, from: index, configuration.note)
     case .figures(let number, let figures):
       shared.reports.record(
-        figures, shard: index, failover: number, nowMilliseconds: nowMilliseconds)
+        figures, worker: index, failover: number, nowMilliseconds: nowMilliseconds)
     }
   }
 
   private func takeLeave(_ id: ClientID) {
     // It may have sent something in this very turn, after that was decided: its reply must arrive.
-    guard shard.isBetweenRequests(id), let connection = connection(id),
+    guard worker.isBetweenRequests(id), let connection = connection(id),
       connection.takeLeave(nowMilliseconds: nowMilliseconds)
     else { return }
     closing.append(connection)
@@ -359,7 +359,7 @@ final class ShardLoop: ReactorWork {
 
   private func handOver(_ id: ClientID) {
     guard let connection = connection(id), connection.mayBeHandedOver,
-      var state = shard.handOver(id, hasUnreadInput: connection.hasUnreadInput)
+      var state = worker.handOver(id, hasUnreadInput: connection.hasUnreadInput)
     else { return }
     state.locks = shared.locks.held(by: id, from: index)
     shared.placement.clientGone(index)
@@ -391,7 +391,7 @@ final class ShardLoop: ReactorWork {
   }
 
   private func connect(_ id: LinkID, _ address: NodeAddress) {
-    let link = LinkConnection(id, shard: self, poller: poller, buffer: buffer)
+    let link = LinkConnection(id, worker: self, poller: poller, buffer: buffer)
     links[id] = link
     link.open(
       address, configuration.tls, shared.relay, configuration.names,

@@ -18,7 +18,7 @@ struct Snapshot: Sendable {
   var nowMilliseconds: Int64 = 0
   var settings = Settings()
   var monitor = TrackerStatus()
-  var counts = ShardStatistics()
+  var counts = WorkerStatistics()
   /// The error with which the master is currently rejecting commands, if any.
   var trouble: MasterTrouble? {
     counts.trouble.flatMap { $0.lasts(atMilliseconds: nowMilliseconds) ? $0 : nil }

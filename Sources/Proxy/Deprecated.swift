@@ -2,7 +2,7 @@
 import Failover
 import Sessions
 
-// Declarations of earlier releases. Those of `Shard` are in `Shard/Shard+Deprecated.swift`.
+// Declarations of earlier releases.
 
 extension Action {
   /// A log event of a session command, with no suppressed events before it.
@@ -11,7 +11,7 @@ extension Action {
   public static func sessionNote(_ note: SessionNote) -> Action { .sessionNote(note, leftOut: 0) }
 }
 
-/// The most recent failovers, assembled from timelines and per-shard statistics.
+/// The most recent failovers, assembled from timelines and per-worker statistics.
 @available(*, deprecated, message: "Use FailoverReports.")
 public struct FailoverBook: Sendable {
   private var current = FailoverReports()
@@ -25,7 +25,7 @@ public struct FailoverBook: Sendable {
   /// Adds or updates a failover's timeline.
   public mutating func record(_ timeline: FailoverTimeline) { current.record(timeline) }
 
-  /// Replaces one shard's statistics for a failover.
+  /// Replaces one worker's statistics for a failover.
   public mutating func record(_ new: FailoverFigures, shard: Int, failover number: UInt64) {
     current.recordAtEnd(new, shard: shard, failover: number)
   }
@@ -38,3 +38,69 @@ extension FailoverReports {
     _ = record(figures, shard: shard, failover: number, nowMilliseconds: end ?? 0)
   }
 }
+
+extension Worker {
+  /// Returns a client's supplementary groups.
+  @available(*, deprecated, renamed: "host.groupsOf")
+  public var groupsOf: (ClientID) -> [UInt32] {
+    get { host.groupsOf }
+    set { host.groupsOf = newValue }
+  }
+
+  /// Returns the process statistics for `INFO`.
+  @available(*, deprecated, renamed: "host.processFacts")
+  public var processFacts: () -> ProcessFacts {
+    get { host.processFacts }
+    set { host.processFacts = newValue }
+  }
+
+  /// The failovers that `HOLDFAST.FAILOVERS` returns, oldest first.
+  @available(*, deprecated, message: "Use host.reports.")
+  public var reports: [FailoverReport] {
+    get { host.reports.all }
+    set {
+      host.reports = FailoverReports()
+      for report in newValue {
+        let clock = report.beganMilliseconds - (report.timeline.startMilliseconds ?? 0)
+        host.reports.record(report.timeline, clockMilliseconds: clock)
+        host.reports.recordAtEnd(report.figures, shard: 0, failover: report.timeline.number)
+      }
+    }
+  }
+
+  /// Whether session revocations are waiting for a replica's confirmation.
+  @available(*, deprecated, message: "Use hasOwnWork, which also covers other background work.")
+  public var isRetryingEnds: Bool { !sessions.backlog.pendingRevocations.isEmpty }
+
+  /// Passes each client's pending replies to `write`, which must accept all of them.
+  @available(*, deprecated, message: "Return the number of bytes that are still unsent.")
+  @_disfavoredOverload
+  public func takeClientOutput(_ write: (ClientID, inout [UInt8]) -> Void) {
+    takeClientOutput { id, bytes -> Int in
+      write(id, &bytes)
+      return 0
+    }
+  }
+
+  /// Passes each link's pending commands to `write`, which must accept all of them.
+  @available(*, deprecated, message: "Return the number of bytes written.")
+  @_disfavoredOverload
+  public func takeLinkOutput(_ write: (LinkID, UnsafeRawBufferPointer) -> Void) {
+    takeLinkOutput { id, bytes -> Int in
+      write(id, bytes)
+      return bytes.count
+    }
+  }
+}
+
+/// The data path of one event loop.
+@available(*, deprecated, renamed: "Worker")
+public typealias Shard = Worker
+
+/// A worker's log event.
+@available(*, deprecated, renamed: "WorkerNote")
+public typealias ShardNote = WorkerNote
+
+/// A worker's counters and gauges.
+@available(*, deprecated, renamed: "WorkerStatistics")
+public typealias ShardStatistics = WorkerStatistics

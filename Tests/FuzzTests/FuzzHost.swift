@@ -35,7 +35,7 @@ final class FuzzHost {
     rig.onAction = { [unowned self] action in due.append(action) }
   }
 
-  var shard: Shard { rig.shard }
+  var shard: Worker { rig.shard }
 
   var coverage: Coverage {
     var coverage = rig.coverage

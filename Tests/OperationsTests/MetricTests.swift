@@ -69,7 +69,7 @@ struct MetricTests {
     var snapshot = Snapshot()
     for wait: Int64 in [1, 10, 11, 1_350, 40_000, -5] { snapshot.counts.waits.add(wait, .master) }
     snapshot.counts.waits.add(150, .fence)
-    var sum = ShardStatistics()
+    var sum = WorkerStatistics()
     for _ in 1...2 { sum += snapshot.counts }
     snapshot.counts = sum
     for line in [

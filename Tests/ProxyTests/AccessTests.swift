@@ -255,7 +255,7 @@ struct AccessTests {
     configuration.inFlightPerClientMax = 7
     rig.shard.reconfigure(configuration)
     #expect(rig.send(client, "SET a 1") == ["+OK"])
-    #expect(rig.shard.clients[client.id]?.requestsMax == 7)
+    #expect(rig.shard.clients[client.id]?.admission.requestsMax == 7)
     configuration.access?.rules = [AccessPolicy.Rule(text: "gid=9")]
     configuration.access?.rules[0].gids = [9]
     rig.shard.host.groupsOf = { _ in [9] }

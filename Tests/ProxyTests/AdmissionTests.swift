@@ -59,7 +59,7 @@ import Testing
     let admin = rig.connect(root)
     let crowd = (0..<1000).map { _ in rig.connect(app) }
     rig.pump()
-    #expect(crowd.filter { !$0.isClosed }.count == Admission.surplusMax - 1)
+    #expect(crowd.filter { !$0.isClosed }.count == ConnectionCounts.reservedMax - 1)
     #expect(crowd.prefix(900).allSatisfy { $0.replies() == [Self.isFull] })
     #expect(!admin.isClosed && !first.isClosed)
     rig.advance(11_000, step: 100)

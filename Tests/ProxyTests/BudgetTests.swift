@@ -63,7 +63,7 @@ import Testing
         connection.run()
         // As it comes from a socket.
         if !connection.outbox.isEmpty { rig.deliver(id, connection, limit: 60_000) }
-        most = max(most, rig.shard.budget.upstreamBytes)
+        most = max(most, rig.shard.context.budget.upstreamBytes)
       }
     }
     #expect(most < 200_000, "\(most)")
@@ -79,12 +79,12 @@ import Testing
     let typing = rig.connect()
     rig.push(typing, Array("*2\r\n$3\r\nGE".utf8))
     rig.advance(29_000)
-    #expect(!slow.isClosed && rig.shard.budget.inputBytes > 100_000)
+    #expect(!slow.isClosed && rig.shard.context.budget.inputBytes > 100_000)
     rig.advance(2_000)
     #expect(slow.isClosed)
     #expect(slow.replies().first?.hasPrefix("-ERR the request was not received") == true)
     #expect(!typing.isClosed, "it holds next to nothing")
-    #expect(rig.shard.budget.inputBytes < 100)
+    #expect(rig.shard.context.budget.inputBytes < 100)
   }
 
   @Test func oneThatGoesOnHasTimeForEach() {
@@ -126,7 +126,7 @@ import Testing
     master.isFrozen = true
     for client in clients { rig.push(client, "SET a \(Self.large)") }
     rig.pump()
-    #expect(rig.shard.budget.commandBytes <= 500_000)
+    #expect(rig.shard.context.budget.commandBytes <= 500_000)
     #expect(clients.filter { !$0.replies().isEmpty }.count == 3)
   }
 
@@ -196,7 +196,7 @@ import Testing
       rig.push(client, Rig.bytes((0..<100).map { "SET k\(number)-\($0) 1" }))
     }
     rig.pump()
-    #expect(rig.shard.budget.commands == 10_000)
+    #expect(rig.shard.context.budget.commands == 10_000)
     let took = threadCPUTime { rig.cut(master) }
     master.isHoldingReplies = false
     rig.advance(500)

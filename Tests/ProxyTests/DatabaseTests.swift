@@ -52,7 +52,7 @@ import Testing
       clients.append(rig.connect())
       rig.send(clients[number - 1], "SELECT \(number)", "GET a")
     }
-    #expect(rig.shard.links.groupCount <= 4)
+    #expect(rig.upstream.pool.groupCount <= 4)
   }
 
   /// More than are remembered.

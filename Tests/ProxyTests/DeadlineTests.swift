@@ -233,7 +233,7 @@ import Testing
     }
     rig.pump()
     #expect(readers[0].replies().count == 3 && readers[1].replies().count == 2)
-    #expect(rig.shard.budget.outputBytes == 0)
+    #expect(rig.shard.context.budget.outputBytes == 0)
   }
 }
 

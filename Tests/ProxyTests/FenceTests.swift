@@ -255,8 +255,9 @@ import Testing
     rig.announce(.serving(isProvisional: true))
     rig.send(client, "SET session:0123456789 x", "GET a", "SET b 2", "SET sess:0123:cart x")
     rig.serve(FakeMaster(port: 6380, runID: "run-b"))
-    #expect(rig.shard.meter.failover.possiblyLost.count == 3)
-    #expect(rig.shard.meter.failover.possiblyLost.list == ["SET session:*", "SET *", "SET sess:*"])
+    #expect(rig.upstream.meter.failover.possiblyLost.count == 3)
+    #expect(
+      rig.upstream.meter.failover.possiblyLost.list == ["SET session:*", "SET *", "SET sess:*"])
   }
 
   @Test func confirmedPromisesAreNot() {
@@ -266,6 +267,6 @@ import Testing
     rig.send(client, "SET a 1")
     rig.announce(.serving(isProvisional: false))
     rig.serve(FakeMaster(port: 6380, runID: "run-b"))
-    #expect(rig.shard.meter.failover.possiblyLost.count == 0)
+    #expect(rig.upstream.meter.failover.possiblyLost.count == 0)
   }
 }

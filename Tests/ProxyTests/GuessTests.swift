@@ -141,7 +141,7 @@ import Testing
     let client = rig.connect(nil, .tcp)
     rig.send(client, "AUTH next")
     rig.advance(100)
-    rig.shard.configuration.password = { _ in "next" }
+    rig.shard.context.configuration.password = { _ in "next" }
     #expect(rig.send(client, "AUTH next") == [Self.wrong, "+OK"])
   }
 

@@ -31,7 +31,7 @@ struct InterruptTests {
     rig.pump()
     #expect(operatorClient.replies() == ["+OK", "+PONG"])
     #expect(!master.log.contains("SELECT 5") && !master.log.contains("RESET"))
-    #expect(rig.shard.links.spares.count == 1, "given back as it was")
+    #expect(rig.upstream.pool.spares.count == 1, "given back as it was")
     rig.advance(300)
     #expect(waiting.replies() == ["+OK"])
     #expect(
@@ -78,7 +78,7 @@ struct InterruptTests {
     master.isBusy = true
     #expect(rig.send(client, "SCRIPT KILL") == ["+OK"])
     #expect(rig.send(client, "MULTI", "SET a 1", "EXEC").last == "[+OK]")
-    #expect(rig.shard.links.spares.count == 1)
+    #expect(rig.upstream.pool.spares.count == 1)
     rig.expectNothingHeld()
   }
 }

@@ -123,7 +123,7 @@ import Testing
       rig.pump()
     }
     #expect(rig.send(reader, "LRANGE big 0 -1").map { $0.prefix(7) } == ["-TOOBIG"])
-    #expect(rig.shard.waiting.count(.pace) == 1)
+    #expect(rig.shard.context.waiting.count(.throttle) == 1)
   }
 
   @Test func aReadWhoseReplyHasShrunkIsFreeAgain() {
@@ -132,7 +132,7 @@ import Testing
     #expect(rig.send(reader, "SET big small", "GET big") == ["+OK"])
     rig.advance(520)
     #expect(rig.send(reader, "GET big", "GET big") == ["small", "small", "small"])
-    #expect(rig.shard.budget.largeReads.isEmpty)
+    #expect(rig.shard.context.budget.largeReads.isEmpty)
   }
 
   @Test func theSettingSwitchesItOff() {

@@ -37,7 +37,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.send(client, "PING", "EXEC") == ["+QUEUED", "[:3 +PONG]"])
     #expect(rig.send(client, "MULTI", "INCR a", "DISCARD", "GET a").last == "3")
     rig.expectNothingHeld()
-    #expect(rig.shard.links.spares.count == 1, "given back")
+    #expect(rig.upstream.pool.spares.count == 1, "given back")
   }
 
   @Test func refusedCommandPoisonsIt() {
@@ -141,7 +141,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.send(client, "MULTI", "SET a 2", "EXEC") == ["+OK", "+QUEUED", "nil"])
     #expect(rig.send(client, "WATCH a", "UNWATCH", "GET a") == ["+OK", "+OK", "1"])
     rig.expectNothingHeld()
-    #expect(rig.shard.links.spares.count == 1)
+    #expect(rig.upstream.pool.spares.count == 1)
   }
 
   @Test func lostWatchMakesExecNull() {

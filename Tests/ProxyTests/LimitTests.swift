@@ -19,7 +19,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     rig.push(client, Rig.bytes((0..<2_000).map { "ECHO.NOT \($0)" }))
     rig.endTurn()
-    #expect(rig.shard.budget.commands == 10)
+    #expect(rig.shard.context.budget.commands == 10)
     #expect(!client.isReading, "the rest stays with the kernel")
     master.isFrozen = false
     rig.pump()
@@ -37,7 +37,7 @@ private func words(_ replies: [String]) -> [String] {
     let value = String(repeating: "v", count: 300)
     rig.push(client, Rig.bytes((0..<20).map { "SET k\($0) \(value)" }))
     rig.endTurn()
-    #expect(rig.shard.budget.commandBytes <= 1_000)
+    #expect(rig.shard.context.budget.commandBytes <= 1_000)
     master.isFrozen = false
     rig.pump()
     #expect(client.replies() == [String](repeating: "+OK", count: 20))
@@ -61,12 +61,12 @@ private func words(_ replies: [String]) -> [String] {
         master.isFrozen = false
         rig.pump()
       }
-      return rig.shard.budget.commands
+      return rig.shard.context.budget.commands
     }
     #expect(inFlight() == 1_000, "alone it may")
 
     #expect(rig.send(modest, "GET a") == ["nil"])
-    #expect(inFlight("GET b") == Shard.sharedRequestsMax + 1)
+    #expect(inFlight("GET b") == WorkerContext.sharedRequestsMax + 1)
     #expect(greedy.replies().count == 2_000)
     #expect(modest.replies() == ["nil"])
 
@@ -143,7 +143,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     for client in clients { rig.push(client, "SET a 1", "INCR a") }
     rig.endTurn()
-    #expect(rig.shard.budget.commands == 3)
+    #expect(rig.shard.context.budget.commands == 3)
     master.isFrozen = false
     rig.pump()
     let replies = clients.map { words($0.replies()) }
@@ -189,7 +189,7 @@ private func words(_ replies: [String]) -> [String] {
     let client = rig.connect()
     rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
     #expect(rig.send(client, "SET a 1", "GET a").isEmpty)
-    #expect(rig.shard.budget.commands == 0, "nothing is taken")
+    #expect(rig.shard.context.budget.commands == 0, "nothing is taken")
     rig.shard.clientWritable(client.id, true, nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.replies() == ["+OK", "1"])
@@ -329,9 +329,9 @@ private func words(_ replies: [String]) -> [String] {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.push(client, Array("*2\r\n$3\r\nGET\r\n$100\r\nabc".utf8))
-    #expect(rig.shard.budget.inputBytes > 0)
+    #expect(rig.shard.context.budget.inputBytes > 0)
     rig.leave(client)
-    #expect(rig.shard.budget.inputBytes == 0)
+    #expect(rig.shard.context.budget.inputBytes == 0)
     #expect(rig.send(rig.connect(), "PING") == ["+PONG"])
     // Late events of a client that is gone.
     rig.push(client, "GET a")

@@ -10,7 +10,7 @@ import Testing
     var database = 0
     var credentials: Credentials?
     var runID: String? = "a"
-    var predecessors: [Int64?] = []
+    var staleConnections: [Int64?] = []
     var isReset = false
   }
 
@@ -19,7 +19,7 @@ import Testing
     let handshake = LinkHandshake(
       name: "holdfast", version: given.version, database: given.database,
       credentials: given.credentials,
-      expectedRunID: given.runID, predecessors: given.predecessors, isReset: given.isReset,
+      expectedRunID: given.runID, staleConnections: given.staleConnections, isReset: given.isReset,
       request: &request)
     return (handshake, lines(request))
   }
@@ -64,7 +64,7 @@ import Testing
   }
 
   @Test func predecessorsAreEndedOnlyOnceTheProcessIsKnown() {
-    var (handshake, request) = begin(Case(predecessors: [3, 4]))
+    var (handshake, request) = begin(Case(staleConnections: [3, 4]))
     #expect(!request.contains { $0.contains("KILL") })
     #expect(handshake.receive(hello()) == .more)
     guard case .send(let kills) = handshake.receive(info) else {
@@ -77,19 +77,19 @@ import Testing
 
   @Test func predecessorThatCannotBeEnded() {
     var uncertain = facts
-    uncertain.isPredecessorVoid = false
-    var (refused, _) = begin(Case(predecessors: [3]))
+    uncertain.areStaleConnectionsKilled = false
+    var (refused, _) = begin(Case(staleConnections: [3]))
     for reply in plain { _ = refused.receive(reply) }
     #expect(refused.receive(.error("NOPERM no")) == .ready(uncertain))
-    var (nameless, _) = begin(Case(predecessors: [nil]))
+    var (nameless, _) = begin(Case(staleConnections: [nil]))
     #expect(plain.map { nameless.receive($0) }.last == .ready(uncertain))
-    var (mixed, _) = begin(Case(predecessors: [nil, 3]))
+    var (mixed, _) = begin(Case(staleConnections: [nil, 3]))
     for reply in plain { _ = mixed.receive(reply) }
     #expect(mixed.receive(.integer(1)) == .ready(uncertain))
   }
 
   @Test func anotherProcessIsToldApartBeforeAnythingIsKilled() {
-    var (handshake, _) = begin(Case(runID: "b", predecessors: [3]))
+    var (handshake, _) = begin(Case(runID: "b", staleConnections: [3]))
     _ = handshake.receive(hello(role: "replica"))
     #expect(handshake.receive(info) == .failed(.runIDChanged("a")))
     var (unknown, _) = begin(Case(runID: nil))

@@ -93,7 +93,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.serve(FakeMaster(port: 6380, runID: "run-b"))
     for spares in [1, 2, 3, 4, 4] {
       #expect(rig.shard.statistics.linksReady == 1 + spares)
-      rig.advance(LinkTable.growthMilliseconds)
+      rig.advance(LinkPool.growthMilliseconds)
     }
   }
 

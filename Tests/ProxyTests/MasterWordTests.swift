@@ -47,7 +47,7 @@ struct InfoTests {
       $0.hostClientsMax = 500
     }
     rig.shard.host.statistics = { own in
-      var other = ShardStatistics()
+      var other = WorkerStatistics()
       (other.clients, other.blocked, other.connections, other.commands) = (10, 2, 20, 1000)
       (other.answeredHere, other.refusedConnections, other.resent) = (100, 4, 6)
       other += own
@@ -268,7 +268,7 @@ struct InfoTests {
     #expect(replies.last?.contains("allkeys-lru") == true)
     rig.send(client, "UNSUBSCRIBE x")
     rig.expectNothingHeld()
-    #expect(rig.shard.links.spares.count == 1, "given back")
+    #expect(rig.upstream.pool.spares.count == 1, "given back")
   }
 
   @Test func whoLeavesWaitsForNothing() {
@@ -281,7 +281,7 @@ struct InfoTests {
     rig.leave(client)
     master.isHoldingReplies = false
     rig.advance(200)
-    #expect(rig.shard.memory.answers.askers.isEmpty)
+    #expect(rig.upstream.answers.askers.isEmpty)
     rig.expectNothingHeld()
   }
 }

@@ -5,8 +5,10 @@ import Testing
 
 /// Which failover something is counted for.
 @Suite struct MeterTests {
-  private func meter(_ events: (inout Meter) -> Void, at milliseconds: Int64) -> Meter {
-    var meter = Meter(commandCount: 0)
+  private func meter(_ events: (inout UpstreamMeter) -> Void, at milliseconds: Int64)
+    -> UpstreamMeter
+  {
+    var meter = UpstreamMeter()
     meter.nowMicroseconds = milliseconds * 1000
     events(&meter)
     return meter

@@ -51,7 +51,7 @@ import Testing
       #expect(client.replies().last?.hasSuffix("[message x again]") == true)
     }
     #expect(rig.send(client, "UNSUBSCRIBE", "GET a").last == "nil")
-    #expect(rig.shard.links.spares.count == 1)
+    #expect(rig.upstream.pool.spares.count == 1)
   }
 
   @Test func areToldOfTheGapWhereTheyAskForIt() {
@@ -183,7 +183,9 @@ import Testing
     #expect(!client.isClosed)
     rig.advance(200)
     #expect(client.isClosed)
-    #expect(!rig.shard.waiting.hasOthersThanForMaster && rig.shard.waiting.count(.master) == 0)
+    #expect(
+      rig.shard.context.waiting.isEmpty && !rig.upstream.waiters.hasOthersThanForMaster
+        && rig.upstream.waiters.count(.master) == 0)
     rig.expectNothingHeld()
   }
 
@@ -221,8 +223,10 @@ import Testing
     rig.cut(master)
     rig.leave(client)
     rig.advance(200)
-    #expect(!rig.shard.waiting.hasOthersThanForMaster && rig.shard.waiting.count(.master) == 0)
-    #expect(rig.shard.links.spares.count == 1)
+    #expect(
+      rig.shard.context.waiting.isEmpty && !rig.upstream.waiters.hasOthersThanForMaster
+        && rig.upstream.waiters.count(.master) == 0)
+    #expect(rig.upstream.pool.spares.count == 1)
   }
 
   @Test func moreThanThereAreConnectionsWaitForOne() {

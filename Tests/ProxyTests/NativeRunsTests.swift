@@ -10,12 +10,12 @@ struct NativeRunsTests {
   func anyOrder() {
     var random = SeededGenerator(seed: 4)
     for count in 1...12 {
-      var runs = NativeRuns()
-      var expected: [UInt64: NativeRun] = [:]
+      var runs = SessionRuns()
+      var expected: [UInt64: SessionRun] = [:]
       var position: UInt64 = 0
       for _ in 0..<count {
         position += UInt64.random(in: 1...3, using: &random)
-        let run = NativeRun(operation: nil, purpose: .asked(isSilent: false))
+        let run = SessionRun(operation: nil, purpose: .asked(isSilent: false))
         runs.append(run, at: position)
         expected[position] = run
       }

@@ -42,10 +42,10 @@ extension NativeCommands {
     rig.pump()
     rig.leave(client)
     rig.advance(300)
-    #expect(!rig.shard.exits.isEmpty)
+    #expect(!rig.shard.locks.exits.isEmpty)
     master.scriptAnswer = usual
     rig.advance(300)
-    #expect(rig.shard.exits.isEmpty)
+    #expect(rig.shard.locks.exits.isEmpty)
     rig.expectNothingHeld()
   }
 

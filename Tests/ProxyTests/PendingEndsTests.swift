@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct PendingEndsTests {
   @Test(arguments: [true, false]) func aListOfOnlyLogoutsDropsItsOldest(isLastApplied: Bool) {
-    var pending = PendingEnds()
+    var pending = PendingRevocations()
     let logouts = (0..<3).map { (user: UInt8) in
       PendingDenial(members: [], epoch: .init(user: [user], former: [1], current: [2]))
     }

@@ -179,7 +179,7 @@ import Testing
     #expect(master.log.contains("WAIT 1 50"))
     #expect(rig.send(client, "RESET", "HOLDFAST.DURABILITY").last?.contains("300") == true)
     rig.leave(client)
-    #expect(rig.shard.held.replicatedClients == 0)
+    #expect(rig.upstream.held.replicatedClients == 0)
   }
 
   @Test(arguments: [("SET a 1", "+OK"), ("INCR a", "-UNCERTAIN")])
@@ -221,7 +221,7 @@ import Testing
     let client = rig.connect()
     rig.push(client, command, "SET a 1")
     rig.advance(200)
-    #expect(rig.shard.held.items.count == 1)
+    #expect(rig.upstream.held.items.count == 1)
     rig.leave(client)
     rig.advance(100)
     rig.expectNothingHeld()

@@ -45,7 +45,7 @@ import Testing
     connection.run()
     while !connection.outbox.isEmpty {
       rig.deliver(id, connection, limit: 60_000)
-      #expect(rig.shard.budget.upstreamBytes <= limit + 60_000)
+      #expect(rig.shard.context.budget.upstreamBytes <= limit + 60_000)
     }
     rig.pump()
     #expect(greedy.received.starts(with: "\(code) ".utf8))

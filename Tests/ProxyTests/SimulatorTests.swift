@@ -174,11 +174,11 @@ final class Simulation {
         problems.append("\(client.order.outstanding) in flight for one client")
       }
     }
-    if rig.shard.budget.commands > Self.inFlightMax {
-      problems.append("\(rig.shard.budget.commands) in flight in total")
+    if rig.shard.context.budget.commands > Self.inFlightMax {
+      problems.append("\(rig.shard.context.budget.commands) in flight in total")
     }
-    if rig.shard.budget.commands < 0 || rig.shard.budget.commandBytes < 0
-      || rig.shard.budget.inputBytes < 0
+    if rig.shard.context.budget.commands < 0 || rig.shard.context.budget.commandBytes < 0
+      || rig.shard.context.budget.inputBytes < 0
     {
       problems.append("a count below zero")
     }
@@ -223,11 +223,15 @@ final class Simulation {
     }
     problems += rig.complaints
     let shard = rig.shard
-    let held = (shard.budget.commands, shard.budget.commandBytes, shard.budget.inputBytes)
+    let held = (
+      shard.context.budget.commands, shard.context.budget.commandBytes,
+      shard.context.budget.inputBytes
+    )
     if held != (0, 0, 0) { problems.append("held at the end: \(held)") }
     for client in shard.clients.all
-    where client.deferred.count != 0 || client.inFlightBytes != 0 || !client.order.isSettled {
-      problems.append("a client holds \(client.deferred.count), \(client.inFlightBytes) bytes")
+    where client.deferred.count != 0 || client.usage.inFlightBytes != 0 || !client.order.isSettled {
+      problems.append(
+        "a client holds \(client.deferred.count), \(client.usage.inFlightBytes) bytes")
     }
     if shard.links.all.contains(where: { !$0.deferred.isEmpty }) {
       problems.append("commands wait to be sent again")

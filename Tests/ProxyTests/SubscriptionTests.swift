@@ -27,7 +27,7 @@ import Testing
       ])
     expectNoMarker(client)
     rig.expectNothingHeld()
-    #expect(rig.shard.links.spares.count == 1)
+    #expect(rig.upstream.pool.spares.count == 1)
   }
 
   @Test func protocolThreeDoesBothAtOnce() {
@@ -83,7 +83,7 @@ import Testing
       ])
     expectNoMarker(client)
     rig.expectNothingHeld()
-    #expect(rig.shard.links.spares.count == 1)
+    #expect(rig.upstream.pool.spares.count == 1)
   }
 
   /// Many bytes under way hold a subscription up, but not for ever.

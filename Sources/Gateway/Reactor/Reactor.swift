@@ -6,7 +6,7 @@ import NIOConcurrencyHelpers
 import NIOCore
 import Threads
 
-/// An event loop for a shard: one thread that waits for descriptors, timers and other threads'
+/// An event loop for a worker: one thread that waits for descriptors, timers and other threads'
 /// tasks.
 ///
 /// It is an `EventLoop` of NIO, so that futures and `NIOLoopBound` work with it, but it carries no

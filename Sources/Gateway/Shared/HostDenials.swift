@@ -5,14 +5,14 @@ import NIOCore
 import Proxy
 import Sessions
 
-/// Ended sessions that no replica has confirmed: told to every shard, and kept across a restart.
+/// Ended sessions that no replica has confirmed: told to every worker, and kept across a restart.
 ///
 /// One queue writes the file, always with the current list, so that no older list can win. After
 /// each write the queue pauses while changes accumulate, unless a reply is waiting for the file.
 final class HostDenials: Sendable {
   private struct State {
     var denials = DenialList()
-    var shards: [NIOLoopBound<ShardLoop>] = []
+    var workers: [NIOLoopBound<WorkerLoop>] = []
     /// The file lacks a change.
     var isDirty = false
     /// A write is queued or under way, or the queue pauses after it.
@@ -32,7 +32,7 @@ final class HostDenials: Sendable {
   private static let restMilliseconds = 10...5_000
 
   private let state = NIOLockedValueBox(State())
-  /// Never a shard's thread: a disk may be slow.
+  /// Never a worker's thread: a disk may be slow.
   private let queue = DispatchQueue(label: "denials")
   private let directory: StateDirectory?
   private let file: DenialFile?
@@ -49,16 +49,16 @@ final class HostDenials: Sendable {
     self.note = note
   }
 
-  /// Tells these shards of all denials, also of those that the previous daemon has left. The first
-  /// shard makes the latter certain.
+  /// Tells these workers of all denials, also of those that the previous daemon has left. The first
+  /// worker makes the latter certain.
   ///
   /// - Parameter hasPlainIDs: Whether the previous daemon is taken to have stored plain ids.
-  func setShards(_ shards: [NIOLoopBound<ShardLoop>], hasPlainIDs: Bool) {
+  func setWorkers(_ workers: [NIOLoopBound<WorkerLoop>], hasPlainIDs: Bool) {
     let left = load(hasPlainIDs: hasPlainIDs)
-    state.withLockedValue { $0.shards = shards }
-    for (index, shard) in shards.enumerated() {
-      shard.eventLoop.execute {
-        for denial in left { shard.value.deny(denial, isOwner: index == 0) }
+    state.withLockedValue { $0.workers = workers }
+    for (index, worker) in workers.enumerated() {
+      worker.eventLoop.execute {
+        for denial in left { worker.value.deny(denial, isOwner: index == 0) }
       }
     }
   }
@@ -76,17 +76,17 @@ final class HostDenials: Sendable {
     return left
   }
 
-  /// A shard denies these sessions, and makes their end certain.
+  /// A worker denies these sessions, and makes their end certain.
   ///
-  /// - Parameter saved: Called when every shard denies the sessions and the file has them, or
+  /// - Parameter saved: Called when every worker denies the sessions and the file has them, or
   ///   cannot be written.
   func add(_ denial: PendingDenial, from index: Int, saved: (@Sendable () -> Void)? = nil) {
     let others = change(from: index) { $0.add(denial, countMax: countMax) }
     let group = DispatchGroup()
-    for shard in others {
+    for worker in others {
       group.enter()
-      shard.eventLoop.execute {
-        shard.value.deny(denial, isOwner: false)
+      worker.eventLoop.execute {
+        worker.value.deny(denial, isOwner: false)
         group.leave()
       }
     }
@@ -100,7 +100,7 @@ final class HostDenials: Sendable {
   /// A replica has confirmed the end of these sessions.
   func remove(_ denial: PendingDenial, from index: Int) {
     let others = change(from: index) { $0.remove(denial) }
-    for shard in others { shard.eventLoop.execute { shard.value.allow(denial) } }
+    for worker in others { worker.eventLoop.execute { worker.value.allow(denial) } }
   }
 
   /// Returns once the file has all denials, or cannot be written.
@@ -117,13 +117,13 @@ final class HostDenials: Sendable {
 
   private func change(
     from index: Int, _ body: (inout DenialList) -> Void
-  ) -> [NIOLoopBound<ShardLoop>] {
+  ) -> [NIOLoopBound<WorkerLoop>] {
     let (others, mustWrite) = state.withLockedValue { state in
       body(&state.denials)
       state.isDirty = file != nil
       let mustWrite = state.isDirty && !state.isWriting
       if mustWrite { state.isWriting = true }
-      let others = state.shards.enumerated().filter { $0.offset != index }.map(\.element)
+      let others = state.workers.enumerated().filter { $0.offset != index }.map(\.element)
       return (others, mustWrite)
     }
     if mustWrite { queue.async { self.writeOnAndOn() } }

@@ -3,15 +3,16 @@ import NIOConcurrencyHelpers
 import Proxy
 import Synchronization
 
-/// What each shard counts. Any shard can add up the counts of all, so that clients see one daemon.
+/// What each worker counts. Any worker can add up the counts of all, so that clients see one daemon.
 final class HostFigures: Sendable {
-  private let byShard: NIOLockedValueBox<[ShardStatistics]>
+  private let byWorker: NIOLockedValueBox<[WorkerStatistics]>
   private let lastClient = Atomic<Int64>(0)
-  /// One limit for all shards: connections to several shards must not allow more guesses.
+  /// One limit for all workers: connections to several workers must not allow more guesses.
   private let guesses = NIOLockedValueBox(GuessLimit())
 
-  init(shardCount: Int) {
-    byShard = NIOLockedValueBox([ShardStatistics](repeating: ShardStatistics(), count: shardCount))
+  init(workerCount: Int) {
+    byWorker = NIOLockedValueBox(
+      [WorkerStatistics](repeating: WorkerStatistics(), count: workerCount))
   }
 
   /// The number of a new client; below 2^53 for longer than any host lives.
@@ -23,15 +24,15 @@ final class HostFigures: Sendable {
     guesses.withLockedValue { body(&$0) }
   }
 
-  /// A shard tells its figures, now and then.
-  func publish(_ statistics: ShardStatistics, of index: Int) {
-    byShard.withLockedValue { $0[index] = statistics }
+  /// A worker tells its figures, now and then.
+  func publish(_ statistics: WorkerStatistics, of index: Int) {
+    byWorker.withLockedValue { $0[index] = statistics }
   }
 
-  /// The figures of all shards: current ones of this shard, and the last published ones of the
+  /// The figures of all workers: current ones of this worker, and the last published ones of the
   /// others.
-  func sum(_ own: ShardStatistics, of index: Int) -> ShardStatistics {
-    byShard.withLockedValue { all in
+  func sum(_ own: WorkerStatistics, of index: Int) -> WorkerStatistics {
+    byWorker.withLockedValue { all in
       var sum = own
       for place in all.indices where place != index { sum += all[place] }
       return sum

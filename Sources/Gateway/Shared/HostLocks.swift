@@ -7,12 +7,12 @@ import Proxy
 import RESP
 import Sessions
 
-/// The host's queue of locks, which all shards share: carries out what `LockTable` decides.
+/// The host's queue of locks, which all workers share: carries out what `LockTable` decides.
 final class HostLocks: Sendable {
   private struct State {
     var table: LockTable
     var random = SystemRandomNumberGenerator()
-    var shards: [NIOLoopBound<ShardLoop>] = []
+    var workers: [NIOLoopBound<WorkerLoop>] = []
     var settling = SettlingProcesses()
   }
 
@@ -22,8 +22,8 @@ final class HostLocks: Sendable {
     state = NIOLockedValueBox(State(table: LockTable(configuration, sessions: sessions)))
   }
 
-  func setShards(_ shards: [NIOLoopBound<ShardLoop>]) {
-    state.withLockedValue { $0.shards = shards }
+  func setWorkers(_ workers: [NIOLoopBound<WorkerLoop>]) {
+    state.withLockedValue { $0.workers = workers }
   }
 
   func reconfigure(_ configuration: LockConfiguration, sessions: SessionConfiguration) {
@@ -116,11 +116,11 @@ final class HostLocks: Sendable {
     change(near: 0) { table, now, random in
       table.ownerGone(.process(key), nowMilliseconds: now, random: &random)
     }
-    let shards = state.withLockedValue { state in
-      state.settling.gone(key, shardCount: state.shards.count)
-      return state.shards
+    let workers = state.withLockedValue { state in
+      state.settling.gone(key, workerCount: state.workers.count)
+      return state.workers
     }
-    for shard in shards { shard.eventLoop.execute { shard.value.processGone(key) } }
+    for worker in workers { worker.eventLoop.execute { worker.value.processGone(key) } }
   }
 
   func processSettled(_ key: UInt64, from index: Int) {
@@ -142,7 +142,7 @@ final class HostLocks: Sendable {
     change(near: 0) { table, now, random in table.stop(nowMilliseconds: now, random: &random) }
   }
 
-  /// Ends waits and locks whose time is over; called at each tick of the first shard. Returns the
+  /// Ends waits and locks whose time is over; called at each tick of the first worker. Returns the
   /// milliseconds to the first deadline, which may be past; nil where there is none.
   func tick() -> Int64? {
     let deadline = state.withLockedValue { $0.table.nextDeadlineMilliseconds }
@@ -164,40 +164,40 @@ final class HostLocks: Sendable {
     near index: Int,
     _ body: (inout LockTable, Int64, inout SystemRandomNumberGenerator) -> Void
   ) {
-    let (actions, shards) = state.withLockedValue { state in
+    let (actions, workers) = state.withLockedValue { state in
       body(&state.table, Self.nowMilliseconds, &state.random)
-      return (state.table.takeActions(), state.shards)
+      return (state.table.takeActions(), state.workers)
     }
-    for action in actions { carryOut(action, shards, near: index) }
-    // The first shard ticks for all. This wakes it, as its next tick may be far away.
-    if index != 0 { shards.first?.eventLoop.execute {} }
+    for action in actions { carryOut(action, workers, near: index) }
+    // The first worker ticks for all. This wakes it, as its next tick may be far away.
+    if index != 0 { workers.first?.eventLoop.execute {} }
   }
 
   private func carryOut(
-    _ action: LockAction, _ shards: [NIOLoopBound<ShardLoop>], near index: Int
+    _ action: LockAction, _ workers: [NIOLoopBound<WorkerLoop>], near index: Int
   ) {
     switch action {
     case .call(let ticket, let call):
-      let shard = shards[index]
-      shard.eventLoop.execute { shard.value.run(call, ticket: ticket) }
+      let worker = workers[index]
+      worker.eventLoop.execute { worker.value.run(call, ticket: ticket) }
     case .freed(let name):
-      for shard in shards { shard.eventLoop.execute { shard.value.driverFreed(name) } }
+      for worker in workers { worker.eventLoop.execute { worker.value.driverFreed(name) } }
     case .answer(let connection, let position, let reply):
-      runOnShard(connection, of: shards) { $0.answerAsk($1, position, reply) }
+      runOnWorker(connection, of: workers) { $0.answerAsk($1, position, reply) }
     case .leave(let connection, let position, let reply, let leftMilliseconds):
-      runOnShard(connection, of: shards) {
+      runOnWorker(connection, of: workers) {
         $0.leaveAsk($1, position, reply, leftMilliseconds: leftMilliseconds)
       }
     }
   }
 
-  private func runOnShard(
-    _ connection: UInt64, of shards: [NIOLoopBound<ShardLoop>],
-    _ body: @escaping @Sendable (ShardLoop, ClientID) -> Void
+  private func runOnWorker(
+    _ connection: UInt64, of workers: [NIOLoopBound<WorkerLoop>],
+    _ body: @escaping @Sendable (WorkerLoop, ClientID) -> Void
   ) {
     let (index, id) = Self.client(connection)
-    let shard = shards[index]
-    shard.eventLoop.execute { body(shard.value, id) }
+    let worker = workers[index]
+    worker.eventLoop.execute { body(worker.value, id) }
   }
 
   private static var nowMilliseconds: Int64 {
@@ -218,19 +218,19 @@ final class HostLocks: Sendable {
   }
 }
 
-/// Processes that are gone, while some shards may still have requests of theirs in flight.
+/// Processes that are gone, while some workers may still have requests of theirs in flight.
 struct SettlingProcesses {
-  /// How many shards may have requests in flight, by process.
-  private var shardCounts: [UInt64: Int] = [:]
+  /// How many workers may have requests in flight, by process.
+  private var workerCounts: [UInt64: Int] = [:]
 
-  var isEmpty: Bool { shardCounts.isEmpty }
+  var isEmpty: Bool { workerCounts.isEmpty }
 
-  mutating func gone(_ process: UInt64, shardCount: Int) { shardCounts[process] = shardCount }
+  mutating func gone(_ process: UInt64, workerCount: Int) { workerCounts[process] = workerCount }
 
-  /// One more shard has nothing left of this process. Returns whether it was the last shard.
+  /// One more worker has nothing left of this process. Returns whether it was the last worker.
   mutating func settled(_ process: UInt64) -> Bool {
-    guard let count = shardCounts[process] else { return false }
-    shardCounts[process] = count > 1 ? count - 1 : nil
+    guard let count = workerCounts[process] else { return false }
+    workerCounts[process] = count > 1 ? count - 1 : nil
     return count == 1
   }
 }

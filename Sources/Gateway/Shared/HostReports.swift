@@ -7,7 +7,7 @@ import NIOConcurrencyHelpers
 import Proxy
 import RESP
 
-/// The reports of the last failovers and outages, written to by all shards and the control plane.
+/// The reports of the last failovers and outages, written to by all workers and the control plane.
 /// They are kept in the state directory, for whoever asks after a restart.
 final class HostReports: Sendable {
   private struct State {
@@ -23,14 +23,14 @@ final class HostReports: Sendable {
 
   private let state: NIOLockedValueBox<State>
   private let file: StateFile?
-  /// Never a shard's thread: a disk may be slow.
+  /// Never a worker's thread: a disk may be slow.
   private let queue = DispatchQueue(label: "failovers")
 
   /// Without a directory reports are kept in memory alone.
   init(_ directory: StateDirectory?) {
     file = directory.map { StateFile(path: "\($0.path)/failovers") }
     let earlier = file.map(Self.load) ?? []
-    // The shards do not have them yet.
+    // The workers do not have them yet.
     state = NIOLockedValueBox(
       State(reports: FailoverReports(earlier: earlier), hasNews: !earlier.isEmpty))
   }
@@ -55,12 +55,12 @@ final class HostReports: Sendable {
   }
 
   func record(
-    _ figures: FailoverFigures, shard: Int, failover number: UInt64, nowMilliseconds: Int64
+    _ figures: FailoverFigures, worker: Int, failover number: UInt64, nowMilliseconds: Int64
   ) {
     state.withLockedValue { state in
       guard
         let isOver = state.reports.record(
-          figures, shard: shard, failover: number, nowMilliseconds: nowMilliseconds)
+          figures, shard: worker, failover: number, nowMilliseconds: nowMilliseconds)
       else { return }
       state.hasNews = true
       if isOver { state.mustSave = true }

@@ -3,21 +3,21 @@ import NIOConcurrencyHelpers
 import NIOCore
 import Proxy
 
-/// Counts the clients of each shard, so that a new client goes to the shard with the fewest.
+/// Counts the clients of each worker, so that a new client goes to the worker with the fewest.
 ///
-/// All shards wait on the same listening socket, and the kernel mostly wakes the same one. Without
+/// All workers wait on the same listening socket, and the kernel mostly wakes the same one. Without
 /// this count one thread would serve nearly all clients.
 final class Placement: Sendable {
   private let counts: NIOLockedValueBox<[Int]>
-  private let shards = NIOLockedValueBox<[NIOLoopBound<ShardLoop>]>([])
+  private let workers = NIOLockedValueBox<[NIOLoopBound<WorkerLoop>]>([])
 
-  init(shardCount: Int) {
-    counts = NIOLockedValueBox([Int](repeating: 0, count: shardCount))
+  init(workerCount: Int) {
+    counts = NIOLockedValueBox([Int](repeating: 0, count: workerCount))
   }
 
-  /// Chooses the shard for a client that the shard `index` has accepted. It is the same shard,
+  /// Chooses the worker for a client that the worker `index` has accepted. It is the same worker,
   /// unless another one serves fewer clients.
-  func chooseShard(acceptedBy index: Int) -> Int {
+  func chooseWorker(acceptedBy index: Int) -> Int {
     counts.withLockedValue { counts in
       var place = index
       for other in counts.indices where counts[other] < counts[place] { place = other }
@@ -26,19 +26,19 @@ final class Placement: Sendable {
     }
   }
 
-  /// A client of this shard has gone.
+  /// A client of this worker has gone.
   func clientGone(_ index: Int) { counts.withLockedValue { $0[index] -= 1 } }
 
   /// From here on clients can be handed over.
-  func setShards(_ shards: [NIOLoopBound<ShardLoop>]) {
-    self.shards.withLockedValue { $0 = shards }
+  func setWorkers(_ workers: [NIOLoopBound<WorkerLoop>]) {
+    self.workers.withLockedValue { $0 = workers }
   }
 
-  /// Has another shard serve a client.
+  /// Has another worker serve a client.
   func hand(
     _ descriptor: CInt, _ entrance: Entrance, _ state: ConnectionState? = nil, to index: Int
   ) {
-    let shard = shards.withLockedValue { $0[index] }
-    shard.eventLoop.execute { shard.value.serve(descriptor, entrance, state) }
+    let worker = workers.withLockedValue { $0[index] }
+    worker.eventLoop.execute { worker.value.serve(descriptor, entrance, state) }
   }
 }

@@ -2,11 +2,11 @@
 import NIOConcurrencyHelpers
 
 /// Databases that the settings name and Redis refuses. The log has one line for the host, not one
-/// for each shard.
+/// for each worker.
 final class RefusedDatabases: Sendable {
   private struct Refusal {
     var reason: String
-    var shards: Set<Int>
+    var workers: Set<Int>
   }
 
   private let refusals = NIOLockedValueBox<[Int: Refusal]>([:])
@@ -17,20 +17,20 @@ final class RefusedDatabases: Sendable {
     }
   }
 
-  /// A shard was refused a database, or may select it again. Only changes for the whole host are
+  /// A worker was refused a database, or may select it again. Only changes for the whole host are
   /// told.
   func note(
-    _ number: Int, refusal reason: String?, from shard: Int, _ tell: (GatewayNote) -> Void
+    _ number: Int, refusal reason: String?, from worker: Int, _ tell: (GatewayNote) -> Void
   ) {
     let news = refusals.withLockedValue { all -> GatewayNote? in
       let former = all[number]
       guard let reason else {
-        all[number]?.shards.remove(shard)
-        guard former != nil, all[number]?.shards.isEmpty == true else { return nil }
+        all[number]?.workers.remove(worker)
+        guard former != nil, all[number]?.workers.isEmpty == true else { return nil }
         all[number] = nil
         return .databaseBack(number)
       }
-      all[number, default: Refusal(reason: reason, shards: [])].shards.insert(shard)
+      all[number, default: Refusal(reason: reason, workers: [])].workers.insert(worker)
       all[number]?.reason = reason
       return former?.reason == reason ? nil : .databaseRefused(number, reason: reason)
     }

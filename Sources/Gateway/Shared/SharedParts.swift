@@ -2,7 +2,7 @@
 import NIOCore
 import Proxy
 
-/// What all shards share, each part behind a lock of its own. `Sources/README.md` says why each is
+/// What all workers share, each part behind a lock of its own. `Sources/README.md` says why each is
 /// one for the host.
 struct SharedParts: Sendable {
   let reports: HostReports
@@ -32,8 +32,8 @@ struct SharedParts: Sendable {
         note(.handshakesUnfinished($0))
       }, handshakeLimit: .milliseconds(configuration.handshakeMilliseconds),
       linger: .milliseconds(configuration.lingerMilliseconds))
-    placement = Placement(shardCount: configuration.shards)
-    figures = HostFigures(shardCount: configuration.shards)
+    placement = Placement(workerCount: configuration.shards)
+    figures = HostFigures(workerCount: configuration.shards)
   }
 
   /// Whether the process that has made a connection was watched, and has ended.

@@ -25,7 +25,7 @@ extension Console {
   }
 
   /// Errors that Holdfast answered itself. The classes count only Redis' replies.
-  private static func ownErrors(_ counts: ShardStatistics) -> RESPValue {
+  private static func ownErrors(_ counts: WorkerStatistics) -> RESPValue {
     let errors: [(String, UInt64)] = [
       ("nomaster", counts.noMaster), ("uncertain", counts.uncertain),
       ("overloaded", counts.overloaded), ("unreplicated", counts.unreplicated),

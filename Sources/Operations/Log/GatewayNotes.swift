@@ -51,7 +51,7 @@ extension JournalEvent {
 }
 
 extension JournalEvent {
-  private init(_ note: ShardNote) {
+  private init(_ note: WorkerNote) {
     switch note {
     case .accessRefused(let rule, let uid, let pid, let what):
       // The field keeps the setting's original name, which log filters may depend on.

@@ -1,61 +1,61 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Who may do what, by the user and groups of a client's process.
+/// Access rules by the user and groups of a client's process.
 public struct AccessPolicy: Sendable, Equatable {
   /// Kinds of commands.
   public enum Kind: String, Sendable, CaseIterable {
     /// Changes nothing.
     case read
-    /// Changes data, or is not known.
+    /// Changes data, or is unknown.
     case write
     /// `SESSION.*`.
     case session
-    /// `HOLDFAST.*`, except for what every client may ask.
+    /// `HOLDFAST.*`, except for the commands that every client may send.
     case admin
   }
 
   /// What the clients of some users or groups may do.
   public struct Rule: Sendable, Equatable {
-    /// The rule as it was written, for refusals.
+    /// The rule's original text, for error messages.
     public var text: String
-    /// Users it is about.
+    /// The users that it applies to.
     public var uids: Set<UInt32> = []
-    /// Groups it is about.
+    /// The groups that it applies to.
     public var gids: Set<UInt32> = []
-    /// What is allowed.
+    /// The allowed kinds of commands.
     public var kinds: Set<Kind> = []
     /// Further commands that are allowed, in upper case; subcommands as `CONFIG|GET`.
     public var commands: Set<String> = []
-    /// What keys must begin with; empty: anything.
+    /// The allowed key prefixes; empty allows every key.
     public var keyPrefixes: [[UInt8]] = []
-    /// Databases; empty: all.
+    /// The allowed databases; empty allows all.
     public var databases: Set<Int> = []
-    /// Connections at one time in this shard; nil: no limit of its own.
+    /// The maximum number of connections in this worker, if the rule sets one.
     public var connectionsMax: Int?
-    /// Unanswered requests of one connection; nil: no limit of its own.
+    /// The maximum number of unanswered requests per connection, if the rule sets one.
     public var requestsMax: Int?
-    /// Bytes of one connection's unanswered requests; nil: no limit of its own.
+    /// The maximum bytes of unanswered requests per connection, if the rule sets a limit.
     public var bytesMax: Int?
 
     /// A rule that allows nothing yet.
     public init(text: String) { self.text = text }
   }
 
-  /// All rules: the first one that names a client holds for it.
+  /// All rules. The first one that matches a client applies.
   public var rules: [Rule] = []
   /// Users who may administer.
   public var adminUIDs: Set<UInt32> = []
   /// Groups whose members may administer.
   public var adminGIDs: Set<UInt32> = []
 
-  /// Without rules, and without administrators.
+  /// Creates a policy without rules or administrators.
   public init() {}
 
-  /// Whether a client's groups must be known when it connects: a rule names one, or is full for all
-  /// but administrators.
+  /// Whether a client's groups must be known when it connects: a rule names a group, or has a
+  /// connection limit from which administrators are exempt.
   public var needsGroups: Bool { rules.contains { !$0.gids.isEmpty || $0.connectionsMax != nil } }
 
-  /// The index of the rule for a client; nil where no rule names it.
+  /// Returns the index of the first rule that matches a client, if any.
   public func rule(for peer: Peer?, groups: [UInt32]) -> Int? {
     guard let peer else { return nil }
     return rules.firstIndex { rule in

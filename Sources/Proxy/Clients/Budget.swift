@@ -1,35 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a shard holds for its clients: commands, and bytes wherever they are. Nothing else writes
-/// these sums or each client's part of them.
+/// Accounts for the commands and bytes that a worker holds for its clients.
 struct Budget {
-  /// Commands without a reply: under way, waiting to be sent again, or with a reply that is held
-  /// back.
+  /// One client's part of the totals.
+  struct Usage {
+    fileprivate(set) var inFlightBytes = 0
+    fileprivate var countedInputBytes = 0
+    fileprivate var countedOutputBytes = 0
+    /// When the client began a large request that is still incomplete.
+    fileprivate var unfinishedSinceMilliseconds: Int64?
+  }
+
+  /// One link's part of the totals.
+  struct LinkUsage {
+    fileprivate var inputBytes = 0
+  }
+
+  /// Unanswered commands: in flight, waiting for a retry, or with a held reply.
   private(set) var commands = 0
   private(set) var commandBytes = 0
-  /// Requests that are not taken yet.
+  /// Bytes of unprocessed requests.
   private(set) var inputBytes = 0
-  /// Replies to clients that the kernel has not taken yet.
+  /// Reply bytes that the kernel has not accepted.
   private(set) var outputBytes = 0
-  /// Unfinished replies of Redis.
   private(set) var upstreamBytes = 0
 
-  /// Bytes that the daemon has made by itself for its answers, sent or not: a measure of its work
-  /// in a turn.
+  /// Bytes of locally generated replies, as a measure of the work done in an iteration.
   private(set) var answeredBytes = 0
 
-  /// The places for clients.
-  var places = Admission()
   /// The share of Redis' time for very large replies.
   var largeReads = LargeReads()
-  /// Clients that have begun a large request and not ended it.
   private var unfinished: [ClientID] = []
 
-  /// A quarter of all bytes is kept for commands up to this size: a few large commands must not
-  /// keep all others out.
+  /// A quarter of the byte limit is reserved for commands up to this size, so that a few large
+  /// commands cannot starve the rest.
   private static let smallBytesMax = 64 << 10
 
-  /// Whether the limits admit one more command, on any link.
   func admits(_ byteCount: Int, _ limits: ProxyConfiguration) -> Bool {
     let kept = byteCount > Self.smallBytesMax ? limits.inFlightBytesMax / 4 : 0
     return commands < limits.inFlightMax
@@ -46,69 +52,63 @@ struct Budget {
 
   mutating func answered(_ byteCount: Int) { answeredBytes += byteCount }
 
-  /// Counts a command that is under way.
   mutating func charge(_ client: Client, _ byteCount: Int) {
     commands += 1
     commandBytes += byteCount
-    client.inFlightBytes += byteCount
+    client.usage.inFlightBytes += byteCount
   }
 
-  /// Takes back the count of a command that is not under way any more, and the bytes that were
-  /// freed with it. `client`: nil where it is gone.
+  /// Reverses a charge. `client` is nil if it has disconnected.
   mutating func refund(_ client: Client?, _ byteCount: Int) {
     commands -= 1
     commandBytes -= byteCount
-    client?.inFlightBytes -= byteCount
+    client?.usage.inFlightBytes -= byteCount
     assert(commands >= 0 && commandBytes >= 0)
   }
 
-  /// Counts bytes that a command keeps between its calls; below zero: it has let them go.
+  /// Counts bytes that a session command keeps between its calls. A negative count releases them.
   mutating func keep(_ client: Client, _ byteCount: Int) {
     commandBytes += byteCount
-    client.inFlightBytes += byteCount
+    client.usage.inFlightBytes += byteCount
   }
 
-  /// Counts a client's input again: it has grown or was taken.
   mutating func inputChanged(_ client: Client) {
     let count = client.heldInputBytes
-    inputBytes += count - client.countedInputBytes
-    client.countedInputBytes = count
+    inputBytes += count - client.usage.countedInputBytes
+    client.usage.countedInputBytes = count
   }
 
-  /// Counts the replies for a client again: some have come, or were taken.
   mutating func outputChanged(_ client: Client) {
     let count = client.unreadBytes
-    outputBytes += count - client.countedOutputBytes
-    client.countedOutputBytes = count
+    outputBytes += count - client.usage.countedOutputBytes
+    client.usage.countedOutputBytes = count
   }
 
-  /// Takes back what was counted for a client that is gone.
   mutating func gone(_ client: Client) {
-    inputBytes -= client.countedInputBytes
-    outputBytes -= client.countedOutputBytes
-    client.countedInputBytes = 0
-    client.countedOutputBytes = 0
+    inputBytes -= client.usage.countedInputBytes
+    outputBytes -= client.usage.countedOutputBytes
+    client.usage.countedInputBytes = 0
+    client.usage.countedOutputBytes = 0
   }
 
-  /// Counts an unfinished reply of Redis again: it has grown, is whole, or was given up.
   mutating func upstreamChanged(_ link: Link) {
-    upstreamBytes += link.input.count - link.countedInputBytes
-    link.countedInputBytes = link.input.count
+    upstreamBytes += link.input.count - link.usage.inputBytes
+    link.usage.inputBytes = link.input.count
   }
 
   // MARK: Clients that do not read
 
-  /// Clients that are held back because they do not read their replies.
+  /// Clients under backpressure because they do not read their replies.
   private var heldBack: [ClientID] = []
   private static let unreadBytesMin = 64 << 10
   private static let heldBackMilliseconds: Int64 = 1_000
 
   var hasHeldBack: Bool { !heldBack.isEmpty }
 
-  /// Whether a client is taken no more commands of, because it does not read its replies.
+  /// Whether to stop handling a client's commands because it does not read its replies.
   ///
-  /// Most drivers write a whole pipeline before they read the first reply: a client may have much
-  /// unread, but little where all clients together have much.
+  /// Most drivers write a whole pipeline before reading, so the threshold is high unless the
+  /// worker's total output is large.
   func holdsBack(_ client: Client, _ limits: ProxyConfiguration) -> Bool {
     guard !client.isWritable, !client.isStuck else { return false }
     let isCrowded = outputBytes > limits.outputBytesMax / 2
@@ -120,9 +120,8 @@ struct Budget {
     if !heldBack.contains(client.id) { heldBack.append(client.id) }
   }
 
-  /// Clients that were held back and have taken nothing for a second. They write, and read only
-  /// afterwards: held back any longer they would wait for ever. What they may have unread still has
-  /// its limit.
+  /// Returns the clients that have read nothing for a second under backpressure. They read only
+  /// after writing everything, so they would deadlock. The output limit still applies to them.
   mutating func stuck(
     _ clients: SlotTable<Client>, _ limits: ProxyConfiguration, at now: Int64
   ) -> [Client] {
@@ -136,30 +135,30 @@ struct Budget {
 
   // MARK: Unfinished requests
 
-  /// How long a client may take to finish a large request. On a socket of this host a few
-  /// milliseconds are enough for the largest.
+  /// How long a client may take to send a large request. A local socket needs only milliseconds.
   static let unfinishedMilliseconds: Int64 = 30_000
   private static let unfinishedBytesMin = 16 << 10
 
   var hasUnfinished: Bool { !unfinished.isEmpty }
 
-  /// Notes since when a large request is unfinished, where only its client delays it.
+  /// Starts the timeout for a large incomplete request, unless the daemon itself is delaying it.
   mutating func inputLeft(_ client: Client, at now: Int64) {
     guard client.block == nil, client.isWritable, client.inputCount > Self.unfinishedBytesMin else {
-      client.unfinishedSinceMilliseconds = nil
+      client.usage.unfinishedSinceMilliseconds = nil
       return
     }
-    guard client.unfinishedSinceMilliseconds == nil else { return }
-    client.unfinishedSinceMilliseconds = now
+    guard client.usage.unfinishedSinceMilliseconds == nil else { return }
+    client.usage.unfinishedSinceMilliseconds = now
     if !unfinished.contains(client.id) { unfinished.append(client.id) }
   }
 
-  /// The clients whose request has been unfinished for too long.
+  func requestEnded(_ client: Client) { client.usage.unfinishedSinceMilliseconds = nil }
+
   mutating func overdue(_ clients: SlotTable<Client>, at now: Int64) -> [Client] {
     guard !unfinished.isEmpty else { return [] }
-    unfinished.removeAll { clients[$0]?.unfinishedSinceMilliseconds == nil }
+    unfinished.removeAll { clients[$0]?.usage.unfinishedSinceMilliseconds == nil }
     return unfinished.compactMap { clients[$0] }.filter {
-      $0.unfinishedSinceMilliseconds.map { now - $0 > Self.unfinishedMilliseconds } ?? false
+      $0.usage.unfinishedSinceMilliseconds.map { now - $0 > Self.unfinishedMilliseconds } ?? false
     }
   }
 }

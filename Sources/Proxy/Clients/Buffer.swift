@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 
-// How buffers of requests and replies grow and shrink. A copy of many megabytes holds up every
-// client of the shard, and memory that a buffer keeps beyond its bytes is in no sum of `Budget`.
+// Growing and shrinking buffers. Copying many megabytes stalls all of a worker's clients, and
+// unused capacity is not counted by `Budget`.
 extension [UInt8] {
-  /// From this size on, a request or a reply is large.
   static var largeBytes: Int { 64 << 10 }
-  /// A buffer that grows beyond this size gets room for the largest content at once. The kernel
-  /// gives memory only to the pages that are written.
+  /// A buffer that grows beyond this size reserves the maximum immediately. The kernel commits only
+  /// the pages that are written.
   private static var copiedBytesMax: Int { 2 << 20 }
   private static var reservedBytesMax: Int { 64 << 20 }
-  /// A buffer keeps so much room for later use. A command above this size takes its buffer along.
+  /// The capacity that a buffer keeps for reuse. A larger command takes over its buffer.
   static var keptBytesMax: Int { 256 << 10 }
 
-  /// Reserves room for `byteCount` more bytes, and for what comes right behind large ones.
+  /// Reserves room for `byteCount` more bytes, plus slack after large contents.
   mutating func makeRoom(for byteCount: Int) {
     let needed = count + Swift.min(byteCount, Self.reservedBytesMax)
     guard needed > capacity, needed >= Self.largeBytes else { return }
@@ -20,12 +20,19 @@ extension [UInt8] {
     reserveCapacity(Swift.max(needed, least, 2 * capacity) + Self.largeBytes)
   }
 
-  /// Removes the first bytes. A large buffer gives their memory back, which `removeFirst` keeps.
+  /// Like `removeFirst`, but a large buffer also frees the memory.
   mutating func releaseFirst(_ byteCount: Int) {
     if capacity > Self.keptBytesMax {
       self = withUnsafeBytes { Array($0[byteCount...]) }
     } else {
       removeFirst(byteCount)
     }
+  }
+
+  /// Encodes a command.
+  static func command(_ arguments: [String]) -> [UInt8] {
+    var bytes: [UInt8] = []
+    bytes.writeCommand(arguments)
+    return bytes
   }
 }

@@ -1,226 +1,221 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// One app's connection: what it has sent, what it is owed, and what it waits for.
+/// An app's connection: its input, its pending replies, and what it waits for.
 ///
-/// Only ``Shard`` changes it. Other modules use it in the name of a type alone: ``ClientID``.
+/// Other modules use this type only as part of ``ClientID``.
 public final class Client {
-  /// Why a client's next command is not looked at yet.
+  /// Why a client's next command has to wait.
   enum Block: Hashable {
     /// No verified master, or no link to it yet.
     case master
-    /// Its next command writes, and a fence stands.
+    /// The command is a write, and writes are fenced.
     case fence
-    /// No connection to lease yet.
+    /// No dedicated connection is available yet.
     case lease
-    /// Its leased connection is being prepared: nothing may run in another database before that.
+    /// Its leased connection is being prepared, so the command could run in the wrong database.
     case setup
-    /// It has as much in flight as it may.
+    /// It has reached its in-flight limit.
     case inFlight
-    /// Commands of its own wait to be sent again.
+    /// Its earlier commands are waiting for a retry.
     case deferred
-    /// All its replies must have come before the next command.
+    /// All its earlier commands must be answered first.
     case settle
-    /// The one command that is running must have been answered (`KEYS`).
+    /// Its running `KEYS` command must be answered first.
     case reply
-    /// The confirmations of its subscription commands must have arrived.
+    /// The confirmations of its subscription commands must arrive first.
     case marker
-    /// Redis could not execute its command now: it is taken again a little later.
+    /// Redis could not execute the command, so it is handled again after a pause.
     case retry
-    /// Its next command is a read with a very large reply, and waits for its turn (``LargeReads``).
-    case pace
-    /// The master is being asked, once for all clients that want the answer (``MasterAnswers``).
+    /// The command is a read with a very large reply, and is throttled (``LargeReads``).
+    case throttle
+    /// It waits for a reply that several clients share (``MasterAnswers``).
     case answer
-    /// The password that it gave is not answered yet.
-    case guess
-    /// Its connection is lost, and its subscriptions are being made again on another one.
+    /// The check of its password, or the reply to it, is delayed.
+    case password
+    /// Its subscriptions are being restored on a new connection.
     case moving
-    /// The data of its next command are being compressed.
-    case packing
-    /// It has had its share of this turn.
+    /// The command's data is being compressed.
+    case compressing
+    /// It has used up its share of this event-loop iteration.
     case turn
-    /// The next daemon takes it. This one still gives the client the replies that are due.
-    case nextDaemon
-    /// It is closed once its replies have come and are written.
+    /// It is being handed over to the new process, after its pending replies.
+    case handOver
+    /// It is closed once its pending replies are written.
     case closing
   }
 
-  /// `CLIENT REPLY`.
   enum ReplyMode: Equatable {
     case on, off
     /// The next command is not answered.
     case skipNext
   }
 
+  /// On whose behalf a client's commands run.
+  enum Origin {
+    /// An app's open connection.
+    case connection
+    /// An app that disconnected in the middle of a session command, which is being completed.
+    case departed
+    /// The daemon, for locks, revocations and cleanup.
+    case daemon
+    /// The daemon, for session statistics. Nobody waits for these commands, their order does not
+    /// matter, and no metric counts them.
+    case statistics
+  }
+
+  private enum Lifecycle {
+    case open
+    /// The I/O layer was asked to close the connection after writing the remaining replies.
+    case closed
+    /// The I/O layer was asked to close the connection immediately.
+    case aborted
+  }
+
   let id: ClientID
-  /// What `CLIENT ID` says: rises with each client of the host.
+  /// The value of `CLIENT ID`, unique across the host's workers.
   let number: Int64
   let peer: Peer?
   let entrance: Entrance
-  /// It may not send all commands: it has not given the password of its entrance yet, or has no
-  /// place.
-  var isLocked: Bool
-  /// Since when it is locked.
-  var lockedMilliseconds: Int64
-  /// There is no place for it: it may send operators' commands alone.
-  var isSurplus = false
-  /// Wrong passwords it has given.
-  var wrongCount = 0
   let connectedMilliseconds: Int64
-  var activeMilliseconds: Int64
+  /// The worker keeps its upstreams for as long as it has clients.
+  unowned(unsafe) let upstream: Upstream
+  private(set) var origin: Origin
+  private var lifecycle = Lifecycle.open
 
-  // Its input.
+  // MARK: State that only its owner can change
+
+  var wait = Waiting.Status()
+  var admission: Admission.Status
+  var usage = Budget.Usage()
+  var durabilitySetting = HeldReplies.Setting()
+  var order = ReplyOrder()
+  var deadline = Deadline()
+  var deferred = DeferredSummary()
+  var pinned = Pinned()
+  var sessionRuns = SessionRuns()
+
+  // MARK: Input and output (Worker)
+
   var scanner: RequestScanner
-  /// Bytes not yet taken; the first request begins at `inputOffset`.
+  /// Unprocessed bytes. The first request starts at `inputOffset`.
   var input: [UInt8] = []
   var inputOffset = 0
-  /// Written by ``Waiting`` alone.
-  var block: Block?
-  /// Its wait has ended without a master: every command that it has sent so far fails at once.
-  var isFailingFast = false
-  /// When its command is taken again (``Block/retry``).
-  var retryMilliseconds: Int64 = 0
-  /// Since when large reads hold up its input (``Block/pace``); nil once it waits no more.
-  var pacedMilliseconds: Int64?
-  /// The first command that had to wait and is not answered yet, and until when it is tried.
-  var deadlinePosition: UInt64 = 0
-  var deadlineMilliseconds: Int64 = 0
-  /// The I/O layer was asked to close it.
-  var isClosed = false
-  /// The I/O layer was asked to close it at once, even if it has not read all replies.
-  var isAborted = false
-  var isReadPaused = false
-  /// Whether its socket takes more replies; while it does not, no command is taken.
-  var isWritable = true
-  /// It writes and does not read, and was held back for so long that it is no longer.
-  var isStuck = false
-  /// Since when ``isWritable`` is false, or when the client last took anything.
-  var unwritableMilliseconds: Int64 = 0
-  /// The I/O layer was asked to take nothing more from it.
-  var isInputEnding = false
-  /// Nothing more will come from it.
-  var hasInputEnded = false
-  /// Its commands are being taken just now.
-  var isBeingRead = false
-  /// Whether it is in the shard's list of clients to look at again.
-  var isResumeQueued = false
-  /// Since when a large request of this client is unfinished; nil: there is none.
-  var unfinishedSinceMilliseconds: Int64?
-
-  // Its replies.
-  var order = ReplyOrder()
   var output: [UInt8] = []
-  var isOutputQueued = false
-  /// Written by ``Budget`` alone, as are the next two.
-  var inFlightBytes = 0
-  var countedInputBytes = 0
-  var countedOutputBytes = 0
-  /// Bytes of replies that the I/O layer holds and the kernel has not taken.
+  /// Reply bytes that the I/O layer holds and the kernel has not accepted.
   var unsentBytes = 0
-  /// Its commands that wait to be sent again.
-  var deferred = DeferredSummary()
-  /// The command that was first in line when the client's connection to this generation's master
-  /// broke: its reply may be the cause.
-  @Rare var suspect: (position: UInt64, generation: UInt64, suspicion: Int)?
-  /// Commands before this position may have been executed on a leased connection that was lost.
-  /// They are never reported as not executed. For shared connections, see ``deferred``.
-  var mayHaveRunBefore: UInt64 = 0
-  var replyMode = ReplyMode.on
+  var commandCount: UInt64 = 0
+  var activeMilliseconds: Int64
+  /// When the socket stopped accepting replies, or last accepted any.
+  var unwritableMilliseconds: Int64 = 0
+  /// When a command that waits for ``Block/retry`` is handled again.
+  var retryMilliseconds: Int64 = 0
+  /// When large reads began to delay this client (``Block/throttle``).
+  var throttledMilliseconds: Int64?
+  var isWritable = true
+  var isOutputQueued = false
+  var isReadPaused = false
+  /// Whether its commands are being dispatched right now.
+  var isBeingRead = false
+  /// Whether backpressure was lifted because the client reads only after it has written everything.
+  var isStuck = false
+  /// Whether its deadline has passed, so that every command it has sent so far fails immediately.
+  var isFailingFast = false
+  /// Whether the I/O layer was asked to accept no more input.
+  var isInputEnding = false
+  var hasInputEnded = false
 
-  // Connection state, emulated.
+  // MARK: Emulated connection state (LocalCommands, Authenticator)
+
   var version = RESPVersion.two
+  var replyMode = ReplyMode.on
+  /// Whether `HOLDFAST.DURABILITY` overrides the configured durability.
+  var hasOwnDurability = false
+  /// Whether the daemon's events are pushed to it.
+  var isWatcher = false
+  /// Whether it has ever asked for a lock.
+  var hasLocks = false
+  /// Whether it has sent a blocking pop, as the consumers of job queues do.
+  var isQueueConsumer = false
   var database: Int
   var name: [UInt8] = []
   var libraryName: [UInt8] = []
   var libraryVersion: [UInt8] = []
-
-  /// Written by ``HeldReplies`` alone.
-  var durability = Durability.async
-  /// The generation that its last write went to; 0: it has written nothing.
-  var writeGeneration: UInt64 = 0
-
-  // Where its commands go.
-  /// Which of its group's links. A client stays with one while it is owed replies, so that these
-  /// keep their order.
-  var linkChoice: Int
-  /// Its shared link, once it has used one.
-  var link: Link?
-  /// What it has begun on a connection of its own.
-  var pinned = Pinned()
-  /// It has waited for data that it takes away, as workers of job queues do.
-  var isWorker = false
+  var wrongPasswordCount = 0
   @Rare var keysScan: KeysScan?
-  /// What it may do; nil: all but administration.
-  @Rare var rule: AccessPolicy.Rule?
-  /// The text of the rule whose connections it is one of; nil: of none, as it has no place.
+  /// The text of the access rule whose connection limit it counts against.
   @Rare var countedRule: String?
-  /// How many commands without a reply it may have, and how many bytes they may take.
-  var requestsMax: Int
-  var bytesMax: Int
-  /// Commands it has sent.
-  var commandCount: UInt64 = 0
-  /// `HOLDFAST.DURABILITY` has set its durability: other settings do not change that.
-  var hasOwnDurability = false
-  /// It has asked for a lock.
-  var hasLocks = false
-  /// Every event of the daemon is pushed to it.
-  var isWatcher = false
-  /// It has no connection: the daemon itself, for native commands of its own, or a client that has
-  /// left in the middle of one.
-  var isInternal = false
-  /// Its commands keep statistics. Nobody waits for them, their order does not matter, and no
-  /// figure counts them.
-  var isAside = false
-  /// Its native commands that are not answered, by their position.
-  var natives = NativeRuns()
-  /// The group whose link its next command waits for; nil: its own group.
-  var awaitedGroup: LinkGroupKey?
-  /// The link of its unanswered native commands, if its last command was a native one.
-  var nativeLink: Link?
 
-  /// What Redis takes of a client without a password (`networking.c`, `processMultibulkBuffer`).
-  static let lockedLimits = ScanLimits(
+  // MARK: Connections to Redis (Upstream)
+
+  /// Selects a link of its group. A client keeps its link while replies are due, to preserve order.
+  var linkChoice: Int
+  var link: Link?
+  /// The link of its unanswered session commands, if its last command was one.
+  var sessionLink: Link?
+  /// The group whose link its next command waits for; nil means its own group.
+  var awaitedGroup: LinkGroupKey?
+  /// The generation that received its last write; 0 if it has written nothing.
+  var writeGeneration: UInt64 = 0
+  /// The command whose reply was due when its connection broke, and may have caused that.
+  @Rare var suspect: (position: UInt64, generation: UInt64, suspicion: Int)?
+
+  /// Redis' limits for unauthenticated clients (`networking.c`, `processMultibulkBuffer`).
+  static let restrictedLimits = ScanLimits(
     bulkBytesMax: 16_384, elementsMax: 10, frameBytesMax: 10 * 16_384 + 1024)
 
   init(
-    id: ClientID, number: Int64, peer: Peer?, entrance: Entrance,
-    configuration: ProxyConfiguration, nowMilliseconds: Int64
+    id: ClientID, number: Int64, peer: Peer?, entrance: Entrance, origin: Origin,
+    upstream: Upstream, configuration: ProxyConfiguration, nowMilliseconds: Int64
   ) {
     self.id = id
     self.number = number
     self.peer = peer
     self.entrance = entrance
-    isLocked = configuration.guarded.contains(entrance)
-    lockedMilliseconds = nowMilliseconds
+    self.origin = origin
+    self.upstream = upstream
+    admission = Admission.Status(entrance, configuration, at: nowMilliseconds)
     connectedMilliseconds = nowMilliseconds
     activeMilliseconds = nowMilliseconds
     scanner = RequestScanner(
-      limits: isLocked ? Self.lockedLimits : configuration.requestLimits)
+      limits: admission.isRestricted ? Self.restrictedLimits : configuration.requestLimits)
     database = configuration.database
-    requestsMax = configuration.inFlightPerClientMax
-    bytesMax = configuration.inFlightBytesPerClientMax
     linkChoice = Int(id.slot) + Int(id.serial)
+  }
+
+  var block: Block? { wait.block }
+  var durability: Durability { durabilitySetting.value }
+  var isClosed: Bool { lifecycle != .open }
+  var isAborted: Bool { lifecycle == .aborted }
+  /// Whether it has no connection.
+  var isInternal: Bool { origin != .connection }
+  var isWaitingForUpstream: Bool { block == .master || block == .fence || block == .lease }
+
+  func markClosed() { if lifecycle == .open { lifecycle = .closed } }
+  func markAborted() { lifecycle = .aborted }
+  func markDeparted() { origin = .departed }
+
+  /// Whether Redis would accept this as a connection or library name.
+  static func isValidName(_ bytes: some Collection<UInt8>) -> Bool {
+    bytes.allSatisfy { $0 > 32 && $0 < 127 } && bytes.count <= 256
   }
 
   var inputCount: Int { input.count - inputOffset }
 
-  /// Bytes that its input takes, the list of argument positions included.
+  /// The size of its input, including the scanner's argument offsets.
   var heldInputBytes: Int { inputCount == 0 ? 0 : inputCount + scanner.argumentBytes }
 
-  /// Bytes of replies that it has not taken, as far as is known.
+  /// Reply bytes that it has not read, as far as is known.
   var unreadBytes: Int { output.count + order.heldBytes + unsentBytes }
 
-  /// What a connection must speak to carry its commands.
+  /// The database and protocol version that its commands need.
   var group: LinkGroupKey { LinkGroupKey(database: database, version: version) }
 
-  /// Its leased connection.
   var lease: LinkID? { pinned.link }
 
-  /// When its next command stops waiting for data, if that command has waited before and took
-  /// nothing.
+  /// When its next command stops blocking, if that command was interrupted and is resuming.
   var blockedUntilMilliseconds: Int64? { pinned.untilMilliseconds(at: order.issued) }
 
-  /// Drops the first `count` bytes of the input.
   func consumeInput(_ count: Int) {
     inputOffset += count
     if inputOffset == input.count {
@@ -232,31 +227,10 @@ public final class Client {
     }
   }
 
-  /// Puts a command back before all other input, to be taken again.
+  /// Puts a command back in front of the remaining input.
   func unread(_ command: [UInt8]) {
     input.replaceSubrange(0..<inputOffset, with: command)
     inputOffset = 0
     scanner.reset()
   }
-}
-
-/// `KEYS`, answered through `SCAN`: what was found so far.
-struct KeysScan {
-  let position: UInt64
-  let pattern: [UInt8]
-  /// The client asked for no reply (`CLIENT REPLY OFF`).
-  let isSilent: Bool
-  /// The keys in the order they were found; `SCAN` may name a key more than once.
-  private(set) var keys: [[UInt8]] = []
-  private var seen: Set<[UInt8]> = []
-
-  init(position: UInt64, pattern: [UInt8], isSilent: Bool) {
-    self.position = position
-    self.pattern = pattern
-    self.isSilent = isSilent
-  }
-
-  mutating func add(_ key: [UInt8]) { if seen.insert(key).inserted { keys.append(key) } }
-
-  mutating func restart() { (keys, seen) = ([], []) }
 }

@@ -1,41 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
 
-/// The places for clients: how many each entrance has taken, and which clients have given no
-/// password yet. Clients without a place may stay for operators' commands alone.
-struct Admission {
-  /// A client that has given no password, and since when.
-  struct Locked: Equatable {
+/// Counts connections by listener, process and access rule, and queues the unauthenticated and
+/// reserved ones for eviction.
+struct ConnectionCounts {
+  struct Unauthenticated: Equatable {
     let id: ClientID
     let sinceMilliseconds: Int64
   }
 
-  /// How many clients may be here beyond the limit, for operators' commands.
-  static let surplusMax = 16
-  /// Parts of all places, as divisors: the part that is kept for each entrance, and the part that
-  /// clients without a password may take.
+  /// How many connections are allowed over the limit, for operators' commands.
+  static let reservedMax = 16
+  /// Shares of the limit, as divisors: what each listener is guaranteed, and what unauthenticated
+  /// clients may use.
   private static let guaranteedPart = 8
-  private static let lockedPart = 4
-  private static let lockedMin = 16
+  private static let unauthenticatedPart = 4
+  private static let unauthenticatedMin = 16
 
-  /// The part of all places that one process must leave to others, as a divisor.
+  /// The share of the limit that one process must leave to others, as a divisor.
   private static let sharePart = 8
   private static let shareMin = 16
 
   private var counts: [Entrance: Int] = [:]
   private var processCounts: [UInt64: Int] = [:]
-  /// Clients by the text of their rule.
   private var ruleCounts: [String: Int] = [:]
-  /// Clients that were told to go, and are not gone yet.
+  /// Clients that were evicted and have not disconnected yet.
   private var leaving: Set<ClientID> = []
-  /// Clients without a password, the oldest first. Some may have given it since, or are gone.
-  private(set) var locked: [Entrance: Deque<Locked>] = [:]
-  private var lockedCounts: [Entrance: Int] = [:]
-  /// Clients without a place, the oldest first.
-  private(set) var surplus: [ClientID] = []
+  /// Oldest first. An entry may outlive its client's authentication or connection.
+  private(set) var unauthenticated: [Entrance: Deque<Unauthenticated>] = [:]
+  private var unauthenticatedCounts: [Entrance: Int] = [:]
+  /// Clients over the limit, oldest first.
+  private(set) var reserved: [ClientID] = []
 
   mutating func connected(_ client: Client) {
-    // The daemon itself needs no place.
+    // The daemon's internal clients do not count.
     if client.entrance != .inside { counts[client.entrance, default: 0] += 1 }
     if let process = client.peer?.processKey { processCounts[process, default: 0] += 1 }
   }
@@ -48,65 +46,69 @@ struct Admission {
     }
     count(client, for: nil)
     leaving.remove(client.id)
-    surplus.removeAll { $0 == client.id }
-    if client.isLocked, !client.isSurplus { unlocked(client.entrance) }
+    reserved.removeAll { $0 == client.id }
+    if client.admission.isRestricted, !client.admission.isReserved {
+      removeUnauthenticated(client.entrance)
+    }
   }
 
-  /// Whether the client's process has more places than one process may have.
-  func isShareTaken(_ client: Client, of placesMax: Int) -> Bool {
-    guard let process = client.peer?.processKey, placesMax >= Self.shareMin else { return false }
-    return processCounts[process, default: 0] > placesMax - placesMax / Self.sharePart
+  /// Whether the client's process has more connections than one process may have.
+  func isShareTaken(_ client: Client, of limit: Int) -> Bool {
+    guard let process = client.peer?.processKey, limit >= Self.shareMin else { return false }
+    return processCounts[process, default: 0] > limit - limit / Self.sharePart
   }
 
-  /// Counts a client for this rule, and no more for another one; nil: for none.
   mutating func count(_ client: Client, for rule: AccessPolicy.Rule?) {
     if let former = client.countedRule { ruleCounts[former, default: 1] -= 1 }
     client.countedRule = rule?.text
     if let rule { ruleCounts[rule.text, default: 0] += 1 }
   }
 
-  /// Whether a rule has as many connections as it allows, or more.
   func isFull(_ rule: AccessPolicy.Rule) -> Bool {
     rule.connectionsMax.map { ruleCounts[rule.text, default: 0] >= $0 } ?? false
   }
 
-  mutating func toldToGo(_ id: ClientID) { leaving.insert(id) }
+  mutating func markLeaving(_ id: ClientID) { leaving.insert(id) }
 
-  // MARK: Without a password
+  // MARK: Unauthenticated clients
 
-  mutating func locked(_ client: Client) {
-    lockedCounts[client.entrance, default: 0] += 1
-    locked[client.entrance, default: []].append(
-      Locked(id: client.id, sinceMilliseconds: client.lockedMilliseconds))
+  mutating func addUnauthenticated(_ client: Client) {
+    unauthenticatedCounts[client.entrance, default: 0] += 1
+    unauthenticated[client.entrance, default: []].append(
+      Unauthenticated(id: client.id, sinceMilliseconds: client.admission.restrictedMilliseconds))
   }
 
-  mutating func unlocked(_ entrance: Entrance) { lockedCounts[entrance, default: 0] -= 1 }
-
-  /// Takes out the client without a password that came first at an entrance. Nil: there is none, or
-  /// it is `newcomer`.
-  mutating func takeOldestLocked(_ entrance: Entrance, but newcomer: ClientID? = nil) -> Locked? {
-    guard newcomer == nil || locked[entrance]?.first?.id != newcomer else { return nil }
-    return locked[entrance]?.popFirst()
+  mutating func removeUnauthenticated(_ entrance: Entrance) {
+    unauthenticatedCounts[entrance, default: 0] -= 1
   }
 
-  func hasTooManyLocked(_ entrance: Entrance, of placesMax: Int) -> Bool {
-    lockedCounts[entrance, default: 0] > max(Self.lockedMin, placesMax / Self.lockedPart)
+  /// Returns nil if the listener has no unauthenticated client, or if the oldest is `newcomer`.
+  mutating func takeOldestUnauthenticated(_ entrance: Entrance, but newcomer: ClientID? = nil)
+    -> Unauthenticated?
+  {
+    guard newcomer == nil || unauthenticated[entrance]?.first?.id != newcomer else { return nil }
+    return unauthenticated[entrance]?.popFirst()
   }
 
-  // MARK: Places
+  func hasTooManyUnauthenticated(_ entrance: Entrance, of limit: Int) -> Bool {
+    unauthenticatedCounts[entrance, default: 0]
+      > max(Self.unauthenticatedMin, limit / Self.unauthenticatedPart)
+  }
 
-  /// Whether there are more clients than the places that an entrance may use.
+  // MARK: Limits
+
+  /// Whether a listener has more clients than it may have.
   ///
-  /// - Parameter isShared: There is another entrance, whose share is kept free.
-  func isOverfull(_ entrance: Entrance, of placesMax: Int, isShared: Bool) -> Bool {
-    let total = counts.values.reduce(0, +) - leaving.count - surplus.count
-    guard total <= placesMax else { return true }
+  /// - Parameter isShared: Whether the other listener's guaranteed share must be kept free.
+  func isOverfull(_ entrance: Entrance, of limit: Int, isShared: Bool) -> Bool {
+    let total = counts.values.reduce(0, +) - leaving.count - reserved.count
+    guard total <= limit else { return true }
     guard isShared else { return false }
     let others = counts.reduce(0) { $0 + ($1.key == entrance ? 0 : $1.value) }
-    return total - others > placesMax - max(0, placesMax / Self.guaranteedPart - others)
+    return total - others > limit - max(0, limit / Self.guaranteedPart - others)
   }
 
-  mutating func addSurplus(_ id: ClientID) { surplus.append(id) }
+  mutating func addReserved(_ id: ClientID) { reserved.append(id) }
 
-  mutating func removeSurplus(_ id: ClientID) { surplus.removeAll { $0 == id } }
+  mutating func removeReserved(_ id: ClientID) { reserved.removeAll { $0 == id } }
 }

@@ -3,34 +3,33 @@ import RESP
 import Sessions
 
 extension Client {
-  /// Whether another daemon can serve it as this one does.
+  /// Whether the new process could serve the client exactly as this one does.
   func mayBeHandedOver(_ configuration: ProxyConfiguration) -> Bool {
-    entrance == .socket && !configuration.guarded.contains(.socket) && !isSurplus && !isClosed
+    entrance == .socket && !configuration.guarded.contains(.socket) && !admission.isReserved
+      && !isClosed
       && !hasInputEnded && !isInputEnding && !isWatcher && replyMode == .on
-      && !hasOwnDurability && pinned.isUntouched && mayHaveRunBefore <= order.issued
+      && !hasOwnDurability && pinned.isUntouched && deferred.mayHaveRunBefore <= order.issued
       && inputCount <= ConnectionState.inputBytesMax && (0...65_535).contains(database)
   }
 }
 
-/// What the daemon that takes a client's connection over must know of the client.
+/// The client state that is passed to the new process with its connection.
 public struct ConnectionState: Equatable, Sendable {
-  /// The longest input that is handed over.
   static let inputBytesMax = 64 << 10
 
   var version = RESPVersion.two
-  /// Nil: that of the settings.
+  /// Nil for the configured database.
   var database: Int?
   var name: [UInt8] = []
   var libraryName: [UInt8] = []
   var libraryVersion: [UInt8] = []
-  /// What the client has sent and no daemon has taken.
+  /// Unprocessed input.
   var input: [UInt8] = []
-  /// Replies that the system has not taken yet. The next daemon writes them before all others.
+  /// Replies that the kernel has not accepted. The new process writes them first.
   public var output: [UInt8] = []
-  /// Until when the first command of that input is tried, if it had to wait already. Times are
-  /// those of the host's monotonic clock.
+  /// The deadline of the first command in `input` if it has already waited, on the monotonic clock.
   var deadlineMilliseconds: Int64 = 0
-  /// When that command stops waiting for data, if it has waited already.
+  /// When that command stops blocking, if it was interrupted.
   var blockedUntilMilliseconds: Int64?
   /// The locks that it holds.
   public var locks: [HeldLock] = []
@@ -42,13 +41,13 @@ public struct ConnectionState: Equatable, Sendable {
     libraryName = client.libraryName
     libraryVersion = client.libraryVersion
     input = Array(client.input[client.inputOffset...])
-    if client.deadlinePosition >= client.order.issued {
-      deadlineMilliseconds = client.deadlineMilliseconds
+    if client.deadline.position >= client.order.issued {
+      deadlineMilliseconds = client.deadline.milliseconds
     }
     blockedUntilMilliseconds = client.blockedUntilMilliseconds
   }
 
-  /// Nil where the value is not understood, as that of another version may be.
+  /// Returns nil for an unknown format, which another release may send.
   public init?(_ value: RESPValue) {
     guard let fields = value.elements, fields.count == 10,
       let version = fields[0].integerValue.flatMap({ RESPVersion(rawValue: UInt8(clamping: $0)) }),
@@ -69,7 +68,7 @@ public struct ConnectionState: Equatable, Sendable {
     self.locks = locks.compactMap(HeldLock.init)
   }
 
-  /// The state for another process.
+  /// The serialized state.
   public var value: RESPValue {
     .array([
       .integer(Int64(version.rawValue)), database.map { .count($0) } ?? .null, .bulk(name),
@@ -79,14 +78,14 @@ public struct ConnectionState: Equatable, Sendable {
     ])
   }
 
-  /// Makes a client that has just connected what it was. Its input is the caller's to take.
+  /// Applies the state to a client that has just connected. The caller processes the input.
   func restore(_ client: Client) {
     client.version = version
     if let database { client.database = database }
     client.name = name
     client.libraryName = libraryName
     client.libraryVersion = libraryVersion
-    client.deadlineMilliseconds = deadlineMilliseconds
+    client.deadline = Deadline(milliseconds: deadlineMilliseconds)
     if let blockedUntilMilliseconds {
       client.pinned.blocksAgain(at: 0, untilMilliseconds: blockedUntilMilliseconds)
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Where a client came in.
+/// The listener through which a client connected.
 public enum Entrance: Sendable, CaseIterable {
   /// The Unix-domain socket.
   case socket

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Clients whose guesses are counted together: those of one user, where the kernel names the user.
+/// Clients whose password guesses are counted together: those of one user, if the user is known.
 public enum GuessSource: Hashable, Sendable {
-  /// All clients at the TCP entrance.
+  /// All clients of the TCP listener.
   case tcp
   /// The processes of this user at the Unix-domain socket.
   case user(UInt32)
 }
 
-/// How fast passwords may be guessed on the whole host, however many connections do it.
+/// The host-wide rate limit on password guesses.
 ///
-/// Only new wrong passwords count. An app that keeps giving an old password costs nothing of the
-/// limit, and keeps no other client out.
+/// Only distinct wrong passwords count, so an app that keeps sending an old password does not lock
+/// out other clients.
 public struct GuessLimit: Sendable {
-  /// What to do with a password that a client gives.
+  /// What to do with a password that a client sends.
   public enum Verdict: Equatable, Sendable {
     /// Check whether the password is right.
     case look
@@ -28,20 +28,19 @@ public struct GuessLimit: Sendable {
     var wrong = 0
   }
 
-  /// Different wrong passwords that one source may give in a second.
+  /// The maximum number of distinct wrong passwords per source and second.
   static let perSecondMax = 20
   private static let sourcesMax = 1024
   private static let knownMax = 256
 
   private var counts: [GuessSource: Count] = [:]
-  /// Wrong passwords by their hash, the oldest first.
+  /// Wrong passwords by their hash, oldest first.
   private var known: [Int] = []
 
-  /// Nothing was guessed yet.
+  /// Creates a limit with no guesses counted.
   public init() {}
 
-  /// - Parameter digest: A hash of the password that was given and the right one. Only this process
-  ///   can compute it.
+  /// - Parameter digest: A per-process hash of the given password and the correct one.
   mutating func verdict(_ source: GuessSource, _ digest: Int, now: Int64) -> Verdict {
     if known.contains(digest) { return .wrong }
     let second = now / 1000
@@ -50,7 +49,6 @@ public struct GuessLimit: Sendable {
     return .wait(untilMilliseconds: (second + 1) * 1000)
   }
 
-  /// Notes that a password was wrong.
   mutating func wasWrong(_ source: GuessSource, _ digest: Int, now: Int64) {
     if known.count == Self.knownMax { known.removeFirst() }
     known.append(digest)

@@ -1,24 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Reads that have had a very large reply, and when each may be sent again.
+/// Throttles repeated reads with very large replies.
 ///
-/// Redis serves nobody else while it builds a reply: about a millisecond for each MiB. The size of
-/// a first reply cannot be known. But a read that is repeated must not keep Redis from all others.
+/// Redis serves no other client while it builds a reply, at about a millisecond per MiB. The size
+/// of a first reply cannot be known, but repeating the read must not starve other clients.
 struct LargeReads {
-  /// From this size on, a reply keeps Redis for longer than others should wait.
+  /// From this size on, a reply blocks Redis noticeably.
   static let replyBytesMin = 16 << 20
-  /// Longer commands are not remembered.
   static let commandBytesMax = 64 << 10
-  /// How long a connection waits for turns. A lone reader never waits that long.
-  static let patienceMilliseconds = pauseMillisecondsMax + 1_000
+  /// How long a connection is throttled at most. A single reader never waits that long.
+  static let timeoutMilliseconds = pauseMillisecondsMax + 1_000
 
   private static let readsMax = 16
-  /// A read whose reply has shrunk meanwhile waits this long at most.
+  /// Bounds the delay for a read whose reply has since become small.
   private static let pauseMillisecondsMax: Int64 = 5_000
-  /// How long a read is remembered after its last large reply.
   private static let keptMilliseconds: Int64 = 60_000
 
-  /// One sending of a read.
+  /// One execution of a read.
   struct Turn: Equatable {
     let client: ClientID
     let position: UInt64
@@ -27,9 +25,8 @@ struct LargeReads {
   private struct Read {
     let command: [UInt8]
     let database: Int
-    /// When it may be sent next.
     let dueMilliseconds: Int64
-    /// Who has sent it since its last large reply.
+    /// The execution since its last large reply, if any.
     var turn: Turn?
     /// Whether Redis closes the connection instead of sending the reply.
     var breaksConnection = false
@@ -39,7 +36,7 @@ struct LargeReads {
 
   var isEmpty: Bool { reads.isEmpty }
 
-  /// Notes that a read's reply is large. `bytesPerSecond`: what the read may get; 0: any amount.
+  /// Records a large reply. `bytesPerSecond` is the read's rate limit; 0 means unlimited.
   mutating func note(
     _ command: [UInt8], database: Int, replyBytes: Int, bytesPerSecond: Int, at now: Int64
   ) {
@@ -49,7 +46,6 @@ struct LargeReads {
     remember(Read(command: command, database: database, dueMilliseconds: due))
   }
 
-  /// Notes that a read kept breaking a connection that carried nothing else.
   mutating func noteBreaking(_ command: [UInt8], database: Int, at now: Int64) {
     guard command.count <= Self.commandBytesMax else { return }
     remember(
@@ -69,12 +65,12 @@ struct LargeReads {
     reads.append(read)
   }
 
-  /// Whether a read may be sent now. If so, its repetitions wait for the size of its reply.
+  /// Whether a read may be sent now. If so, its repetitions wait until the reply's size is known.
   mutating func admit(
     _ command: UnsafeRawBufferPointer, database: Int, as turn: Turn, at now: Int64,
     isUnanswered: (Turn) -> Bool
   ) -> Bool {
-    // A turn that has ended without a note had a small reply.
+    // An execution that ended without a call to `note` had a small reply.
     reads.removeAll {
       now - $0.dueMilliseconds >= Self.keptMilliseconds || $0.turn.map(isUnanswered) == false
     }

@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
 
-/// Clients that wait for a connection of their own, in the order they came. They are kept by
-/// process: those of a process that has its share are skipped together.
+/// Clients that wait for a dedicated connection, in arrival order. They are grouped by process, so
+/// that a process at its limit can be skipped.
 struct LeaseQueue {
   private struct Waiter {
     let number: UInt64
     let id: ClientID
   }
 
-  /// The waiting clients by process; nil: the process is not known.
+  /// The key is nil for clients whose process is unknown.
   private var waiters: [UInt64?: Deque<Waiter>] = [:]
   private var lastNumber: UInt64 = 0
   private(set) var count = 0
 
-  /// How many clients wait, not counting those of `process`.
   func count(but process: UInt64?) -> Int {
     guard let process else { return count }
     return count - (waiters[process]?.count ?? 0)
@@ -26,7 +25,6 @@ struct LeaseQueue {
     waiters[client.peer?.processKey, default: []].append(Waiter(number: lastNumber, id: client.id))
   }
 
-  /// Takes out the client that came first, skipping those of `process`.
   mutating func popFirst(but process: UInt64?) -> ClientID? {
     let first = waiters.lazy.filter { process == nil || $0.key != process }
       .min { ($0.value.first?.number ?? .max) < ($1.value.first?.number ?? .max) }
@@ -36,7 +34,6 @@ struct LeaseQueue {
     return waiter.id
   }
 
-  /// Takes out the clients for which `isOver` is true, in the order they came.
   mutating func take(where isOver: (ClientID) -> Bool) -> [ClientID] {
     var taken: [Waiter] = []
     for (process, queue) in waiters {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Clients whose password is not answered yet, in the order they came.
-struct GuessQueue {
+/// Clients whose password check or reply is delayed, in arrival order.
+struct PasswordQueue {
   struct Waiter {
     let id: ClientID
     let source: GuessSource
     let dueMilliseconds: Int64
-    /// Whether the password is wrong and is answered then; otherwise the command is taken again.
+    /// Whether the delay ends with an error reply. Otherwise the command is handled again.
     let isWrong: Bool
   }
 

@@ -2,17 +2,17 @@
 
 /// The process at the other end of a client's socket.
 public struct Peer: Sendable, Equatable {
-  /// Process id, 0 where unknown.
+  /// The process id, or 0 if it is unknown.
   public let pid: Int32
   /// User id.
   public let uid: UInt32
   /// Group id.
   public let gid: UInt32
 
-  /// Names the process for as long as it lives; nil where it cannot be watched.
+  /// Identifies the process for its lifetime; nil if the process cannot be monitored.
   public let processKey: UInt64?
 
-  /// The process' other groups; only known where a rule names a group.
+  /// The supplementary groups. They are read only if a rule needs them.
   public let groups: [UInt32]
 
   /// Stands for groups that the kernel did not report. No real group has this id.

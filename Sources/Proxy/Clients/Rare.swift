@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A large value that few clients have. Each of the others pays one word for it.
+/// Boxes a large value that few clients have, so that it costs the others only one word.
 @propertyWrapper enum Rare<Value> {
   case absent
   indirect case present(Value)

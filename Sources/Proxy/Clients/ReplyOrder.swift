@@ -1,39 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
 
-/// Keeps one client's replies in the order of its commands, also where some come from Redis and
-/// others from the daemon.
+/// Keeps a client's replies in command order, whether they come from Redis or from the daemon.
 ///
-/// Each command takes a position. A reply whose turn has not come is held; nearly always nothing is
-/// held.
+/// Each command gets a position. A reply that arrives early is held, which is rare.
 struct ReplyOrder {
-  /// Commands taken so far.
   private(set) var issued: UInt64 = 0
-  /// Commands answered so far.
   private(set) var answered: UInt64 = 0
-  /// Replies that came before their turn, by rising position.
+  /// Replies that arrived early, by ascending position.
   private var held: [(position: UInt64, reply: [UInt8])] = []
   /// Messages, each with the position of the reply that Redis gave before it.
   private var messages: Deque<(position: UInt64, bytes: [UInt8])> = []
 
   var isSettled: Bool { issued == answered }
   var outstanding: Int { Int(issued - answered) }
-  /// Bytes of replies that came before their turn.
+  /// The size of the held replies and messages.
   private(set) var heldBytes = 0
 
-  /// Takes the next command's position.
   mutating func issue() -> UInt64 {
     defer { issued += 1 }
     return issued
   }
 
-  /// Takes back the last position, of a command that will be taken again.
+  /// Withdraws the last position, for a command that is requeued.
   mutating func withdrawLast() {
     precondition(issued > answered)
     issued -= 1
   }
 
-  /// Answers the command at `position`; every reply whose turn has come is added to `output`.
+  /// Answers the command at `position`, and appends every reply that is now in order to `output`.
   mutating func answer(
     _ position: UInt64, with reply: UnsafeRawBufferPointer, into output: inout [UInt8]
   ) {
@@ -53,9 +48,9 @@ struct ReplyOrder {
     if due > 0 { held.removeFirst(due) }
   }
 
-  /// Keeps a message until the replies before it are given. False: they are, and it may go now.
+  /// Holds a message until the replies before it are delivered. Returns false if they already are.
   ///
-  /// - Parameter position: The last reply that is held elsewhere; nil: none is.
+  /// - Parameter position: The last reply that is held elsewhere, if any.
   mutating func append(message: UnsafeRawBufferPointer, behind position: UInt64?) -> Bool {
     guard let last = [position, held.last?.position].compactMap({ $0 }).max(), last >= answered
     else { return false }
@@ -73,7 +68,7 @@ struct ReplyOrder {
   }
 
   private mutating func hold(_ position: UInt64, _ reply: [UInt8]) {
-    // Most replies come in their order.
+    // Most replies arrive in order.
     let index = held.lastIndex { $0.position <= position }.map { $0 + 1 } ?? 0
     precondition(index == 0 || held[index - 1].position != position)
     held.insert((position, reply), at: index)

@@ -26,7 +26,7 @@ struct RequestLimit {
     } catch {
       if error == expected { return nil }
     }
-    let limits = isUnauthenticated ? Client.lockedLimits : configured
+    let limits = isUnauthenticated ? Client.restrictedLimits : configured
     let isInline = expected.message.hasSuffix("inline request")
     let line = bytes[offset...].prefix { $0 != UInt8(ascii: "\n") }
     if isInline, line.count > limits.lineBytesMax {

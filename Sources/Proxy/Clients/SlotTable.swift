@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Names one element of a ``SlotTable``; an element that was removed is never mistaken for the next
-/// one in its slot.
+/// Identifies an element of a table. The id of a removed element never matches its successor.
 public struct SlotID<Element>: Hashable, Sendable {
-  /// Index of the slot.
+  /// The element's index.
   public let slot: Int32
-  /// Which element of that slot.
+  /// Distinguishes the elements that have had this index.
   public let serial: UInt32
 
   /// An id; only tests make their own.
@@ -15,7 +14,7 @@ public struct SlotID<Element>: Hashable, Sendable {
   }
 }
 
-/// Elements in reused slots, found by index and checked by serial number.
+/// A table that reuses indices and detects stale ids by their serial number.
 struct SlotTable<Element: AnyObject> {
   private var elements: [Element?] = []
   private var serials: [UInt32] = []
@@ -48,6 +47,5 @@ struct SlotTable<Element: AnyObject> {
     return elements[index]
   }
 
-  /// Every element, in slot order.
   var all: [Element] { elements.compactMap { $0 } }
 }

@@ -1,110 +1,98 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
-import Failover
 
-/// What became of a command that a client has sent.
-enum Taken: Equatable {
-  /// It is answered or under way.
+/// The result of dispatching a command.
+enum Disposition: Equatable {
+  /// The command is answered or in flight.
   case done
-  /// The command is answered or under way. The client's next command has to wait.
+  /// The command is answered or in flight. The client's next command has to wait.
   case doneBefore(Client.Block)
-  /// The command is left as it came, and is looked at again once the wait has ended.
+  /// The command stays in the input, and is dispatched again when the wait ends.
   case wait(Client.Block)
   /// Holdfast answered it with an error instead of sending it.
   case rejected(Rejection)
 }
 
-/// This thread had no turn for a while: another master may have taken over.
-struct Doubt {
-  let sinceMilliseconds: Int64
-  /// Whether it certainly stood still: then nothing is sent before the control plane has looked.
-  /// Else replies to writes wait for a moment.
-  let isStandstill: Bool
-  /// When the control plane was told of it last.
-  var toldMilliseconds: Int64
+/// Tracks which client waits for what.
+struct Waiting {
+  /// A client's wait. Only ``Waiting`` changes it.
+  struct Status {
+    fileprivate(set) var block: Client.Block?
+    /// Whether the wait has ended and the client is queued to be resumed.
+    fileprivate(set) var isResumeQueued = false
+  }
 
-  /// Whether what the control plane says is newer than the doubt.
-  func isAnswered(by view: MasterView) -> Bool { view.heardMilliseconds >= sinceMilliseconds }
+  /// The waits that do not depend on an upstream. The others are in ``Upstream/waiters``.
+  private var lists = WaitLists()
+  private var resumable: [ClientID] = []
+
+  var isEmpty: Bool { !lists.hasOthersThanForMaster }
+
+  func count(_ block: Client.Block) -> Int { lists.count(block) }
+
+  mutating func take(_ block: Client.Block) -> [ClientID] { lists.take(block) }
+
+  /// Makes a client wait. A client that is being closed or handed over stays in that state.
+  mutating func begin(_ client: Client, _ block: Client.Block) {
+    guard !Self.isFinal(client) || block == .closing else { return }
+    client.wait.block = block
+    keep(client, block)
+  }
+
+  /// Appends a client to the list for its wait, if that kind of wait has one.
+  mutating func keep(_ client: Client, _ block: Client.Block) {
+    switch block {
+    case .master, .fence, .lease, .moving: client.upstream.waiters.append(client, block)
+    case .retry, .throttle, .turn: lists.append(client, block)
+    case .setup, .inFlight, .deferred, .settle, .reply, .marker, .answer, .password, .compressing,
+      .handOver, .closing:
+      break
+    }
+  }
+
+  /// Ends a client's wait. The client is resumed after the current event.
+  mutating func end(_ client: Client) {
+    endImmediately(client)
+    guard !client.wait.isResumeQueued else { return }
+    client.wait.isResumeQueued = true
+    resumable.append(client.id)
+  }
+
+  /// Ends the wait of a client that the caller resumes itself.
+  func endImmediately(_ client: Client) {
+    if !Self.isFinal(client) { client.wait.block = nil }
+  }
+
+  private static func isFinal(_ client: Client) -> Bool {
+    client.block == .closing || client.block == .handOver
+  }
+
+  mutating func takeResumable() -> ClientID? { resumable.popLast() }
+
+  func dequeued(_ client: Client) { client.wait.isResumeQueued = false }
 }
 
-/// Which client waits for what. Nothing else writes ``Client/block``.
-struct Waiting {
-  /// Clients by what they wait for, in the order they came. Some may have stopped waiting.
+/// Waiting clients by reason, in arrival order. An entry may outlive its client's wait.
+struct WaitLists {
+  /// Waits for a master and for the end of a fence share one list.
   private var lists: [Client.Block: Deque<ClientID>] = [:]
   private var leases = LeaseQueue()
-  /// Clients whose wait has ended, and whose next command is not looked at yet.
-  private var resumable: [ClientID] = []
-  /// Clients whose password is not answered yet.
-  var guesses = GuessQueue()
-  /// What the control plane still has to answer.
-  var doubt: Doubt?
-  /// This thread had no turn for a while, and has sent no write since.
-  var hasOldNews = false
-  /// When the last write was put into a link's queue.
-  var lastWriteMilliseconds = Int64.min / 2
-  /// When the daemon began to stop; nil: it is not stopping.
-  private(set) var drainBeganMilliseconds: Int64?
-  /// How many more clients the next daemon takes over.
-  private(set) var handOversLeft = 0
 
-  var isDraining: Bool { drainBeganMilliseconds != nil }
-
-  /// How long clients that are busy are left alone.
-  private static let drainPatienceMilliseconds: Int64 = 200
-
-  /// Whether the daemon has been stopping for so long that busy clients must come to an end.
-  func isDrainLate(at now: Int64) -> Bool {
-    drainedMilliseconds(at: now) >= Self.drainPatienceMilliseconds
-  }
-
-  /// How long the daemon has been stopping; 0: it is not.
-  func drainedMilliseconds(at now: Int64) -> Int64 { now - (drainBeganMilliseconds ?? now) }
-
-  mutating func beginDrain(at now: Int64, handOversMax: Int) {
-    drainBeganMilliseconds = now
-    handOversLeft = handOversMax
-  }
-
-  /// Whether a client waits for anything but a master or the end of a fence.
   var hasOthersThanForMaster: Bool {
     leases.count > 0 || lists.count > (count(.master) > 0 ? 1 : 0)
   }
 
-  /// How many clients began to wait for `block`; for a lease, not counting those of `process`.
-  /// Clients that wait for a master and for the end of a fence are in one list.
+  /// - Parameter process: For leases, a process whose clients are not counted.
   func count(_ block: Client.Block, but process: UInt64? = nil) -> Int {
     block == .lease ? leases.count(but: process) : lists[Self.list(of: block)]?.count ?? 0
   }
 
-  /// Lets a client wait. A client that is being closed or handed over stays so.
-  mutating func begin(_ client: Client, _ block: Client.Block) {
-    guard !Self.isFinal(client) || block == .closing else { return }
-    if block == .nextDaemon { handOversLeft -= 1 }
-    client.block = block
-    if Self.isListed(block) { keep(client, block) }
+  fileprivate mutating func append(_ client: Client, _ block: Client.Block) {
+    guard block != .lease else { return leases.append(client) }
+    lists[Self.list(of: block), default: []].append(client.id)
   }
 
-  /// Ends a client's wait: its next command is looked at after the event at hand.
-  mutating func end(_ client: Client) {
-    endAtOnce(client)
-    guard !client.isResumeQueued else { return }
-    client.isResumeQueued = true
-    resumable.append(client.id)
-  }
-
-  /// Ends a client's wait where its next command is looked at right away.
-  mutating func endAtOnce(_ client: Client) {
-    if !Self.isFinal(client) { client.block = nil }
-  }
-
-  private static func isFinal(_ client: Client) -> Bool {
-    client.block == .closing || client.block == .nextDaemon
-  }
-
-  /// Takes out a client whose wait has ended.
-  mutating func takeResumable() -> ClientID? { resumable.popLast() }
-
-  /// Takes the clients for which `isOver` is true out of a list, the first one first.
+  /// Removes and returns the clients for which `isOver` is true, in arrival order.
   mutating func take(
     _ block: Client.Block, where isOver: (ClientID) -> Bool = { _ in true }
   ) -> [ClientID] {
@@ -116,14 +104,7 @@ struct Waiting {
     return taken
   }
 
-  /// Puts a client at the end of a list again.
-  mutating func keep(_ client: Client, _ block: Client.Block) {
-    guard block != .lease else { return leases.append(client) }
-    lists[Self.list(of: block), default: []].append(client.id)
-  }
-
-  /// Takes out the first client that waits for a connection of its own, skipping those of
-  /// `process`.
+  /// Removes the first client that waits for a dedicated connection, skipping those of `process`.
   mutating func takeFirstForLease(but process: UInt64?) -> ClientID? {
     leases.popFirst(but: process)
   }
@@ -131,13 +112,15 @@ struct Waiting {
   private static func list(of block: Client.Block) -> Client.Block {
     block == .fence ? .master : block
   }
+}
 
-  private static func isListed(_ block: Client.Block) -> Bool {
-    switch block {
-    case .master, .fence, .lease, .retry, .pace, .moving, .turn: true
-    case .setup, .inFlight, .deferred, .settle, .reply, .marker, .answer, .guess, .packing,
-      .nextDaemon, .closing:
-      false
-    }
-  }
+/// When a client's first delayed command times out. The commands behind it share this deadline.
+struct Deadline {
+  /// The position of that command.
+  private(set) var position: UInt64 = 0
+  /// 0 if no deadline is set.
+  private(set) var milliseconds: Int64 = 0
+
+  mutating func clear() { milliseconds = 0 }
+  mutating func shorten(to time: Int64) { milliseconds = min(milliseconds, time) }
 }

@@ -6,8 +6,7 @@ enum BlockingTimeout {
   /// A year, in place of any longer time: it can be added without an overflow.
   private static let longestMilliseconds: Int64 = 31_536_000_000
 
-  /// Where the timeout is among a command's arguments, and whether it is in seconds or in
-  /// milliseconds.
+  /// The index of a command's timeout argument, and its unit.
   private static func place(
     of name: String, _ arguments: RequestArguments
   ) -> (index: Int, isSeconds: Bool)? {
@@ -21,8 +20,7 @@ enum BlockingTimeout {
     }
   }
 
-  /// How long the command waits, at most a year; nil where it waits for ever, or names no time that
-  /// can be read.
+  /// The command's timeout, at most a year; nil if it is unlimited or malformed.
   static func milliseconds(of name: String, _ arguments: RequestArguments) -> Int64? {
     guard let (index, isSeconds) = place(of: name, arguments) else { return nil }
     if isSeconds { return seconds(arguments.argument(index)) }
@@ -37,7 +35,7 @@ enum BlockingTimeout {
     return Int64(min(seconds * 1000, Double(longestMilliseconds)))
   }
 
-  /// The command with another timeout, at least a millisecond: 0 would be for ever.
+  /// Returns the command with a new timeout of at least a millisecond, because 0 means unlimited.
   static func command(
     _ name: String, _ arguments: RequestArguments, waitingMilliseconds: Int64
   ) -> [UInt8]? {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-// Where a command goes, with these arguments and these settings.
+// Routing that depends on a command's arguments and on the settings.
 extension CommandReader {
   @inline(__always)
   func route(
@@ -18,18 +18,17 @@ extension CommandReader {
     }
   }
 
-  /// What the reply of a command that is passed on is for.
+  /// Returns how the reply to a forwarded command must be handled.
   @inline(__always)
   func kind(
     of index: CommandIndex, _ arguments: RequestArguments, _ settings: ProxyConfiguration
   ) -> EntryKind {
-    // A cheap look first: this is asked for every command.
+    // The cheap check comes first, because this runs for every command.
     guard arguments.count == 3 || arguments.count == 4 else { return .client }
     if index == scriptLoad { return .scriptLoad }
     return index == configSet && isKeyspaceEvents(index, arguments, settings) ? .configSet : .client
   }
 
-  /// Why a command is refused.
   func refusal(
     of index: CommandIndex, _ arguments: RequestArguments, _ settings: ProxyConfiguration
   ) -> String {
@@ -45,7 +44,7 @@ extension CommandReader {
     }
   }
 
-  /// Whether the settings leave to Redis what the daemon otherwise answers itself. A client that
+  /// Whether the settings forward a command that the daemon would otherwise answer. A client that
   /// may change Redis' settings also reads them from Redis.
   private func isRedisOwn(
     _ command: LocalCommand, _ index: CommandIndex, _ arguments: RequestArguments,
@@ -69,7 +68,7 @@ extension CommandReader {
     !settings.opened.isEmpty && settings.opened.contains(table[index].name)
   }
 
-  /// Whether a command is the `CONFIG SET notify-keyspace-events` that the settings open.
+  /// Whether a command is a `CONFIG SET notify-keyspace-events` that the settings allow.
   private func isKeyspaceEvents(
     _ index: CommandIndex, _ arguments: RequestArguments, _ settings: ProxyConfiguration
   ) -> Bool {

@@ -3,8 +3,7 @@ import DequeModule
 import RESP
 import Sessions
 
-/// Reads commands again that were taken before: what they do, which keys they name, which one a
-/// reply answers. It keeps nothing but the scanner's storage.
+/// Parses queued commands again to find their effects and keys. Its only state is scratch storage.
 struct CommandReader {
   let table = CommandTable.standard
   let scriptLoad = CommandTable.standard.find(named: "SCRIPT", "LOAD")
@@ -17,7 +16,6 @@ struct CommandReader {
     var scanner = RequestScanner(limits: ScanLimits())
   }
 
-  /// Reads a whole command again.
   func withArguments<Result>(_ command: [UInt8], _ body: (RequestArguments) -> Result) -> Result {
     command.withUnsafeBytes { frame in
       storage.scanner.reset()
@@ -32,13 +30,13 @@ struct CommandReader {
 
   func name(of command: [UInt8]) -> String? { index(of: command).map { table[$0].name } }
 
-  /// Whether a command may write; an unknown one may.
+  /// An unknown command counts as a write.
   func isWrite(_ command: [UInt8]) -> Bool {
     index(of: command).map { table.facts($0).isWrite } ?? true
   }
 
-  /// Whether a null reply says that a command has written nothing. It may also be the old value of
-  /// what was written, or whatever a script returns.
+  /// Whether a null reply proves that nothing was written. For other commands, null can be the old
+  /// value or a script's result.
   func writesNothingWhereNull(_ command: [UInt8]) -> Bool {
     withArguments(command) { arguments in
       guard let index = table.find(arguments), table.facts(index).rule != .script else {
@@ -58,7 +56,6 @@ struct CommandReader {
     return facts.rule == .script && facts.keys == .countedAtTwo
   }
 
-  /// A command's name as people write it: `CONFIG SET`.
   func displayName(_ index: CommandIndex) -> String {
     String(table[index].name.map { $0 == "|" ? " " : $0 })
   }
@@ -77,13 +74,12 @@ struct CommandReader {
 
   // MARK: Commands of a link's queue
 
-  /// The command whose reply is due.
   func first(of link: Link) -> [UInt8]? {
     guard let entry = link.queue.entries.first else { return nil }
     let name = link.queue.answeredCount - UInt64(entry.answered)
     var place = link.place
     if place.entry != name || place.connection != link.connection {
-      place = AnsweredPlace(connection: link.connection, entry: name)
+      place = ReplyCursor(connection: link.connection, entry: name)
     }
     defer { link.place = place }
     return link.queue.firstEntryBytes { entryBytes -> [UInt8]? in
@@ -98,9 +94,9 @@ struct CommandReader {
     } ?? nil
   }
 
-  /// Every command that has no reply, with the facts that decide whether it is sent again.
+  /// Returns every unanswered command with the facts that decide its retry.
   ///
-  /// - Parameter call: Finds the call of a client's native command at a position.
+  /// - Parameter call: Finds the call of a client's session command by position.
   func unanswered(
     _ queue: InFlightQueue, isRepairing: Bool, call: (ClientID, UInt64) -> RedisCall?
   ) -> [LostCommand] {
@@ -115,20 +111,20 @@ struct CommandReader {
         let due = DueReply(
           client: entry.client, position: entry.position + UInt64(index), kind: entry.kind,
           isSilent: entry.isSilent,
-          // The whole entry's bytes were charged; each part gives its own back.
+          // The entry was charged as a whole, and each command releases its own part.
           releasedBytes: frame.count + (index == Int(entry.answered) ? start : 0),
           sentMicroseconds: entry.sentMicroseconds)
         let facts = facts(
           arguments, of: due.client, wasSent: offset + start + frame.count <= queue.sentOffset,
           isRepairing: isRepairing,
-          call: due.kind == .native ? call(due.client, due.position) : nil)
+          call: due.kind == .sessionCall ? call(due.client, due.position) : nil)
         lost.append(LostCommand(due: due, bytes: Array(frame), facts: facts))
       }
     }
     return lost
   }
 
-  /// - Parameter body: Takes where a command starts in the entry, and its bytes.
+  /// - Parameter body: Receives each command's offset in the entry, and its bytes.
   private func forEachCommand(
     _ queue: InFlightQueue, _ entry: Range<Int>,
     _ body: (_ start: Int, _ frame: UnsafeRawBufferPointer, RequestArguments) -> Void
@@ -147,11 +143,11 @@ struct CommandReader {
     }
   }
 
-  // MARK: What decides whether a command is sent again
+  // MARK: Retry facts
 
   /// - Parameters:
-  ///   - isRepairing: ``Repairs`` are on: some scripts are the daemon's own.
-  ///   - call: The call, if the command belongs to a native one.
+  ///   - isRepairing: Whether ``Repairs`` are enabled, so that some scripts are the daemon's own.
+  ///   - call: The call, if the command belongs to a session command.
   func facts(
     _ command: [UInt8], of client: ClientID, wasSent: Bool, isRepairing: Bool, call: RedisCall?
   ) -> Unanswered {
@@ -200,7 +196,7 @@ struct CommandReader {
       sources: call.replayClass == .read ? keys : .none)
   }
 
-  /// The keys whose values decide what a write leaves elsewhere, or answers.
+  /// The keys whose values determine a write's reply or what it stores elsewhere.
   private func sources(of index: CommandIndex, _ arguments: RequestArguments) -> KeyHashes {
     guard table.facts(index).rule != .sort else { return .any }
     var sources = KeyHashes.none
@@ -215,7 +211,7 @@ struct CommandReader {
   }
 }
 
-/// One command of a given-up link.
+/// An unanswered command of a lost connection.
 struct LostCommand {
   let due: DueReply
   let bytes: [UInt8]

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import Sessions
 
-/// Whether a command may be sent again when its first outcome is unknown.
+/// Whether a command may be retried when its first outcome is unknown.
 public enum ReplayClass: UInt8, Sendable, CaseIterable {
   /// Changes nothing.
   case read
-  /// Effect and reply do not depend on what was there before.
+  /// Idempotent: neither the effect nor the reply depends on the previous value.
   case absolute
-  /// A second run has the same effect; its reply may differ.
+  /// Idempotent in effect: a second run may return a different reply.
   case settling
   /// Carries a token, version or nonce: a second run returns the first one's answer.
   case guarded
-  /// The effect adds up, or is not known: never sent twice.
+  /// Non-idempotent or unknown: never sent twice.
   case once
 }
 
-/// What the daemon answers by itself, without asking Redis.
+/// A command that the daemon answers itself.
 public enum LocalCommand: UInt8, Sendable, CaseIterable {
   case ping, echo, hello, auth, select, reset, quit, info, role, time
   case command, commandCount, commandInfo, commandList
@@ -29,7 +29,7 @@ public enum LocalCommand: UInt8, Sendable, CaseIterable {
   case console
 }
 
-/// Why a command needs a connection of its own.
+/// Why a command needs a dedicated connection.
 public enum PinReason: UInt8, Sendable, CaseIterable {
   /// `MULTI`: until `EXEC` or `DISCARD`.
   case transaction
@@ -45,7 +45,7 @@ public enum PinReason: UInt8, Sendable, CaseIterable {
   case interrupt
 }
 
-/// A command about state that only a connection of the client's own has.
+/// A command about state that only a dedicated connection has.
 public enum PinnedCommand: UInt8, Sendable, CaseIterable {
   case exec, discard, unwatch
   /// `UNSUBSCRIBE`, `PUNSUBSCRIBE` or `SUNSUBSCRIBE`.
@@ -62,16 +62,15 @@ public enum Route: Equatable, Sendable {
   case pass
   /// Answered by the daemon.
   case local(LocalCommand)
-  /// To the master, on a connection of the client's own.
+  /// To the master, on a dedicated connection.
   case pinned(PinReason)
-  /// To the client's own connection if it has one. Otherwise the daemon answers that there is
-  /// nothing to end.
+  /// To the client's dedicated connection. If it has none, the daemon answers.
   case pinnedOnly(PinnedCommand)
-  /// Native: run by the daemon on sessions in Redis.
+  /// A session command, which the daemon runs in steps.
   case session(SessionCommand.Kind)
-  /// Answered with `DENIED` unless the settings open it; the text names what to use instead.
+  /// Answered with `DENIED` unless the settings allow it. The text suggests an alternative.
   case refused(alternative: StaticString)
-  /// Refused whatever the settings say.
+  /// Refused regardless of the settings.
   case forbidden(reason: StaticString)
 
   /// Whether both are the same kind; texts are not compared.
@@ -93,16 +92,16 @@ public enum Route: Equatable, Sendable {
 /// Where a command's keys are, as in Redis' `COMMAND INFO`: first and last index (negative counts
 /// from the end), step.
 public struct KeyPositions: Equatable, Sendable {
-  /// Index of the first key; 0: none.
+  /// The index of the first key, or 0 if there is none.
   public var first: Int16
   /// Index of the last key; negative counts from the end.
   public var last: Int16
-  /// Distance between keys; 0: none.
+  /// The distance between keys, or 0 if there are none.
   public var step: Int16
-  /// Index of an argument that counts the keys which follow it (`EVAL`, `ZUNION`); 0: none.
+  /// The index of the argument that counts the keys (`EVAL`, `ZUNION`), or 0 if there is none.
   public var countAt: Int16
 
-  /// Key positions; no argument: no keys.
+  /// Creates key positions. The defaults describe a command without keys.
   public init(first: Int16 = 0, last: Int16 = 0, step: Int16 = 0, countAt: Int16 = 0) {
     self.first = first
     self.last = last
@@ -111,12 +110,11 @@ public struct KeyPositions: Equatable, Sendable {
   }
 }
 
-/// What is known of one command.
+/// The description of a command.
 public struct CommandSpec: Sendable {
   /// Upper case; subcommands as `CLIENT|SETNAME`.
   public let name: String
-  /// Number of words, as in Redis: exact where positive, at least its absolute value where
-  /// negative, the name included.
+  /// The argument count including the name, as in Redis: exact if positive, a minimum if negative.
   public let arity: Int16
   /// The class, unless the arguments decide it; see ``CommandTable/replayClass(of:arguments:)``.
   public let replay: ReplayClass

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// How a command's arguments change its class, its route or its keys. A rule that does not
-/// understand the arguments takes the safe side: class once, or a connection of the client's own.
+/// How a command's arguments change its class, route or keys. Arguments that are not understood get
+/// the safe choice: no retry, or a dedicated connection.
 enum ArgumentRule: UInt8, Sendable, CaseIterable {
   case none
   /// `SET key value [options]`
@@ -37,18 +37,17 @@ enum ArgumentRule: UInt8, Sendable, CaseIterable {
   case publish
   /// `CLIENT TRACKING ON|OFF [options]`
   case tracking
-  /// `CONFIG GET`: Redis is asked once for all clients. Only `notify-keyspace-events` is asked for
-  /// each time.
+  /// `CONFIG GET`: one reply is shared by all clients, except for `notify-keyspace-events`.
   case configGet
-  /// `CONFIG SET`: may be opened for `notify-keyspace-events` alone.
+  /// `CONFIG SET`: can be allowed for `notify-keyspace-events` only.
   case configSet
   /// `COMMAND LIST` without a filter is answered here.
   case plainList
-  /// `MONITOR`: once opened, it needs a connection of its own.
+  /// `MONITOR`: if allowed, it needs a dedicated connection.
   case monitor
-  /// `SCRIPT KILL`, `SHUTDOWN`: once opened, it is sent past all commands that wait.
+  /// `SCRIPT KILL`, `SHUTDOWN`: if allowed, they bypass all queued commands.
   case interrupt
-  /// `COMMAND`: answered here where it has no arguments. Redis answers an unknown subcommand.
+  /// `COMMAND`: answered locally if it has no arguments. Redis answers unknown subcommands.
   case alone
   /// `EVAL` and the like: may touch keys that they do not name.
   case script
@@ -67,7 +66,6 @@ enum ArgumentRule: UInt8, Sendable, CaseIterable {
   /// `XACKDEL key group [option] IDS number id...`
   case streamAcknowledge
 
-  /// Whether the class depends on the arguments.
   var givesClass: Bool {
     switch self {
     case .set, .expire, .expireFields, .destination, .sort, .sortedSetAdd, .geoAdd, .geoRadius,
@@ -80,7 +78,6 @@ enum ArgumentRule: UInt8, Sendable, CaseIterable {
     }
   }
 
-  /// Whether the route depends on the arguments.
   var givesRoute: Bool {
     switch self {
     case .streams, .publish, .tracking, .configGet, .plainList, .alone, .script, .functionLoad: true
@@ -112,7 +109,7 @@ extension CommandTable {
     case .geoRadiusByMember: return arguments.geoRadiusClass(optionsAt: 5)
     case .bitField: return arguments.bitFieldClass
     case .restore: return arguments.restoreClass
-    // Without REPLACE the second run fails: the library is there.
+    // Without REPLACE, a second run fails because the library exists.
     case .functionLoad: return arguments.matches(2, "REPLACE") ? .settling : .once
     // With a condition a second run may get the opposite reply.
     case .deleteIf: return arguments.count <= 2 ? .settling : .once
@@ -146,7 +143,7 @@ extension CommandTable {
         reason: "REDIRECT cannot work through a proxy; use HELLO 3 to receive invalidations")
     case .alone where arguments.count > 1, .plainList where arguments.count > 2:
       return .pass
-    // The one setting that some apps need when they start.
+    // The only setting that some apps change at startup.
     case .configGet where arguments.count == 3 && arguments.matches(2, "NOTIFY-KEYSPACE-EVENTS"):
       return .pass
     case .none, .set, .expire, .expireFields, .destination, .sort, .sortedSetAdd, .geoAdd,
@@ -157,7 +154,7 @@ extension CommandTable {
     }
   }
 
-  /// Where a refused command goes once the settings open it; any other goes where it always goes.
+  /// Returns the route of a refused command that the settings allow, or else the usual route.
   public func openedRoute(of index: CommandIndex, arguments: RequestArguments) -> Route {
     let route = route(of: index, arguments: arguments)
     guard case .refused = route else { return route }
@@ -173,17 +170,16 @@ extension CommandTable {
   }
 }
 
-/// Where an option that names a destination is.
+/// The result of looking for an option that names a destination key.
 struct StoreOption {
-  /// Index of the destination, the last one where there are several; nil: none.
+  /// The index of the last destination, if there is one.
   var place: Int?
-  /// Whether all options were understood.
   var isClear = true
 }
 
 extension RequestArguments {
-  /// Where the destination is among the sources, a second run reads what the first one wrote:
-  /// `BITOP XOR a a b`, `ZUNIONSTORE a 2 a b`.
+  /// If the destination is also a source, a second run reads what the first one wrote: `BITOP XOR a
+  /// a b`, `ZUNIONSTORE a 2 a b`.
   fileprivate func destinationClass(_ keys: KeyPositions) -> ReplayClass {
     var destination: UnsafeRawBufferPointer?
     var isAmongSources = false
@@ -238,8 +234,8 @@ extension RequestArguments {
     return mayBe
   }
 
-  /// `ZADD` and `GEOADD`: CH changes the reply only. With a condition or INCR a second run may do
-  /// something else than the first.
+  /// For `ZADD` and `GEOADD`, CH changes only the reply. With a condition or INCR, a second run may
+  /// have a different effect.
   fileprivate var addClass: ReplayClass {
     var index = 2
     while matches(index, "CH") { index += 1 }
@@ -279,7 +275,7 @@ extension RequestArguments {
     return areEqual(1, place) ? .once : .settling
   }
 
-  /// Only GET operations: a read. SET answers the old value, INCRBY adds.
+  /// It is a read if it has only GET operations. SET returns the old value, and INCRBY accumulates.
   fileprivate var bitFieldClass: ReplayClass {
     var index = 2
     while index < count {
@@ -289,7 +285,7 @@ extension RequestArguments {
     return .read
   }
 
-  /// Without REPLACE the second run fails: the key is there.
+  /// Without REPLACE, a second run fails because the key exists.
   fileprivate var restoreClass: ReplayClass {
     var replay = ReplayClass.once
     var index = 4

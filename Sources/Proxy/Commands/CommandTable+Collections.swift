@@ -7,7 +7,7 @@ extension CommandTable {
     .read("LPOS", -3, .one),
     .read("LRANGE", 4, .one),
 
-    // What these push, a second run pushes again; what they take, it takes more of.
+    // A second run would push or pop again.
     .write("LINSERT", 5, .once, .one),
     .write("LMOVE", 5, .once, .two),
     .write("LMPOP", -4, .once, .counted),
@@ -15,9 +15,9 @@ extension CommandTable {
     .write("LPUSH", -3, .once, .one),
     .write("LPUSHX", -3, .once, .one),
     .write("LREM", 4, .once, .one),
-    // By position: between two runs another client's push may move another element there.
+    // These address by index, and another client's push can shift the elements between two runs.
     .write("LSET", 4, .once, .one),
-    // `LTRIM key 1 -1` takes one element each time.
+    // `LTRIM key 1 -1` removes one element each time.
     .write("LTRIM", 4, .once, .one),
     .write("RPOP", -2, .once, .one),
     .write("RPOPLPUSH", 3, .once, .two),
@@ -48,7 +48,7 @@ extension CommandTable {
     .write("SDIFFSTORE", -3, .settling, .all, by: .destination),
     .write("SINTERSTORE", -3, .settling, .all, by: .destination),
     .write("SUNIONSTORE", -3, .settling, .all, by: .destination),
-    // The reply says which client moved the member: there is only one.
+    // The reply tells exactly one client that it moved the member.
     .write("SMOVE", 4, .once, .two),
     .write("SPOP", -2, .once, .one),
   ]
@@ -65,8 +65,7 @@ extension CommandTable {
     .read("HSTRLEN", 3, .one),
     .read("HVALS", 2, .one),
 
-    // These leave other fields as they are: run again behind a lost DEL, they would leave a part of
-    // the hash.
+    // These keep the other fields, so a retry after a lost DEL would leave a partial hash.
     .adding("HMSET", -4),
     .adding("HSET", -4),
     .write("HDEL", -3, .settling, .one),
@@ -74,7 +73,7 @@ extension CommandTable {
     .write("HINCRBYFLOAT", 4, .once, .one),
     .write("HSETNX", 4, .once, .one),
 
-    // Times of single fields came with Redis 7.4.
+    // Per-field expiry was added in Redis 7.4.
     .read("HEXPIRETIME", -5, .one),
     .read("HPEXPIRETIME", -5, .one),
     .read("HPTTL", -5, .one),
@@ -84,7 +83,7 @@ extension CommandTable {
     .write("HPEXPIRE", -6, .settling, .one, by: .expireFields),
     .write("HPEXPIREAT", -6, .settling, .one, by: .expireFields),
     .write("HPERSIST", -5, .settling, .one),
-    // The reply is what a second run no longer finds.
+    // A second run would not find the value that the first one returned.
     .write("HGETDEL", -5, .once, .one),
     .write("HGETEX", -5, .once, .one, by: .getExpire),
     .write("HSETEX", -6, .settling, .one, by: .hashSetExpire),

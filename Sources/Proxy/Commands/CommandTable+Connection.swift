@@ -2,7 +2,7 @@
 import Sessions
 
 extension CommandTable {
-  /// `SESSION` commands check their own arguments, and say what is wrong with them.
+  /// `SESSION` commands validate their own arguments.
   static let sessionRows = SessionCommand.all.map { command in
     CommandRow(name: command.name, arity: -1, replay: .read, route: .session(command.kind))
   }
@@ -32,7 +32,7 @@ extension CommandTable {
     .local("SELECT", 2, .select),
     .container(
       "CLIENT", -2,
-      // A later server's subcommand may well be about the connection, which others share.
+      // A future subcommand may change the connection's state, which other clients share.
       unknown: .local(.unknownSubcommand),
       [
         .read("HELP", 2),
@@ -97,18 +97,19 @@ extension CommandTable {
     .read("EVALSHA_RO", -3, .countedAtTwo, by: .script),
     .read("EVAL_RO", -3, .countedAtTwo, by: .script),
     .read("FCALL_RO", -3, .countedAtTwo, by: .script),
-    // It is not known whether a script's effect adds up.
+    // A script may not be idempotent.
     .write("EVAL", -3, .once, .countedAtTwo, by: .script),
     .write("EVALSHA", -3, .once, .countedAtTwo, by: .script),
     .write("FCALL", -3, .once, .countedAtTwo, by: .script),
-    // It is not known what a later server's subcommands do to all clients' scripts.
+    // A future subcommand may affect the scripts of all clients.
     .container(
       "SCRIPT", -2, unknown: .local(.unknownSubcommand),
       [
         .read("EXISTS", -3),
         .read("HELP", 2),
         .read("SHOW", 3),
-        // The reply is the script's digest, whether it was there or not. Not replicated.
+        // The reply is the digest, whether or not the script was already loaded. It is not
+        // replicated.
         CommandRow(name: "LOAD", arity: 3, replay: .absolute, route: .pass, rule: .script),
         .forbidden(
           "DEBUG", -3, because: "it would block a shared connection; run it on Redis directly"),

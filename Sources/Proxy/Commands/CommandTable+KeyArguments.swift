@@ -3,8 +3,8 @@ import RESP
 
 // The keys that a command's arguments name.
 extension CommandTable {
-  /// Calls `body` with every key that the arguments name, those behind options included. The
-  /// command may touch other keys where ``CommandFacts/namesItsKeys`` is false.
+  /// Calls `body` with every key in the arguments, including those after options. The command may
+  /// touch other keys if ``CommandFacts/namesItsKeys`` is false.
   public func forEachKey(
     of index: CommandIndex, arguments: RequestArguments, _ body: (UnsafeRawBufferPointer) -> Void
   ) {
@@ -26,8 +26,8 @@ extension CommandTable {
     }
   }
 
-  /// Calls `body` with the keys whose values decide what a write leaves elsewhere, or answers. Not
-  /// for `SORT`, which may read any key.
+  /// Calls `body` with the keys whose values determine a write's reply or what it stores elsewhere.
+  /// This does not cover `SORT`, which can read any key.
   func forEachSource(
     of index: CommandIndex, arguments: RequestArguments, _ body: (UnsafeRawBufferPointer) -> Void
   ) {
@@ -39,7 +39,7 @@ extension CommandTable {
         if !isDestination { body(key) }
         isDestination = false
       }
-    // `GEORADIUS` stores what it finds, `GETEX` answers it.
+    // `GEORADIUS` stores what it finds, and `GETEX` returns it.
     case .geoRadius, .geoRadiusByMember, .getExpire: arguments.forEachKey(facts.keys, body)
     case .none, .set, .expire, .expireFields, .sort, .sortedSetAdd, .geoAdd, .bitField, .restore,
       .functionLoad, .streams, .migrate, .publish, .tracking, .configGet, .configSet, .plainList,
@@ -64,8 +64,8 @@ extension CommandTable {
     }
   }
 
-  /// Calls `body` with what comes before the star of each pattern that leads `SORT` to other keys:
-  /// all those keys begin with it.
+  /// Calls `body` with the prefix before the `*` of each `SORT` pattern. Every key that the pattern
+  /// looks up starts with it.
   func forEachKeyPattern(
     of index: CommandIndex, arguments: RequestArguments,
     _ body: (Slice<UnsafeRawBufferPointer>) -> Void
@@ -80,7 +80,7 @@ extension CommandTable {
 }
 
 extension RequestArguments {
-  /// Calls `body` with each pattern behind BY and GET.
+  /// Calls `body` with each pattern after BY and GET.
   func forEachSortPattern(_ body: (UnsafeRawBufferPointer) -> Void) {
     var index = 2
     while index < count {
@@ -106,8 +106,7 @@ extension RequestArguments {
     for index in start..<start + (count - start) / 2 { body(self[index]) }
   }
 
-  /// `KEYS` is the last option. Before it, only credentials could be taken for that word: they are
-  /// skipped.
+  /// `KEYS` is the last option. Credentials are skipped, because they could be that word.
   func forEachMigratedKey(_ body: (UnsafeRawBufferPointer) -> Void) {
     var index = 6
     while index < count {

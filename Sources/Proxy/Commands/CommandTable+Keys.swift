@@ -11,7 +11,7 @@ extension CommandTable {
     .read("SCAN", -2),
     .read("TTL", 2, .one),
     .read("TYPE", 2, .one),
-    // Changes the time of last use only.
+    // Changes only the access time.
     .read("TOUCH", -2, .all),
     .local("KEYS", 2, .keys),
     .container(
@@ -27,7 +27,7 @@ extension CommandTable {
     .write("DEL", -2, .settling, .all),
     .write("UNLINK", -2, .settling, .all),
     .write("PERSIST", 2, .settling, .one),
-    // A relative time starts again at the second run.
+    // A second run restarts a relative TTL.
     .write("EXPIRE", -3, .settling, .one, by: .expire),
     .write("EXPIREAT", -3, .settling, .one, by: .expire),
     .write("PEXPIRE", -3, .settling, .one, by: .expire),
@@ -48,7 +48,7 @@ extension CommandTable {
       "MIGRATE", -6, isWrite: true, keys: KeyPositions(first: 3, last: 3, step: 1), by: .migrate,
       because: "it blocks the master; use DUMP and RESTORE to copy keys"),
 
-    // Answered by the daemon: on a shared link it would wait for others' writes.
+    // Answered by the daemon, because on a shared link it would wait for other clients' writes.
     .local("WAIT", 3, .wait),
     .local("WAITAOF", 4, .waitAOF),
   ]

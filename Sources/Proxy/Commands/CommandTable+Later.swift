@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension CommandTable {
-  /// What Redis 8.6 to 8.12 added to types that it had before. Writes are class once: the table
-  /// goes by their documentation alone.
+  /// Commands that Redis 8.6 to 8.12 added to existing types. The table relies on their
+  /// documentation only, so their writes are never retried.
   static let laterRows: [CommandRow] = [
     .read("BITRANGEINTARRAY", -4, .one),
     .read("SDIFFCARD", -3, .counted),

@@ -9,14 +9,15 @@ extension RequestArguments {
     return timedClass(optionsAt: 2 + 2 * Int(pairs), endWord: nil)
   }
 
-  /// `HSETEX`: as `HSET`. With a condition (FNX, FXX, NX, XX) the reply depends on what was there.
+  /// `HSETEX` is like `HSET`. With a condition (FNX, FXX, NX, XX), the reply depends on the old
+  /// state.
   var hashSetExpireClass: ReplayClass {
     timedClass(optionsAt: 2, endWord: "FIELDS") == .absolute ? .settling : .once
   }
 
-  /// EX and similar options set an absolute time, or start the time again. KEEPTTL would keep
-  /// another client's time. With NX, XX and GET the reply depends on what was there. Unknown
-  /// options may do anything.
+  /// EX and similar options set an absolute expiry or restart the TTL. KEEPTTL could keep another
+  /// client's TTL. With NX, XX and GET, the reply depends on the old value. Unknown options are
+  /// unsafe.
   func timedClass(optionsAt start: Int, endWord: StaticString?) -> ReplayClass {
     var index = start
     while index < count {
@@ -24,7 +25,7 @@ extension RequestArguments {
       guard isTimeOption(index) else { return .once }
       index += 2
     }
-    // Without the word that must follow, the options are not understood.
+    // The options are incomplete without the expected keyword.
     return endWord == nil ? .absolute : .once
   }
 
@@ -32,8 +33,8 @@ extension RequestArguments {
     matches(index, "EX") || matches(index, "PX") || matches(index, "EXAT") || matches(index, "PXAT")
   }
 
-  /// `GETEX`, `HGETEX`: without an option a read. A time that has passed deletes what was read, and
-  /// a second run would miss it.
+  /// `GETEX` and `HGETEX` are reads if they have no option. An expiry in the past deletes the
+  /// value, which a second run would then miss.
   var getExpireClass: ReplayClass {
     func areOptionsOver(at index: Int) -> Bool { index == count || matches(index, "FIELDS") }
     if areOptionsOver(at: 2) { return .read }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// One command as the tables beside this file write it down.
+/// One entry of the command tables in this directory.
 struct CommandRow: Sendable {
   /// In upper case; a subcommand's name without its container's.
   let name: String
@@ -26,14 +26,14 @@ struct CommandRow: Sendable {
     }
   }
 
-  /// A command that changes nothing and passes.
+  /// A forwarded read.
   static func read(
     _ name: String, _ arity: Int16, _ keys: KeyPositions = .none, by rule: ArgumentRule = .none
   ) -> CommandRow {
     CommandRow(name: name, arity: arity, replay: .read, route: .pass, keys: keys, rule: rule)
   }
 
-  /// A command that Redis marks write or may-replicate, and that passes.
+  /// A forwarded command that Redis marks as write or may-replicate.
   static func write(
     _ name: String, _ arity: Int16, _ replay: ReplayClass, _ keys: KeyPositions = .none,
     by rule: ArgumentRule = .none
@@ -42,26 +42,26 @@ struct CommandRow: Sendable {
       name: name, arity: arity, replay: replay, route: .pass, isWrite: true, keys: keys, rule: rule)
   }
 
-  /// A settling write that adds to its one key, and makes the key where there is none.
+  /// A write that is idempotent in effect, adds to its only key, and creates the key if necessary.
   static func adding(_ name: String, _ arity: Int16, by rule: ArgumentRule = .none) -> CommandRow {
     CommandRow(
       name: name, arity: arity, replay: .settling, route: .pass, isWrite: true, isAdding: true,
       keys: .one, rule: rule)
   }
 
-  /// A write that waits for data, alone on its connection. It takes what comes: never sent twice.
+  /// A blocking write on a dedicated connection. It consumes data, so it is never sent twice.
   static func blocking(_ name: String, _ arity: Int16, _ keys: KeyPositions) -> CommandRow {
     CommandRow(
       name: name, arity: arity, replay: .once, route: .pinned(.blocking), isWrite: true, keys: keys)
   }
 
-  /// A command that the daemon answers; its class is never asked for.
+  /// A command that the daemon answers. Its retry class is unused.
   static func local(_ name: String, _ arity: Int16, _ command: LocalCommand) -> CommandRow {
     CommandRow(name: name, arity: arity, replay: .read, route: .local(command))
   }
 
-  /// A command about a connection's own state. That state is gone with the connection, so the
-  /// command is not sent again on another one; what to restore is decided elsewhere.
+  /// A command that changes connection state. The state is lost with the connection, so the command
+  /// is not retried; ``Leases`` decides what to restore.
   static func state(
     _ name: String, _ arity: Int16, _ route: Route, _ keys: KeyPositions = .none,
     by rule: ArgumentRule = .none
@@ -69,7 +69,7 @@ struct CommandRow: Sendable {
     CommandRow(name: name, arity: arity, replay: .once, route: route, keys: keys, rule: rule)
   }
 
-  /// A dangerous command, answered with `text` unless the settings open it.
+  /// A dangerous command, answered with `text` unless the settings allow it.
   static func refused(
     _ name: String, _ arity: Int16, _ replay: ReplayClass = .once, isWrite: Bool = false,
     keys: KeyPositions = .none, by rule: ArgumentRule = .none, because text: StaticString
@@ -79,7 +79,7 @@ struct CommandRow: Sendable {
       isWrite: isWrite, keys: keys, rule: rule)
   }
 
-  /// A command that no setting opens.
+  /// A command that no setting allows.
   static func forbidden(
     _ name: String, _ arity: Int16, isWrite: Bool = false, keys: KeyPositions = .none,
     because text: StaticString
@@ -89,7 +89,7 @@ struct CommandRow: Sendable {
       keys: keys)
   }
 
-  /// The first word of `subcommands`; `route` is for all other subcommands.
+  /// A command with subcommands. `route` applies to unknown subcommands.
   static func container(
     _ name: String, _ arity: Int16, unknown route: Route = .pass, _ subcommands: [CommandRow]
   ) -> CommandRow {

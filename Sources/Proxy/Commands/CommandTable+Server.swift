@@ -239,7 +239,7 @@ extension CommandTable {
       ]),
   ]
 
-  /// There is no cluster behind the socket, and clients know how Redis says so.
+  /// The socket never leads to a cluster, and clients recognize Redis' error for that.
   private static func cluster(_ name: String, _ arity: Int16) -> CommandRow {
     .local(name, arity, .noCluster)
   }

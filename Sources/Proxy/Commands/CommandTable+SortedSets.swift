@@ -25,11 +25,11 @@ extension CommandTable {
 
     .adding("ZADD", -4, by: .sortedSetAdd),
     .write("ZREM", -3, .settling, .one),
-    // Where scores differ, the range ends at whatever member another client has put into it.
+    // If scores differ, the range can end at a member that another client has added.
     .write("ZREMRANGEBYLEX", 4, .once, .one),
     // Another client may have moved a member into the range meanwhile.
     .write("ZREMRANGEBYSCORE", 4, .once, .one),
-    // The ranks of what is left begin at zero again.
+    // The remaining members are ranked from zero again.
     .write("ZREMRANGEBYRANK", 4, .once, .one),
 
     .write("ZDIFFSTORE", -4, .settling, .oneAndCounted, by: .destination),
@@ -56,7 +56,7 @@ extension CommandTable {
 
     .adding("GEOADD", -5, by: .geoAdd),
     .write("GEOSEARCHSTORE", -8, .settling, .two, by: .destination),
-    // Reads without STORE, though Redis marks them write.
+    // These are reads without STORE, although Redis marks them as writes.
     .write("GEORADIUS", -6, .settling, .one, by: .geoRadius),
     .write("GEORADIUSBYMEMBER", -5, .settling, .one, by: .geoRadiusByMember),
   ]

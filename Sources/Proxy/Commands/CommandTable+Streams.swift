@@ -20,29 +20,29 @@ extension CommandTable {
     .write("XACKDEL", -6, .settling, .one, by: .streamAcknowledge),
     .write("XDEL", -3, .settling, .one),
     .write("XDELEX", -5, .settling, .one, by: .streamDelete),
-    // An id that was refused is taken once a later write has removed the last entry.
+    // A rejected id becomes valid once a later write has removed the last entry.
     .write("XSETID", -3, .once, .one),
-    // By length or by least id, not by position.
+    // Trims by length or minimum id, not by position.
     .write("XTRIM", -4, .settling, .one, by: .trim),
 
     .write("XADD", -5, .once, .one),
     // Claims count deliveries and reset idle times: a second run claims nothing, or more.
     .write("XAUTOCLAIM", -6, .once, .one),
     .write("XCLAIM", -6, .once, .one),
-    // What was delivered once is not new at the second run.
+    // A second run would not see the delivered entries as new.
     .write("XREADGROUP", -7, .once, by: .streams),
 
     .container(
       "XGROUP", -2,
       [
-        // The second run fails: the group is there.
+        // A second run fails because the group exists.
         .write("CREATE", -5, .once, .afterSubcommand),
         .write("CREATECONSUMER", 5, .settling, .afterSubcommand),
-        // What the consumer has claimed between two runs would be pending for nobody.
+        // Entries that the consumer claimed between two runs would lose their owner.
         .write("DELCONSUMER", 5, .once, .afterSubcommand),
         .write("DESTROY", 4, .settling, .afterSubcommand),
         .read("HELP", 2),
-        // What a consumer has read between two runs is delivered again, or with `$` skipped.
+        // Entries that a consumer read between two runs would be redelivered, or skipped with `$`.
         .write("SETID", -5, .once, .afterSubcommand),
       ]),
   ]

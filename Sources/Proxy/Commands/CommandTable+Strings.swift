@@ -26,14 +26,15 @@ extension CommandTable {
     .write("INCR", 2, .once, .one),
     .write("INCRBY", 3, .once, .one),
     .write("INCRBYFLOAT", 3, .once, .one),
-    // The reply is what a second run no longer finds.
+    // A second run would not find the value that the first one returned.
     .write("GETDEL", 2, .once, .one),
     .write("GETEX", -2, .once, .one, by: .getExpire),
     .write("GETSET", 3, .once, .one),
-    // A second run finds the first one's value and says that nothing was set: a lost lock.
+    // A second run finds the first one's value and reports that nothing was set, which loses a
+    // lock.
     .write("SETNX", 3, .once, .one),
     .write("MSETNX", -3, .once, .pairs),
-    // By position: between two runs another client may write a value there.
+    // This addresses by offset, and another client may write there between two runs.
     .write("SETRANGE", 4, .once, .one),
   ]
 
@@ -50,9 +51,9 @@ extension CommandTable {
 
   static let hyperLogLogRows: [CommandRow] = [
     .adding("PFADD", -2),
-    // The destination is always a source: two runs add up a source and what has replaced it.
+    // The destination is always a source, so two runs would merge a source with its replacement.
     .write("PFMERGE", -2, .once, .all),
-    // May write, but only a count that it has worked out.
+    // It may write, but only to cache the count.
     .write("PFCOUNT", -2, .read, .all),
     .refused(
       "PFDEBUG", -3, isWrite: true, keys: .afterSubcommand,

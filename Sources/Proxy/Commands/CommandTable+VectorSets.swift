@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension CommandTable {
-  /// Vector sets came with Redis 8.0, as a module that its server brings along.
+  /// Vector sets were added in Redis 8.0, as a bundled module.
   static let vectorSetRows: [CommandRow] = [
     .read("VCARD", 2, .one),
     .read("VDIM", 2, .one),

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A command's place in a ``CommandTable``.
+/// A command's index in a ``CommandTable``.
 public struct CommandIndex: Hashable, Sendable {
-  /// From 0 to below the table's count: fit as an index of an array of counters.
+  /// A value below the table's count, usable as an index into an array of counters.
   public let rawValue: UInt16
 
   @inlinable
@@ -19,8 +19,7 @@ public struct CommandFacts: Sendable {
   public let route: Route
   /// Where its keys are.
   public let keys: KeyPositions
-  /// Number of words, as in Redis: exact where positive, at least its absolute value where
-  /// negative, names included.
+  /// The argument count including names, as in Redis: exact if positive, a minimum if negative.
   public let arity: Int16
   /// The class, unless the arguments decide it.
   public let replay: ReplayClass
@@ -30,19 +29,19 @@ public struct CommandFacts: Sendable {
   public let isClassedByArguments: Bool
   /// Whether ``route`` depends on the arguments.
   public let isRoutedByArguments: Bool
-  /// Whether its arguments name every key that it touches. Not so for scripts, for `SORT` with its
-  /// patterns, and for what looks at the whole database, such as `SCAN`.
+  /// Whether its arguments name every key that it touches. This is false for scripts, for `SORT`
+  /// with patterns, and for commands that cover the whole database, such as `SCAN`.
   public let namesItsKeys: Bool
-  /// Whether it is the first word of other commands, as `CLIENT` is.
+  /// Whether it has subcommands, as `CLIENT` does.
   let isContainer: Bool
-  /// Whether it makes its key where there is none, and leaves the expiry of one that is there.
+  /// Whether it creates a missing key, and keeps the expiry of an existing one.
   let isAdding: Bool
   let rule: ArgumentRule
 }
 
-/// Every command of Redis and Valkey: what may be done with it.
+/// The commands of Redis and Valkey, with their routes and retry classes.
 public struct CommandTable: Sendable {
-  /// The commands of Redis 6.2 to 8.12 and of Valkey 8 and 9. What modules add is not known.
+  /// The commands of Redis 6.2 to 8.12 and of Valkey 8 and 9. Module commands are not included.
   public static let standard = CommandTable(
     rows: stringRows + bitmapRows + hyperLogLogRows + keyRows + listRows + setRows + hashRows
       + sortedSetRows + geoRows + streamRows + vectorSetRows + arrayRows + laterRows
@@ -52,7 +51,7 @@ public struct CommandTable: Sendable {
 
   /// All commands; subcommands follow their container.
   public let specs: [CommandSpec]
-  /// Commands that are no subcommands.
+  /// The commands that are not subcommands.
   let tops: [CommandSpec]
   private let allFacts: [CommandFacts]
   private let slots: [Slot]
@@ -71,9 +70,10 @@ public struct CommandTable: Sendable {
   /// Number of commands, subcommands included.
   public var count: Int { specs.count }
 
-  /// Looks a command up by its name as sent, in any case. `subcommand` is the next argument, where
-  /// there is one; it counts only behind a container (`CLIENT`, `CONFIG`, `OBJECT`, `XGROUP`…). A
-  /// container's own entry stands for all its subcommands that are not known. Nil: unknown command.
+  /// Looks up a command by name, ignoring case. Returns nil for an unknown command.
+  ///
+  /// `subcommand` is the next argument, if any, and matters only for a container such as `CLIENT`
+  /// or `CONFIG`. An unknown subcommand returns the container's own entry.
   public func find(
     name: UnsafeRawBufferPointer, subcommand: UnsafeRawBufferPointer?
   ) -> CommandIndex? {
@@ -84,14 +84,14 @@ public struct CommandTable: Sendable {
     return CommandIndex(rawValue: find(subcommand, parent: index) ?? index)
   }
 
-  /// Looks a request's command up; nil: unknown command, or no arguments at all.
+  /// Looks up a request's command. Returns nil if the command is unknown or the request is empty.
   public func find(_ arguments: RequestArguments) -> CommandIndex? {
     guard let name = arguments.argument(0) else { return nil }
     return find(name: name, subcommand: arguments.argument(1))
   }
 
-  /// Whether Redis may take a command for another one than ``find(_:)`` does. It compares names up
-  /// to a zero byte (`server.c`, `dictSdsKeyCaseCompare`).
+  /// Whether Redis might resolve the name differently than ``find(_:)`` does, because it compares
+  /// names only up to a NUL byte (`server.c`, `dictSdsKeyCaseCompare`).
   func isAmbiguous(_ arguments: RequestArguments, _ index: CommandIndex?) -> Bool {
     let words = [0, 1].map { arguments.argument($0) }
     guard words.contains(where: { $0?.contains(0) ?? false }) else { return false }
@@ -101,13 +101,13 @@ public struct CommandTable: Sendable {
     return cut[0].map { find(name: $0, subcommand: cut[1]) != index } ?? false
   }
 
-  /// Looks a command up by its name in the table's own spelling.
+  /// Looks up a command by its exact name in the table.
   public func find(named name: String, _ subcommand: String? = nil) -> CommandIndex? {
     let wanted = subcommand.map { "\(name)|\($0)" } ?? name
     return specs.firstIndex { $0.name == wanted }.map { CommandIndex(rawValue: UInt16($0)) }
   }
 
-  /// What is known of a command.
+  /// Returns a command's description.
   public subscript(_ index: CommandIndex) -> CommandSpec { specs[Int(index.rawValue)] }
 
   /// What the data path asks about a command.
@@ -134,10 +134,10 @@ struct NameWords: Equatable {
   private let first: UInt64
   private let second: UInt64
   private let third: UInt64
-  // A name that ends in zero bytes is not the name without them.
+  // Trailing NUL bytes make a name different.
   private let length: UInt8
 
-  /// Nil where the name is empty or longer than any command's.
+  /// Returns nil if the name is empty or longer than any command's.
   init?(_ name: UnsafeRawBufferPointer) {
     guard !name.isEmpty, name.count <= Self.lengthMax else { return nil }
     var words: (UInt64, UInt64, UInt64) = (0, 0, 0)
@@ -148,7 +148,8 @@ struct NameWords: Equatable {
     length = UInt8(name.count)
   }
 
-  /// Takes 0x20 from each of the eight bytes that is in `a`...`z`, without a carry between them.
+  /// Subtracts 0x20 from each of the eight bytes that is in `a`...`z`, without a carry between
+  /// them.
   private static func upperCase(_ word: UInt64) -> UInt64 {
     let each: UInt64 = 0x0101_0101_0101_0101
     let low7 = word & (each &* 0x7F)
@@ -158,7 +159,7 @@ struct NameWords: Equatable {
     return word &- (isLetter >> 2)
   }
 
-  /// A place in a table, to be masked with its size.
+  /// A hash, to be masked with the table's size.
   func hash(parent: UInt16) -> Int {
     let mixed =
       (first ^ UInt64(parent)) &* 0x9E37_79B9_7F4A_7C15
@@ -168,7 +169,7 @@ struct NameWords: Equatable {
   }
 }
 
-/// A place of the open-addressing table.
+/// An entry of the open-addressing table.
 private struct Slot {
   static let tableSize = 2048
   static let noParent = UInt16.max
@@ -180,7 +181,6 @@ private struct Slot {
   var index = empty
 }
 
-/// Turns rows into the table's flat arrays.
 private struct Builder {
   var specs: [CommandSpec] = []
   var facts: [CommandFacts] = []

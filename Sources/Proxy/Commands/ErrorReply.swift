@@ -144,8 +144,8 @@ enum ErrorReply {
       bytesMax: 128, ". Try \(name) HELP.")
   }
 
-  /// For an unknown command that begins like the daemon's own. A name of letters is repeated;
-  /// anything else may be part of a secret.
+  /// The error for an unknown command with one of the daemon's prefixes. The name is quoted only if
+  /// it consists of letters, because anything else may be part of a secret.
   static func unknownOwn(_ arguments: RequestArguments) -> String {
     let bytes = arguments.argument(0).map(Array.init) ?? []
     let isName =

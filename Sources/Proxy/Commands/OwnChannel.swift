@@ -2,8 +2,8 @@
 import Glibc
 import RESP
 
-/// A channel that apps must not publish on. Sentinels believe what they hear on theirs: a forged
-/// message there leads all sentinels, and every host behind them, to any address.
+/// A channel that apps must not publish on. Sentinels trust the messages on their channel, so a
+/// forged one could redirect every sentinel and host to any address.
 enum OwnChannel: CaseIterable {
   case sentinels
   case gaps
@@ -15,7 +15,7 @@ enum OwnChannel: CaseIterable {
     }
   }
 
-  /// Where `PUBLISH` to this channel goes.
+  /// The route of a `PUBLISH` to this channel.
   var refusal: Route {
     switch self {
     case .sentinels:
@@ -24,7 +24,7 @@ enum OwnChannel: CaseIterable {
     }
   }
 
-  /// Where a script goes that names this channel.
+  /// The route of a script that names this channel.
   var scriptRefusal: Route {
     switch self {
     case .sentinels:
@@ -34,16 +34,16 @@ enum OwnChannel: CaseIterable {
     }
   }
 
-  /// The channel of this name.
   static func named(by bytes: UnsafeRawBufferPointer) -> OwnChannel? {
     allCases.first { bytes.isExactly($0.name) }
   }
 
-  /// The channel whose name is in a script's body, or is one of its keys or arguments. Arguments
-  /// are compared as a whole: they may hold any text. This is no full protection: a script can put
-  /// a name together from pieces.
-  /// - Parameter isEvaluated: Whether the script is run, as by `EVAL`: its body, digest or name
-  ///   comes first. Otherwise a script is loaded.
+  /// Returns the channel that a script's body contains, or that equals one of its keys or
+  /// arguments. Arguments are compared whole because they may hold any text. A script can evade
+  /// this check by building the name from pieces.
+  ///
+  /// - Parameter isEvaluated: Whether the script is run, so that its body, digest or name comes
+  ///   first. Otherwise it is being loaded.
   static func told(to arguments: RequestArguments, isEvaluated: Bool) -> OwnChannel? {
     for index in 1..<max(1, arguments.count) {
       let isBody = index == 1 || !isEvaluated

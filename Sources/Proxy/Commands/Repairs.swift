@@ -2,14 +2,13 @@
 import RESP
 import Sessions
 
-/// Corrects what drivers get wrong, for keys with given prefixes.
+/// Command rewrites that correct drivers' mistakes, for keys with the given prefixes.
 ///
-/// Another command is sent in place of a repaired one: `SET` with a time to live, or `EVAL` of one
-/// of two scripts.
+/// A rewritten command becomes a `SET` with a TTL, or an `EVAL` of one of two scripts.
 public struct Repairs: Sendable, Equatable {
-  /// Prefixes of keys whose plain `SET` gets a time to live: a session without one lives for ever.
+  /// Prefixes of keys whose plain `SET` gets a TTL, so that a session cannot live forever.
   public var ttlPrefixes: [[UInt8]] = []
-  /// The time to live for ``ttlPrefixes``.
+  /// The TTL for ``ttlPrefixes``.
   public var ttlSeconds: Int64 = 7200
   /// Prefixes of keys that a late write must not bring back after `DEL` or `UNLINK`: a slow request
   /// may write its session long after the logout.
@@ -17,15 +16,15 @@ public struct Repairs: Sendable, Equatable {
   /// How long writes to a deleted key are ignored.
   public var tombstoneSeconds: Int64 = 30
 
-  /// Repairs nothing.
+  /// Creates rewrites that change nothing.
   public init() {}
 
-  /// The prefix of a deleted key's mark; the key follows. The mark is in Redis, so that it holds
-  /// for all hosts. It begins with this prefix, so that a search for sessions does not find it.
+  /// The prefix of a deleted key's tombstone. Tombstones are stored in Redis so that they apply to
+  /// all hosts, and the prefix keeps them out of scans for sessions.
   static let markPrefix = SessionKeys.deletedPrefix
 
-  /// `DEL` or `UNLINK` as a script, which also sets the marks of deleted keys. It deletes first:
-  /// at `maxmemory`, Redis allows a script's `SET` only after another write.
+  /// `DEL` or `UNLINK` as a script that also writes tombstones. It deletes first, because at
+  /// `maxmemory` Redis allows a script's `SET` only after another write.
   static let deletion = Array(
     """
     local keys, count = tonumber(ARGV[2]), 0
@@ -34,8 +33,8 @@ public struct Repairs: Sendable, Equatable {
     return count
     """.utf8)
 
-  /// A write as a script. Where the key is marked, it writes nothing and replies as if it had:
-  /// `ARGV[1]` says how.
+  /// A write as a script. If the key has a tombstone, it writes nothing and returns the usual
+  /// reply, which `ARGV[1]` selects.
   static let write = Array(
     """
     if redis.call('EXISTS', KEYS[2]) == 0 then
@@ -45,7 +44,7 @@ public struct Repairs: Sendable, Equatable {
     return 0
     """.utf8)
 
-  /// Lua's `unpack` takes some thousand values; no driver writes a session in as many parts.
+  /// Lua's `unpack` is limited to a few thousand values. No driver writes a session with more.
   private static let argumentsMax = 4_000
 
   /// Whether a script is ``deletion`` or ``write``: a second run of either has the same effect.
@@ -53,7 +52,7 @@ public struct Repairs: Sendable, Equatable {
     source.elementsEqual(deletion) || source.elementsEqual(write)
   }
 
-  /// The command to send in place of this one; nil: it needs no repair.
+  /// Returns the rewritten command, or nil if it needs no rewrite.
   func repaired(_ name: String, _ arguments: RequestArguments) -> [UInt8]? {
     guard let key = arguments.argument(1) else { return nil }
     switch name {
@@ -82,8 +81,8 @@ public struct Repairs: Sendable, Equatable {
     tombstonePrefixes.contains { key.starts(with: $0) }
   }
 
-  /// The words of a `SET` without a condition, with a time to live if it needs one; nil: it has
-  /// other options. A client that sets a condition, or asks for the old value, needs a true answer.
+  /// Returns the arguments of an unconditional `SET`, with a TTL added if needed. Returns nil for
+  /// other options, because a client that sets a condition or uses GET needs the real reply.
   private func plainSet(
     _ arguments: RequestArguments, _ key: UnsafeRawBufferPointer
   ) -> [[UInt8]]? {

@@ -2,28 +2,31 @@
 import RESP
 
 extension RequestArguments {
-  /// Whether a command has a name of the daemon's own, known or not. These commands never go to
-  /// Redis: its error would repeat their arguments, which hold ids.
+  /// Whether a command has one of the daemon's prefixes. Such a command never goes to Redis, whose
+  /// error would quote the arguments, including session ids.
   var isOwnCommand: Bool {
     guard let name = argument(0) else { return false }
     return name.isWord("SESSION") || name.isWord("HOLDFAST")
   }
 
-  /// Whether an argument is `word`, a keyword in upper case, in any case; false where there is
-  /// none.
+  /// Whether the request is HTTP, by the test that Redis uses (`server.c`, `processCommand`).
+  var isHTTP: Bool { matches(0, "POST") || matches(0, "HOST:") }
+
+  /// Whether an argument equals the upper-case keyword `word`, ignoring case. False if it is
+  /// missing.
   public func matches(_ index: Int, _ word: StaticString) -> Bool {
     guard let bytes = argument(index) else { return false }
     return bytes.isKeyword(word)
   }
 
-  /// Whether two arguments are the same bytes; false where one is missing.
+  /// Whether two arguments are equal. False if either is missing.
   public func areEqual(_ first: Int, _ second: Int) -> Bool {
     guard let first = argument(first), let second = argument(second) else { return false }
     return first.hasSameBytes(as: second)
   }
 
-  /// An argument as a decimal integer, read as strictly as Redis does: no plus sign, no spaces, no
-  /// leading zeros. Nil where there is none or it is out of range.
+  /// Parses an argument as strictly as Redis does: no plus sign, spaces or leading zeros. Returns
+  /// nil if it is missing, malformed or out of range.
   public func integer(_ index: Int) -> Int64? {
     argument(index)?.decimalInteger
   }
@@ -49,28 +52,26 @@ extension RequestArguments {
 }
 
 extension UnsafeRawBufferPointer {
-  /// Whether these bytes are `word`, given in upper case, in any case.
+  /// Whether these bytes equal the upper-case `word`, ignoring case.
   func isKeyword(_ word: StaticString) -> Bool {
     word.withUTF8Buffer { isKeyword(UnsafeRawBufferPointer($0)) }
   }
 
-  /// Whether these bytes are exactly those of `text`.
   func isExactly(_ text: StaticString) -> Bool {
     text.withUTF8Buffer { hasSameBytes(as: UnsafeRawBufferPointer($0)) }
   }
 
-  /// Whether both are the same bytes.
   func hasSameBytes(as other: UnsafeRawBufferPointer) -> Bool {
     count == other.count && elementsEqual(other)
   }
 
-  /// These bytes as a decimal integer, nil where they are not exactly one.
+  /// These bytes as a decimal integer, or nil if they are anything else.
   var decimalInteger: Int64? {
     guard let first, count <= 20 else { return nil }
     let isNegative = first == UInt8(ascii: "-")
     let digits = UnsafeRawBufferPointer(rebasing: self[(isNegative ? 1 : 0)...])
     guard let leading = digits.first else { return nil }
-    // "0" is the one number that starts with a zero; "-0" is none.
+    // Only "0" may start with a zero, and "-0" is invalid.
     if leading == UInt8(ascii: "0") { return count == 1 ? 0 : nil }
     var value: Int64 = 0
     for byte in digits {

@@ -2,20 +2,19 @@
 
 /// What an error reply of Redis says about the command it answers.
 enum ServerReply: Equatable {
-  /// The reply is the client's.
+  /// The reply goes to the client.
   case passThrough
-  /// The node takes no writes, or is not the master: not executed.
+  /// Not executed: the node is read-only or is not the master.
   case notMaster
-  /// The node became a replica while the command waited for data: nothing was taken.
+  /// The node became a replica while the command was blocked. Nothing was consumed.
   case demoted
-  /// A wait for data has ended from outside (`CLIENT UNBLOCK`): nothing was taken.
+  /// `CLIENT UNBLOCK` interrupted the command. Nothing was consumed.
   case unblocked
   /// Not executed now, maybe later.
   case tryLater
   /// Not executed: this script is not loaded.
   case noScript
 
-  /// Whether a reply is null, in either version of the protocol.
   static func isNull(_ reply: UnsafeRawBufferPointer) -> Bool {
     reply.first == UInt8(ascii: "_") || reply.starts(with: "$-1".utf8)
       || reply.starts(with: "*-1".utf8)
@@ -53,7 +52,7 @@ enum ServerReply: Equatable {
     if let rejection = rejection(frame, isScript: isScript) {
       return rejection == .readOnly || rejection == .masterDown ? .notMaster : .tryLater
     }
-    // No script can wait for data.
+    // A script cannot block.
     if !isScript {
       if begins("UNBLOCKED force") { return .demoted }
       if begins("UNBLOCKED client unblocked") { return .unblocked }
@@ -83,22 +82,22 @@ enum ServerReply: Equatable {
     return text[end...]
   }
 
-  /// Redis' words where it refuses for a reason of its own: no memory, no disk, a script that does
-  /// not end; nil: the error is about the command.
+  /// Returns the error text if the server has a fault, such as a full memory or disk or a hanging
+  /// script. Returns nil if the error is about the command.
   ///
-  /// - Parameter isScript: A script may return such an error itself, with anything behind the first
-  ///   words: these alone are told.
+  /// - Parameter isScript: A script can imitate such an error with any suffix, so only its fixed
+  ///   prefix is returned.
   static func trouble(_ frame: UnsafeRawBufferPointer, isScript: Bool) -> String? {
     guard let text = errorText(frame), let words = refusal(text) ?? noMemory(text) else {
       return nil
     }
     guard !isScript else { return "\(words)" }
     let line = text.prefix { $0 != UInt8(ascii: "\r") }.prefix(300)
-    // What follows is for whoever writes an app.
+    // The rest of the text is advice for app developers.
     return String(decoding: line, as: UTF8.self).split(separator: ". ").first.map(String.init)
   }
 
-  /// What an error says, in either version of the protocol; nil: the reply is none.
+  /// Returns an error's text in either protocol version, or nil if the reply is not an error.
   private static func errorText(
     _ frame: UnsafeRawBufferPointer
   ) -> Slice<UnsafeRawBufferPointer>? {
@@ -109,7 +108,7 @@ enum ServerReply: Equatable {
     }
   }
 
-  /// The first words of an error by which Redis refuses everything, or all writes, for now.
+  /// Returns the prefix of an error by which Redis temporarily rejects all commands or all writes.
   private static func refusal(_ text: Slice<UnsafeRawBufferPointer>) -> StaticString? {
     guard let match = rejections.first(where: { starts(text, with: $0.prefix) }) else { return nil }
     return match.rejection == .readOnly || match.rejection == .masterDown ? nil : match.prefix
@@ -130,5 +129,15 @@ enum ServerReply: Equatable {
   private static func starts(_ text: Slice<UnsafeRawBufferPointer>, with word: StaticString) -> Bool
   {
     word.withUTF8Buffer { text.starts(with: $0) }
+  }
+}
+
+extension ServerReply {
+  /// Whether a reply is an error that says the node cannot execute the command right now.
+  static func isTransient(_ frame: UnsafeRawBufferPointer) -> Bool {
+    switch read(frame, isScript: false) {
+    case .tryLater, .notMaster, .demoted: true
+    case .passThrough, .noScript, .unblocked: false
+    }
   }
 }

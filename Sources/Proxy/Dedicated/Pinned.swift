@@ -1,58 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a client has begun on a connection of its own, and what is left of that when the connection
-/// is lost.
+/// A client's state on its dedicated connection, and what remains of it if the connection is lost.
 ///
-/// A plain value: each event is a function, and each state says which states come next.
+/// Each event is a method, and each state lists its transitions.
 struct Pinned {
-  /// `MULTI` to `EXEC`.
   enum Transaction: Equatable {
-    /// → open by `MULTI`.
+    /// Becomes `open` on `MULTI`.
     case none
-    /// Commands are queued. → ending by `EXEC` or `DISCARD`, failed where the connection is lost.
+    /// Commands are being queued. Becomes `ending` on `EXEC` or `DISCARD`, and `failed` if the
+    /// connection is lost.
     ///
-    /// Poisoned: a command was refused, so that `EXEC` must not run the others. Writing: a queued
-    /// command writes.
+    /// `isPoisoned` means that a command was rejected, so `EXEC` must not run the others.
     case open(isPoisoned: Bool, isWriting: Bool)
-    /// `EXEC` or `DISCARD` was sent. → none by its reply, or where the connection is lost.
+    /// `EXEC` or `DISCARD` was sent. Becomes `none` on its reply, or if the connection is lost.
     case ending(isPoisoned: Bool, isWriting: Bool)
-    /// Redis did not queue the first command now; nothing was executed. → open on another
-    /// connection, failed where there is none.
+    /// Redis temporarily rejected the first command, and nothing was executed. Becomes `open` on
+    /// another connection, or `failed` if there is none.
     case postponed
-    /// The transaction's connection is lost; nothing was executed. → none by `EXEC`, which says so,
-    /// or `DISCARD`.
+    /// The connection was lost, and nothing was executed. Becomes `none` on `EXEC`, which reports
+    /// the failure, or on `DISCARD`.
     case failed(isWatchBroken: Bool)
   }
 
-  /// `WATCH`.
   enum Watch: Equatable {
-    /// → since by `WATCH`.
+    /// Becomes `since` on `WATCH`.
     case none
-    /// The last `WATCH` had this position. → none by `UNWATCH` or the end of a transaction, broken
-    /// where the connection is lost.
+    /// The position of the last `WATCH`. Becomes `none` on `UNWATCH` or at the end of a
+    /// transaction, and `broken` if the connection is lost.
     case since(UInt64)
-    /// The watched keys are lost with the connection: the next transaction finds them changed. →
-    /// none by that transaction or `UNWATCH`.
+    /// The connection was lost, so the next transaction treats the keys as changed. Becomes `none`
+    /// with that transaction or on `UNWATCH`.
     case broken
   }
 
   /// What the connection carries besides replies.
   enum Stream: Equatable {
-    /// → messages, monitor.
+    /// Becomes `messages` or `monitor`.
     case none
-    /// → none once nothing is subscribed, monitor.
+    /// Becomes `none` once nothing is subscribed, or `monitor`.
     case messages
-    /// → none where the connection ends.
+    /// Lasts until the connection ends.
     case monitor
   }
 
-  /// A command that may wait for data, alone on its connection.
+  /// A blocking command, which is alone on its connection.
   struct Blocking: Equatable {
-    /// When its wait is over (`Int64.max`: never).
+    /// When it times out; `Int64.max` means never.
     let untilMilliseconds: Int64
-    /// Whether it takes away what it waits for.
+    /// Whether it consumes the data that it waits for.
     let isWrite: Bool
-    /// Whether Redis was asked to end the wait.
     var isUnblocking = false
   }
 
@@ -70,28 +66,27 @@ struct Pinned {
   }
   /// The position of its transaction's first command.
   private var firstPosition: UInt64 = 0
-  /// How often commands were taken again since the connection's last reply to one.
+  /// How many times commands were requeued since the connection's last reply.
   private(set) var tries = 0
   private(set) var watch = Watch.none
   var isTracking = false
   private(set) var stream = Stream.none
   private(set) var blocking: Blocking?
-  /// A command that waits for data and is taken again: its position, and when its wait is over.
+  /// The position and timeout of a blocking command that was requeued.
   private var blockedAgain: (position: UInt64, untilMilliseconds: Int64)?
   var subscriptions = Subscriptions()
-  /// How long the client waits for another connection for its subscriptions; nil: no connection was
-  /// lost.
+  /// The deadline for moving the subscriptions to a new connection, if theirs was lost.
   var moveDeadlineMilliseconds: Int64?
-  /// Redis' error when a connection could not be prepared for the client for the moment.
+  /// Redis' transient error from the last attempt to prepare a connection.
   @Rare var setupRefusal: String?
 
-  /// Whether the client has a connection of its own, or has lost one in a transaction.
+  /// Whether the client has a dedicated connection, or has lost one in a transaction.
   var isInUse: Bool { link != nil || transaction != .none }
 
-  /// Whether nothing keeps the connection, once all replies have come.
+  /// Whether the connection can be released once all replies have arrived.
   var isOver: Bool { transaction == .none && !hasState }
 
-  /// Whether the connection has state that stays between commands, transactions apart.
+  /// Whether the connection has lasting state other than a transaction.
   var hasState: Bool { isTracking || stream != .none || isWatching }
 
   var isWatching: Bool {
@@ -101,7 +96,7 @@ struct Pinned {
   /// Whether keys are watched, or a transaction is not over.
   var isMidway: Bool { isWatching || transaction != .none }
 
-  /// Whether nothing is begun, and nothing is left of what was.
+  /// Whether the client has no connection state at all, not even a lost or rejected one.
   var isUntouched: Bool { !isInUse && !hasState && watch == .none && rejected.isEmpty }
 
   private mutating func updateIsPlain() { isPlain = !isInUse && rejected.isEmpty }
@@ -110,25 +105,24 @@ struct Pinned {
 
   mutating func leased(_ link: LinkID) { self.link = link }
 
-  /// The connection is given back, or lost. What becomes of the rest is for the functions below.
+  /// The connection was released or lost. The other methods update the remaining state.
   mutating func unleased() {
     link = nil
     blocking = nil
   }
 
-  /// A command on the connection is answered.
   mutating func answered() { tries = 0 }
 
   // MARK: Transactions
 
-  /// - Parameter position: That of the transaction's first command.
+  /// - Parameter position: The position of the transaction's first command.
   mutating func began(at position: UInt64) {
     transaction = .open(isPoisoned: false, isWriting: false)
     firstPosition = position
   }
 
-  /// Whether the transaction can begin anew if Redis does not queue the command at a position now:
-  /// no other command is queued, and no other state would be lost.
+  /// Whether the transaction can restart if Redis rejects the command at this position: no other
+  /// command is queued, and no other state would be lost.
   func mayPostpone(at position: UInt64) -> Bool {
     (isOpen || isEnding) && !isPoisoned && !hasState && position == firstPosition
   }
@@ -144,19 +138,18 @@ struct Pinned {
     }
   }
 
-  /// A command was queued.
   mutating func queued(isWrite: Bool) {
     guard isWrite, case .open(let isPoisoned, _) = transaction else { return }
     transaction = .open(isPoisoned: isPoisoned, isWriting: true)
   }
 
-  /// As Redis does: a transaction with a refused command executes nothing.
+  /// As in Redis, a transaction with a rejected command executes nothing.
   mutating func refusedOne() {
     guard case .open(_, let isWriting) = transaction else { return }
     transaction = .open(isPoisoned: true, isWriting: isWriting)
   }
 
-  /// `EXEC` or `DISCARD` was sent. Also without `MULTI`: a malformed `EXEC` ends what is watched.
+  /// `EXEC` or `DISCARD` was sent, possibly without `MULTI`, since a malformed `EXEC` ends a watch.
   mutating func sentEnd() {
     guard case .open(let isPoisoned, let isWriting) = transaction else {
       transaction = .ending(isPoisoned: false, isWriting: false)
@@ -165,7 +158,7 @@ struct Pinned {
     transaction = .ending(isPoisoned: isPoisoned, isWriting: isWriting)
   }
 
-  /// The transaction is over, and with it what was watched.
+  /// The transaction has ended, which also unwatches all keys.
   mutating func ended() {
     transaction = .none
     watch = .none
@@ -173,17 +166,17 @@ struct Pinned {
     rejected.watch = nil
   }
 
-  /// `MULTI` was refused, or is taken again.
+  /// `MULTI` was refused, or is requeued.
   mutating func notBegun() { transaction = .none }
 
-  /// The whole transaction is taken again as if it had just come.
-  mutating func takenAgain() {
+  /// The whole transaction was requeued.
+  mutating func requeued() {
     transaction = .none
     tries += 1
   }
 
-  /// `MULTI` of a client whose watched keys went with their connection: nobody can tell whether
-  /// they changed, so `EXEC` will say that they did.
+  /// `MULTI` after the watched keys were lost. They may have changed, so `EXEC` reports that they
+  /// did.
   mutating func beganBroken() {
     watch = .none
     transaction = .failed(isWatchBroken: true)
@@ -223,7 +216,7 @@ struct Pinned {
     if watch != .broken { watch = .since(position) }
   }
 
-  /// `UNWATCH` has a good reply. A later `WATCH` may be on its way.
+  /// `UNWATCH` succeeded. A later `WATCH` may already be in flight.
   mutating func unwatched(at position: UInt64) {
     guard case .since(let last) = watch, position <= last else {
       watch = .none
@@ -239,23 +232,23 @@ struct Pinned {
   /// All confirmations have arrived, and nothing is subscribed.
   mutating func unsubscribedAll() { if stream == .messages { stream = .none } }
 
-  // MARK: Waiting for data
+  // MARK: Blocking commands
 
   mutating func blocks(_ blocking: Blocking) { self.blocking = blocking }
   mutating func unblocks(_ isUnblocking: Bool) { blocking?.isUnblocking = isUnblocking }
   mutating func unblocked() { blocking = nil }
 
-  /// The command that waited for data is taken again, at this position.
+  /// The blocking command was requeued at this position.
   mutating func blocksAgain(at position: UInt64, untilMilliseconds: Int64) {
     blockedAgain = (position, untilMilliseconds)
     // It may wait through any number of failovers.
     tries = 0
   }
 
-  /// The command that is taken again has a later position: `CLIENT KILL` has taken its old one.
+  /// Shifts the requeued blocking command, because `CLIENT KILL` has taken its position.
   mutating func moved(by count: UInt64) { blockedAgain?.position += count }
 
-  /// When the wait of the command at a position is over, if it waited before and took nothing.
+  /// Returns the timeout of the command at this position, if it is a requeued blocking command.
   func untilMilliseconds(at position: UInt64) -> Int64? {
     blockedAgain.flatMap { $0.position == position ? $0.untilMilliseconds : nil }
   }
@@ -266,30 +259,28 @@ struct Pinned {
 // MARK: A lost connection
 
 extension Pinned {
-  /// A command without a reply on a lost connection.
   struct Unanswered {
-    /// The command's name in the table's spelling; nil: it is not known.
     let name: String?
     let kind: EntryKind
     let verdict: Verdict
-    /// Whether the command may be taken again if all behind it are: its client has sent none of
-    /// these elsewhere, and what the connection still holds will not be executed.
+    /// Whether the command can be requeued if all later ones are: none of them was sent elsewhere,
+    /// and the lost connection can be killed.
     let isFreeToRepeat: Bool
   }
 
-  /// What its client is told.
+  /// The reply that the client gets.
   enum Outcome: Equatable {
     case queued
     case ok
     /// `EXEC`: nothing was executed.
     case aborted
-    /// Nothing: the command is taken again.
+    /// No reply yet, because the command is requeued.
     case again
     case uncertain
   }
 
-  /// The connection is lost, and these commands have no reply. A transaction or watch that they
-  /// begin is lost; one that they end has ended.
+  /// Decides the replies to the unanswered commands of a lost connection. A transaction or watch
+  /// that they begin is lost; one that they end has ended.
   mutating func lost(_ commands: [Unanswered]) -> [Outcome] {
     switch transaction {
     case .none: if isWatching { watch = .broken }
@@ -300,7 +291,7 @@ extension Pinned {
     }
     let begin = commands.lastIndex { $0.kind == .transactionBegin } ?? -1
     var outcomes = commands.enumerated().map { index, command -> Outcome in
-      // The command was queued, or was about to be: `EXEC` will tell.
+      // The command was queued, or was about to be. `EXEC` reports the failure.
       if command.kind == .client, transaction != .none, index > begin { return .queued }
       if command.kind == .unwatch, watch == .broken { watch = .none }
       // It was sent behind that `UNWATCH`.
@@ -311,7 +302,7 @@ extension Pinned {
       guard command.verdict == .resend else { return .uncertain }
       return command.kind == .transactionEnd ? .aborted : .again
     }
-    // Only the client's last commands can be taken again without a change of their order.
+    // Only the client's last commands can be requeued without changing their order.
     var isFree = true
     for index in outcomes.indices.reversed() {
       isFree = isFree && outcomes[index] == .again && commands[index].isFreeToRepeat

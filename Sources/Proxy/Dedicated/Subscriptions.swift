@@ -3,8 +3,7 @@ import RESP
 
 /// What a client is subscribed to, as far as Redis has confirmed it.
 struct Subscriptions {
-  /// More names, or bytes of names, are not remembered: a client with more is closed when its
-  /// connection is lost.
+  /// A client with more names or bytes than this is closed if its connection is lost.
   static let countMax = 10_000
   static let bytesMax = 1 << 20
 
@@ -12,14 +11,12 @@ struct Subscriptions {
   private var patterns: Set<[UInt8]> = []
   private var shardChannels: Set<[UInt8]> = []
   private var byteCount = 0
-  /// Channels and patterns, as Redis counts them; shard channels apart.
+  /// Redis' count of channels and patterns, without shard channels.
   private(set) var count = 0
   private(set) var shardCount = 0
-  /// Whether all names are remembered.
   private(set) var isComplete = true
 
   var isEmpty: Bool { count + shardCount == 0 }
-  /// The patterns among the remembered names.
   var patternCount: Int { patterns.count }
   /// All other subscriptions that Redis counts with the patterns.
   var channelCount: Int { count - patterns.count }
@@ -27,7 +24,7 @@ struct Subscriptions {
   /// Whether the client wants to be told that it may have missed messages.
   var wantsGaps: Bool { channels.contains(Self.gapChannel) }
 
-  /// The channel on which the daemon tells that messages may have been missed.
+  /// The channel on which the daemon reports that messages may have been missed.
   static let gapChannel = Array("__holdfast__:gap".utf8)
 
   /// One of Redis' confirmations, such as `subscribe`, the name, and how many are left.
@@ -36,7 +33,8 @@ struct Subscriptions {
     let name: [UInt8]?
     let count: Int
 
-    /// Nil for every other reply. Messages are recognized by their first bytes, and not parsed.
+    /// Returns nil for any other reply. Messages are recognized by their first bytes, without
+    /// parsing.
     init?(_ reply: UnsafeRawBufferPointer, limits: ScanLimits) {
       // "*3\r\n$9\r\nsubscribe": the kind is short and near the start.
       let head = String(decoding: reply.prefix(28), as: UTF8.self)
@@ -86,7 +84,6 @@ struct Subscriptions {
     byteCount -= name.count
   }
 
-  /// The commands that end all subscriptions.
   var unsubscribeCommands: [UInt8] {
     var bytes: [UInt8] = []
     for (command, names) in [
@@ -97,13 +94,12 @@ struct Subscriptions {
     return bytes
   }
 
-  /// The commands that make all subscriptions again.
   var commands: [UInt8] {
     var bytes: [UInt8] = []
     for (command, names) in [
       ("SUBSCRIBE", channels), ("PSUBSCRIBE", patterns), ("SSUBSCRIBE", shardChannels),
     ] where !names.isEmpty {
-      // In order: two runs with the same events give the same bytes.
+      // Sorted, so that the same events always produce the same bytes.
       bytes.writeCommand(
         [Array(command.utf8)] + names.sorted { $0.lexicographicallyPrecedes($1) })
     }

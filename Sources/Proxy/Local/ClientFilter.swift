@@ -3,11 +3,9 @@ import RESP
 
 /// Which connections `CLIENT LIST` shows.
 public struct ClientFilter: Sendable, Equatable {
-  /// Connections of this user, or with `UInt32.max` those by TCP, which have one password and no
-  /// user; nil: of all users.
+  /// Selects one user's connections, or the TCP connections if it is `UInt32.max`. Nil selects all.
   public var uid: UInt32?
-  /// Subscribed connections (`pubsub`), the others (`normal`), or those of servers, of which there
-  /// are none.
+  /// Subscribers (`pubsub`), other clients (`normal`), or server connections, which never exist.
   private var kind: String?
   private var numbers: Set<Int64>?
 
@@ -26,7 +24,7 @@ public struct ClientFilter: Sendable, Equatable {
     }
   }
 
-  /// The filter as text, on its way to the host's console.
+  /// The filter serialized for the host's console.
   var text: String {
     var words = uid.map { ["uid=\($0)"] } ?? []
     if let kind { words.append("kind=\(kind)") }
@@ -36,8 +34,8 @@ public struct ClientFilter: Sendable, Equatable {
     return words.joined(separator: " ")
   }
 
-  /// Reads `TYPE kind` or `ID id ...`. Returns an error in Redis' words (`networking.c`,
-  /// `clientCommand`); nil: there is none.
+  /// Parses `TYPE kind` or `ID id ...`. Returns Redis' error if the arguments are invalid
+  /// (`networking.c`, `clientCommand`).
   mutating func read(_ arguments: RequestArguments) -> [UInt8]? {
     if arguments.count == 2 { return nil }
     if arguments.matches(2, "TYPE"), arguments.count == 4 {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A command that the host answers, not the shard: about locks, or an operator's.
+/// A lock or operator command, which the host answers instead of the worker.
 public struct HostAsk: Sendable, Equatable {
-  /// The client that asks. The answer goes to ``Shard/answerAsk(_:_:_:nowMilliseconds:)`` with this
-  /// id and ``position``.
+  /// The client that asks. The answer goes to ``Worker/answerAsk(_:_:_:nowMilliseconds:)`` with
+  /// this id and ``position``.
   public let client: ClientID
   /// The command's position in the client's order.
   public let position: UInt64
@@ -12,6 +12,6 @@ public struct HostAsk: Sendable, Equatable {
   public let peer: Peer?
   /// The client's protocol version.
   public let version: RESPVersion
-  /// The command's words.
+  /// The command's arguments.
   public var arguments: [[UInt8]]
 }

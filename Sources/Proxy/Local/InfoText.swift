@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// The master's answer to `INFO`, with gaps for the few fields that the daemon fills in itself: a
-/// client is connected to the daemon, and should know no other node.
+/// The master's `INFO` reply, with gaps for the fields that the daemon fills in. A client is
+/// connected to the daemon, and should not learn of other nodes.
 struct InfoText {
-  /// A field that the daemon fills in.
   enum Field: String, CaseIterable {
     case mode = "redis_mode"
     /// Valkey's name for it.
@@ -28,7 +27,7 @@ struct InfoText {
   private let bytes: [UInt8]
   private var parts: [Part] = []
 
-  /// Looks through an answer once, so that giving it out costs little.
+  /// Scans the reply once, so that writing it for each client is cheap.
   init(_ bytes: [UInt8]) {
     self.bytes = bytes
     var kept = 0
@@ -46,7 +45,6 @@ struct InfoText {
     if kept < bytes.count { parts.append(.text(kept..<bytes.count)) }
   }
 
-  /// Appends the text, with the daemon's own values.
   func write(to out: inout [UInt8], _ value: (Field) -> String) {
     for part in parts {
       switch part {
@@ -62,8 +60,8 @@ struct InfoText {
     names.first { line.starts(with: $0.0) }?.1
   }
 
-  /// Whether a line names a replica (`slave0:ip=...`). A client that looks for replicas would
-  /// connect there, past every fence.
+  /// Whether a line names a replica (`slave0:ip=...`). A client that discovers replicas would
+  /// connect to them and bypass the fence.
   private static func isReplica(_ line: ArraySlice<UInt8>) -> Bool {
     guard line.starts(with: "slave".utf8) else { return false }
     let rest = line.dropFirst("slave".utf8.count)
@@ -72,16 +70,15 @@ struct InfoText {
   }
 }
 
-/// What a client asks of `INFO`.
+/// The sections that a client requests from `INFO`.
 struct InfoRequest {
   /// Longer names match nothing.
   static let nameBytesMax = 64
   /// More names than there are sections would only cost time.
   static let namesMax = 64
 
-  /// The command for the master; nil: the client asks for nothing that the master knows.
+  /// The command for the master; nil if the client needs only the daemon's section.
   let words: [[UInt8]]?
-  /// The names of sections, in lower case.
   let names: Set<[UInt8]>
 
   init(_ arguments: RequestArguments) {
@@ -96,7 +93,6 @@ struct InfoRequest {
     words = asked.isEmpty && arguments.count > 1 ? nil : [Array("INFO".utf8)] + asked
   }
 
-  /// Whether the client asks for this section, by its name or with all others.
   func includes(_ section: String) -> Bool {
     names.contains(Array(section.lowercased().utf8))
       || Self.all.contains { names.contains($0) }

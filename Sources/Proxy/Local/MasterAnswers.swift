@@ -1,28 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What the master has answered to `INFO` and `CONFIG GET` within the last second. The master is
-/// asked once for all clients: those that ask meanwhile wait for the same answer.
+/// Caches the master's replies to `INFO` and `CONFIG GET` for a second. Clients that ask while a
+/// question is in flight share its reply.
 struct MasterAnswers {
-  /// How old an answer may be when it is given.
+  /// The maximum age of a cached reply.
   static let ageMilliseconds: Int64 = 1_000
-  /// Different questions at one time.
   static let questionsMax = 16
-  /// The longest answer that is kept, in bytes.
   static let bytesMax = 1 << 20
 
   enum Answer {
     case info(InfoText)
-    /// Names and values, as the master spelled them.
     case settings([(name: [UInt8], value: [UInt8])])
     /// The master's error, as a whole frame.
     case error([UInt8])
-    /// More than ``bytesMax``, or not what was asked for.
+    /// Larger than ``bytesMax``, or of an unexpected type.
     case unusable
   }
 
   enum Finding {
-    /// The answer may be given.
     case fresh(Answer)
     /// The question was sent on this connection, and the answer has not come.
     case asked(LinkID)
@@ -41,10 +37,8 @@ struct MasterAnswers {
 
   private var questions: [Question] = []
   private var count: UInt64 = 0
-  /// Clients that wait for an answer.
   private(set) var askers: [ClientID] = []
 
-  /// The facts of the daemon's process, and when they were read.
   private var process: (facts: ProcessFacts, milliseconds: Int64)?
 
   /// Returns the facts of the daemon's process. The kernel is asked at most once a second.
@@ -58,15 +52,14 @@ struct MasterAnswers {
   func find(_ words: [[UInt8]], nowMilliseconds now: Int64) -> Finding {
     guard let question = questions.first(where: { $0.words == words }) else { return .stale(nil) }
     guard let answer = question.answer else { return .asked(question.link) }
-    // An answer that took long to come is still new to the clients that waited for it.
+    // A slow reply is still fresh for the clients that waited for it.
     let isFresh =
       now - question.askedMilliseconds < Self.ageMilliseconds
       || question.answeredMilliseconds == now
     return isFresh ? .fresh(answer) : .stale(answer)
   }
 
-  /// Notes a question that is sent on a connection. Returns its number, which comes back with the
-  /// answer; nil: there are too many questions.
+  /// Records a question and returns its number, or nil if too many are pending.
   mutating func ask(
     _ words: [[UInt8]], on link: LinkID, nowMilliseconds now: Int64
   ) -> UInt64? {
@@ -80,13 +73,12 @@ struct MasterAnswers {
     return count
   }
 
-  /// The first word of a question that is not answered yet; nil: there is no such question.
+  /// Returns the command name of a pending question.
   func command(of number: UInt64) -> [UInt8]? {
     questions.first { $0.number == number && $0.answer == nil }?.words.first
   }
 
-  /// Takes an answer. `isPassing`: it says that the master cannot answer for the moment, and is
-  /// only for clients that wait already.
+  /// Stores a reply. If `isPassing`, it is a transient error, and only waiting clients get it.
   mutating func take(
     _ answer: Answer, isPassing: Bool, for number: UInt64, nowMilliseconds now: Int64
   ) {
@@ -96,14 +88,13 @@ struct MasterAnswers {
     if isPassing { questions[index].askedMilliseconds = now - Self.ageMilliseconds }
   }
 
-  /// Forgets questions that no connection will answer any more. Returns whether there were any.
+  /// Forgets questions that no connection will answer. Returns whether there were any.
   mutating func dropLost(isCurrent: (LinkID) -> Bool) -> Bool {
     let before = questions.count
     questions.removeAll { $0.answer == nil && !isCurrent($0.link) }
     return questions.count < before
   }
 
-  /// Forgets the answers about settings: these were changed.
   mutating func forgetSettings() {
     questions.removeAll { $0.words.first?.starts(with: "CONFIG".utf8) ?? false }
   }
@@ -118,8 +109,8 @@ struct MasterAnswers {
 
 /// Names and values of settings as a client sees them.
 enum SettingNames {
-  /// Whether a setting may hold a secret. Redis shows its passwords in clear text, and an app needs
-  /// none of them: the daemon logs in at Redis.
+  /// Whether a setting may hold a secret. Redis shows passwords in clear text, and apps do not need
+  /// them because the daemon authenticates for them.
   static func isSecret(_ name: [UInt8]) -> Bool {
     let name = String(decoding: name, as: UTF8.self).lowercased()
     return ["pass", "auth", "user", "secret"].contains { name.contains($0) }

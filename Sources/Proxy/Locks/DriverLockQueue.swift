@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Sessions
 
-/// Commands of frameworks' drivers that wait for a lock, in the order they came. For each lock only
-/// the first one asks Redis again.
+/// Drivers' commands that wait for a lock, in arrival order. Only the first for each lock retries.
 struct DriverLockQueue {
   private struct Waiter {
     let client: ClientID
@@ -20,7 +19,6 @@ struct DriverLockQueue {
     waiters[name]?.first?.client == client
   }
 
-  /// Puts a command in the queue, or finds it there; returns its deadline.
   mutating func add(_ due: DueReply, for name: LockName, deadlineMilliseconds: Int64) -> Int64 {
     let queue = waiters[name] ?? []
     if let known = queue.first(where: { $0.client == due.client && $0.position == due.position }) {
@@ -49,9 +47,9 @@ struct DriverLockQueue {
     }
   }
 
-  /// Returns when a command asks for its lock again. The first one for the `freed` lock asks at
-  /// once, the first one for any other lock at the time set before, and every other command once it
-  /// is the first.
+  /// Returns a function that schedules each waiter's next attempt. The first waiter for `freed`
+  /// retries immediately, other first waiters keep their time, and the rest wait until they are
+  /// first.
   func retries(
     freed: LockName? = nil, at now: Int64
   ) -> (DeferredCommand) -> Int64 {

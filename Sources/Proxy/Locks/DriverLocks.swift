@@ -5,9 +5,10 @@ import RESP
 public struct DriverLocks: Sendable, Equatable {
   /// Prefixes of the locks' keys.
   public var prefixes: [[UInt8]]
-  /// Whether a lock ends with the connection that took it, not with the process: for php-fpm.
+  /// Whether a lock is released when its connection closes instead of its process, as php-fpm
+  /// needs.
   public var isConnectionScope = false
-  /// How long a refused lock is asked for again before the driver is told; 0: it is told at once.
+  /// How long a busy lock is retried before the driver gets the reply; 0 means no retry.
   public var waitMilliseconds: Int64 = 0
 
   /// Locks under these prefixes.
@@ -15,7 +16,7 @@ public struct DriverLocks: Sendable, Equatable {
     self.prefixes = prefixes
   }
 
-  /// Whether a write takes or frees such a lock; nil: neither.
+  /// Returns whether a write acquires or releases such a lock, or nil if it does neither.
   func kind(of name: String, _ arguments: RequestArguments) -> EntryKind? {
     guard arguments.count >= 2 else { return nil }
     switch name {
@@ -23,7 +24,8 @@ public struct DriverLocks: Sendable, Equatable {
       return isKey(arguments[1]) && Self.grant(arguments) != nil ? .driverLock : nil
     case "DEL", "UNLINK": return isKey(arguments[1]) ? .driverRelease : nil
     case "EVAL", "EVALSHA":
-      // Drivers free a lock by a script with its key and token alone; one with more extends it.
+      // Drivers release a lock with a script that gets only its key and token. More arguments mean
+      // an extension.
       return arguments.count == 5 && isKey(arguments[3]) ? .driverRelease : nil
     default: return nil
     }
@@ -33,16 +35,15 @@ public struct DriverLocks: Sendable, Equatable {
     prefixes.contains { key.starts(with: $0) }
   }
 
-  /// The key of a command that takes or frees a lock.
   static func key(_ arguments: RequestArguments) -> UnsafeRawBufferPointer? {
     arguments.argument(arguments.matches(0, "EVAL") || arguments.matches(0, "EVALSHA") ? 3 : 1)
   }
 
-  /// How long a lock without a time to live is remembered.
+  /// How long a lock without a TTL is remembered.
   private static var endless: Int64 { 86_400_000 }
 
-  /// Token and time to live of a `SET` that takes a lock; nil: it takes none. phpredis sends no
-  /// time where PHP has no `max_execution_time`: a dead worker's lock would never end.
+  /// Returns the token and TTL if a `SET` acquires a lock. phpredis sends no TTL if PHP has no
+  /// `max_execution_time`, so a dead process' lock would never expire.
   static func grant(_ arguments: RequestArguments) -> (token: [UInt8], milliseconds: Int64)? {
     guard arguments.count == 4 || arguments.count == 6 else { return nil }
     var isNew = false

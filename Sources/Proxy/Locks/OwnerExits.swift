@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Lock owners that are gone. Each is reported once none of its commands can reach Redis any more:
+/// Lock owners that are gone. Each is reported once none of its commands can still reach Redis:
 /// then its locks can be freed.
 struct OwnerExits {
   enum Owner: Equatable {
@@ -10,11 +10,9 @@ struct OwnerExits {
 
   private struct Exit {
     let owner: Owner
-    /// Another process may have the owner's connections open too: they are not waited for longer
-    /// than this.
+    /// Another process may share the owner's connections, so the wait for them to close is bounded.
     let deadlineMilliseconds: Int64
-    /// How many replies each shared link must have had; nil while connections of the owner are
-    /// open.
+    /// The reply count that each shared link must reach; nil while the owner has open connections.
     var marks: [(link: LinkID, count: UInt64)]?
   }
 
@@ -24,29 +22,30 @@ struct OwnerExits {
 
   var isEmpty: Bool { exits.isEmpty }
 
-  /// Whether replies that have come may settle one. A look goes through all clients: once in a
-  /// millisecond is enough.
+  /// Whether to check after new replies. A check visits all clients, so it runs once per
+  /// millisecond.
   func mustLook(at now: Int64) -> Bool { !exits.isEmpty && lookedMilliseconds != now }
 
   mutating func add(_ owner: Owner, deadlineMilliseconds: Int64) {
     exits.append(Exit(owner: owner, deadlineMilliseconds: deadlineMilliseconds))
   }
 
-  /// Takes out the owners that have nothing in flight: every reply that was due when their last
-  /// connection closed has come. Commands that waited to be sent again are dropped with their
-  /// client, unless it is kept for a native command with steps to go: then its owner is waited for.
+  /// Removes and returns the owners whose commands in flight at their last disconnect are all
+  /// answered. Deferred commands are dropped with their client, unless the client is kept for an
+  /// unfinished session command, which is then awaited.
   mutating func takeSettled(_ links: [Link], _ clients: [Client], at now: Int64) -> [Owner] {
     lookedMilliseconds = now
     var settled: [Owner] = []
     var kept: [Exit] = []
-    let absent = clients.filter { $0.isInternal && $0.isClosed && !$0.natives.isEmpty }
+    let absent = clients.filter { $0.isInternal && $0.isClosed && !$0.sessionRuns.isEmpty }
     for var exit in exits {
       if exit.owner.isConnected(absent) {
         exit.marks = nil
       } else if exit.marks == nil,
         exit.deadlineMilliseconds <= now || !exit.owner.isConnected(clients)
       {
-        // A leased link is given up with its client. Others may wait for data on theirs for ever.
+        // A leased link is closed with its client, and other clients may block on theirs
+        // indefinitely.
         exit.marks = links.compactMap {
           $0.isShared && !$0.queue.isEmpty ? ($0.id, $0.queue.countAtEnd) : nil
         }

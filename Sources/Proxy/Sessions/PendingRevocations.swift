@@ -2,39 +2,38 @@
 import DequeModule
 import Sessions
 
-/// Ends of sessions that no replica has confirmed.
+/// Revocations that no replica has confirmed.
 ///
-/// Each is applied once per master: a second deletion of an attached key could hit a new session.
-/// Replicas get all writes in their order: once one has the last of them, it has all. So one
-/// question is enough, however many ends there are.
-struct PendingEnds {
-  /// A command that makes ends certain.
+/// Each is applied once per master, because deleting an attached key twice could hit a new session.
+/// Replication preserves order, so one probe confirms all revocations that the master has applied.
+struct PendingRevocations {
+  /// A command that applies a revocation or probes for a replica's confirmation.
   struct Attempt {
     let denial: PendingDenial
     let failures: Int
-    /// The master has the end already: this only asks for a replica.
+    /// Whether it only probes, because the master already has the revocations.
     fileprivate let isProbe: Bool
-    /// The master has had all ends up to this number.
-    fileprivate let lastTold: UInt64
+    /// The master has applied all revocations up to this number.
+    fileprivate let lastApplied: UInt64
     fileprivate let master: UInt64
   }
 
-  private struct Untold {
+  private struct Unapplied {
     let denial: PendingDenial
     let failures: Int
     var dueMilliseconds: Int64
   }
 
-  /// What the master in use is to be told.
-  private var untold: [Untold] = []
-  /// What it has, the oldest first, and how many ends have left this list.
-  private var told: Deque<PendingDenial> = []
+  /// Revocations that the current master has yet to apply.
+  private var pending: [Unapplied] = []
+  /// Applied revocations, oldest first, and how many have left this list.
+  private var confirming: Deque<PendingDenial> = []
   private var leftCount: UInt64 = 0
   private var probe = (isUnderWay: false, failures: 0, dueMilliseconds: Int64.min)
-  /// Rises with each master.
+  /// Incremented for each new master.
   private var master: UInt64 = 0
 
-  var isEmpty: Bool { untold.isEmpty && told.isEmpty }
+  var isEmpty: Bool { pending.isEmpty && confirming.isEmpty }
 
   /// Returns the revocation that is dropped if there are more than `countMax`: the oldest one of a
   /// single session, or else the oldest logout.
@@ -47,29 +46,29 @@ struct PendingEnds {
     guard denial.isRetryable else { return nil }
     let pause = max(Self.backoff(failures), denial.delayMilliseconds)
     if isApplied, denial.delayMilliseconds == 0 {
-      told.append(denial)
+      confirming.append(denial)
     } else {
-      untold.append(Untold(denial: denial, failures: failures, dueMilliseconds: now + pause))
+      pending.append(Unapplied(denial: denial, failures: failures, dueMilliseconds: now + pause))
     }
-    guard untold.count + told.count > countMax else { return nil }
+    guard pending.count + confirming.count > countMax else { return nil }
     let (applied, unapplied) = (
-      told.firstIndex { $0.epoch == nil }, untold.firstIndex { $0.denial.epoch == nil }
+      confirming.firstIndex { $0.epoch == nil }, pending.firstIndex { $0.denial.epoch == nil }
     )
-    guard applied != nil || unapplied == nil && !told.isEmpty else {
-      return untold.remove(at: unapplied ?? 0).denial
+    guard applied != nil || unapplied == nil && !confirming.isEmpty else {
+      return pending.remove(at: unapplied ?? 0).denial
     }
     // At worst, another revocation is confirmed one probe later.
     leftCount += 1
-    return told.remove(at: applied ?? 0)
+    return confirming.remove(at: applied ?? 0)
   }
 
-  /// The next command that is due; nil: none is.
+  /// Returns the next attempt that is due, if any.
   mutating func take(at now: Int64) -> Attempt? {
-    if let place = untold.firstIndex(where: { $0.dueMilliseconds <= now }) {
-      let due = untold.remove(at: place)
+    if let index = pending.firstIndex(where: { $0.dueMilliseconds <= now }) {
+      let due = pending.remove(at: index)
       return attempt(due.denial, failures: due.failures, isProbe: false)
     }
-    guard !probe.isUnderWay, probe.dueMilliseconds <= now, !told.isEmpty else { return nil }
+    guard !probe.isUnderWay, probe.dueMilliseconds <= now, !confirming.isEmpty else { return nil }
     probe.isUnderWay = true
     return attempt(PendingDenial(members: []), failures: probe.failures, isProbe: true)
   }
@@ -77,24 +76,24 @@ struct PendingEnds {
   private func attempt(_ denial: PendingDenial, failures: Int, isProbe: Bool) -> Attempt {
     Attempt(
       denial: denial, failures: failures, isProbe: isProbe,
-      lastTold: leftCount + UInt64(told.count), master: master)
+      lastApplied: leftCount + UInt64(confirming.count), master: master)
   }
 
-  /// A replica has what a command wrote, and with it all that the master had before. Returns the
-  /// ends that are certain now.
+  /// A replica has the attempt's write, and therefore all earlier ones. Returns the revocations
+  /// that this confirms.
   mutating func confirmed(_ attempt: Attempt) -> [PendingDenial] {
     if attempt.isProbe { probe = (false, 0, .min) }
     var certain = attempt.isProbe ? [] : [attempt.denial]
-    while leftCount < attempt.lastTold, let denial = told.popFirst() {
+    while leftCount < attempt.lastApplied, let denial = confirming.popFirst() {
       leftCount += 1
       certain.append(denial)
     }
     return certain
   }
 
-  /// No replica has confirmed a command. Returns what is given up.
+  /// No replica has confirmed the attempt. Returns a revocation that is dropped, if any.
   ///
-  /// - Parameter isWritten: The master has answered that it has it.
+  /// - Parameter isWritten: Whether the master has acknowledged the write.
   mutating func failed(
     _ attempt: Attempt, isWritten: Bool, countMax: Int, at now: Int64
   ) -> PendingDenial? {
@@ -102,24 +101,24 @@ struct PendingEnds {
       let failures = attempt.failures + 1
       probe = (false, failures, now + Self.backoff(failures))
     } else if isWritten, attempt.master == master {
-      told.append(attempt.denial)
+      confirming.append(attempt.denial)
     } else {
       return add(attempt.denial, failures: attempt.failures + 1, countMax: countMax, at: now)
     }
     return nil
   }
 
-  /// Another master may not have heard of the last ends: it is told at once.
+  /// A new master may lack the recent revocations, so they are applied again immediately.
   mutating func masterChanged(at now: Int64) {
     master += 1
-    for place in untold.indices where untold[place].denial.delayMilliseconds == 0 {
-      untold[place].dueMilliseconds = now
+    for index in pending.indices where pending[index].denial.delayMilliseconds == 0 {
+      pending[index].dueMilliseconds = now
     }
-    untold += told.map { Untold(denial: $0, failures: 0, dueMilliseconds: now) }
-    // Logouts of a user or of all go first: they are about many sessions.
-    untold = untold.filter { $0.denial.epoch != nil } + untold.filter { $0.denial.epoch == nil }
-    leftCount += UInt64(told.count)
-    told = []
+    pending += confirming.map { Unapplied(denial: $0, failures: 0, dueMilliseconds: now) }
+    // Logouts of a user or of everyone go first, because they affect many sessions.
+    pending = pending.filter { $0.denial.epoch != nil } + pending.filter { $0.denial.epoch == nil }
+    leftCount += UInt64(confirming.count)
+    confirming = []
     (probe.failures, probe.dueMilliseconds) = (0, .min)
   }
 

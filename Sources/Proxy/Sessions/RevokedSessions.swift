@@ -2,17 +2,16 @@
 import DequeModule
 import Sessions
 
-/// Ended sessions whose end no replica has yet, though a client was told of it. They are denied on
-/// this host, whatever a new master says.
-struct Denials {
+/// Sessions whose revocation was acknowledged but is not on a replica yet. This host rejects them
+/// even if a new master still has them.
+struct RevokedSessions {
   private struct Entry {
     let sinceMilliseconds: Int64
     let number: UInt64
   }
 
   private var entries: [String: Entry] = [:]
-  /// Handles in the order they came. Some are not denied any more, or are denied again under a
-  /// later number.
+  /// Handles in insertion order. An entry is stale if its handle was removed or has a later number.
   private var order: Deque<(handle: String, number: UInt64)> = []
   private var lastNumber: UInt64 = 0
   private let countMax: Int
@@ -27,9 +26,9 @@ struct Denials {
     entries[handle].map { $0.sinceMilliseconds <= nowMilliseconds } ?? false
   }
 
-  /// Denies sessions. Where there are too many, the oldest are dropped. One call adds half of
-  /// ``countMax`` at most, so that it cannot drop all the others; sessions beyond that are ended by
-  /// the user's epoch alone, once a replica has it.
+  /// Adds sessions, dropping the oldest if there are too many. One call adds at most half of
+  /// ``countMax``, so that it cannot evict all others. The rest are revoked only by the user's
+  /// epoch, once a replica has it.
   mutating func add(_ handles: [String], since time: Int64) {
     for handle in handles.prefix(max(1, countMax / 2)) {
       if let known = entries[handle] {
@@ -47,7 +46,7 @@ struct Denials {
 
   mutating func remove(_ handles: [String]) {
     for handle in handles { entries[handle] = nil }
-    // Not at each call: many denials end together.
+    // Compacted lazily, because many revocations end together.
     if order.count > 2 * entries.count + 64 {
       order.removeAll { entries[$0.handle]?.number != $0.number }
     }

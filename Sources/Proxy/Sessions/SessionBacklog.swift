@@ -1,43 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 import Sessions
 
-/// Native commands that wait, and sessions whose end no replica has confirmed.
-struct Natives {
-  /// What native commands are read and run with.
+/// The state of ``SessionRunner``: waiting commands, unconfirmed revocations and background work.
+struct SessionBacklog {
   private(set) var context: SessionContext
-  /// What is known of sessions that were used last.
+  /// Cached facts about recently used sessions.
   private(set) var hints = SessionHints()
-  /// Native commands that wait for a time, a master or the end of a fence.
   private(set) var waiters: [(ClientID, UInt64)] = []
   /// Compressed data of clients' next commands, each with its command's number.
   private var packed: [ClientID: (command: UInt64, data: StoredData)] = [:]
-  private var denials: Denials
+  private var denials: RevokedSessions
   private var pendingEpochs = PendingEpochs()
   private var sessions: SessionConfiguration
-  /// What makes these ends certain.
-  var pendingEnds = PendingEnds()
-  /// What clients' commands have left to be tidied up. What is beyond a few is met and dropped
-  /// later.
-  private var remainders: [SessionOperation] = []
-  /// New sessions of this turn that are still to be counted, each list for one call on one link.
+  /// Retries revocations until a replica has them.
+  var pendingRevocations = PendingRevocations()
+  /// Cleanup that clients' commands have left. At most 64 are queued; later commands clean up the
+  /// rest lazily.
+  private var cleanups: [SessionOperation] = []
+  /// This iteration's new sessions that are not counted yet, batched by call and link.
   private var activations: [(linkChoice: Int, entries: [Activation])] = []
-  /// Clients that have left, and whose commands are still being finished.
+  /// Clients that have disconnected while their commands are still running.
   private(set) var absent: [ClientID] = []
-  /// The clients in whose names the daemon runs native commands of its own.
+  /// The internal clients that run the daemon's own session commands.
   var ownClients: [OwnWork: ClientID] = [:]
 
-  /// What the daemon does by itself. Calls of the queue of locks must not queue up behind the
-  /// others, which may take minutes.
+  /// The kinds of background work. Lock calls have their own client, so that they never queue
+  /// behind work that can take minutes.
   enum OwnWork: Hashable {
     case locks, ends
-    /// On the link of the commands that make the sessions.
+    /// Uses the same link as the commands that create the sessions.
     case activations(linkChoice: Int)
+
+    var origin: Client.Origin { if case .activations = self { .statistics } else { .daemon } }
   }
 
   init(_ configuration: ProxyConfiguration) {
     sessions = configuration.sessions
     context = SessionContext(configuration.sessions)
-    denials = Denials(countMax: configuration.denialsMax)
+    denials = RevokedSessions(countMax: configuration.denialsMax)
   }
 
   mutating func reconfigure(_ configuration: SessionConfiguration) {
@@ -47,26 +47,25 @@ struct Natives {
 
   mutating func learn(_ hint: SessionHint) { hints.learn(hint) }
 
-  /// Another master may have other versions of what is known.
+  /// A new master may have different versions of the cached sessions.
   mutating func masterChanged(at now: Int64) {
     hints = SessionHints()
-    pendingEnds.masterChanged(at: now)
+    pendingRevocations.masterChanged(at: now)
   }
 
   // MARK: Waiting
 
   mutating func wait(_ client: Client, _ position: UInt64) { waiters.append((client.id, position)) }
 
-  /// Takes out all that wait. The caller adds those again that go on waiting.
+  /// Removes and returns all waiters. The caller adds back those that must keep waiting.
   mutating func takeWaiters() -> [(ClientID, UInt64)] {
     defer { waiters = [] }
     return waiters
   }
 
-  mutating func noteAbsent(_ client: ClientID) { absent.append(client) }
+  mutating func noteDeparted(_ client: ClientID) { absent.append(client) }
 
-  /// Takes out those whose commands are finished.
-  mutating func takeAbsent(where isFinished: (ClientID) -> Bool) -> [ClientID] {
+  mutating func takeDeparted(where isFinished: (ClientID) -> Bool) -> [ClientID] {
     let finished = absent.filter(isFinished)
     if !finished.isEmpty { absent.removeAll(where: isFinished) }
     return finished
@@ -76,7 +75,7 @@ struct Natives {
 
   var hasActivations: Bool { !activations.isEmpty }
 
-  mutating func activateWithTurn(_ activation: Activation, linkChoice: Int) {
+  mutating func queueActivation(_ activation: Activation, linkChoice: Int) {
     if let last = activations.lastIndex(where: { $0.linkChoice == linkChoice }),
       activations[last].entries.count < Activation.perCallMax
     {
@@ -93,21 +92,22 @@ struct Natives {
 
   // MARK: Compressed data
 
-  /// The compressed data of a client's next command; nil: they are not compressed yet.
   func packed(of client: Client) -> StoredData? {
     guard !packed.isEmpty, let packed = packed[client.id], packed.command == client.commandCount
     else { return nil }
     return packed.data
   }
 
-  mutating func keepPacked(_ data: StoredData, of client: Client) {
+  mutating func keepCompressed(_ data: StoredData, of client: Client) {
     packed[client.id] = (client.commandCount, data)
   }
 
-  /// Drops the compressed data of a command that is taken, or never will be.
-  mutating func forgetPacked(of client: ClientID) { if !packed.isEmpty { packed[client] = nil } }
+  /// Drops the compressed data of a command that was dispatched or abandoned.
+  mutating func forgetCompressed(of client: ClientID) {
+    if !packed.isEmpty { packed[client] = nil }
+  }
 
-  // MARK: Ends of sessions
+  // MARK: Revocations
 
   var hasDenials: Bool { !denials.isEmpty }
 
@@ -127,16 +127,15 @@ struct Natives {
     reconfigure(sessions)
   }
 
-  /// Whether the daemon has commands of its own to run.
-  var hasOwnWork: Bool { !pendingEnds.isEmpty || !remainders.isEmpty || !absent.isEmpty }
+  var hasOwnWork: Bool { !pendingRevocations.isEmpty || !cleanups.isEmpty || !absent.isEmpty }
 
-  private static let remaindersMax = 64
+  private static let cleanupsMax = 64
 
-  mutating func tidyLater(_ operation: SessionOperation) {
-    if remainders.count < Self.remaindersMax { remainders.append(operation) }
+  mutating func queueCleanup(_ operation: SessionOperation) {
+    if cleanups.count < Self.cleanupsMax { cleanups.append(operation) }
   }
 
-  mutating func takeRemainder() -> SessionOperation? {
-    remainders.isEmpty ? nil : remainders.removeFirst()
+  mutating func takeCleanup() -> SessionOperation? {
+    cleanups.isEmpty ? nil : cleanups.removeFirst()
   }
 }

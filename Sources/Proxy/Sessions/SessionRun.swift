@@ -1,52 +1,46 @@
 // SPDX-License-Identifier: Apache-2.0
 import Sessions
 
-/// A native command that is not answered yet. A class, so that its operation changes in place.
-final class NativeRun {
-  /// Where the command comes from.
+/// An unanswered session command. It is a class so that its operation can change in place.
+final class SessionRun {
   enum Purpose {
-    /// A client, which gets the reply.
     case client(isSilent: Bool)
-    /// The daemon: it makes certain that sessions stay ended, as a client was told.
-    case end(PendingEnds.Attempt)
-    /// The daemon: it does what a client's command has left, and nobody waits for that.
-    case tidying
-    /// The queue of locks: one call, whose reply it gets with this ticket.
+    /// A retry of a revocation that a client has already seen acknowledged.
+    case end(PendingRevocations.Attempt)
+    /// Background cleanup after a client's command.
+    case cleanup
+    /// One call of the lock queue, which gets the reply with this ticket.
     case call(ticket: UInt64)
-    /// A client, and the host answers.
+    /// A client's command that the host answers.
     case asked(isSilent: Bool)
   }
 
-  /// What the command waits for.
   enum Wait {
-    /// The reply to its call, which is in a link's queue or waits to be sent again.
+    /// The reply to its call, which is in a link's queue or waits to be retried.
     case reply
     /// A master, or the end of a fence: its next call is not sent yet.
     case master
     /// The confirmation that a replica has what the command wrote.
     case confirmation
-    /// A time, in milliseconds.
     case time(Int64)
-    /// The host: its queue of locks, or its console.
+    /// The host's lock queue or console.
     case host
   }
 
-  /// Decides what comes next; nil where that is decided outside of the shard.
+  /// Decides the next step; nil if that happens outside the worker.
   var operation: SessionOperation?
   let purpose: Purpose
-  /// Nil where nothing of the same client may be sent before it is answered.
+  /// Nil if the client's later commands must wait for the reply.
   let scope: SessionScope?
-  /// The words of a command that the host answers.
   var arguments: [[UInt8]] = []
-  /// The call that is under way, or is to be sent.
   var call: RedisCall?
   var wait = Wait.reply
-  /// Of its arguments, which a later call is to carry.
+  /// Bytes of arguments that are kept for a later call.
   var keptBytes = 0
-  /// Replies that have come to the reads right before the call; nil once the call was sent again
-  /// without them.
+  /// How many of the reads before the call are answered; nil once the call was retried without
+  /// them.
   var leadReplies: Int?
-  /// Until when it is tried; nil: nothing has held it up yet.
+  /// Nil until something delays the command.
   var deadlineMilliseconds: Int64?
   /// The generation that the call's script was loaded in for this call.
   var loadedGeneration: UInt64?
@@ -61,14 +55,13 @@ final class NativeRun {
     self.purpose = purpose
   }
 
-  /// Whether its call stands on steps that the present master may lack.
+  /// Whether its call builds on steps that the current master may lack.
   var isOutdated: Bool { operation?.isOutdated ?? false }
 
-  /// Whether it goes through all keys.
+  /// Whether it scans all keys.
   var isWalk: Bool { operation?.isWalk ?? false }
 
-  /// Whether its next call is still to be sent, so that nothing of the same client may be sent
-  /// before it.
+  /// Whether its next call is unsent, so that the client's later commands must wait.
   var isHeldBack: Bool {
     switch wait {
     case .reply, .confirmation: false
@@ -78,7 +71,6 @@ final class NativeRun {
 }
 
 extension RedisCall {
-  /// The call's class as the data path names it.
   var replayClass: ReplayClass {
     switch replay {
     case .read: .read

@@ -1,26 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
 
-/// A client's native commands that are not answered, by their position.
-///
-/// Positions rise, and nearly always the first one is answered first.
-struct NativeRuns {
-  private var runs: Deque<(position: UInt64, run: NativeRun)> = []
+/// A client's unanswered session commands, by position. The first is nearly always answered first.
+struct SessionRuns {
+  private var runs: Deque<(position: UInt64, run: SessionRun)> = []
 
   var isEmpty: Bool { runs.isEmpty }
   var count: Int { runs.count }
-  /// The commands in the order of their positions.
-  var all: some Sequence<NativeRun> { runs.lazy.map(\.run) }
+  var all: some Sequence<SessionRun> { runs.lazy.map(\.run) }
 
-  subscript(_ position: UInt64) -> NativeRun? { index(of: position).map { runs[$0].run } }
+  subscript(_ position: UInt64) -> SessionRun? { index(of: position).map { runs[$0].run } }
 
-  /// Adds the client's last command.
-  mutating func append(_ run: NativeRun, at position: UInt64) {
+  mutating func append(_ run: SessionRun, at position: UInt64) {
     precondition(runs.last.map { $0.position < position } ?? true, "positions rise")
     runs.append((position, run))
   }
 
-  /// Removes the command at a position, if there is one.
   mutating func remove(_ position: UInt64) {
     switch index(of: position) {
     case nil: break

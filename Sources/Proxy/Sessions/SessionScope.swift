@@ -2,26 +2,26 @@
 import RESP
 import Sessions
 
-/// What a native command touches: one session, and nothing else.
+/// The single session that a command touches.
 ///
-/// Each native command may need a second call, which comes after all that its client has sent
-/// meanwhile. Only what touches something else may be sent behind it. A session's former id counts
-/// as another session: whoever still uses both ids at a time has no order among these commands.
+/// A session command may need a second call, which follows everything that its client has sent
+/// meanwhile. So only commands for other sessions may be pipelined after it. A session's former id
+/// counts as a different session, so commands that mix both ids have no guaranteed order.
 struct SessionScope {
-  /// The end of the session's id, which is random; nil: a new session, which nobody can name yet.
+  /// The random suffix of the session id; nil for a new session, which no command can name yet.
   private let session: UInt64?
   private let isRead: Bool
 
-  /// Nil for a command that touches more.
+  /// Returns nil for a command that touches more than one session.
   init?(_ kind: SessionCommand.Kind, _ arguments: RequestArguments) {
-    // What is missing is told by whoever reads the arguments.
+    // The parser reports missing arguments.
     guard arguments.count > 1 else { return nil }
     switch kind {
     case .get, .set, .touch:
       session = arguments[1].suffix(8).reduce(0) { $0 << 8 | UInt64($1) }
       isRead = kind == .get
     case .create:
-      // An id that the app made can be named, and room for a user's session may end another one.
+      // An id chosen by the app can be named, and a user's new session may evict another one.
       guard
         !(2..<arguments.count).contains(where: { index in
           arguments.matches(index, "ID") || arguments.matches(index, "USER")
@@ -35,7 +35,6 @@ struct SessionScope {
     }
   }
 
-  /// Whether both may be under way at a time.
   func isApart(from other: SessionScope) -> Bool {
     isRead && other.isRead || session == nil || session != other.session
   }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a shard's requests went through in one failover.
+/// The effects of one failover on a worker's requests.
 public struct FailoverFigures: Sendable, Equatable {
-  /// At most this many waits are kept one by one.
+  /// The maximum number of individual waits that are kept.
   static let waitsMax = 20_000
 
-  /// Milliseconds that requests waited, one by one, in no order.
+  /// The individual waits, in milliseconds and in no particular order.
   public private(set) var waits: [Int32] = []
   /// How many requests waited.
   public private(set) var waited = 0
   /// The longest wait, in milliseconds.
   public private(set) var longestMilliseconds: Int64 = 0
-  /// Commands sent again, as the connection was lost before their reply.
+  /// Commands retried because their connection was lost before the reply.
   public var resent = 0
   /// Commands answered `UNCERTAIN`.
   public var uncertain = 0
@@ -21,15 +21,15 @@ public struct FailoverFigures: Sendable, Equatable {
   public var overloaded = 0
   /// Commands answered `UNREPLICATED`.
   public var unreplicated = 0
-  /// Connections of queue workers that were closed because a reply to them was lost.
+  /// Connections of queue consumers that were closed because a reply was lost.
   public var closedBlocked = 0
-  /// Writes acknowledged by a provisional generation that was given up.
+  /// Writes acknowledged by a provisional generation that was abandoned.
   public internal(set) var possiblyLost = ProvisionalWrites()
 
-  /// Figures without any event.
+  /// Creates statistics with all counts at zero.
   public init() {}
 
-  /// The sum of all counts: it rises with each event.
+  /// The sum of all counts, which increases with each event.
   var total: Int {
     waited + resent + uncertain + noMaster + overloaded + unreplicated + closedBlocked
       + possiblyLost.count
@@ -59,8 +59,7 @@ public struct FailoverFigures: Sendable, Equatable {
     return later
   }
 
-  /// The wait that `percentile` percent of the requests did not exceed, in milliseconds; 0 where
-  /// none waited.
+  /// Returns the wait at a percentile, in milliseconds, or 0 if no request waited.
   public func wait(percentile: Double) -> Int64 {
     guard !waits.isEmpty else { return 0 }
     let sorted = waits.sorted()
@@ -68,7 +67,7 @@ public struct FailoverFigures: Sendable, Equatable {
     return Int64(sorted[max(0, min(rank, sorted.count - 1))])
   }
 
-  /// Adds another shard's figures.
+  /// Adds another worker's statistics.
   public static func += (left: inout FailoverFigures, right: FailoverFigures) {
     left.waits += right.waits.prefix(Self.waitsMax - left.waits.count)
     left.waited += right.waited

@@ -3,15 +3,15 @@ import Failover
 import RESP
 import Wording
 
-/// One failover or outage: what happened when, and what requests went through.
+/// One failover or outage: its timeline and its effects on requests.
 public struct FailoverReport: Sendable, Equatable {
-  /// Its number, which goes on from those of earlier lives of the daemon.
+  /// Its number, which continues across restarts of the daemon.
   public var number: UInt64
   /// When it began, in milliseconds since 1970.
   public var beganMilliseconds: Int64
   /// What the control plane saw.
   public var timeline: FailoverTimeline
-  /// What all shards' requests went through.
+  /// The effects on the requests of all workers.
   public var figures: FailoverFigures
 
   /// The steps that happened, with their time in milliseconds since the first sign.
@@ -31,8 +31,8 @@ public struct FailoverReport: Sendable, Equatable {
   /// Whether another node, or another process, has become the master.
   var hasSwitched: Bool { timeline.kind != .outage && timeline.cutOverMilliseconds != nil }
 
-  /// Whether the new master lacks writes, or nobody knows. A master that was only restarted has
-  /// what it was set to save.
+  /// Whether the new master lacks writes, or may. A master that only restarted has whatever its
+  /// persistence settings saved.
   var isLossy: Bool {
     hasSwitched && timeline.history != .continued && timeline.history != .restarted
   }
@@ -44,7 +44,7 @@ public struct FailoverReport: Sendable, Equatable {
       && (timeline.history == .broken || timeline.kind == .restart && timeline.history == .behind)
   }
 
-  /// How long it took so far, or in all; nil: it has not ended.
+  /// Its total duration; nil until it has ended.
   var durationMilliseconds: Int64? {
     timeline.endedMilliseconds.map { $0 - (timeline.startMilliseconds ?? $0) }
   }
@@ -57,7 +57,6 @@ public struct FailoverReport: Sendable, Equatable {
       + loss
   }
 
-  /// What happened, and when.
   private var head: String {
     let old = timeline.oldAddress.map { "\($0)" } ?? "an unknown master"
     if timeline.kind == .outage {
@@ -75,7 +74,6 @@ public struct FailoverReport: Sendable, Equatable {
       + "\(timeline.outcome.rawValue)\(reason); timeline: \(steps)"
   }
 
-  /// What became of the old master's writes.
   private var loss: String {
     switch timeline.history {
     case .continued where figures.possiblyLost.count == 0:
@@ -131,43 +129,42 @@ public struct FailoverReport: Sendable, Equatable {
   }
 }
 
-/// The last failovers and outages, put together from what the control plane and the shards tell.
+/// The recent failovers and outages, assembled from the reports of the control plane and the
+/// workers.
 public struct FailoverReports: Sendable {
   /// The most reports that are kept, also across the daemon's restart.
   public static let reportsMax = 32
 
-  /// The reports of this daemon's life, the oldest first.
+  /// The reports since this process started, oldest first.
   public private(set) var all: [FailoverReport] = []
-  /// The values of reports from earlier lives, the oldest first.
+  /// The reports from before the last restart, oldest first.
   private var earlier: [RESPValue] = []
   private let lastEarlierNumber: UInt64
   private var figures: [UInt64: [Int: FailoverFigures]] = [:]
-  /// What the reports that are no longer kept had counted.
+  /// The totals of the reports that are no longer kept.
   private var forgotten = (failovers: 0, outages: 0, lostWrites: 0, lossy: 0)
 
-  /// How often the master has changed in this daemon's life. A failover that was given up has
-  /// changed nothing.
+  /// How many times the master has changed since this process started. Aborted failovers do not
+  /// count.
   public var failoverCount: Int { forgotten.failovers + all.count(where: \.hasSwitched) }
-  /// Outages without a failover, of this daemon's life.
+  /// Outages without a failover since this process started.
   public var outageCount: Int {
-    // One that goes on may yet become a failover.
+    // An ongoing outage may still become a failover.
     forgotten.outages
       + all.count { $0.timeline.kind == .outage && $0.timeline.outcome != .underway }
   }
-  /// Acknowledged writes that failovers of this daemon's life may have lost.
+  /// Acknowledged writes that failovers may have lost since this process started.
   public var possiblyLostCount: Int {
     forgotten.lostWrites + all.reduce(0) { $0 + $1.figures.possiblyLost.count }
   }
-  /// How often the master has changed to one that lacks writes, or may, beside those that are
-  /// counted one by one.
+  /// How many new masters lacked writes, or may have, apart from the writes counted individually.
   public var lossyCount: Int { forgotten.lossy + all.count(where: \.isLossy) }
-  /// When the last failover began, in milliseconds since 1970; nil: there was none in this daemon's
-  /// life.
+  /// When the last failover began, in milliseconds since 1970; nil if this process has seen none.
   public var lastFailoverMilliseconds: Int64? {
     all.last(where: \.hasSwitched)?.beganMilliseconds
   }
 
-  /// Begins with the reports of earlier lives, the oldest first.
+  /// Starts with the reports from before a restart, oldest first.
   public init(earlier: [RESPValue] = []) {
     self.earlier = earlier.suffix(Self.reportsMax).map(Self.redacted)
     lastEarlierNumber =
@@ -189,13 +186,13 @@ public struct FailoverReports: Sendable {
     }
   }
 
-  /// The last reports as `HOLDFAST.FAILOVERS` gives them, the newest first.
+  /// The last reports as `HOLDFAST.FAILOVERS` gives them, newest first.
   public func values(last count: Int = reportsMax) -> [RESPValue] {
     let own = all.suffix(count).reversed().map(\.value)
     return own + earlier.suffix(min(Self.reportsMax, count) - own.count).reversed()
   }
 
-  /// What a later life of the daemon is to know, the oldest first.
+  /// The reports to save across a restart, oldest first.
   public var valuesToKeep: [RESPValue] {
     let own = all.map { report in
       var report = report
@@ -205,9 +202,9 @@ public struct FailoverReports: Sendable {
     return (earlier + own).suffix(Self.reportsMax)
   }
 
-  /// Records what the control plane knows of a failover.
+  /// Records the control plane's timeline of a failover.
   ///
-  /// - Parameter clockMilliseconds: What the time of day is ahead of the monotonic clock.
+  /// - Parameter clockMilliseconds: The wall clock's offset from the monotonic clock.
   public mutating func record(_ timeline: FailoverTimeline, clockMilliseconds: Int64 = 0) {
     if let index = all.lastIndex(where: { $0.timeline.number == timeline.number }) {
       all[index].timeline = timeline
@@ -221,14 +218,13 @@ public struct FailoverReports: Sendable {
     }
   }
 
-  /// How long after its end a failover still has effects on requests: replies that were held, and
-  /// waits that had begun.
+  /// How long a finished failover still affects requests, through held replies and ongoing waits.
   private static let aftermathMilliseconds: Int64 = 5_000
 
-  /// Records what a shard's requests went through in a failover. What comes later than its
-  /// aftermath is not its doing, and is left out.
+  /// Records a failover's effects on a worker's requests, unless it ended too long ago to be their
+  /// cause.
   ///
-  /// - Returns: Whether that failover is over; nil where nothing was recorded.
+  /// - Returns: Whether that failover is over, or nil if nothing was recorded.
   public mutating func record(
     _ new: FailoverFigures, shard: Int, failover number: UInt64, nowMilliseconds now: Int64
   ) -> Bool? {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 
-/// Connections to Redis that were lost or could not be made, since the start, by the reason.
+/// Lost and failed connections to Redis since the start, by reason.
 public struct LinkLosses: Sendable, Equatable {
   /// Why there is no connection.
   public enum Reason: Int, Sendable, CaseIterable {
@@ -11,15 +11,15 @@ public struct LinkLosses: Sendable, Equatable {
     case unreachable
     /// No answer came in time.
     case silent
-    /// The node is no master.
+    /// The node is not a master.
     case demoted
     /// Another process answers at the address.
     case restarted
     /// The node loads its data, runs a script, or has too many clients.
     case busy
-    /// The node does not take our password or user.
+    /// The node rejects the user or password.
     case credentials
-    /// There is no agreement on TLS.
+    /// The TLS handshake failed.
     case tls
   }
 
@@ -51,7 +51,7 @@ public struct LinkLosses: Sendable, Equatable {
     }
   }
 
-  /// Adds another shard's losses.
+  /// Adds another worker's losses.
   static func += (left: inout LinkLosses, right: LinkLosses) {
     for reason in left.counts.indices { left.counts[reason] += right.counts[reason] }
   }

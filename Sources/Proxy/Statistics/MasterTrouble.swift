@@ -1,35 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What Redis refuses for a reason of its own, such as a full memory or disk: the master answers,
-/// and requests fail or wait all the same.
+/// A server fault, such as a full memory or disk: the master answers, but requests fail or wait.
 public struct MasterTrouble: Sendable, Equatable {
-  /// How long after the last refusal the trouble counts as lasting, in milliseconds.
+  /// How long after the last rejection the fault counts as ongoing.
   static let pauseMilliseconds: Int64 = 2000
-  /// Refusals that are further apart than this are of two troubles: a site at night writes seldom.
+  /// Rejections further apart than this are separate faults. A site may write rarely at night.
   static let sameMilliseconds: Int64 = 60_000
 
   /// The error from Redis.
   public let text: String
-  /// When it was refused first, in milliseconds of the monotonic clock.
+  /// The time of the first rejection, in milliseconds of the monotonic clock.
   public let sinceMilliseconds: Int64
-  /// When it was refused last.
+  /// The time of the last rejection.
   public internal(set) var lastMilliseconds: Int64
-  /// How many refusals there were.
+  /// The number of rejections.
   public internal(set) var count = 1
 
-  /// A trouble with its first refusal.
+  /// Creates a fault from its first rejection.
   public init(text: String, atMilliseconds now: Int64) {
     self.text = text
     sinceMilliseconds = now
     lastMilliseconds = now
   }
 
-  /// Whether something was refused in the last minute: a site at night writes seldom.
+  /// Whether a command was rejected in the last minute.
   public func isRecent(atMilliseconds now: Int64) -> Bool {
     now - lastMilliseconds < Self.sameMilliseconds
   }
 
-  /// Whether it goes on, for all that is known: nobody may have asked for a while.
+  /// Whether the fault is ongoing, as far as recent requests show.
   public func lasts(atMilliseconds now: Int64) -> Bool {
     now - lastMilliseconds < Self.pauseMilliseconds
   }

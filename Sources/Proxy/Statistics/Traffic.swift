@@ -3,18 +3,18 @@ import Histogram
 import RESP
 import Sessions
 
-/// Kinds of commands whose latencies are kept apart.
+/// Classes of commands whose latencies are measured separately.
 public enum TrafficClass: UInt8, Sendable, CaseIterable {
   /// Changes nothing.
   case read
-  /// Changes data, or is not known.
+  /// Changes data, or is unknown.
   case write
   /// `SESSION.*`.
   case session
-  /// On a connection of the client's own: transactions, subscriptions, what waits for data.
+  /// On a dedicated connection: transactions, subscriptions and blocking commands.
   case pinned
 
-  /// The name, for people and programs.
+  /// The name in output and metrics.
   public var name: String {
     switch self {
     case .read: "read"
@@ -25,11 +25,11 @@ public enum TrafficClass: UInt8, Sendable, CaseIterable {
   }
 }
 
-/// What a shard has carried: counts since the start, and latencies of the last ten to twenty
-/// seconds, or a little more where nothing happens.
+/// A worker's command counts since the start, and its latencies of the last ten to twenty seconds,
+/// or slightly longer if it is idle.
 ///
-/// A latency is the time from the moment a command was handed on to Redis to its reply; waits for a
-/// master, and commands that were sent again, are counted elsewhere.
+/// Latency runs from queuing a command for Redis to its reply. Waits for a master and retries are
+/// counted elsewhere.
 public struct Traffic: Sendable {
   /// Upper bounds of the buckets kept since the start, in microseconds.
   public static let boundsMicroseconds: [UInt64] = [
@@ -38,7 +38,7 @@ public struct Traffic: Sendable {
   ]
   static let windowMilliseconds: Int64 = 10_000
 
-  /// The figures of one class.
+  /// The statistics of one class.
   public struct Class: Sendable {
     /// Commands answered.
     public fileprivate(set) var count: UInt64 = 0
@@ -96,9 +96,9 @@ public struct Traffic: Sendable {
     }
   }
 
-  /// The figures by ``TrafficClass``'s raw value.
+  /// The statistics by ``TrafficClass``'s raw value.
   public private(set) var classes = TrafficClass.allCases.map { _ in Class() }
-  /// Commands taken, by ``CommandIndex/rawValue``; unknown ones last.
+  /// Dispatched commands by ``CommandIndex/rawValue``, with unknown commands last.
   public private(set) var commands: [UInt64]
   /// Sessions created.
   public private(set) var sessionsCreated: UInt64 = 0
@@ -114,7 +114,6 @@ public struct Traffic: Sendable {
     commands[index.map { Int($0.rawValue) } ?? commands.count - 1] += 1
   }
 
-  /// Takes back the count of a command that will be taken again.
   mutating func untake(_ index: CommandIndex?) {
     let place = index.map { Int($0.rawValue) } ?? commands.count - 1
     // ``Repairs`` may have sent another command instead, which was never counted.
@@ -156,7 +155,7 @@ public struct Traffic: Sendable {
     }
   }
 
-  /// Adds another shard's figures.
+  /// Adds another worker's statistics.
   public static func += (left: inout Traffic, right: Traffic) {
     for index in left.classes.indices { left.classes[index] += right.classes[index] }
     for index in left.commands.indices { left.commands[index] += right.commands[index] }

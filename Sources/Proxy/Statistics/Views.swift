@@ -9,7 +9,7 @@ public struct ConnectionView: Sendable, Equatable {
   public let name: String
   /// As set by `CLIENT SETINFO`.
   public let library: String
-  /// The database selected.
+  /// The selected database.
   public let database: Int
   /// The protocol version it uses.
   public let version: RESPVersion
@@ -29,9 +29,9 @@ public struct ConnectionView: Sendable, Equatable {
 public struct UpstreamView: Sendable, Equatable {
   /// What the connection is for.
   public let use: String
-  /// The database that clients share it for; nil: it is not shared.
+  /// The database of a shared connection.
   public var database: Int?
-  /// And the protocol version.
+  /// The protocol version of a shared connection.
   public var version: RESPVersion?
   /// The connection's state.
   public let state: String
@@ -39,7 +39,7 @@ public struct UpstreamView: Sendable, Equatable {
   public let generation: UInt64
   /// Commands without a reply.
   public let inFlight: Int
-  /// Commands that wait to be sent again.
+  /// Commands that wait to be retried.
   public let deferred: Int
 }
 
@@ -56,6 +56,6 @@ public struct ProcessFacts: Sendable, Equatable {
   /// CPU time in the kernel, in seconds.
   public var systemSeconds: Double = 0
 
-  /// Facts of no process: all 0.
+  /// Creates facts with all values at zero.
   public init() {}
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 public import Sessions
 
-/// How long requests waited before they were sent, since the start, by what they waited for.
+/// How long requests have waited before being sent, by reason.
 public struct WaitTimes: Sendable, Equatable {
   /// What a request waited for.
   public enum Reason: Int, Sendable, CaseIterable {
@@ -9,7 +9,7 @@ public struct WaitTimes: Sendable, Equatable {
     case master
     /// The end of a write fence.
     case fence
-    /// A connection of its own.
+    /// A dedicated connection.
     case connection
   }
 
@@ -19,14 +19,14 @@ public struct WaitTimes: Sendable, Equatable {
   /// No waits yet.
   public init() {}
 
-  /// The waits for this.
+  /// The waits for this reason.
   public subscript(_ reason: Reason) -> WaitHistogram { histograms[reason.rawValue] }
 
   mutating func add(_ milliseconds: Int64, _ reason: Reason) {
     histograms[reason.rawValue].add(milliseconds)
   }
 
-  /// Adds another shard's waits.
+  /// Adds another worker's waits.
   static func += (left: inout WaitTimes, right: WaitTimes) {
     for reason in left.histograms.indices { left.histograms[reason] += right.histograms[reason] }
   }

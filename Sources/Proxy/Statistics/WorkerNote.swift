@@ -1,24 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a shard reports to the log.
-public enum ShardNote: Sendable, Equatable {
-  /// A rule has refused a client's command or connection; told at most once in ten seconds for each
-  /// rule.
+/// A worker's log event.
+public enum WorkerNote: Sendable, Equatable {
+  /// A rule has refused a command or connection. Logged at most once in ten seconds per rule.
   case accessRefused(rule: String, uid: UInt32, pid: Int32, what: String)
-  /// An administrator ends all sessions of all users.
+  /// An administrator has revoked the sessions of all users.
   case everybodyLoggedOut(uid: UInt32, pid: Int32)
-  /// A client was refused or cut off by a limit; told at most once in ten seconds for each limit.
+  /// A limit has refused or cut off a client. Logged at most once in ten seconds per limit.
   case clientRefused(limit: String, pid: Int32)
-  /// A client's command waits because of a limit; told as rarely.
+  /// A limit has delayed a command. Logged at most once in ten seconds per limit.
   case clientSlowed(limit: String, pid: Int32)
-  /// A client gave a wrong password; told at most once in ten seconds for each entrance. `total`:
-  /// wrong passwords in this shard so far.
+  /// A client has sent a wrong password. Logged at most once in ten seconds per listener. `total`
+  /// counts all wrong passwords in this worker.
   case passwordRefused(entrance: Entrance, pid: Int32, total: UInt64)
-  /// Redis refuses for a reason of its own, in these words; told when it begins.
+  /// Redis has begun to reject commands with this error, because of a server fault.
   case masterRefuses(String)
   /// Redis has refused nothing for a minute, after ``masterRefuses(_:)``.
   case masterAccepts
-  /// All connections that may be leased are leased.
+  /// All dedicated connections are in use.
   case poolExhausted(leased: Int)
   /// Connections can be leased again.
   case poolRecovered

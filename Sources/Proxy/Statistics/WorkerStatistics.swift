@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Counts since the shard began, and how things stand.
-public struct ShardStatistics: Sendable, Equatable {
+/// A worker's counters since its start, and its current gauges.
+public struct WorkerStatistics: Sendable, Equatable {
   /// Clients connected now.
   public var clients = 0
-  /// Clients that wait for data now, as in `BLPOP`.
+  /// Clients in a blocking command, such as `BLPOP`.
   public var blocked = 0
   /// Clients that wait for a master or a connection now.
   public var waiting = 0
@@ -16,15 +16,15 @@ public struct ShardStatistics: Sendable, Equatable {
   public var unreadBytes = 0
   /// Links ready now, spare ones included.
   public var linksReady = 0
-  /// Commands taken for Redis.
+  /// Commands accepted for Redis.
   public var commands: UInt64 = 0
   /// Commands answered by the daemon itself.
   public var answeredHere: UInt64 = 0
   /// Clients that have connected.
   public var connections: UInt64 = 0
-  /// Connections closed at once by a limit or a rule.
+  /// Connections closed immediately by a limit or a rule.
   public var refusedConnections: UInt64 = 0
-  /// Commands sent again, as their connection was lost before the reply.
+  /// Commands retried because their connection was lost before the reply.
   public var resent: UInt64 = 0
   /// Commands answered `UNCERTAIN`.
   public var uncertain: UInt64 = 0
@@ -34,11 +34,11 @@ public struct ShardStatistics: Sendable, Equatable {
   public var overloaded: UInt64 = 0
   /// Writes answered `UNREPLICATED`.
   public var unreplicated: UInt64 = 0
-  /// Connections of queue workers that were closed because a reply of theirs is lost.
+  /// Connections of queue consumers that were closed because a reply was lost.
   public var closedBlocked: UInt64 = 0
   /// Commands and connections refused by access rules.
   public var denied: UInt64 = 0
-  /// Commands refused for everybody (`commands.open`).
+  /// Commands refused for all clients (`commands.allow`).
   public var refusedCommands: UInt64 = 0
   /// Clients refused or cut off by limits.
   public var refusedClients: UInt64 = 0
@@ -53,22 +53,20 @@ public struct ShardStatistics: Sendable, Equatable {
   /// Lost connections to Redis.
   public var linkLosses = LinkLosses()
 
-  /// What Redis refused last for a reason of its own; nil: nothing yet.
+  /// The last server fault, if any.
   public var trouble: MasterTrouble?
   /// Why requests cannot be served although there is a verified master.
   package var connectionProblem: ConnectionProblem?
-  /// When the first of the requests that wait fails, in milliseconds of the monotonic clock; nil:
-  /// none waits.
+  /// The earliest deadline of a waiting request, in milliseconds of the monotonic clock.
   public var firstDeadlineMilliseconds: Int64?
-  /// When the oldest request was sent that Redis has not answered, by the same clock; nil: there is
-  /// none. Those that wait for data on connections of their own do not count.
+  /// When the oldest unanswered request on a shared connection was sent, on the same clock.
   public var oldestSentMilliseconds: Int64?
 
   /// All zero.
   public init() {}
 
-  /// Adds the figures of another shard.
-  public static func += (left: inout ShardStatistics, right: ShardStatistics) {
+  /// Adds the statistics of another worker.
+  public static func += (left: inout WorkerStatistics, right: WorkerStatistics) {
     left.clients += right.clients
     left.blocked += right.blocked
     left.waiting += right.waiting

@@ -1,19 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What the last master was told and a new one must be told too, and what masters have said.
-struct MasterMemory {
-  /// The version that a master last reported. Clients ask for it also while there is no master.
+/// The scripts and keyspace event flags that each new master must be given.
+struct PrimedState {
+  /// The last reported Redis version, which clients also request while there is no master.
   private(set) var version: String?
-  /// The master's recent answers to `INFO` and `CONFIG GET`.
-  var answers = MasterAnswers()
   /// Scripts that apps loaded.
   private var scripts = ScriptMemory()
   /// Scripts that apps ran by their text, and never loaded.
   private var evaluated = ScriptMemory()
   /// The generation whose master was given the scripts.
   private var scriptsGeneration: UInt64 = 0
-  /// `notify-keyspace-events`; nil where nobody has set it, as far as is known.
+  /// `notify-keyspace-events`; nil if it is not known to be set.
   private var eventFlags: [UInt8]?
   /// The generation whose master was told these flags, or asked for them.
   private var eventsGeneration: UInt64 = 0
@@ -29,7 +27,6 @@ struct MasterMemory {
 
   // MARK: Scripts
 
-  /// The `SCRIPT LOAD` command of a script, by its digest.
   func loadCommand(of digest: String) -> [UInt8]? { scripts[digest] ?? evaluated[digest] }
 
   /// Remembers a script that an app runs by its text: the app may later name it by its digest.
@@ -47,21 +44,18 @@ struct MasterMemory {
     return scripts.commands + evaluated.commands
   }
 
-  // Keyspace notifications are a setting of one process. Some frameworks turn them on when they
-  // start, never again.
+  // Keyspace notifications are a per-process setting, and some frameworks enable them only at
+  // startup.
 
-  mutating func setEvents(_ flags: [UInt8]?) {
-    eventFlags = flags
-    answers.forgetSettings()
-  }
+  mutating func setEvents(_ flags: [UInt8]?) { eventFlags = flags }
 
   /// Notes flags that were set at the master itself, not through the daemon.
   mutating func learnedEvents(_ flags: [UInt8]) {
     if eventFlags == nil, !flags.isEmpty { eventFlags = flags }
   }
 
-  /// Returns the command that sets the flags at a new master, once a generation. Where no flags are
-  /// known, it asks the master for them, to tell the next one.
+  /// Returns the command that sets the flags on a new master, once per generation. If no flags are
+  /// known, the command reads them for the next master.
   mutating func takeEventsCommand(
     for generation: UInt64
   ) -> (command: [UInt8], kind: EntryKind)? {

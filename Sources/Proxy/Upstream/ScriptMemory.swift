@@ -10,14 +10,12 @@ struct ScriptMemory {
   private var bodies: [String: [UInt8]] = [:]
   private var order: [String] = []
   private var bytes = 0
-  /// Texts of ``note(_:)``, by hash: the digest is worked out once.
+  /// Hashes of the texts passed to ``note(_:)``, so that each digest is computed only once.
   private var noted: Set<Int> = []
   private static let notedMax = 4096
 
-  /// The `SCRIPT LOAD` command of a script, by the digest that Redis gave it.
   subscript(_ digest: String) -> [UInt8]? { bodies[digest.lowercased()] }
 
-  /// The `SCRIPT LOAD` commands of all scripts, the oldest first.
   var commands: [[UInt8]] { order.compactMap { bodies[$0] } }
 
   /// Remembers a script by its text, as Redis does when it runs one (`EVAL`): clients name it by
@@ -34,11 +32,10 @@ struct ScriptMemory {
     remember(Script.digest(of: text), command: command)
   }
 
-  /// Remembers the command that loaded a script.
   mutating func remember(_ digest: String, command: [UInt8]) {
     let digest = digest.lowercased()
     if let place = order.firstIndex(of: digest) {
-      // Somebody still wants it.
+      // The script is still in use.
       order.append(order.remove(at: place))
       return
     }

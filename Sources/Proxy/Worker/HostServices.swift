@@ -5,8 +5,8 @@ import Clocks
   import Glibc
 #endif
 
-/// The system's random source, or another one in its place. One concrete type, so that the compiler
-/// can specialize the code that uses it.
+/// The system's random source or a replacement. It is a concrete type so that the compiler can
+/// specialize its users.
 public struct RandomSource: RandomNumberGenerator {
   private var system = SystemRandomNumberGenerator()
   private var other: (any RandomNumberGenerator)?
@@ -18,10 +18,9 @@ public struct RandomSource: RandomNumberGenerator {
   public mutating func next() -> UInt64 { other?.next() ?? system.next() }
 }
 
-/// What a shard asks of its host. All of it is handed in, so that two runs with the same events and
-/// the same answers give the same bytes.
+/// What a worker needs from its host. Everything is injected, so that a run is reproducible.
 public struct HostServices {
-  /// Where ids of sessions, nonces and pauses come from.
+  /// The source of session ids, nonces and jitter.
   public var random = RandomSource()
   /// The time of day, in microseconds since 1970: `TIME` answers with it.
   public var wallClockMicroseconds: () -> Int64 = { HostClock.wallMicroseconds }
@@ -29,10 +28,10 @@ public struct HostServices {
   public var groupsOf: (ClientID) -> [UInt32] = { _ in [] }
   /// Whether a client holds a session lock or a driver's lock. Such a client is never idle.
   public var holdsLock: (ClientID) -> Bool = { _ in false }
-  /// The number of a new client. All shards of a host count together, as one Redis does.
+  /// Returns the id for a new client. All workers share one sequence, as one Redis would.
   public var nextClientNumber: () -> Int64
-  /// The figures of all shards of the host, given those of this shard.
-  public var statistics: (ShardStatistics) -> ShardStatistics = { $0 }
+  /// The statistics of all workers of the host, given those of this worker.
+  public var statistics: (WorkerStatistics) -> WorkerStatistics = { $0 }
   /// Gives access to the limit on password guesses, which are counted for the whole host.
   public var withGuessLimit: ((inout GuessLimit) -> GuessLimit.Verdict) -> GuessLimit.Verdict
   /// What `INFO` says of the daemon's process.
@@ -43,7 +42,7 @@ public struct HostServices {
   /// pending revocation waits for that call.
   package var acknowledgesDenials = false
 
-  /// The services of a host with one shard.
+  /// The services of a host with one worker.
   public init() {
     var number: Int64 = 0
     nextClientNumber = {

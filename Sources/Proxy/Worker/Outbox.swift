@@ -6,33 +6,31 @@ struct Outbox {
   private var actions: [Action] = []
   private var clients: [ClientID] = []
   private var links: [Int] = []
-  /// Buffers that clients have used, kept for other clients.
+  /// A pool of output buffers.
   private var buffers: [[UInt8]] = []
   private static let buffersMax = 64
   private static let bufferBytesMax = 64 << 10
   private var scratch: [UInt8] = []
-  /// The buffer of the input that is being taken, or of the reply that is being delivered.
+  /// The buffer of the request or reply that is being handled.
   private var collected: [UInt8] = []
 
   var isEmpty: Bool { actions.isEmpty && clients.isEmpty && links.isEmpty }
 
   mutating func append(_ action: Action) { actions.append(action) }
 
-  /// A client has replies to be written.
   mutating func queue(_ client: Client) {
     guard !client.isOutputQueued else { return }
     client.isOutputQueued = true
     clients.append(client.id)
   }
 
-  /// A link has commands to be written.
   mutating func queue(_ link: Link) {
     guard !link.isOutputQueued else { return }
     link.isOutputQueued = true
     links.append(link.slot)
   }
 
-  // MARK: Lists, handed over and given back empty, so that their storage is used again
+  // MARK: Lists, which are returned empty so that their storage is reused
 
   var hasActions: Bool { !actions.isEmpty }
 
@@ -71,12 +69,12 @@ struct Outbox {
     if client.output.capacity == 0, let buffer = buffers.popLast() { client.output = buffer }
   }
 
-  /// Offers the buffer in which the next commands, or the next reply, were collected; an empty one
-  /// ends the offer.
+  /// Offers the buffer that holds the next commands or reply for reuse. An empty one ends the
+  /// offer.
   mutating func offer(collected bytes: [UInt8]) { collected = bytes }
 
-  /// A command as a part of the offered buffer; nil: it is elsewhere, or most of the buffer is
-  /// other bytes, whose memory the part would keep.
+  /// Returns a command as a slice of the offered buffer. Returns nil if it is elsewhere, or if the
+  /// slice would retain mostly unrelated bytes.
   func part(_ command: UnsafeRawBufferPointer) -> ArraySlice<UInt8>? {
     let start = collected.withUnsafeBytes {
       Int(bitPattern: command.baseAddress) - Int(bitPattern: $0.baseAddress)
@@ -100,8 +98,7 @@ struct Outbox {
     return UnsafeRawBufferPointer(start: nil, count: 0)
   }
 
-  /// Keeps a used buffer for other clients, since idle clients hold none. Large buffers go back to
-  /// the system.
+  /// Pools a used buffer, because idle clients hold none. Large buffers are freed.
   mutating func recycle(_ buffer: inout [UInt8]) {
     guard buffer.capacity > 0, buffer.capacity <= Self.bufferBytesMax,
       buffers.count < Self.buffersMax
@@ -110,7 +107,7 @@ struct Outbox {
     buffers.append(buffer)
   }
 
-  /// An empty buffer to build one answer in. A second answer at the same time gets another buffer.
+  /// Returns an empty buffer for building a reply. A nested reply gets a different one.
   mutating func takeScratch() -> [UInt8] {
     var taken: [UInt8] = []
     swap(&taken, &scratch)

@@ -2,47 +2,47 @@
 import RESP
 import Sessions
 
-/// What a shard is allowed to hold, wait for and retry. Limits on totals are those of one shard,
-/// see ``part(ofShards:)``.
+/// A worker's limits, timeouts and retry policy. Totals apply to one worker; see
+/// ``part(ofShards:)``.
 public struct ProxyConfiguration: Sendable {
-  /// Whether settling commands are sent again after a lost connection.
+  /// Whether commands that are only idempotent in effect are retried after a lost connection.
   public enum ReplayPolicy: String, Sendable, CaseIterable {
-    /// Settling commands are sent again.
+    /// They are retried.
     case standard
-    /// Settling commands answer `UNCERTAIN`.
+    /// They are answered with `UNCERTAIN`.
     case strict
   }
 
   /// Database of a connection that selects none.
   public var database = 0
-  /// The least that `CONFIG GET databases` answers where an ACL forbids the daemon to ask Redis.
+  /// The minimum value of `CONFIG GET databases` if an ACL forbids asking Redis.
   public var databasesMax = 16
-  /// Pairs of database and protocol version that links are open for at one time.
+  /// The maximum number of database and protocol version pairs with open links.
   public var groupsMax = 32
   /// Multiplexed links for each pair of database and protocol version.
   public var linksPerGroup = 2
   /// Spare connections kept warm for pinned use.
   public var sparesMax = 4
-  /// Connections leased to clients at one time.
+  /// The maximum number of dedicated connections.
   public var leasesMax = 64
-  /// What Redis' `CLIENT LIST` calls the connections of this host: letters without spaces.
+  /// The name of this host's connections in Redis' `CLIENT LIST`, without spaces.
   public var connectionName = "holdfast"
   /// How long a request may wait for a master.
   public var waitMilliseconds: Int64 = 15_000
-  /// How long a link may make no progress before it is given up.
+  /// How long a link may make no progress before it is abandoned.
   public var commandTimeoutMilliseconds: Int64 = 5_000
   /// How long a link may be idle before it is checked with a `PING`.
   public var checkIdleMilliseconds: Int64 = 5_000
-  /// Whether a queue's worker is closed where one of its replies is lost; otherwise it gets
-  /// `UNCERTAIN`. A worker is a client that has sent a blocking pop, such as `BLPOP`.
+  /// Whether a client that has sent a blocking pop, such as `BLPOP`, is closed if one of its
+  /// replies is lost. Otherwise it gets `UNCERTAIN`.
   public var areLostPopsClosed = true
-  /// Which commands are sent again after a lost connection.
+  /// Which commands are retried after a lost connection.
   public var replay = ReplayPolicy.standard
   /// When a write is acknowledged, unless its connection chooses otherwise.
   public var durability = Durability.async
-  /// Clients at one time.
+  /// The maximum number of clients.
   public var clientsMax = 10_000
-  /// Lengths of requests.
+  /// The size limits for requests.
   public var requestLimits = ScanLimits(bulkBytesMax: 64 << 20, frameBytesMax: 64 << 20)
   /// Lengths of replies. Exceeding one closes a shared connection, so sizes are left to
   /// ``outputBytesPerClientMax``, which drops only the reply.
@@ -56,46 +56,44 @@ public struct ProxyConfiguration: Sendable {
   public var inFlightMax = 100_000
   /// Bytes of all clients' commands without a reply, unfinished requests included.
   public var inFlightBytesMax = 128 << 20
-  /// Clients at one time of all shards together, as `INFO` tells it.
+  /// The client limit of all workers together, as reported by `INFO`.
   public var hostClientsMax = 10_000
-  /// The TCP listener's port, as `INFO` tells it; 0: there is none.
+  /// The TCP listener's port for `INFO`, or 0 if there is none.
   public var port = 0
   /// Bytes of replies that one client has not read; above this limit the client is cut off.
   public var outputBytesPerClientMax = 64 << 20
   /// Bytes of replies that all clients have not read, unfinished replies included; above this limit
   /// the client with the most unread bytes is cut off.
   public var outputBytesMax = 128 << 20
-  /// Bytes a second that one read gets, where it is repeated and its replies are very large; 0: any
-  /// amount.
+  /// The rate limit for a repeated read with very large replies; 0 means unlimited.
   public var largeReadBytesPerSecond = 32 << 20
-  /// How long a client may be idle before it is closed; 0: for ever.
+  /// How long a client may be idle before it is closed; 0 means forever.
   public var idleClientMilliseconds: Int64 = 0
-  /// Commands that the settings open, in upper case; otherwise they are refused, or answered by the
-  /// daemon.
+  /// Commands that the settings allow, in upper case, which are otherwise refused or answered
+  /// locally.
   public var opened: Set<String> = []
-  /// Keys that `KEYS` answers; with more it is refused.
+  /// The maximum number of keys that `KEYS` returns. With more, it fails.
   public var keysMax = 10_000
-  /// Scripts remembered for a new master: so many that apps loaded, and so many that they ran.
+  /// How many scripts are remembered for a new master, separately for loaded and evaluated scripts.
   public var scriptsMax = 256
   /// Bytes of the remembered scripts, for each of these two kinds.
   public var scriptBytesMax = 4 << 20
-  /// What the settings say about native sessions.
+  /// The settings for session commands.
   public var sessions = SessionConfiguration()
-  /// Locks that frameworks' drivers take by themselves; nil: not looked at.
+  /// The locks that frameworks' drivers take themselves; nil disables tracking them.
   public var driverLocks: DriverLocks?
-  /// Ended sessions that are denied until a replica has confirmed their end; above this limit the
-  /// oldest are not denied any more.
+  /// How many unconfirmed revocations are enforced. Beyond this limit the oldest are dropped.
   public var denialsMax = 10_000
-  /// Where clients must give a password.
+  /// The listeners that require a password.
   public var guarded: Set<Entrance> = []
-  /// The password of an entrance. It is read each time it is needed, so that a new one counts at
-  /// once.
+  /// Returns a listener's password. It is called for each check, so that a change applies
+  /// immediately.
   public var password: @Sendable (Entrance) -> String = { _ in "" }
   /// Whether apps may set `notify-keyspace-events`, which each new master is then told.
   public var areKeyspaceEventsOpen = false
-  /// Mistakes of drivers that the daemon corrects; nil: none.
+  /// The command rewrites, if any.
   public var repairs: Repairs?
-  /// Who may do what; nil: everyone may do everything.
+  /// The access rules; nil allows everything.
   public var access: AccessPolicy?
   /// The daemon's version, for `INFO` and `HELLO`.
   public var version = "0.1.0"
@@ -112,14 +110,14 @@ public struct ProxyConfiguration: Sendable {
     }
   }
 
-  /// The configuration of one of so many shards, where this one has the limits of the whole host.
+  /// Returns one worker's share of these host-wide limits.
   public func part(ofShards shards: Int) -> ProxyConfiguration {
     func part(_ limit: Int) -> Int { max(1, (limit + shards - 1) / shards) }
     var configuration = self
     configuration.hostClientsMax = clientsMax
     configuration.clientsMax = part(clientsMax)
     configuration.inFlightMax = part(inFlightMax)
-    // One request always has room, with the places of its arguments, and so has one reply.
+    // There is always room for one request with its argument offsets, and for one reply.
     let request = requestBytesMax + 8 * requestLimits.elementsMax + 1 << 20
     configuration.inFlightBytesMax = max(part(inFlightBytesMax), request / 3 * 4)
     configuration.outputBytesMax = max(part(outputBytesMax), outputBytesPerClientMax)

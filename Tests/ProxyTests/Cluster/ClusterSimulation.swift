@@ -219,8 +219,10 @@ final class ClusterSimulation {
 
   private func checkLimits() {
     let shard = cluster.rig.shard
-    if shard.budget.commands > 151 || shard.budget.commands < 0 || shard.budget.commandBytes < 0 {
-      cluster.complain("\(shard.budget.commands) in flight in total")
+    if shard.context.budget.commands > 151 || shard.context.budget.commands < 0
+      || shard.context.budget.commandBytes < 0
+    {
+      cluster.complain("\(shard.context.budget.commands) in flight in total")
     }
     for client in shard.clients.all where client.order.outstanding > 31 {
       cluster.complain("\(client.order.outstanding) in flight for one client")

@@ -59,7 +59,7 @@ package final class FakeClient {
 
 /// The I/O layer of a shard, in memory and with a clock that stands still unless it is moved.
 package final class Rig {
-  package let shard: Shard
+  package let shard: Worker
   package var now: Int64 = 10_000 { didSet { shard.nowMicroseconds = now * 1000 } }
   package var masters: [Int: FakeMaster] = [:]
   package var connections: [LinkID: FakeConnection] = [:] { didSet { sortedCache = nil } }
@@ -73,7 +73,7 @@ package final class Rig {
   package var notesLeftOut = 0
   /// What the queue of locks would be asked and told.
   package var asks: [HostAsk] = []
-  package var shardNotes: [ShardNote] = []
+  package var shardNotes: [WorkerNote] = []
   /// Databases that Redis refuses, and no longer.
   package var databaseNews: [(number: Int, refusal: String?)] = []
   package var callAnswers: [(UInt64, String)] = []
@@ -120,12 +120,14 @@ package final class Rig {
     shard.host.wallClockMicroseconds = { [unowned self] in now * 1000 }
   }
 
-  package init(_ change: (inout ProxyConfiguration) -> Void = { _ in }) {
+  package init(
+    routing: Routing = Routing(), _ change: (inout ProxyConfiguration) -> Void = { _ in }
+  ) {
     var configuration = ProxyConfiguration()
     configuration.linksPerGroup = 1
     configuration.sparesMax = 1
     change(&configuration)
-    shard = Shard(configuration: configuration)
+    shard = Worker(configuration: configuration, routing: routing)
     shard.host.random = RandomSource(SimulationRandom(state: 1))
     shard.nowMicroseconds = now * 1000
   }

@@ -2,13 +2,11 @@
 import Failover
 import RESP
 
-/// Asks how far replication is: on a connection of its own, once for all writers of a shard.
+/// Measures replication progress on its own connection, once for all writers of an upstream.
 ///
-/// A bare `WAIT` on a connection that wrote nothing says yes at once. A `PUBLISH` advances the
-/// replication offset (Redis 7.0 `pubsub.c`, `publishCommand` forces its propagation), and with it
-/// what `WAIT` waits for.
+/// `WAIT` succeeds immediately on a connection that has written nothing. A `PUBLISH` advances the
+/// offset that `WAIT` waits for (Redis 7.0 `pubsub.c`, `publishCommand` forces its propagation).
 struct Barrier {
-  /// The result of one round.
   struct Answer {
     /// How many replicas have every write that preceded the round.
     let count: Int
@@ -18,14 +16,14 @@ struct Barrier {
 
   private enum Step { case offset, publish, wait, progress }
 
-  /// How long Redis may wait for replicas before it says how many there are so far.
+  /// The timeout of each `WAIT`.
   static let sliceMilliseconds = 50
   static let channel = "holdfast:barrier"
 
-  /// Held replies below this number are covered by the question under way.
+  /// The current round covers the held replies below this number.
   private(set) var coveredBelow: UInt64 = 0
   private(set) var isUnderWay = false
-  /// How many replicas the last question was about, and when it was asked.
+  /// The replica count and start time of the last round.
   private var asked: (count: Int, milliseconds: Int64) = (0, 0)
   /// A command failed. Without the `PUBLISH`, `WAIT` would succeed without checking anything.
   private var isVoid = false
@@ -33,7 +31,7 @@ struct Barrier {
   private var steps: ArraySlice<Step> = []
   private var offset: UInt64?
   private var answer: Answer?
-  /// When the next question may be asked after one that could not be answered.
+  /// The earliest start of the next round after a failed one.
   private var notBeforeMilliseconds: Int64 = 0
 
   func mayAsk(at now: Int64) -> Bool { !isUnderWay && now >= notBeforeMilliseconds }
@@ -61,7 +59,6 @@ struct Barrier {
     }
   }
 
-  /// Handles the next reply.
   mutating func marked(_ reply: UnsafeRawBufferPointer) {
     if reply.first == UInt8(ascii: "-") { isVoid = true }
     switch steps.popFirst() {
@@ -86,13 +83,12 @@ struct Barrier {
       return nil
     }
     if answer.count < asked.count {
-      // Redis waits before it reports too few replicas. A server that does not wait must not be
-      // asked again and again.
+      // Redis waits before it reports too few replicas. Do not busy-poll a server that does not.
       notBeforeMilliseconds = asked.milliseconds + Int64(Self.sliceMilliseconds)
     }
     return answer
   }
 
-  /// The connection that asks was lost: the question is asked again on the next.
+  /// The connection was lost, so the round is repeated on the next one.
   mutating func lost() { isUnderWay = false }
 }

@@ -4,7 +4,8 @@
 public enum Durability: Sendable, Equatable {
   /// Replicas that must have a write.
   public enum Replicas: Sendable, Equatable {
-    /// Every one that Sentinel may promote. With fewer, it may promote one that lacks the write.
+    /// Every replica that Sentinel may promote. With fewer, it may promote one that lacks the
+    /// write.
     case all
     /// This many replicas, whichever they are.
     case count(Int)
@@ -16,7 +17,6 @@ public enum Durability: Sendable, Equatable {
   /// have it within the timeout.
   case replicated(Replicas, timeoutMilliseconds: Int64)
 
-  /// Whether acknowledgements wait for replicas.
   var isReplicated: Bool {
     switch self {
     case .async: false
@@ -24,7 +24,7 @@ public enum Durability: Sendable, Equatable {
     }
   }
 
-  /// As `HOLDFAST.DURABILITY` takes and gives it.
+  /// The syntax of `HOLDFAST.DURABILITY`.
   var text: String {
     switch self {
     case .async: "ASYNC"

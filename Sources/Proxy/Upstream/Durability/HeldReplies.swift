@@ -2,30 +2,27 @@
 import DequeModule
 import Failover
 
-/// A reply that has come and is not given to its client yet: what it acknowledges might still be
-/// lost.
+/// A reply that is withheld from its client, because the write could still be lost.
 struct HeldReply {
-  /// What its client is waiting for.
   enum Purpose: Equatable {
-    /// The acknowledgement of a write.
     case write
     /// `WAIT`: the answer is how many replicas there are.
     case wait
-    /// A native command that asks whether its writes would survive a failover.
+    /// A session command that asks whether its writes would survive a failover.
     case confirmation
   }
 
   let due: DueReply
   let purpose: Purpose
-  /// The command, in case it must be sent again.
+  /// The command, in case it must be retried.
   let command: [UInt8]
   let reply: [UInt8]
   let generation: UInt64
   let arrivedMilliseconds: Int64
-  /// Replicas that must have the write, and until when; nil: none need to.
+  /// The replicas that must have the write, if any.
   let replicas: Durability.Replicas?
   let deadlineMilliseconds: Int64
-  /// Whether it waits for more than an answer of this process itself.
+  /// Whether the delay counts as a wait, as opposed to a brief check within this process.
   let isWait: Bool
   /// How many replicas have the write, as far as is known.
   fileprivate(set) var replicasReached = -1
@@ -55,8 +52,8 @@ struct HeldReply {
     return max(needed, expected, min(replicasReached, Int(Int32.max)) + 1)
   }
 
-  /// Until when it is held. Replicas have their time from when they follow the master: a planned
-  /// failover is a pause. What an app itself waits for (`WAIT`) ends when it said.
+  /// Returns when the hold ends. A planned failover is only a pause, so the timeout starts once the
+  /// replicas follow the new master. An app's `WAIT` keeps its own timeout.
   func endMilliseconds(replicatingSince began: Int64, waitMilliseconds: Int64) -> Int64 {
     guard purpose == .write, replicas != nil, began > arrivedMilliseconds else {
       return deadlineMilliseconds
@@ -66,54 +63,54 @@ struct HeldReply {
   }
 }
 
-/// Replies to writes that are not certain enough yet, the oldest first, and what replicas are asked
-/// about them.
+/// The held replies, oldest first, and the barrier that confirms their writes.
 struct HeldReplies {
+  /// A client's durability. Only ``HeldReplies`` changes it, because it counts these clients.
+  struct Setting {
+    fileprivate(set) var value = Durability.async
+  }
+
   private(set) var items: Deque<HeldReply> = []
-  /// Replies held so far.
   private var count: UInt64 = 0
   private var barrier = Barrier()
-  /// Clients whose acknowledgements wait for replicas.
   private(set) var replicatedClients = 0
   private(set) var provisional = ProvisionalWrites()
-  /// Whether writes wait, and with them the replies to writes in flight.
+  /// Whether new writes and the replies to writes in flight must wait.
   private(set) var isFenced = false
-  /// Perhaps this process stood still. Another master may have taken over meanwhile, and writes
-  /// that this one still answered are lost then.
-  private(set) var isDoubtful = false
-  /// Whether the reply to any write may have to be held or remembered: under a fence, in doubt, or
-  /// while no sentinel has confirmed the generation.
+  /// Whether this process may have been stalled. If another master took over meanwhile, writes that
+  /// this one acknowledges are lost.
+  private(set) var isViewStale = false
+  /// Whether any write's reply may have to be held or recorded: under a fence, with a stale view,
+  /// or until a sentinel has confirmed the generation.
   private var isViewUncertain = false
-  /// Since when replicas follow the master as far as they are going to. While a planned failover
-  /// still makes them follow: later than any time.
+  /// When the replicas began to follow the master; `notYet` while a planned failover reconfigures
+  /// them.
   private(set) var replicatingMilliseconds: Int64 = .min
   private static let notYet = Int64.max / 2
 
   var isEmpty: Bool { items.isEmpty }
-  /// The position of the last reply to this client that is held; nil: none is.
   func lastPosition(of client: ClientID) -> UInt64? {
     items.lazy.filter { $0.due.client == client }.map(\.due.position).max()
   }
-  /// Whether replies are looked at one by one.
+  /// Whether replies are inspected individually.
   var isInspecting: Bool { isViewUncertain || replicatedClients > 0 }
-  /// Whether replicas are asked, or will be.
   var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty }
 
-  mutating func follow(_ view: MasterView, isDoubted: Bool, at now: Int64) {
+  mutating func follow(_ view: MasterView, isStallSuspected: Bool, at now: Int64) {
     isFenced = view.isFenced
     if view.areReplicasAwaited {
       replicatingMilliseconds = Self.notYet
     } else if replicatingMilliseconds == Self.notYet {
       replicatingMilliseconds = now
     }
-    // A master is used only after the control plane has looked at it.
-    if view.isServing, !isDoubted { isDoubtful = false }
-    isViewUncertain = isFenced || isDoubtful || view.isProvisional
+    // A view is serving only after the control plane has verified the master.
+    if view.isServing, !isStallSuspected { isViewStale = false }
+    isViewUncertain = isFenced || isViewStale || view.isProvisional
   }
 
-  /// Holds the replies to writes until there is news of the master.
-  mutating func doubt() {
-    isDoubtful = true
+  /// Holds the replies to writes until a fresh view arrives.
+  mutating func markViewStale() {
+    isViewStale = true
     isViewUncertain = true
   }
 
@@ -124,7 +121,6 @@ struct HeldReplies {
     items.append(item)
   }
 
-  /// Takes out the replies for which `isOver` is true.
   mutating func take(where isOver: (HeldReply) -> Bool) -> [HeldReply] {
     var taken: [HeldReply] = []
     var kept: Deque<HeldReply> = []
@@ -133,9 +129,8 @@ struct HeldReplies {
     return taken
   }
 
-  /// Takes out every reply whose reason to be held has ended.
   mutating func takeCertain(_ view: MasterView) -> [HeldReply] {
-    guard !isDoubtful else { return [] }
+    guard !isViewStale else { return [] }
     return take { item in
       guard item.generation == view.generation else { return false }
       if item.wantedCount(view) != nil { return false }
@@ -146,10 +141,9 @@ struct HeldReplies {
 
   // MARK: Replicas
 
-  /// How many replicas are to be asked about, if anything is to be asked now.
+  /// Returns the replica count for the next round, or nil if none should start now.
   ///
-  /// The question covers the writes whose replies have come: Redis keeps no order between
-  /// connections.
+  /// A round covers only answered writes, because Redis keeps no order between connections.
   func wantedReplicas(_ view: MasterView, at now: Int64) -> Int? {
     guard !items.isEmpty, barrier.mayAsk(at: now) else { return nil }
     func wanted(ofConfirmations: Bool) -> Int? {
@@ -203,20 +197,19 @@ struct HeldReplies {
 
   mutating func barrierLost() { barrier.lost() }
 
-  /// Sets when a client's writes are acknowledged.
   mutating func setDurability(_ client: Client, _ durability: Durability) {
     replicatedClients +=
       (durability.isReplicated ? 1 : 0) - (client.durability.isReplicated ? 1 : 0)
-    client.durability = durability
+    client.durabilitySetting.value = durability
   }
 
-  // MARK: A generation that no sentinel has named yet
+  // MARK: Provisional generations
 
   mutating func acknowledgedProvisionally(_ text: @autoclosure () -> String) {
     provisional.add(text())
   }
 
-  /// The generation is confirmed, or given up. Returns the writes that it acknowledged.
+  /// The generation is confirmed, or abandoned. Returns the writes that it acknowledged.
   mutating func endProvisional() -> ProvisionalWrites {
     defer { provisional = ProvisionalWrites() }
     return provisional
@@ -224,8 +217,7 @@ struct HeldReplies {
 }
 
 extension Durability.Replicas {
-  /// How many replicas must have a write. `all` needs one at least: without any, the promise would
-  /// be empty.
+  /// `all` needs at least one replica, or it would guarantee nothing.
   fileprivate func needed(_ view: MasterView) -> Int {
     switch self {
     case .all: max(1, view.replicaCount)

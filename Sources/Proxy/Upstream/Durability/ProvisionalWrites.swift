@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Writes that a provisional generation acknowledged: possibly lost if it is given up.
+/// Writes that a provisional generation acknowledged. They may be lost if it is abandoned.
 public struct ProvisionalWrites: Sendable, Equatable {
   static let listMax = 100
   /// How many writes there were.
@@ -18,8 +18,8 @@ public struct ProvisionalWrites: Sendable, Equatable {
     list += other.list.prefix(Self.listMax - list.count)
   }
 
-  /// Names a write for the log. A key's first part says what it is for; the rest may be a session's
-  /// id, which must never reach a log.
+  /// Describes a write for the log. Only the key's prefix is shown, because the rest may be a
+  /// session id.
   static func describe(name: String, key: [UInt8]?) -> String {
     guard let key else { return name }
     guard let colon = key.firstIndex(of: UInt8(ascii: ":")), colon < 64 else { return "\(name) *" }

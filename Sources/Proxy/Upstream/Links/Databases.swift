@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Which databases Redis lets connections select, as its replies say. Redis alone knows how many
-/// there are and what a user may select.
+/// Tracks which databases can be selected. Only Redis knows how many exist and which a user may
+/// use.
 struct Databases {
   private struct Refusal {
-    /// Redis' own words.
     var text: String
-    /// When Redis may be asked again.
     var retryMilliseconds: Int64
-    /// Whether the present master has refused it.
+    /// Whether the current master has refused it.
     var isCurrent = true
 
     /// Whether the database does not exist: then no higher one exists either (`db.c`,
@@ -16,8 +14,7 @@ struct Databases {
     var isOutOfRange: Bool { text.hasPrefix("ERR DB index is out of range") }
   }
 
-  /// How long to wait before Redis is asked for a refused database again, so that refused
-  /// connections stay few.
+  /// The pause before trying a refused database again, which limits the failed connections.
   static let retryMilliseconds: Int64 = 5_000
   private static let refusalsMax = 64
   private static let selectedMax = 1024
@@ -25,20 +22,20 @@ struct Databases {
   private var refusals: [LinkGroupKey: Refusal] = [:]
   /// Databases that a connection has selected. A connection that selects nothing has database 0.
   private var selected: Set<Int> = [0]
-  /// The refused databases that the host was told of, with Redis' words.
+  /// The refusals that were reported to the host, with Redis' error.
   private var told: [Int: String] = [:]
 
   /// Whether a connection has selected the database, or need not select it.
   func isSelectable(_ database: Int) -> Bool { selected.contains(database) }
 
-  /// Why connections cannot select the database; nil: they can, or it is not known.
+  /// Returns Redis' error if the database is known to be refused.
   func refusal(of key: LinkGroupKey) -> String? {
     guard !refusals.isEmpty, let refusal = refusals[reason(for: key) ?? key], refusal.isCurrent
     else { return nil }
     return refusal.text
   }
 
-  /// The key of the refusal that holds for this key too.
+  /// Returns the key of the refusal that also applies to this key.
   private func reason(for key: LinkGroupKey) -> LinkGroupKey? {
     if refusals[key] != nil { return key }
     return refusals.first { other, refusal in
@@ -46,8 +43,8 @@ struct Databases {
     }?.key
   }
 
-  /// Whether a connection may ask Redis for a database; after a refusal only now and then. A caller
-  /// that gets true must ask.
+  /// Whether a connection may try a database, which is rate-limited after a refusal. A caller that
+  /// gets true must try.
   mutating func mayAsk(_ key: LinkGroupKey, now: Int64) -> Bool {
     guard !refusals.isEmpty, let reason = reason(for: key), let refusal = refusals[reason] else {
       return true
@@ -57,8 +54,8 @@ struct Databases {
     return true
   }
 
-  /// Notes that a connection has selected a database. Returns whether the host must be told, since
-  /// it knows of a refusal.
+  /// Records a successful selection. Returns whether the host must be told that a refusal has
+  /// ended.
   mutating func recordSelection(_ key: LinkGroupKey) -> Bool {
     if selected.count < Self.selectedMax { selected.insert(key.database) }
     guard !refusals.isEmpty || !told.isEmpty else { return false }
@@ -93,8 +90,7 @@ struct Databases {
     return true
   }
 
-  /// Lets refused databases be asked for again: there is another master, or there are other
-  /// settings.
+  /// Allows refused databases to be tried again, after a change of master or settings.
   mutating func askAgain(now: Int64) {
     for key in refusals.keys {
       refusals[key]?.isCurrent = false

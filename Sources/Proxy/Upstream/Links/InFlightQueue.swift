@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
 
-/// What a reply from Redis is for.
+/// How the reply to a queued command is handled.
 enum EntryKind: UInt8, Sendable {
-  /// It goes to the client.
   case client
   /// A command of the daemon's own; the reply is dropped.
   case own
   /// The daemon's `CLIENT KILL`: a client's next commands wait for its reply.
   case kill
-  /// The call of a native command: its answer is for the operation, not for the client.
-  case native
-  /// A read right before the call of a native command: its reply is kept for that command.
+  /// A call of a session command. The reply goes to its operation.
+  case sessionCall
+  /// A read that precedes such a call. Its reply is kept for the operation.
   case lead
   /// `SET NX PX` by which a framework's driver takes a lock.
   case driverLock
@@ -31,22 +30,20 @@ enum EntryKind: UInt8, Sendable {
   case unwatch
   /// `CLIENT TRACKING`: its answer says whether it is on.
   case tracking
-  /// The daemon's `PING` behind a subscription command: all that came before it has arrived.
+  /// The ``Marker`` after a subscription command.
   case marker
-  /// The subscriptions of a client whose connection was lost, made again on another connection,
-  /// with a marker behind.
+  /// A client's subscriptions being restored on a new connection, followed by a marker.
   case move
-  /// The daemon's `CLIENT UNBLOCK` of a client that waits for data; the entry's position is the
-  /// number of that client's leased connection.
+  /// The daemon's `CLIENT UNBLOCK`. The position is the number of the client's leased connection.
   case unblock
   /// `CONFIG SET notify-keyspace-events` by a client.
   case configSet
   /// The daemon's `CONFIG GET notify-keyspace-events`.
   case keyspaceEvents
-  /// `INFO` or `CONFIG GET`, asked once for all clients that want it; the entry's position is the
-  /// question's number.
+  /// A shared `INFO` or `CONFIG GET`. The position is the question's number.
   case question
-  /// `SCRIPT KILL` and the like: sent past all queues. The client gets the reply, whatever it says.
+  /// `SCRIPT KILL` and similar commands, which bypass all queues. The client gets any reply
+  /// unchanged.
   case interrupt
   /// A command of the ``Barrier`` other than its last.
   case barrierMark
@@ -56,7 +53,7 @@ enum EntryKind: UInt8, Sendable {
   /// Whether the reply takes a position in the client's order.
   var hasPosition: Bool {
     switch self {
-    case .client, .native, .driverLock, .driverRelease, .kill, .scriptLoad, .configSet,
+    case .client, .sessionCall, .driverLock, .driverRelease, .kill, .scriptLoad, .configSet,
       .transactionBegin, .transactionEnd, .unwatch, .tracking, .interrupt:
       true
     case .own, .lead, .keysScan, .marker, .move, .unblock, .keyspaceEvents, .question, .setup,
@@ -69,7 +66,6 @@ enum EntryKind: UInt8, Sendable {
 /// Adjacent commands of one client whose replies are due.
 struct InFlightEntry {
   var client: SlotID<Client>
-  /// Position of the first command in the client's order.
   var position: UInt64
   var byteCount: Int
   var count: UInt32
@@ -77,11 +73,9 @@ struct InFlightEntry {
   var kind: EntryKind
   /// The client asked for no reply (`CLIENT REPLY OFF`).
   var isSilent: Bool
-  /// How often Redis has refused to execute the command so far; more than 0 only where ``count`` is
-  /// 1.
+  /// How many times Redis has rejected the command. Nonzero only if ``count`` is 1.
   var tries: UInt8 = 0
-  /// The class that the latency is counted in, from ``sentMicroseconds`` on; nil: it is not
-  /// counted.
+  /// The class for the latency since ``sentMicroseconds``; nil if it is not measured.
   var traffic: TrafficClass?
   var sentMicroseconds: Int64 = 0
 }
@@ -92,12 +86,9 @@ struct DueReply {
   let position: UInt64
   let kind: EntryKind
   let isSilent: Bool
-  /// Bytes that are no longer retained.
   let releasedBytes: Int
-  /// How often Redis has refused to execute the command so far.
   var tries: UInt8 = 0
-  /// The class that the latency is counted in, from ``sentMicroseconds`` on; nil: it is not
-  /// counted.
+  /// The class for the latency since ``sentMicroseconds``; nil if it is not measured.
   var traffic: TrafficClass?
   var sentMicroseconds: Int64 = 0
 
@@ -107,10 +98,10 @@ struct DueReply {
 
 /// A link's retransmission queue: bytes stay until their reply has come.
 struct InFlightQueue {
-  /// The first bytes, up to the end of the last large command. A large command stays in the buffer
-  /// in which it was collected. No entry reaches from one piece into the next.
+  /// The bytes up to the end of the last large command, which stays in the buffer that received it.
+  /// No entry spans two pieces.
   private var pieces: Deque<ArraySlice<UInt8>> = []
-  /// The bytes behind ``pieces``: all of them, where no command is large.
+  /// The bytes after ``pieces``, which is all of them if no command is large.
   private(set) var bytes: [UInt8] = []
   /// Where ``bytes`` begins. Offsets count from the start of the first piece.
   private var bytesOffset = 0
@@ -119,9 +110,7 @@ struct InFlightQueue {
   private(set) var firstOffset = 0
   /// Bytes before this were handed to the connection.
   private(set) var sentOffset = 0
-  /// Replies due.
   private(set) var replyCount = 0
-  /// Replies that have come.
   private(set) var answeredCount: UInt64 = 0
   /// ``answeredCount`` once all replies that are due have come.
   var countAtEnd: UInt64 { answeredCount + UInt64(replyCount) }
@@ -131,21 +120,20 @@ struct InFlightQueue {
   private static let compactAbove = 64 << 10
 
   var isEmpty: Bool { entries.isEmpty }
-  /// The kind of the entry that the next reply is for.
   var firstKind: EntryKind? { entries.isEmpty ? nil : entries[entries.startIndex].kind }
   var retainedBytes: Int { bytesOffset + bytes.count - firstOffset }
   var unsentBytes: Int { bytesOffset + bytes.count - sentOffset }
   var hasLargeCommand: Bool { bytesOffset > 0 }
 
-  /// Notes how often the command added last was refused. That command has an entry of its own.
+  /// Sets the rejection count of the last command, which must have its own entry.
   mutating func noteTries(_ tries: UInt8) {
     guard let last = entries.indices.last else { return }
     precondition(entries[last].count == 1, "a refused command has an entry of its own")
     entries[last].tries = tries
   }
 
-  /// Adds one command. Commands of one client and kind that follow each other share an entry,
-  /// unless each is looked at again when its reply comes (`isSingle`).
+  /// Adds a command. Consecutive commands of one client and kind share an entry, unless each must
+  /// be inspected with its reply (`isSingle`).
   mutating func append(
     _ command: UnsafeRawBufferPointer, client: SlotID<Client>, position: UInt64, kind: EntryKind,
     isSilent: Bool = false, isSingle: Bool = false, traffic: TrafficClass? = nil,
@@ -170,7 +158,7 @@ struct InFlightQueue {
         kind: kind, isSilent: isSilent, traffic: traffic, sentMicroseconds: nowMicroseconds))
   }
 
-  /// Adds a large command without a copy, which would hold up every client of the shard.
+  /// Adds a large command without copying it, which would stall all of the worker's clients.
   mutating func append(large command: ArraySlice<UInt8>, as entry: InFlightEntry) {
     precondition(entry.count == 1 && entry.byteCount == command.count)
     if !bytes.isEmpty { pieces.append(bytes[...]) }
@@ -181,8 +169,7 @@ struct InFlightQueue {
     entries.append(entry)
   }
 
-  /// Hands over the unsent bytes, piece by piece; `send` returns how many of them the connection
-  /// has taken. It is not called again once it has left some.
+  /// Passes the unsent bytes to `send`, piece by piece, until it accepts fewer than it is offered.
   mutating func takeUnsent(_ send: (UnsafeRawBufferPointer) -> Int) {
     while unsentBytes > 0 {
       let (offered, taken) = withBytes(from: sentOffset) { ($0.count, send($0)) }
@@ -209,7 +196,7 @@ struct InFlightQueue {
     preconditionFailure("an offset before the last bytes is in a piece")
   }
 
-  /// Takes out the command that the next reply answers. Nil: nothing was sent that it could answer.
+  /// Removes the command that the next reply answers. Returns nil if no command was sent.
   mutating func takeReply() -> DueReply? {
     guard let first = entries.first else { return nil }
     let isLast = first.answered + 1 == first.count
@@ -238,7 +225,6 @@ struct InFlightQueue {
     }
   }
 
-  /// Empties the queue, as when its link is given up.
   mutating func removeAll() {
     self = InFlightQueue()
   }

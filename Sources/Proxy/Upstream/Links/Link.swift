@@ -2,7 +2,7 @@
 import RESP
 
 /// How far the commands of a link's first entry were parsed, so that no reply parses them again.
-struct AnsweredPlace {
+struct ReplyCursor {
   var connection: UInt32 = 0
   /// ``InFlightQueue/answeredCount`` when the entry became the first one: it identifies the entry.
   var entry: UInt64 = .max
@@ -10,32 +10,49 @@ struct AnsweredPlace {
   var offset = 0
 }
 
-/// A connection to the master, with its queue. When the connection is lost, the link stays and gets
-/// another one.
+/// A connection to the master with its queue. The link outlives a lost connection and reconnects.
 final class Link {
   enum Purpose: Equatable {
     case shared(LinkGroupKey)
     case spare
     case leased(ClientID)
-    /// Asks how far replication is (``Barrier``).
+    /// Measures replication progress (``Barrier``).
     case barrier
   }
 
   enum State: Equatable {
     case idle
-    /// The connection is being made.
     case connecting
     case handshake
     case ready
   }
 
+  /// A ``State`` with the data that exists only in that state.
+  enum Phase {
+    case idle
+    case connecting
+    case handshake(Handshake)
+    case ready
+  }
+
+  /// A handshake in progress. It is a class so that it can change in place.
+  final class Handshake {
+    var steps: LinkHandshake
+    /// Request bytes that the connection has not accepted yet.
+    var unsent: [UInt8]
+
+    init(_ steps: LinkHandshake, unsent: [UInt8]) {
+      self.steps = steps
+      self.unsent = unsent
+    }
+  }
+
   let slot: Int
-  /// Written by ``LinkTable`` alone, as is ``leasedProcess``.
-  var purpose: Purpose
-  /// The process of the client that has leased it.
-  var leasedProcess: UInt64?
+  /// The worker keeps its upstreams for as long as it has links.
+  unowned(unsafe) let upstream: Upstream
   var connection: UInt32 = 0
-  var state = State.idle { didSet { updateIsReady() } }
+  var assignment: LinkPool.Assignment
+  var phase = Phase.idle { didSet { updateIsReady() } }
   /// Set while the link carries only retries of commands that may have broken its last connection:
   /// the generation of the master that closed it.
   var isolatedGeneration: UInt64? { didSet { updateIsReady() } }
@@ -43,7 +60,6 @@ final class Link {
   private(set) var isReady = false
   var generation: UInt64 = 0
   var facts = LinkFacts()
-  var handshake: LinkHandshake?
   /// The database and protocol version that the connection is set to.
   var prepared = LinkGroupKey(database: 0, version: .two)
   /// What the connection authenticated with: needed again after `RESET`.
@@ -51,26 +67,21 @@ final class Link {
   var reauthentication: Reauthentication?
   /// When its blocking command may next be interrupted for a changed password.
   var nextUnblockMilliseconds = Int64.min
-  /// Bytes of a handshake, not yet handed over.
-  var greeting: [UInt8] = []
-
   var queue = InFlightQueue()
   var deferred = DeferredQueue()
   /// Where the command that is being answered begins in its entry, as far as that is known.
-  var place = AnsweredPlace()
+  var place = ReplyCursor()
   var scanner: ReplyScanner
-  /// Bytes of an unfinished reply.
   var input: [UInt8] = []
-  /// Written by ``Budget`` alone.
-  var countedInputBytes = 0
-  /// How much of the arriving reply was dropped, as the reply is too large; nil: the reply is kept.
+  var usage = Budget.LinkUsage()
+  /// How many bytes of an oversized reply were dropped; nil if the reply is kept.
   var discardedBytes: Int?
   var isOutputQueued = false
   var isWritable = true
-  /// It is leased for one command that ends a script (``Shard/interrupt(_:_:)``).
+  /// Whether it is leased for one command that kills a script.
   var isInterrupting = false
 
-  var predecessors = Predecessors()
+  var staleConnections = StaleConnections()
 
   /// The client whose command was sent last, and when a command last followed another client's.
   var lastClient = ClientID.nobody
@@ -81,10 +92,22 @@ final class Link {
   var connectMilliseconds: Int64 = 0
   var failureCount = 0
 
-  init(slot: Int, purpose: Purpose, limits: ScanLimits) {
+  init(slot: Int, assignment: LinkPool.Assignment, upstream: Upstream) {
     self.slot = slot
-    self.purpose = purpose
-    scanner = ReplyScanner(limits: limits)
+    self.assignment = assignment
+    self.upstream = upstream
+    scanner = ReplyScanner(limits: upstream.configuration.replyLimits)
+  }
+
+  var purpose: Purpose { assignment.purpose }
+
+  var state: State {
+    switch phase {
+    case .idle: .idle
+    case .connecting: .connecting
+    case .handshake: .handshake
+    case .ready: .ready
+    }
   }
 
   var id: LinkID { LinkID(slot: slot, connection: connection) }
@@ -113,10 +136,8 @@ final class Link {
   /// Forgets the connection; the queue is left alone.
   func disconnect() {
     connection &+= 1
-    state = .idle
-    handshake = nil
+    phase = .idle
     reauthentication = nil
-    greeting = []
     input = []
     discardedBytes = nil
     scanner.reset()

@@ -6,31 +6,30 @@ struct LinkFacts: Equatable {
   var clientID: Int64?
   var runID: String?
   var redisVersion: String?
-  /// Whether every older connection is certain to execute nothing more.
-  var isPredecessorVoid = true
+  /// Whether it is certain that no stale connection can execute anything.
+  var areStaleConnectionsKilled = true
 }
 
-/// Makes a new connection usable: authenticates, selects the database, and checks that the node is
-/// the master and the expected process. Then it ends given-up connections, which may still hold
+/// Makes a new connection usable: authenticates, selects the database, and verifies that the node
+/// is the master and the expected process. It then kills stale connections, which may still hold
 /// commands.
 ///
-/// Many hosts connect at once after a failover, so it takes few commands. `HELLO` needs no
-/// permission (`acl.c`, `ACLCheckAllUserCommandPerm`), and tells the connection's id and the role.
+/// Many hosts connect at once after a failover, so it uses few commands. `HELLO` needs no
+/// permission (`acl.c`, `ACLCheckAllUserCommandPerm`), and returns the connection id and the role.
 ///
-/// `CLIENT KILL ID` comes after the check of the run_id, where Redis tells that: ids start again
-/// when Redis restarts, and might name another client's connection.
+/// `CLIENT KILL ID` follows the check of the run id, if Redis reveals it, because ids restart with
+/// Redis and might name another client's connection.
 struct LinkHandshake {
   enum Failure: Error, Equatable {
     case authentication(String)
     case notMaster(String)
     case runIDChanged(String)
-    /// The database cannot be selected; Redis' own words.
+    /// The database cannot be selected, with Redis' error.
     case database(String)
     case loading
     case busy
     case refused(String)
 
-    /// Why, in words.
     var text: String {
       switch self {
       case .authentication(let text), .database(let text), .refused(let text): text
@@ -57,25 +56,25 @@ struct LinkHandshake {
   /// only to send `SCRIPT KILL`.
   var acceptsBusyNode = false
   private let expectedRunID: String?
-  private let predecessors: [Int64]
-  /// Whether there is a given-up connection whose id is not known: it cannot be killed.
-  private let hasNamelessPredecessor: Bool
+  private let staleConnections: [Int64]
+  /// Whether a stale connection cannot be killed because its id is unknown.
+  private let hasUnidentifiedConnection: Bool
   private var steps: [Step] = []
   private var next = 0
   private var facts = LinkFacts()
   private var role = "nothing"
 
-  /// `name`: what `CLIENT LIST` calls the connection. `predecessors`: ids of given-up connections
-  /// to the same process; nil: an id that is not known.
+  /// `name` appears in `CLIENT LIST`. `staleConnections` has the ids of abandoned connections to
+  /// the same process, with nil for an unknown id.
   init(
     name: String, version: RESPVersion, database: Int, credentials: Credentials?,
-    expectedRunID: String?, predecessors: [Int64?], isReset: Bool, request: inout [UInt8]
+    expectedRunID: String?, staleConnections: [Int64?], isReset: Bool, request: inout [UInt8]
   ) {
     self.expectedRunID = expectedRunID
-    self.predecessors = predecessors.compactMap { $0 }
-    hasNamelessPredecessor = predecessors.contains(nil)
+    self.staleConnections = staleConnections.compactMap { $0 }
+    hasUnidentifiedConnection = staleConnections.contains(nil)
     if isReset { add(.reset, ["RESET"], &request) }
-    // With the user's name: `default` then accepts any password if it has none of its own.
+    // With an explicit user name, `default` accepts any password if it has none.
     let secret = credentials.map { ["AUTH", $0.username ?? "default", $0.password] } ?? []
     add(
       .hello, ["HELLO", "\(version.rawValue)"] + secret + ["SETNAME", name], &request)
@@ -83,8 +82,8 @@ struct LinkHandshake {
     add(.info, ["INFO", "server"], &request)
   }
 
-  /// Whether an error means that Redis refuses the database for good. Other errors pass, and must
-  /// not close the database to all clients.
+  /// Whether an error permanently refuses the database. A transient error must not close the
+  /// database to all clients.
   static func isFinalRefusal(_ text: String) -> Bool {
     text.hasPrefix("ERR ") || text.hasPrefix("NOPERM")
   }
@@ -97,7 +96,6 @@ struct LinkHandshake {
   /// Whether the next reply answers `HELLO`, which carries the password.
   var isHelloReplyDue: Bool { next < steps.count && steps[next] == .hello }
 
-  /// Takes the next reply.
   mutating func receive(_ reply: RESPValue) -> Outcome {
     guard next < steps.count else { return .failed(.refused("Redis sent an unexpected reply")) }
     let step = steps[next]
@@ -105,15 +103,17 @@ struct LinkHandshake {
     if let failure = failure(of: step, reply) { return .failed(failure) }
     learn(step, reply)
     guard next == steps.count else { return .more }
-    if step == .kill || (predecessors.isEmpty && !hasNamelessPredecessor) { return .ready(facts) }
-    return killPredecessors()
+    if step == .kill || (staleConnections.isEmpty && !hasUnidentifiedConnection) {
+      return .ready(facts)
+    }
+    return killStaleConnections()
   }
 
-  private mutating func killPredecessors() -> Outcome {
-    if hasNamelessPredecessor { facts.isPredecessorVoid = false }
-    guard !predecessors.isEmpty else { return .ready(facts) }
+  private mutating func killStaleConnections() -> Outcome {
+    if hasUnidentifiedConnection { facts.areStaleConnectionsKilled = false }
+    guard !staleConnections.isEmpty else { return .ready(facts) }
     var request: [UInt8] = []
-    for id in predecessors { add(.kill, ["CLIENT", "KILL", "ID", "\(id)"], &request) }
+    for id in staleConnections { add(.kill, ["CLIENT", "KILL", "ID", "\(id)"], &request) }
     return .send(request)
   }
 
@@ -125,7 +125,7 @@ struct LinkHandshake {
       facts.redisVersion = said["version"]?.text
       role = said["role"]?.text ?? role
     case .info: facts.runID = reply.infoField("run_id")
-    case .kill: if reply.integerValue == nil { facts.isPredecessorVoid = false }
+    case .kill: if reply.integerValue == nil { facts.areStaleConnectionsKilled = false }
     case .reset, .select: break
     }
   }

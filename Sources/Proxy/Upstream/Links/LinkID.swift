@@ -15,7 +15,7 @@ public struct LinkID: Hashable, Sendable {
   }
 }
 
-/// What a shared link speaks: clients with another database or protocol version use others.
+/// The database and protocol version of a group of shared links.
 struct LinkGroupKey: Hashable {
   let database: Int
   let version: RESPVersion

@@ -1,19 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// All links to the master by what they are for, and how many of them each process has leased.
-struct LinkTable {
-  private var places: [Link?] = []
-  /// Connections asked for so far. This count numbers them: no two have the same id, even in the
-  /// same slot.
-  private var connectionCount: UInt32 = 0
+/// One upstream's links by purpose, and how many of them each process has leased.
+struct LinkPool {
+  /// What a link is used for. Only ``LinkPool`` changes it, because it counts links by purpose.
+  struct Assignment {
+    fileprivate(set) var purpose: Link.Purpose
+    /// The process of the client that has leased the link.
+    fileprivate var process: UInt64?
+  }
+
+  private let upstream: UpstreamID
+  private let table: LinkTable
   /// Shared links.
   private var groups: [LinkGroupKey: [Link]] = [:]
-  /// When unused groups were last looked for.
   private(set) var groupsCheckedMilliseconds: Int64 = 0
-  /// Links that are ready to be leased.
   private(set) var spares: [Link] = []
-  /// The link that asks how far replication is, once it is needed.
+  /// The link that measures replication progress, created on first use.
   private(set) var barrier: Link?
   var databases = Databases()
   /// Why the last new connection to the master was not ready; nil once one is.
@@ -22,31 +25,29 @@ struct LinkTable {
   var problem: ConnectionProblem?
   /// Whether such a link has ever been established.
   var hasConnected = false
-  var rotation = PasswordRotation()
+
   /// How many links are spare, ready or not, and how many are leased.
   private(set) var spareCount = 0
   private(set) var leasedCount = 0
-  /// How many links are leased, by the client's process.
   private var leasesByProcess: [UInt64: Int] = [:]
-  /// When a master last took another one's place; nil: none has yet.
+  /// When the master was last replaced, if ever.
   private var switchedMilliseconds: Int64?
 
-  /// All links, in the order of their slots.
-  var all: some Sequence<Link> { places.lazy.compactMap { $0 } }
-
-  subscript(_ id: LinkID) -> Link? {
-    guard id.slot < places.count, let link = places[id.slot], link.id == id else { return nil }
-    return link
+  init(upstream: UpstreamID, table: LinkTable) {
+    self.upstream = upstream
+    self.table = table
   }
 
-  subscript(slot slot: Int) -> Link? { places[slot] }
+  var all: some Sequence<Link> {
+    table.all.lazy.filter { [upstream] in $0.upstream.id == upstream }
+  }
 
-  func has(_ link: Link) -> Bool { places[link.slot] === link }
+  func has(_ link: Link) -> Bool { table[slot: link.slot] === link }
 
-  mutating func make(_ purpose: Link.Purpose, _ limits: ScanLimits) -> Link {
-    let slot = places.firstIndex { $0 == nil } ?? places.count
-    let link = Link(slot: slot, purpose: purpose, limits: limits)
-    if slot == places.count { places.append(link) } else { places[slot] = link }
+  mutating func make(_ purpose: Link.Purpose, for owner: Upstream) -> Link {
+    let link = table.insert {
+      Link(slot: $0, assignment: Assignment(purpose: purpose), upstream: owner)
+    }
     switch purpose {
     case .spare: spareCount += 1
     case .barrier: barrier = link
@@ -55,13 +56,6 @@ struct LinkTable {
     return link
   }
 
-  /// Gives the next connection of a link its number.
-  mutating func name(_ link: Link) {
-    connectionCount &+= 1
-    link.connection = connectionCount
-  }
-
-  /// Removes a spare or leased link.
   mutating func remove(_ link: Link) {
     guard has(link) else { return }
     switch link.purpose {
@@ -70,7 +64,7 @@ struct LinkTable {
     case .shared, .barrier: break
     }
     spares.removeAll { $0 === link }
-    places[link.slot] = nil
+    table.remove(link)
   }
 
   // MARK: Shared
@@ -79,18 +73,17 @@ struct LinkTable {
 
   func group(_ key: LinkGroupKey) -> [Link]? { groups[key] }
 
-  mutating func addGroup(_ key: LinkGroupKey, count: Int, _ limits: ScanLimits) {
-    groups[key] = (0..<count).map { _ in make(.shared(key), limits) }
+  mutating func addGroup(_ key: LinkGroupKey, count: Int, for owner: Upstream) {
+    groups[key] = (0..<count).map { _ in make(.shared(key), for: owner) }
   }
 
-  /// Removes a group and returns its links.
   mutating func removeGroup(_ key: LinkGroupKey) -> [Link] {
     let links = groups.removeValue(forKey: key) ?? []
-    for link in links { places[link.slot] = nil }
+    for link in links { table.remove(link) }
     return links
   }
 
-  /// Removes the groups on which nothing is under way, except those in `used`; returns their links.
+  /// Removes the groups on which nothing is in flight, except those in `used`; returns their links.
   mutating func takeIdleGroups(but used: Set<LinkGroupKey>, at now: Int64) -> [Link] {
     groupsCheckedMilliseconds = now
     let idle = groups.filter { key, links in
@@ -104,32 +97,32 @@ struct LinkTable {
     databases.isSelectable(key.database) || groups[key]?.contains(where: \.isReady) ?? false
   }
 
-  /// Whether a link may connect. Where no connection has selected the database yet, only the
-  /// group's first link tries: if Redis refuses, that costs one connection.
+  /// If the database has never been selected, only the group's first link may connect, so that a
+  /// refusal costs one connection.
   func mayConnect(_ link: Link) -> Bool {
     guard case .shared(let key) = link.purpose else { return true }
     return databases.isSelectable(key.database) || groups[key]?.first === link
   }
 
-  /// A less busy link for a client that has no command in flight, so that it does not wait behind
-  /// another client's large reply or long pipeline. Nil: there is none, or a lost connection could
-  /// still execute a command of the client.
+  /// Returns a less busy link for an idle client, so that it does not wait behind a large reply or
+  /// a long pipeline. Returns nil if a stale connection could still execute one of its commands.
   func lessBusy(than link: Link, in key: LinkGroupKey) -> Link? {
-    guard link.isReady, link.predecessors.isEmpty, let group = groups[key], group.count > 1 else {
+    guard link.isReady, link.staleConnections.isEmpty, let group = groups[key], group.count > 1
+    else {
       return nil
     }
     return group.first {
-      $0.isReady && !$0.isBusy && $0.predecessors.isEmpty && $0.deferred.isEmpty
+      $0.isReady && !$0.isBusy && $0.staleConnections.isEmpty && $0.deferred.isEmpty
     }
   }
 
   // MARK: Leased
 
-  /// After a switch the pool grows by one connection in this time. All hosts come to a new master
-  /// at once, and requests wait behind every connection that it accepts.
+  /// After a failover, the pool grows by one connection per interval. All hosts reach the new
+  /// master at once, and each connection that it accepts delays requests.
   static let growthMilliseconds: Int64 = 2000
 
-  /// Another master has taken over: the pool begins anew. The former master's links are closed.
+  /// Restarts the pool's growth for a new master. The old master's links are already closed.
   mutating func switched(at now: Int64) {
     switchedMilliseconds = now
     for link in all where link.purpose == .spare && link.state == .idle { remove(link) }
@@ -141,12 +134,11 @@ struct LinkTable {
     return min(sparesMax, 1 + Int((now - switchedMilliseconds) / Self.growthMilliseconds))
   }
 
-  /// Adds a link that is ready to be leased.
   mutating func addSpare(_ link: Link) { spares.append(link) }
 
   mutating func removeSpare(_ link: Link) { spares.removeAll { $0 === link } }
 
-  /// Takes out a spare link: one with the client's database and version, if there is any.
+  /// Removes a spare link, preferring one with the client's database and version.
   mutating func takeSpare(for key: LinkGroupKey? = nil) -> Link? {
     guard let key, let index = spares.lastIndex(where: { $0.prepared == key }) else {
       return spares.popLast()
@@ -155,33 +147,64 @@ struct LinkTable {
   }
 
   mutating func lease(_ link: Link, to client: Client) {
-    link.purpose = .leased(client.id)
-    link.leasedProcess = client.peer?.processKey
+    link.assignment.purpose = .leased(client.id)
+    link.assignment.process = client.peer?.processKey
     client.pinned.leased(link.id)
     spareCount -= 1
     leasedCount += 1
-    if let process = link.leasedProcess { leasesByProcess[process, default: 0] += 1 }
+    if let process = link.assignment.process { leasesByProcess[process, default: 0] += 1 }
   }
 
-  /// Makes a leased link spare again: its client needs it no longer.
   mutating func takeBack(_ link: Link) {
     guard has(link), case .leased = link.purpose else { return }
     endLease(link)
-    link.purpose = .spare
+    link.assignment.purpose = .spare
     spareCount += 1
   }
 
   private mutating func endLease(_ link: Link) {
     leasedCount -= 1
-    guard let process = link.leasedProcess, let count = leasesByProcess[process] else { return }
-    link.leasedProcess = nil
+    guard let process = link.assignment.process, let count = leasesByProcess[process] else {
+      return
+    }
+    link.assignment.process = nil
     leasesByProcess[process] = count == 1 ? nil : count - 1
   }
 
-  /// The process that has leased all the connections that one process may; the others are kept for
-  /// other processes. There is at most one such process: its share is more than half.
-  func greediestProcess(of leasesMax: Int) -> UInt64? {
+  /// Returns the process that has leased its maximum share, if any. The share is more than half, so
+  /// there is at most one.
+  func processAtLeaseLimit(of leasesMax: Int) -> UInt64? {
     guard leasesMax >= 8 else { return nil }
     return leasesByProcess.first { $0.value >= leasesMax - leasesMax / 4 }?.key
   }
+}
+
+/// The links of all of a worker's upstreams, by id. A ``LinkPool`` adds and removes them.
+final class LinkTable {
+  private var links: [Link?] = []
+  /// Numbers the connections, so that no two have the same id even if they share an index.
+  private var connectionCount: UInt32 = 0
+
+  var all: some Sequence<Link> { links.lazy.compactMap { $0 } }
+
+  subscript(_ id: LinkID) -> Link? {
+    guard id.slot < links.count, let link = links[id.slot], link.id == id else { return nil }
+    return link
+  }
+
+  subscript(slot slot: Int) -> Link? { links[slot] }
+
+  /// Gives a link's next connection its number.
+  func number(_ link: Link) {
+    connectionCount &+= 1
+    link.connection = connectionCount
+  }
+
+  fileprivate func insert(_ make: (Int) -> Link) -> Link {
+    let link = make(links.firstIndex { $0 == nil } ?? links.count)
+    if link.slot == links.count { links.append(link) } else { links[link.slot] = link }
+    return link
+  }
+
+  fileprivate func remove(_ link: Link) { links[link.slot] = nil }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A shard's progress in moving its connections to a changed password.
+/// A worker's progress in moving its connections to a changed password.
 struct PasswordRotation {
   /// The pause after Redis has rejected the new password.
   static let retryMilliseconds: Int64 = 5_000

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A command that waits to be sent again.
+/// A command that waits to be retried.
 struct DeferredCommand {
   let due: DueReply
   let bytes: [UInt8]
@@ -9,8 +9,8 @@ struct DeferredCommand {
   let refusal: [UInt8]?
   /// Whether it was sent and its connection was lost before the reply.
   let isReplyLost: Bool
-  /// Whether the command may have been executed: it is `UNCERTAIN` if its old connection cannot be
-  /// ended.
+  /// Whether it may have been executed. If so, it is `UNCERTAIN` unless its old connection is
+  /// killed.
   let isUnknown: Bool
   let deadlineMilliseconds: Int64
   fileprivate(set) var retryMilliseconds: Int64
@@ -27,24 +27,23 @@ struct UnconfirmedError {
   let probeNumber: UInt64
 }
 
-/// The commands of one link that wait to be sent again; each client's in their order.
+/// One link's commands that wait for a retry, in order for each client.
 struct DeferredQueue {
   private(set) var commands: [DeferredCommand] = []
 
   var isEmpty: Bool { commands.isEmpty }
   var count: Int { commands.count }
 
-  /// - Parameter isLast: No command of the same client here comes after it.
+  /// - Parameter isLast: Whether it follows all queued commands of the same client.
   mutating func add(_ command: DeferredCommand, isLast: Bool) {
     guard !isLast else { return commands.append(command) }
-    // A command that comes back goes before the later commands of its client.
+    // A returning command goes before its client's later commands.
     let later = commands.firstIndex {
       $0.due.client == command.due.client && $0.due.position > command.due.position
     }
     commands.insert(command, at: later ?? commands.endIndex)
   }
 
-  /// Takes out the commands for which `isOver` is true.
   mutating func take(where isOver: (DeferredCommand) -> Bool) -> [DeferredCommand] {
     guard !commands.isEmpty else { return [] }
     var taken: [DeferredCommand] = []
@@ -56,7 +55,6 @@ struct DeferredQueue {
     return taken
   }
 
-  /// Returns the script that waits for the probe with this number.
   func script(awaiting probeNumber: UInt64) -> DeferredCommand? {
     commands.first { $0.unconfirmed?.probeNumber == probeNumber }
   }
@@ -67,12 +65,10 @@ struct DeferredQueue {
     }
   }
 
-  /// The lowest position of a client's commands.
   func firstPosition(of client: ClientID) -> UInt64? {
     commands.lazy.filter { $0.due.client == client }.map(\.due.position).min()
   }
 
-  /// Sets when drivers' locks are asked for again.
   mutating func retryLocks(_ retryMilliseconds: (DeferredCommand) -> Int64) {
     for index in commands.indices where commands[index].due.kind == .driverLock {
       commands[index].retryMilliseconds = retryMilliseconds(commands[index])
@@ -80,15 +76,19 @@ struct DeferredQueue {
   }
 }
 
-/// What is known of one client's commands that wait to be sent again, wherever they are.
+/// A summary of one client's deferred commands and earlier attempts, across all links.
 struct DeferredSummary {
   private(set) var count = 0
   /// The last command's position, and when it may be sent.
   private(set) var last: (position: UInt64, retryMilliseconds: Int64) = (0, 0)
   /// No waiting command has a lower position than this.
   private(set) var firstPosition: UInt64 = 0
-  /// Keys that the waiting commands may touch, and maybe keys of commands that wait no longer.
+  /// A superset of the keys that the deferred commands may touch.
   var keys: KeyHashes { details?.keys ?? .none }
+  /// Commands before this position may have run on a leased connection that was lost, so they are
+  /// never reported as not executed. They are parsed again and may get new positions, which is why
+  /// this is a bound and not part of `uncertainAttempts`.
+  private(set) var mayHaveRunBefore: UInt64 = 0
   /// Allocated on first use, because most clients never have a deferred command.
   private var details: Details?
 
@@ -113,6 +113,15 @@ struct DeferredSummary {
       details.uncertainAttempts = details.uncertainAttempts.filter { $0 >= answered }
     }
     details.uncertainAttempts.insert(position)
+  }
+
+  mutating func noteLeasedAttempts(before position: UInt64) {
+    mayHaveRunBefore = max(mayHaveRunBefore, position)
+  }
+
+  /// One of the daemon's commands has taken `position`, which shifts the client's later commands.
+  mutating func insertedCommand(at position: UInt64) {
+    if mayHaveRunBefore > position { mayHaveRunBefore += 1 }
   }
 
   func hasUncertainAttempt(at position: UInt64) -> Bool {
@@ -157,7 +166,7 @@ struct DeferredSummary {
     count -= 1
   }
 
-  /// Corrects ``firstPosition``: the commands that were first may wait no longer.
+  /// Updates ``firstPosition`` after the first commands have left the queue.
   mutating func firstIs(_ position: UInt64) { firstPosition = position }
 
   /// Forgets the keys; the caller notes those of the commands that still wait.

@@ -6,7 +6,7 @@ enum KeyHashes: Equatable, ExpressibleByArrayLiteral {
   /// Most commands name one key: that costs no allocation, however many commands a lost link had.
   case one(Int)
   case several(Set<Int>)
-  /// Nobody knows which: every key that there is.
+  /// The keys are unknown, so any key may be touched.
   case any
 
   init(arrayLiteral hashes: Int...) {
@@ -38,7 +38,6 @@ enum KeyHashes: Equatable, ExpressibleByArrayLiteral {
     }
   }
 
-  /// Whether both may touch the same key.
   func mayTouch(_ other: KeyHashes) -> Bool {
     switch (self, other) {
     case (.none, _), (_, .none): false

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What becomes of a command whose link was given up.
+/// What happens to an unanswered command of a lost connection.
 enum Verdict: Equatable {
-  /// It is sent again.
   case resend
-  /// Nobody knows whether it was executed: `UNCERTAIN`.
+  /// It may have been executed, and is answered with `UNCERTAIN`.
   case uncertain
 }
 
-/// A command without a reply when its link was given up.
+/// The facts that decide whether an unanswered command is retried.
 struct Unanswered {
   let client: SlotID<Client>
   let replay: ReplayClass
@@ -16,12 +15,12 @@ struct Unanswered {
   /// Whether its last byte was handed to the connection; if not, it was not executed.
   let wasSent: Bool
   let keys: KeyHashes
-  /// The keys whose values decide what it answers or writes elsewhere.
+  /// The keys whose values determine its reply or what it stores elsewhere.
   let sources: KeyHashes
   var effect = WriteEffect.other
 }
 
-/// Decides for each command of a given-up link, in their order, whether it may be sent again.
+/// Decides for each command of a abandoned link, in their order, whether it may be retried.
 enum Replay {
   /// - Parameter behind: Lost writes that the same clients sent after `commands`. The writes among
   ///   `commands` are added.
@@ -88,7 +87,6 @@ struct WritesBehind {
     }
   }
 
-  /// Adds the keys of a write that is not retried.
   mutating func addFinal(_ keys: KeyHashes) {
     all.formUnion(keys)
     final.formUnion(keys)

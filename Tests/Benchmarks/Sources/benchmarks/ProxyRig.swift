@@ -12,7 +12,7 @@ final class ProxyRig {
   /// What one read from a socket brings at most.
   private static let readBytes = 64 << 10
 
-  private let shard: Shard
+  private let shard: Worker
   private var clients: [ClientID] = []
   private let sent: [UInt8]
   /// What one command has on its way to the master.
@@ -33,7 +33,7 @@ final class ProxyRig {
     replyBytes = reply.count
     replies = Sample.repeated(reply, count * pipeline)
     expectedBytes = count * pipeline * (answerBytes ?? reply.count)
-    shard = Shard(configuration: ProxyConfiguration())
+    shard = Worker(configuration: ProxyConfiguration())
     shard.masterChanged(
       MasterView(
         generation: 1, address: NodeAddress(host: "127.0.0.1", port: 6379), runID: Self.runID,

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import Sessions
+
+// Commands from `MULTI` to `EXEC`, including those of a transaction whose connection was lost.
+extension DedicatedCommands {
+  func handleInTransaction(
+    _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments,
+    _ frame: UnsafeRawBufferPointer
+  ) -> Disposition {
+    let upstream = route(client)
+    guard let link = client.lease.flatMap({ links[$0] }) else { return missingLease() }
+    guard context.hasRoom(client, frame.count) else { return .wait(.inFlight) }
+    guard let index else {
+      guard context.budget.admits(frame.count, configuration) else {
+        return context.refuseOverload(client)
+      }
+      client.pinned.queued(isWrite: true)
+      upstream.send(client, frame, .client, on: link)
+      return .done
+    }
+    switch table.facts(index).route {
+    // Redis reports the error of a malformed command. A malformed `EXEC` ends the transaction, but
+    // a malformed `DISCARD` does not.
+    case .pinnedOnly(.exec) where arguments.count != 1:
+      client.pinned.sentEnd()
+      upstream.send(client, frame, .transactionEnd, on: link)
+      return .done
+    case .pinnedOnly(.discard) where arguments.count != 1:
+      upstream.send(client, frame, .client, on: link)
+      return .done
+    case .pinnedOnly(.exec) where client.pinned.isPoisoned || client.pinned.rejected.watch != nil:
+      return abortTransaction(client, link)
+    case .pinnedOnly(.exec) where upstream.isFenced && client.pinned.isWriting:
+      guard client.order.isSettled else { return .wait(.settle) }
+      let result = upstream.awaitFence(client)
+      // For the client, any reply to `EXEC` ends the transaction.
+      if case .rejected = result { discard(client, link) }
+      return result
+    case .pinnedOnly(.exec), .pinnedOnly(.discard):
+      if client.pinned.isWriting { upstream.noteWrite(client) }
+      client.pinned.sentEnd()
+      upstream.send(client, frame, .transactionEnd, on: link)
+      return .done
+    case .pass, .local, .session, .pinned, .pinnedOnly, .refused, .forbidden: break
+    }
+    guard context.budget.admits(frame.count, configuration) else {
+      return context.refuseOverload(client)
+    }
+    client.pinned.queued(isWrite: table.facts(index).isWrite)
+    switch reader.route(of: index, table.facts(index), arguments, configuration) {
+    // Redis answers `UNSUBSCRIBE` with several messages, and the last one cannot be identified.
+    case .pinnedOnly(.unsubscribe): poison(client, refusalInTransaction(index))
+    case .pass, .pinnedOnly, .pinned(.blocking), .pinned(.watch), .pinned(.transaction),
+      .pinned(.interrupt):
+      upstream.withRewrites(index, arguments, frame) {
+        upstream.send(client, $0, .client, on: link)
+      }
+    case .local(.reset), .local(.quit):
+      guard context.checkArity(client, index, arguments) else {
+        client.pinned.refusedOne()
+        return .done
+      }
+      return local.handle(
+        client, table.facts(index).route == .local(.reset) ? .reset : .quit, arguments)
+    // Inside a transaction, `WAIT` does not block.
+    case .local(.ping), .local(.echo), .local(.time), .local(.role), .local(.info), .local(.wait):
+      upstream.send(client, frame, .client, on: link)
+    case .local(let command) where command == .unknownSubcommand:
+      client.pinned.refusedOne()
+      // Without a subcommand, the error about missing arguments comes first.
+      return context.checkArity(client, index, arguments)
+        ? local.handle(client, command, arguments) : .done
+    case .local, .session, .pinned(.subscription), .pinned(.tracking):
+      poison(client, refusalInTransaction(index))
+    case .refused, .forbidden:
+      if context.checkArity(client, index, arguments) {
+        access.refuseForbidden(client, index, arguments)
+      }
+      client.pinned.refusedOne()
+    }
+    return .done
+  }
+
+  private func refusalInTransaction(_ index: CommandIndex) -> String {
+    "\(ErrorWord.denied) \(reader.displayName(index)) is not allowed inside MULTI; "
+      + "send it outside the transaction"
+  }
+
+  /// As in Redis, a transaction with a rejected command executes nothing.
+  private func poison(_ client: Client, _ text: String) {
+    client.pinned.refusedOne()
+    context.reply(client) { $0.writeError(text) }
+  }
+
+  /// Answers `EXEC` without running it. After a rejected `WATCH`, the keys count as changed.
+  private func abortTransaction(_ client: Client, _ link: Link) -> Disposition {
+    guard client.order.isSettled else { return .wait(.settle) }
+    let (isPoisoned, version) = (client.pinned.isPoisoned, client.version)
+    discard(client, link)
+    if isPoisoned {
+      context.replyNotExecuted(client, ErrorReply.transactionPoisoned)
+    } else {
+      context.reply(client) { $0.writeNullArray(version) }
+    }
+    return .done
+  }
+
+  private func discard(_ client: Client, _ link: Link) {
+    [UInt8].command(["DISCARD"]).withUnsafeBytes {
+      link.upstream.enqueue($0, client.id, 0, .own, on: link)
+    }
+    client.pinned.ended()
+  }
+
+  /// Answers `MULTI` or `WATCH` for a client whose watched keys were lost with their connection.
+  /// Returns nil in any other case.
+  func handleAfterBrokenWatch(_ client: Client, _ reason: PinReason) -> Disposition? {
+    guard client.pinned.watch == .broken, reason == .transaction || reason == .watch else {
+      return nil
+    }
+    if reason == .transaction { client.pinned.beganBroken() }
+    context.reply(client) { $0.writeSimple("OK") }
+    return .done
+  }
+
+  /// Handles a command of a transaction whose connection was lost before anything was executed.
+  func handleInFailedTransaction(
+    _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments, _ isWatchBroken: Bool
+  ) -> Disposition {
+    if let index, !context.hasFittingArity(index, arguments) {
+      if table.facts(index).route == .pinnedOnly(.exec) { client.pinned.notBegun() }
+      _ = context.checkArity(client, index, arguments)
+      return .done
+    }
+    switch index.map({ table.facts($0).route }) ?? .pass {
+    case .pinnedOnly(.exec):
+      client.pinned.ended()
+      let version = client.version
+      if isWatchBroken {
+        context.reply(client) { $0.writeNullArray(version) }
+      } else {
+        context.replyNotExecuted(client, ErrorReply.transactionLost)
+      }
+    case .pinnedOnly(.discard):
+      client.pinned.ended()
+      context.reply(client) { $0.writeSimple("OK") }
+    case .pinned(.transaction):
+      context.reply(client) { $0.writeError("ERR MULTI calls can not be nested") }
+    case .local(.quit): return local.handle(client, .quit, arguments)
+    case .local(.reset): return local.handle(client, .reset, arguments)
+    case .pass, .local, .session, .pinned, .pinnedOnly, .refused, .forbidden:
+      context.reply(client) { $0.writeSimple("QUEUED") }
+    }
+    return .done
+  }
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import Sessions
+
+/// Passes commands to the host: to its lock queue, or to the operator's console.
+struct HostCommands: WorkerComponent {
+  let context: WorkerContext
+
+  private var access: AccessControl { AccessControl(context: context) }
+
+  /// Passes a command to the lock queue, after the client's earlier commands and before its later
+  /// ones.
+  func handleLock(_ client: Client, _ arguments: RequestArguments) -> Disposition {
+    let upstream = route(client)
+    guard client.order.isSettled else { return .wait(.settle) }
+    guard !upstream.mayStillExecute(client) else { return upstream.awaitMaster(client) }
+    // Without a master, a lock without `WAIT` is refused. Right after startup the master is not
+    // known yet, and clients from the old process must not notice the restart.
+    if upstream.isFirstMasterAwaited, context.waitsBriefly(client) { return .wait(.retry) }
+    client.hasLocks = true
+    context.outbox.append(.lock(beginHostAsk(client, arguments)))
+    return .doneBefore(.settle)
+  }
+
+  func handleConsole(_ client: Client, _ arguments: RequestArguments) -> Disposition {
+    guard client.order.isSettled else { return .wait(.settle) }
+    context.outbox.append(.console(beginHostAsk(client, arguments)))
+    return .doneBefore(.settle)
+  }
+
+  /// `CLIENT LIST` shows the connections of the client's user, or all of them to an administrator.
+  /// Only the host knows the connections of other workers.
+  func handleClientList(_ client: Client, _ arguments: RequestArguments) -> Disposition {
+    let mayAll = configuration.access.map { access.isAdministrator(client, $0) } ?? true
+    var filter = ClientFilter(uid: mayAll ? nil : client.peer?.uid ?? .max)
+    if let complaint = filter.read(arguments) {
+      context.reply(client) { $0 += complaint }
+      return .done
+    }
+    guard client.order.isSettled else { return .wait(.settle) }
+    var question = beginHostAsk(client, arguments)
+    question.arguments = ["CLIENT", "LIST", filter.text].map { Array($0.utf8) }
+    context.outbox.append(.console(question))
+    return .doneBefore(.settle)
+  }
+
+  /// Registers a command that the host answers. Later commands must wait for it.
+  private func beginHostAsk(_ client: Client, _ arguments: RequestArguments) -> HostAsk {
+    let position = client.order.issue()
+    context.meter.sent()
+    let run = SessionRun(
+      operation: nil, purpose: .asked(isSilent: context.consumeReplyMode(client)))
+    run.wait = .host
+    run.arguments = (0..<arguments.count).map { Array(arguments[$0]) }
+    client.sessionRuns.append(run, at: position)
+    return HostAsk(
+      client: client.id, position: position, peer: client.peer, version: client.version,
+      arguments: run.arguments)
+  }
+
+  /// Hands over a client whose last command the host has not answered. Returns false if it cannot.
+  func handOverPending(_ client: Client, _ position: UInt64, _ leftMilliseconds: Int64) -> Bool {
+    guard let run = client.sessionRuns[position], case .asked(isSilent: false) = run.purpose,
+      context.beginHandOver(client)
+    else { return false }
+    var command: [UInt8] = []
+    command.writeCommand(LockTable.waiting(run.arguments, milliseconds: leftMilliseconds))
+    client.sessionRuns.remove(position)
+    client.order.withdrawLast()
+    context.meter.withdrew(reader.index(of: command))
+    client.unread(command)
+    context.budget.inputChanged(client)
+    return true
+  }
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+import Sessions
+
+// Parsing a `SESSION.*` command and deciding whether it can start now.
+extension SessionRunner {
+  func handle(_ client: Client, _ kind: SessionCommand.Kind, _ arguments: RequestArguments)
+    -> Disposition
+  {
+    switch kind {
+    case .lock, .extend, .unlock: hostCommands.handleLock(client, arguments)
+    case .sweep where !access.maySweep(client, arguments): .done
+    case .logoutAll where !access.mayLogOut(client, arguments): .done
+    case .create, .get, .set, .touch, .regenerate, .destroy, .bind, .list, .kill, .logoutAll,
+      .attach, .import, .login, .stats, .sweep, .help:
+      compressAndStart(client, kind, arguments)
+    }
+  }
+
+  /// Large data is first compressed off this thread, because that would stall all other clients.
+  private func compressAndStart(
+    _ client: Client, _ kind: SessionCommand.Kind, _ arguments: RequestArguments
+  ) -> Disposition {
+    let upstream = route(client)
+    let packed = backlog.packed(of: client)
+    if packed == nil, let data = backlog.context.dataToPack(kind, arguments) {
+      if client.isFailingFast {
+        // A command that cannot be sent needs no compression, which would restart its wait.
+        guard upstream.view.isServing, upstream.sessionLink(of: client)?.isReady == true else {
+          return upstream.awaitMaster(client, for: upstream.sessionGroup)
+        }
+        if upstream.isFenced { return upstream.awaitFence(client) }
+      }
+      context.outbox.append(.pack(client.id, command: client.commandCount, data))
+      return .wait(.compressing)
+    }
+    return startOperation(client, kind, arguments, packed)
+  }
+
+  private func startOperation(
+    _ client: Client, _ kind: SessionCommand.Kind, _ arguments: RequestArguments,
+    _ packed: StoredData?
+  ) -> Disposition {
+    let upstream = route(client)
+    let link = upstream.sessionLink(of: client)
+    // On another link the command might overtake what was sent before it.
+    let isThere = link != nil && (client.sessionLink === link || client.link === link)
+    let scope = SessionScope(kind, arguments)
+    let mayFollow = isThere && client.lease == nil && isApart(scope, from: client.sessionRuns)
+    guard client.order.isSettled || mayFollow else { return .wait(.settle) }
+    guard !upstream.mayStillExecute(client) else { return upstream.awaitMaster(client) }
+    guard context.hasRoom(client, 0) else { return .wait(.inFlight) }
+    var operation: SessionOperation
+    switch SessionOperation.parse(
+      .of(kind), arguments, backlog.context, packed: packed, clientDatabase: Int64(client.database),
+      random: &context.host.random)
+    {
+    case .operation(let parsed): operation = parsed
+    case .refused(let answer):
+      if case .error(let text) = answer, text.hasPrefix(ErrorWord.tooBig.rawValue) {
+        let limit = "sessions.dataBytes"
+        context.note(.clientRefused(limit: limit, pid: client.peer?.pid ?? 0), about: limit)
+      }
+      let version = client.version
+      context.reply(client) { answer.write(into: &$0, version) }
+      return .done
+    }
+    // Revocations bypass the admission limits, as a client has only one in flight. That does
+    // not limit them if clients keep disconnecting while their commands run.
+    let isRevocation =
+      (kind == .destroy || kind == .kill || kind == .logoutAll)
+      && backlog.absent.count < configuration.clientsMax
+    if operation.isWalk, !isRevocation, let result = limitScans(client) { return result }
+    let step = operation.start(
+      nowMilliseconds: now, isFenced: upstream.isFenced, hints: backlog.hints)
+    var keptBytes = 0
+    if case .call(let call) = step {
+      // Data that is only compared needs no write.
+      let mayWrite = call.isWrite || operation.isChange && !call.acknowledgesWrite
+      if mayWrite, upstream.isFenced { return upstream.awaitFence(client) }
+      guard let link, link.isReady, upstream.view.isServing else {
+        return upstream.awaitMaster(client, for: upstream.sessionGroup)
+      }
+      if call.byteCount > RequestLimits.smallestBytes,
+        case .stopped(let result) = upstream.checkSize(client, argumentBytes: call.byteCount)
+      {
+        return result
+      }
+      if operation.isChange {
+        let argumentBytes = (0..<arguments.count).reduce(0) { $0 + arguments[$1].count }
+        keptBytes = max(0, argumentBytes - call.byteCount)
+      }
+      guard isRevocation || context.budget.admits(call.byteCount + keptBytes, configuration) else {
+        return context.refuseOverload(client)
+      }
+    }
+    noteLogin(operation, of: client, arguments)
+    if kind == .create, let activation = operation.activation {
+      queueActivation(activation, of: client)
+    }
+    begin(
+      client, operation, step, .client(isSilent: context.consumeReplyMode(client)), scope,
+      keeping: keptBytes, on: link)
+    return .done
+  }
+
+  /// Counts a login, and logs a logout of all users.
+  private func noteLogin(
+    _ operation: borrowing SessionOperation, of client: Client, _ arguments: RequestArguments
+  ) {
+    let kind = operation.command.kind
+    if kind == .login { context.meter.loggedIn(isGood: arguments.matches(2, "OK")) }
+    if kind == .regenerate || kind == .create, operation.isLogin {
+      context.meter.loggedIn(isGood: true)
+    }
+    if kind == .logoutAll, access.isAboutEverybody(arguments) {
+      context.note(
+        .everybodyLoggedOut(uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0),
+        about: "LOGOUTALL")
+    }
+  }
+
+  /// The maximum number of concurrent scans over all keys.
+  private static let scansMax = 4
+
+  /// Delays a scan over all keys, which is limited to one per client. Returns nil if it may start.
+  private func limitScans(_ client: Client) -> Disposition? {
+    guard client.order.isSettled else { return .wait(.settle) }
+    let scans = clients.all.reduce(0) { count, client in
+      count + client.sessionRuns.all.count(where: \.isWalk)
+    }
+    guard scans >= Self.scansMax else { return nil }
+    guard !client.isFailingFast else { return context.refuseOverload(client) }
+    client.retryMilliseconds = now + 100
+    return .wait(.retry)
+  }
+
+  /// Whether a command may be pipelined after these, each of which may need a further call.
+  private func isApart(_ scope: SessionScope?, from runs: SessionRuns) -> Bool {
+    if runs.isEmpty { return true }
+    guard let scope else { return false }
+    return runs.all.allSatisfy { run in !run.isHeldBack && run.scope.map(scope.isApart) ?? false }
+  }
+
+  /// Returns false if a plain command must wait, so that it cannot overtake session commands.
+  func leaveSessionLink(_ client: Client, for link: Link) -> Bool {
+    guard client.sessionLink !== link || !client.sessionRuns.isEmpty else { return true }
+    guard client.order.isSettled else { return false }
+    client.sessionLink = nil
+    return true
+  }
+}
+
+extension SessionRunner {
+  fileprivate var access: AccessControl { AccessControl(context: context) }
+  fileprivate var hostCommands: HostCommands { HostCommands(context: context) }
+}

@@ -1,0 +1,378 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+import Sessions
+
+/// Runs `SESSION.*` commands. Each is an operation whose steps are sent to the session database.
+final class SessionRunner: WorkerComponent {
+  let context: WorkerContext
+  /// Carries the daemon's own calls: revocation retries, cleanup, statistics and locks.
+  private let backgroundUpstream: Upstream
+  private(set) var backlog: SessionBacklog
+
+  init(context: WorkerContext, backgroundUpstream: Upstream) {
+    self.context = context
+    self.backgroundUpstream = backgroundUpstream
+    backlog = SessionBacklog(context.configuration)
+  }
+
+  func compressed(_ data: StoredData, for client: Client) {
+    backlog.keepCompressed(data, of: client)
+    context.waiting.end(client)
+  }
+
+  func discardCompressed(of client: Client) { backlog.forgetCompressed(of: client.id) }
+
+  func begin(
+    _ client: Client, _ operation: consuming SessionOperation?, _ step: SessionStep,
+    _ purpose: SessionRun.Purpose, _ scope: SessionScope? = nil, keeping keptBytes: Int = 0,
+    on link: Link? = nil
+  ) {
+    let position = client.order.issue()
+    if client.origin != .statistics { context.meter.sent() }
+    let run = SessionRun(operation: operation, purpose: purpose, scope: scope)
+    run.keptBytes = keptBytes
+    context.budget.keep(client, keptBytes)
+    client.sessionRuns.append(run, at: position)
+    carryOut(step, client, position, run, on: link)
+  }
+
+  private func carryOut(
+    _ step: SessionStep, _ client: Client, _ position: UInt64, _ run: SessionRun,
+    on link: Link? = nil
+  ) {
+    switch step {
+    case .reply(let answer): return finishRun(client, position, run, answer)
+    case .call(let call):
+      run.call = call
+      run.wait = .master
+      run.loadedGeneration = nil
+      sendCall(client, position, run, call, on: link)
+    case .confirm(let timeout):
+      run.call = nil
+      run.wait = .confirmation
+      run.appliedGeneration = route(client).view.generation
+      awaitReplica(client, position, timeoutMilliseconds: timeout)
+    case .pause where context.drain.isActive && run.isWalk: endScan(client, position, run)
+    case .pause(let milliseconds):
+      run.call = nil
+      run.wait = .time(now + milliseconds)
+      backlog.wait(client, position)
+    }
+  }
+
+  /// Sends a call, or queues it until it can be sent. `link` saves a lookup if it is already known.
+  private func sendCall(
+    _ client: Client, _ position: UInt64, _ run: SessionRun, _ call: RedisCall, on link: Link? = nil
+  ) {
+    let upstream = route(client)
+    // The handle is a hash, so it is computed only while there are revoked sessions.
+    if backlog.hasDenials, let operation = run.operation, let handle = operation.sessionHandle,
+      backlog.isDenied(handle, at: now), let denial = run.operation?.deny()
+    {
+      return finishRun(client, position, run, denial)
+    }
+    guard let link = link ?? upstream.sessionLink(of: client), link.isReady,
+      upstream.view.isServing, !(upstream.isFenced && call.isWrite), client.deferred.count == 0
+    else {
+      _ = context.deadline(of: client, position)
+      backlog.wait(client, position)
+      return
+    }
+    run.wait = .reply
+    client.sessionLink = link
+    if call.isWrite { upstream.noteWrite(client) }
+    context.budget.charge(client, call.byteCount)
+    if client.origin != .statistics { upstream.noteSender(client.id, on: link) }
+    run.leadReplies = 0
+    call.forEachRequest { request, isLead in
+      upstream.enqueue(
+        request, client.id, position, isLead ? .lead : .sessionCall, on: link,
+        traffic: isLead || client.origin == .statistics ? nil : .session)
+    }
+    run.call?.forgetFrame()
+  }
+
+  /// Continues a command with the reply to its call, which may be an error of the daemon's.
+  func advance(_ client: Client, _ position: UInt64, _ reply: UnsafeRawBufferPointer) {
+    let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    advance(client, position, value ?? .error("ERR Redis sent a reply that could not be parsed"))
+  }
+
+  func advance(_ client: Client, _ position: UInt64, _ value: RESPValue) {
+    guard let run = client.sessionRuns[position] else { return }
+    let leadCount = run.call?.leadCount ?? 0
+    let isWhole = leadCount == 0 || run.leadReplies == leadCount
+    guard let step = run.operation?.received(value, isWhole: isWhole, nowMilliseconds: now) else {
+      return endCall(client, position, run, value)
+    }
+    carryOut(step, client, position, run)
+  }
+
+  private func awaitReplica(_ client: Client, _ position: UInt64, timeoutMilliseconds: Int64) {
+    let upstream = route(client)
+    guard upstream.view.replicaCount > 0 || upstream.view.roster != nil else {
+      return finishConfirmation(client, position, isConfirmed: true)
+    }
+    let due = DueReply(
+      client: client.id, position: position, kind: .sessionCall, isSilent: false, releasedBytes: 0)
+    context.budget.charge(client, 0)
+    upstream.held.append(
+      HeldReply(
+        due: due, purpose: .confirmation, command: [], reply: [],
+        generation: upstream.view.generation, arrivedMilliseconds: now, replicas: .count(1),
+        deadlineMilliseconds: now + timeoutMilliseconds, isWait: true))
+    upstream.askReplicas()
+  }
+
+  /// Continues a command after its wait for a replica. If not `isConfirmed`, the outcome is
+  /// unknown.
+  func finishConfirmation(_ client: Client, _ position: UInt64, isConfirmed: Bool) {
+    guard let run = client.sessionRuns[position],
+      let step = run.operation?.confirmed(isConfirmed, nowMilliseconds: now)
+    else { return }
+    carryOut(step, client, position, run)
+  }
+
+  /// Continues the commands that wait for a time, a master or the end of a fence.
+  func resumeWaiting() {
+    for id in backlog.takeDeparted(where: { clients[$0]?.sessionRuns.isEmpty ?? true }) {
+      forget(id)
+    }
+    runOwnWork()
+    for (id, position) in backlog.takeWaiters() {
+      guard let client = clients[id], let run = client.sessionRuns[position] else { continue }
+      switch run.wait {
+      case .reply, .confirmation, .host: continue
+      case .time(let time):
+        guard time <= now else {
+          backlog.wait(client, position)
+          continue
+        }
+        if let unsaved = run.unsaved {
+          finishRun(client, position, run, unsaved.answer)
+          continue
+        }
+        guard let step = run.operation?.resumed(nowMilliseconds: now) else { continue }
+        // A scan can span minutes and several failovers. Commands that wait behind it keep their
+        // deadline.
+        run.deadlineMilliseconds = nil
+        if !client.isWaitingForUpstream { client.deadline.clear() }
+        carryOut(step, client, position, run)
+      case .master:
+        guard let call = run.call else { continue }
+        guard now < context.deadline(of: client, position), !route(client).view.isHopeless else {
+          if !client.isInternal { route(client).meter.noMaster() }
+          advance(client, position, .error(ErrorReply.noMaster(route(client).waitReason)))
+          continue
+        }
+        if run.isOutdated {
+          advance(client, position, .null)
+        } else {
+          sendCall(client, position, run, call)
+        }
+      }
+    }
+  }
+
+  /// Restarts scans, whose cursors are invalid on a new master.
+  func masterReplaced(_ upstream: Upstream) {
+    backlog.masterChanged(at: now)
+    for client in upstream.routedClients where !client.sessionRuns.isEmpty {
+      for run in client.sessionRuns.all { run.operation?.masterChanged() }
+    }
+  }
+
+  func finishRun(_ client: Client, _ position: UInt64, _ run: SessionRun, _ answer: SessionReply) {
+    // Moved out, because each access in place would copy it.
+    if case .client = run.purpose, let operation = run.operation.take() {
+      learn(
+        from: operation, answer, isApplied: run.appliedGeneration == route(client).view.generation)
+      if context.host.acknowledgesDenials, let denial = operation.pendingDenials.last {
+        run.unsaved = (denial, answer)
+        run.wait = .time(now + Self.saveTimeoutMilliseconds)
+        return backlog.wait(client, position)
+      }
+    }
+    client.sessionRuns.remove(position)
+    context.budget.keep(client, -run.keptBytes)
+    var bytes = context.outbox.takeScratch()
+    defer { context.outbox.reuseScratch(&bytes) }
+    switch run.purpose {
+    case .client(let isSilent): if !isSilent { answer.write(into: &bytes, client.version) }
+    case .end(let attempt):
+      let isConfirmed = SessionOperation.isConfirmed(answer)
+      if isConfirmed == true {
+        for denial in backlog.pendingRevocations.confirmed(attempt) { endDenial(denial) }
+      } else {
+        let oldest = backlog.pendingRevocations.failed(
+          attempt, isWritten: isConfirmed != nil, countMax: configuration.denialsMax, at: now)
+        if let oldest { endDenial(oldest) }
+      }
+    case .asked(let isSilent):
+      if case .error(let text) = answer, ErrorWord(of: text) == .noMaster {
+        route(client).meter.noMaster()
+      }
+      if !isSilent { answer.write(into: &bytes, client.version) }
+    case .call, .cleanup: break
+    }
+    if client.isInternal { bytes.removeAll(keepingCapacity: true) }
+    bytes.withUnsafeBytes { context.answer(client, position, $0) }
+  }
+
+  private func learn(from operation: SessionOperation, _ answer: SessionReply, isApplied: Bool) {
+    context.meter.answered(session: operation.command.kind, answer)
+    if let hint = operation.learned { backlog.learn(hint) }
+    for note in operation.notes { log(note) }
+    for denial in operation.pendingDenials {
+      backlog.deny(denial, at: now)
+      ensureReplicated(denial, isApplied: isApplied)
+      context.outbox.append(.deny(denial))
+    }
+    if let remainder = operation.remainder { backlog.queueCleanup(remainder) }
+  }
+
+  private func endCall(_ client: Client, _ position: UInt64, _ run: SessionRun, _ value: RESPValue)
+  {
+    if case .call(let ticket) = run.purpose {
+      context.outbox.append(.callAnswered(ticket: ticket, value))
+    }
+    finishRun(client, position, run, .value(value))
+  }
+
+  /// Logs at most one event per session every ten seconds.
+  private func log(_ note: SessionNote) {
+    switch note {
+    case .bindingMismatch(let handle, _, _):
+      context.meter.mismatchedBinding()
+      guard let leftOut = context.meter.notes.admits(session: handle, at: now) else { return }
+      context.outbox.append(.sessionNote(note, leftOut: leftOut))
+    }
+  }
+
+  /// Keeps a disconnected client until its commands finish, so that no login or logout is left half
+  /// done. Returns false if it has no such command.
+  func keepUntilFinished(_ client: Client) -> Bool {
+    guard client.sessionRuns.all.contains(where: { $0.operation?.isChange ?? false }) else {
+      return false
+    }
+    client.markDeparted()
+    context.silence(client)
+    backlog.noteDeparted(client.id)
+    return true
+  }
+
+  private func forget(_ id: ClientID) {
+    guard let client = clients[id] else { return }
+    context.budget.gone(client)
+    context.clients.remove(id)
+  }
+
+  func endScans() {
+    for (id, position) in backlog.waiters {
+      guard let client = clients[id], let run = client.sessionRuns[position] else { continue }
+      if case .time = run.wait, run.isWalk { endScan(client, position, run) }
+    }
+  }
+
+  private func endScan(_ client: Client, _ position: UInt64, _ run: SessionRun) {
+    finishRun(
+      client, position, run, .error("ERR holdfastd is shutting down; run the command again"))
+  }
+
+  /// Retries a revocation until a replica has it. If too many are pending, the oldest is dropped.
+  private func ensureReplicated(_ denial: PendingDenial, isApplied: Bool = false) {
+    let oldest = backlog.pendingRevocations.add(
+      denial, isApplied: isApplied, countMax: configuration.denialsMax, at: now)
+    if let oldest { endDenial(oldest) }
+  }
+
+  /// A disk that hangs must not block logouts: after this time the reply is sent anyway.
+  private static let saveTimeoutMilliseconds: Int64 = 5_000
+
+  /// Sends the replies that waited for the host to save this revocation.
+  func releaseReplies(awaiting denial: PendingDenial) {
+    for (id, position) in backlog.waiters {
+      guard let client = clients[id], let run = client.sessionRuns[position],
+        let unsaved = run.unsaved, unsaved.denial == denial
+      else { continue }
+      finishRun(client, position, run, unsaved.answer)
+    }
+  }
+
+  private func endDenial(_ denial: PendingDenial) {
+    backlog.allow(denial)
+    context.outbox.append(.allow(denial))
+  }
+
+  /// Starts a few revocation retries and cleanups at a time.
+  private func runOwnWork() {
+    guard backlog.hasOwnWork, backgroundUpstream.view.isServing, !backgroundUpstream.isFenced else {
+      return
+    }
+    let client = ownClient(for: .ends)
+    while client.sessionRuns.count < 16 {
+      var operation: SessionOperation
+      let purpose: SessionRun.Purpose
+      if let attempt = backlog.pendingRevocations.take(at: now) {
+        operation = .retry(attempt.denial, backlog.context)
+        purpose = .end(attempt)
+      } else if client.sessionRuns.count < 8, let remainder = backlog.takeCleanup() {
+        // Cleanup can take minutes, so half of the capacity is reserved for revocations.
+        operation = remainder
+        purpose = .cleanup
+      } else {
+        return
+      }
+      let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
+      begin(client, operation, step, purpose)
+    }
+  }
+
+  /// Adds this iteration's new sessions to `sessions:active` in the same socket write. They are
+  /// batched because a script's overhead exceeds its work for one session.
+  func sendActivations() {
+    for (linkChoice, entries) in backlog.takeActivations() {
+      var operation = SessionOperation.activating(entries, backlog.context)
+      let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
+      begin(ownClient(for: .activations(linkChoice: linkChoice)), operation, step, .cleanup)
+    }
+  }
+
+  /// Returns the internal client for a kind of background work.
+  private func ownClient(for work: SessionBacklog.OwnWork) -> Client {
+    if let client = backlog.ownClients[work].flatMap({ clients[$0] }) { return client }
+    let client = context.clients.insert {
+      Client(
+        id: $0, number: context.host.nextClientNumber(), peer: nil, entrance: .inside,
+        origin: work.origin, upstream: backgroundUpstream, configuration: configuration,
+        nowMilliseconds: now)
+    }
+
+    // An unreplicated lock could be granted twice. Revocations wait for a replica in any case.
+    if work == .locks { route(client).held.setDurability(client, configuration.durability) }
+    client.hasOwnDurability = work != .locks
+    if case .activations(let linkChoice) = work { client.linkChoice = linkChoice }
+    backlog.ownClients[work] = client.id
+    return client
+  }
+
+  func applyConfiguration() { backlog.reconfigure(configuration.sessions) }
+
+  /// Sends a call of the lock queue to Redis.
+  func runLockCall(_ call: RedisCall, ticket: UInt64) {
+    let call = backlog.hints.adapt(call, backlog.context)
+    begin(ownClient(for: .locks), nil, .call(call), .call(ticket: ticket))
+  }
+
+  func enforce(_ denial: PendingDenial, isOwner: Bool) {
+    backlog.deny(denial, at: now)
+    if isOwner { ensureReplicated(denial) }
+  }
+
+  func stopEnforcing(_ denial: PendingDenial) { backlog.allow(denial) }
+
+  func queueActivation(_ activation: Activation, of client: Client) {
+    backlog.queueActivation(activation, linkChoice: client.linkChoice % configuration.linksPerGroup)
+  }
+}

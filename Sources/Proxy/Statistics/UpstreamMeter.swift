@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+/// Counts what one upstream's faults do to requests: since the start, and in the current failover.
+struct UpstreamMeter {
+  private(set) var counts = WorkerStatistics()
+  var nowMicroseconds: Int64 = 0
+  /// When the master last became unusable.
+  private var masterLostMicroseconds: Int64 = .min
+  /// The effects on requests of the current or last failover.
+  private(set) var failover = FailoverFigures() {
+    didSet { unquietMilliseconds = nowMicroseconds / 1000 }
+  }
+  /// ``FailoverFigures/total`` when ``news()`` last gave the statistics.
+  private var reportedTotal = 0
+  /// ``failover`` as of the last quiet period. Later events may belong to the next failover.
+  private var quiet = FailoverFigures()
+  /// When an event was last counted or still pending.
+  private var unquietMilliseconds: Int64 = 0
+  /// Whether the failover is over, except for requests that still wait.
+  private var isEnding = false
+  /// When the last failover ended; nil during a failover or its first symptoms.
+  private var endedMilliseconds: Int64?
+
+  mutating func lostMaster() { masterLostMicroseconds = nowMicroseconds }
+
+  /// A master that was paused answers on the same connection, so those commands have waited too.
+  /// Blocking commands wait in any case.
+  mutating func answered(_ due: DueReply) {
+    guard due.sentMicroseconds < masterLostMicroseconds, due.tries == 0, let kind = due.traffic,
+      kind != .pinned
+    else { return }
+    failover.addWait((nowMicroseconds - due.sentMicroseconds) / 1000)
+  }
+
+  // MARK: Connections to Redis
+
+  mutating func lost(_ event: LinkEvent) { counts.linkLosses.add(event) }
+
+  /// Counts a rejection caused by a server fault. Returns whether the fault is new.
+  mutating func refused(_ text: String, atMilliseconds now: Int64) -> Bool {
+    guard let trouble = counts.trouble, trouble.text == text,
+      now - trouble.lastMilliseconds < MasterTrouble.sameMilliseconds
+    else {
+      counts.trouble = MasterTrouble(text: text, atMilliseconds: now)
+      return true
+    }
+    counts.trouble?.count += 1
+    counts.trouble?.lastMilliseconds = now
+    return false
+  }
+
+  /// Clears a fault that has not recurred for a minute. Returns whether there was one.
+  mutating func endTrouble(atMilliseconds now: Int64) -> Bool {
+    guard let trouble = counts.trouble, !trouble.isRecent(atMilliseconds: now) else { return false }
+    counts.trouble = nil
+    return true
+  }
+
+  /// A new master does not inherit the old one's fault.
+  mutating func forgetTrouble() { counts.trouble = nil }
+
+  // MARK: Effects on requests
+
+  mutating func resent(_ count: Int = 1) {
+    counts.resent += UInt64(count)
+    failover.resent += count
+  }
+
+  mutating func uncertain() {
+    counts.uncertain += 1
+    failover.uncertain += 1
+  }
+
+  mutating func noMaster() {
+    counts.noMaster += 1
+    failover.noMaster += 1
+  }
+
+  mutating func overloaded() {
+    counts.overloaded += 1
+    failover.overloaded += 1
+  }
+
+  mutating func unreplicated() {
+    counts.unreplicated += 1
+    failover.unreplicated += 1
+  }
+
+  mutating func closedBlocked() {
+    counts.closedBlocked += 1
+    failover.closedBlocked += 1
+  }
+
+  mutating func waited(milliseconds: Int64, for reason: WaitTimes.Reason) {
+    counts.waits.add(milliseconds, reason)
+    counts.longestWaitMilliseconds = max(counts.longestWaitMilliseconds, milliseconds)
+    // The first client of a database waits for a link even without a failover.
+    guard isPartOfFailover(waitSince: nowMicroseconds / 1000 - milliseconds) else { return }
+    failover.addWait(milliseconds)
+  }
+
+  /// A failover also causes the waits of writes that the new master rejects from the start, as it
+  /// does with `NOREPLICAS` until a replica has joined it.
+  private func isPartOfFailover(waitSince start: Int64) -> Bool {
+    guard let endedMilliseconds, start > endedMilliseconds else { return true }
+    guard let trouble = counts.trouble else { return false }
+    return start <= trouble.lastMilliseconds
+      && trouble.sinceMilliseconds - endedMilliseconds <= MasterTrouble.pauseMilliseconds
+  }
+
+  /// Adds the writes that a abandoned generation had acknowledged.
+  mutating func lost(_ writes: ProvisionalWrites) { failover.add(writes) }
+
+  // MARK: Time
+
+  /// How long nothing must happen before ``quiet`` is updated. Connections are lost before the
+  /// control plane detects a failover, so the first effects are counted before it has a number.
+  /// Detection takes under half a second and waiting requests are not quiet, so failovers a second
+  /// apart get separate statistics.
+  private static let quietAfterMilliseconds: Int64 = 1_000
+
+  /// Checks for a quiet period, before each change of master and at each tick. Ticks are rare when
+  /// idle.
+  ///
+  /// - Parameter isQuiet: Whether there has been a master until now, and nothing waits for one.
+  mutating func noteCalm(isQuiet: Bool, nowMilliseconds now: Int64) {
+    if !isQuiet {
+      unquietMilliseconds = now
+    } else if isEnding || now - unquietMilliseconds >= Self.quietAfterMilliseconds {
+      if quiet.total != failover.total { quiet = failover }
+      isEnding = false
+    }
+  }
+
+  /// The control plane has ended the failover. Events count toward it until no request waits,
+  /// however soon the next failover starts.
+  mutating func endFailover(nowMilliseconds now: Int64) {
+    isEnding = true
+    endedMilliseconds = now
+  }
+
+  /// The master is down, fenced or unconfirmed, so waits count toward a failover again.
+  mutating func noteUnrest() { endedMilliseconds = nil }
+
+  /// The statistics of the failover in flight, if they have changed since the last call.
+  mutating func news() -> FailoverFigures? {
+    guard failover.total != reportedTotal else { return nil }
+    reportedTotal = failover.total
+    return failover
+  }
+
+  /// Begins a failover with what was counted since ``quiet`` was set. Returns the last failover's
+  /// statistics without that, if they have changed.
+  mutating func beginFailover(nowMilliseconds now: Int64) -> FailoverFigures? {
+    let all = failover
+    failover = quiet
+    failover.possiblyLost = all.possiblyLost
+    let last = news()
+    failover = all.without(quiet)
+    quiet = FailoverFigures()
+    unquietMilliseconds = now
+    isEnding = false
+    endedMilliseconds = nil
+    reportedTotal = 0
+    return last
+  }
+}

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+import DequeModule
+import Failover
+import RESP
+import Sessions
+
+/// Intercepts the errors by which Redis says that it did not execute a command, and retries it.
+struct ErrorHandler: UpstreamComponent {
+  let upstream: Upstream
+
+  /// After this many attempts, `NOSCRIPT` is passed on instead of loading the script again.
+  private static let scriptTriesMax = 4
+
+  /// A server fault is logged even if the command later succeeds.
+  private func noteTrouble(_ reply: UnsafeRawBufferPointer, isScript: Bool) {
+    guard let text = ServerReply.trouble(reply, isScript: isScript),
+      upstream.meter.refused(text, atMilliseconds: now)
+    else { return }
+    context.note(.masterRefuses(text), about: text)
+  }
+
+  /// Returns whether the error was handled, so that the client must not get it.
+  func interceptError(_ link: Link, _ reply: UnsafeRawBufferPointer) -> Bool {
+    guard let entry = link.queue.entries.first, entry.kind != .kill, entry.kind != .interrupt else {
+      return false
+    }
+    let isAppScript = isAppScriptFirst(link)
+    let isScript = isAppScript || entry.kind == .sessionCall || isRepairScriptFirst(link)
+    noteTrouble(reply, isScript: isScript)
+    let rejection = ServerReply.rejection(reply, isScript: isScript)
+    func deferRejected(refusal: UnsafeRawBufferPointer?, pause: Int64) -> Bool {
+      guard isAppScript, let rejection else {
+        return deferFirst(link, refusal: refusal, retryMilliseconds: now + pause)
+      }
+      return deferScript(
+        link, .rejected(rejection), reply, refusal: refusal, retryMilliseconds: now + pause)
+    }
+    switch ServerReply.read(reply, isScript: isScript) {
+    case .passThrough: return ServerReply.isOutOfMemory(reply) && endUncertainRetry(link, entry)
+    case .notMaster:
+      upstream.report(link, .readOnly)
+      return deferRejected(refusal: nil, pause: 50)
+    case .demoted:
+      upstream.report(link, .readOnly)
+      // The deadline from before the command blocked has long passed.
+      clients[entry.client]?.deadline.clear()
+      return deferFirst(link, retryMilliseconds: now + 50)
+    case .unblocked: return upstream.leases.receiveUnblocked(link)
+    case .tryLater:
+      upstream.report(link, rejection == .loading ? .loading : .busy)
+      return deferRejected(refusal: reply, pause: 100)
+    case .noScript: return loadScript(link, entry, reply)
+    }
+  }
+
+  /// Answers `UNCERTAIN` to a rejected retry whose first attempt may have been executed. Returns
+  /// false for any other command.
+  private func endUncertainRetry(_ link: Link, _ entry: InFlightEntry) -> Bool {
+    guard link.isShared, entry.kind == .client, let client = clients[entry.client],
+      client.deferred.hasUncertainAttempt(at: entry.position + UInt64(entry.answered)),
+      let due = link.queue.takeReply()
+    else { return false }
+    context.refund(due)
+    upstream.answerUncertain(client, due)
+    return true
+  }
+
+  /// Loads a missing script if it is known, and retries the command after it.
+  private func loadScript(_ link: Link, _ entry: InFlightEntry, _ reply: UnsafeRawBufferPointer)
+    -> Bool
+  {
+    guard entry.kind.hasPosition, entry.tries < Self.scriptTriesMax || entry.kind == .sessionCall,
+      let load = scriptOfFirst(link)
+    else { return false }
+    if isAppScriptFirst(link), ScriptProbe.mayImitateErrors(load) {
+      return deferScript(
+        link, .missing(load: load), reply, refusal: reply,
+        retryMilliseconds: entry.tries == 0 ? now : now + 100)
+    }
+    if case .leased = link.purpose { return repeatLeased(link, entry, behind: load) }
+    load.withUnsafeBytes { upstream.enqueue($0, .nobody, 0, .own, on: link) }
+    // Retry immediately, or after a pause if loading the script has not helped.
+    let isFirst = !hasLoaded(entry)
+    return deferFirst(link, refusal: reply, retryMilliseconds: isFirst ? now : now + 100)
+  }
+
+  /// Repeats the command that is being answered on its client's dedicated connection, so that
+  /// watched keys stay watched.
+  private func repeatLeased(_ link: Link, _ entry: InFlightEntry, behind load: [UInt8]) -> Bool {
+    guard !upstream.isFenced, link.queue.replyCount == 1, entry.kind == .client,
+      let client = clients[entry.client], let command = reader.first(of: link),
+      let due = link.queue.takeReply()
+    else { return false }
+    context.refund(due)
+    load.withUnsafeBytes { upstream.enqueue($0, .nobody, 0, .own, on: link) }
+    context.budget.charge(client, command.count)
+    command.withUnsafeBytes {
+      upstream.enqueue(
+        $0, client.id, due.position, due.kind, on: link, isSilent: due.isSilent, isSingle: true)
+    }
+    link.queue.noteTries(due.tries + 1)
+    return true
+  }
+
+  /// Whether the script of the command that is being answered may have been loaded for it before.
+  private func hasLoaded(_ entry: InFlightEntry) -> Bool {
+    guard entry.kind == .sessionCall, let client = clients[entry.client] else {
+      return entry.tries > 0
+    }
+    defer { client.sessionRuns[entry.position]?.loadedGeneration = upstream.view.generation }
+    return client.sessionRuns[entry.position]?.loadedGeneration == upstream.view.generation
+  }
+
+  /// The `SCRIPT LOAD` for the `EVALSHA` that is being answered, if an app once loaded that script
+  /// here.
+  private func scriptOfFirst(_ link: Link) -> [UInt8]? {
+    guard let entry = link.queue.entries.first, let command = reader.first(of: link) else {
+      return nil
+    }
+    if entry.kind == .sessionCall {
+      guard let script = clients[entry.client]?.sessionRuns[entry.position]?.call?.script else {
+        return nil
+      }
+      let load = [UInt8].command(["SCRIPT", "LOAD", script.source])
+      return load
+    }
+    // A client that may flush scripts must see that they are gone.
+    guard !configuration.opened.contains("SCRIPT|FLUSH") else { return nil }
+    return reader.withArguments(command) { arguments in
+      arguments.argument(1).flatMap {
+        let digest = String(decoding: $0, as: UTF8.self)
+        return upstream.primed.loadCommand(of: digest)
+      }
+    }
+  }
+
+  /// Defers the rejected command that is being answered. The client's later reads are repeated too,
+  /// so that they see its write.
+  func deferFirst(
+    _ link: Link, refusal: UnsafeRawBufferPointer? = nil, retryMilliseconds: Int64,
+    deadlineMilliseconds: Int64? = nil
+  ) -> Bool {
+    guard let entry = link.queue.entries.first, entry.kind.hasPosition || entry.kind == .keysScan
+    else { return false }
+    if case .leased = link.purpose {
+      return upstream.leases.deferLeased(link, retryMilliseconds: retryMilliseconds)
+    }
+    guard let command = reader.first(of: link), var due = link.queue.takeReply() else {
+      return false
+    }
+    due.tries = min(due.tries, .max - 1) + 1
+    context.refund(due)
+    guard let client = clients[due.client] else { return true }
+    upstream.retries.deferCommand(
+      due, command, of: client, on: link, isUnknown: false, refusal: refusal.map { Array($0) },
+      retryMilliseconds: retryMilliseconds, deadlineMilliseconds: deadlineMilliseconds)
+    // If its client has other commands in flight, it has to wait for them in any case.
+    if client.deferred.last.retryMilliseconds <= now, link.queue.entries.first?.client != client.id,
+      now < client.deadline.milliseconds
+    {
+      upstream.retries.resendDue(link)
+    }
+    return true
+  }
+
+  /// Repeats a read that followed a deferred command, so that it sees that command's write.
+  func mustReadAgain(_ link: Link) -> Bool {
+    guard let entry = link.queue.entries.first, entry.kind.hasPosition,
+      let client = clients[entry.client], client.deferred.count > 0
+    else { return false }
+    let position = entry.position + UInt64(entry.answered)
+    guard client.deferred.firstPosition < position else { return false }
+    // Commands that were the first may have been sent or ended since.
+    client.deferred.firstIs(link.deferred.firstPosition(of: client.id) ?? .max)
+    guard client.deferred.firstPosition < position, let command = reader.first(of: link) else {
+      return false
+    }
+    let isRead =
+      upstream.retryFacts(
+        command, of: entry.client, entry.position + UInt64(entry.answered), entry.kind
+      ).replay == .read
+    return isRead && deferFirst(link, retryMilliseconds: now)
+  }
+}

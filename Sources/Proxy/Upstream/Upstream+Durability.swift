@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+import DequeModule
+import Failover
+import RESP
+import Sessions
+
+// Replies to writes are held until the write is likely to survive: under a fence, until the replica
+// to be promoted has it; with `replicated` durability, until enough replicas have it.
+extension Upstream {
+  /// Returns the command that is being answered, if its reply may have to be held or recorded.
+  func writeOfFirst(_ link: Link, isError: Bool) -> [UInt8]? {
+    guard !isError, let entry = link.queue.entries.first else { return nil }
+    switch entry.kind {
+    case .client, .driverLock, .driverRelease: break
+    case .sessionCall:
+      let call = clients[entry.client]?.sessionRuns[entry.position]?.call
+      return call?.acknowledgesWrite == true ? reader.first(of: link) : nil
+    case .transactionEnd:
+      return clients[entry.client]?.pinned.isWriting == true ? reader.first(of: link) : nil
+    case .own, .lead, .kill, .keysScan, .scriptLoad, .configSet, .keyspaceEvents, .question, .setup,
+      .transactionBegin, .unwatch, .tracking, .interrupt, .marker, .move, .unblock, .barrierMark,
+      .barrier:
+      return nil
+    }
+    guard let client = clients[entry.client],
+      // Inside a transaction the command was queued, not executed.
+      client.pinned.transaction == .none || link.isShared, let command = reader.first(of: link),
+      reader.isWrite(command)
+    else { return nil }
+    return command
+  }
+
+  /// Answers a write, or holds its reply. `write` is nil foreverything else.
+  func acknowledge(
+    _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, write: [UInt8]?
+  ) {
+    guard let write else { return complete(client, due, reply) }
+    if view.isProvisional { held.acknowledgedProvisionally(reader.summary(of: write)) }
+    guard isFenced || held.isViewStale || client.durability.isReplicated,
+      !hasWrittenNothing(due, reply, write)
+    else { return complete(client, due, reply) }
+    hold(client, due, reply, write)
+  }
+
+  /// Whether the reply shows that nothing was written, so that it need not be held.
+  private func hasWrittenNothing(_ due: DueReply, _ reply: UnsafeRawBufferPointer, _ write: [UInt8])
+    -> Bool
+  {
+    guard due.kind == .sessionCall else {
+      return ServerReply.isNull(reply) && reader.writesNothingWhereNull(write)
+    }
+    guard operation(of: due) != nil,
+      let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    else { return false }
+    return SessionOperation.isRefusal(value)
+  }
+
+  func operation(of due: DueReply) -> SessionCommand? {
+    clients[due.client]?.sessionRuns[due.position]?.operation?.command
+  }
+
+  private func hold(
+    _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, _ write: [UInt8]
+  ) {
+    context.budget.charge(client, write.count)
+    var replicas: Durability.Replicas?
+    var deadline = now + configuration.waitMilliseconds
+    if case .replicated(let wanted, let timeout) = client.durability {
+      replicas = wanted
+      deadline = now + timeout
+    }
+    held.append(
+      HeldReply(
+        due: due, purpose: .write, command: write, reply: Array(reply), generation: view.generation,
+        arrivedMilliseconds: now, replicas: replicas, deadlineMilliseconds: deadline,
+        isWait: isFenced || stall.isCertain ?? true))
+  }
+
+  func releaseHeld() { for item in held.takeCertain(view) { release(item) } }
+
+  private func release(_ item: HeldReply) {
+    refundHeld(item)
+    guard let client = clients[item.due.client] else { return }
+    if item.replicas == nil, item.isWait {
+      meter.waited(milliseconds: now - item.arrivedMilliseconds, for: .fence)
+    }
+    switch item.purpose {
+    case .write: item.reply.withUnsafeBytes { complete(client, item.due, $0) }
+    case .wait: answerWait(client, item)
+    case .confirmation: delegate?.replicationConfirmed(client, item.due.position, isConfirmed: true)
+    }
+    finishHeld(client)
+  }
+
+  private func refundHeld(_ item: HeldReply) {
+    context.budget.refund(clients[item.due.client], item.command.count)
+  }
+
+  private func finishHeld(_ client: Client) {
+    if let lease = client.lease, let link = links[lease] { leases.releaseLeaseIfOver(client, link) }
+    context.reconsider(client)
+  }
+
+  /// Ends waits whose deadline has passed, even if Redis still waits for replicas. Replies that are
+  /// held for clients that are gone are dropped.
+  func expireHeld() {
+    guard !held.isEmpty else { return }
+    let (began, wait) = (held.replicatingMilliseconds, configuration.waitMilliseconds)
+    endHeld {
+      $0.endMilliseconds(replicatingSince: began, waitMilliseconds: wait) <= now
+        || clients[$0.due.client] == nil
+    }
+  }
+
+  /// Ends waits for replicas, and tells the clients what is known so far.
+  private func endHeld(where isOver: (HeldReply) -> Bool) {
+    for item in held.take(where: isOver) {
+      refundHeld(item)
+      guard let client = clients[item.due.client] else { continue }
+      switch item.purpose {
+      case .wait: answerWait(client, item)
+      case .confirmation:
+        delegate?.replicationConfirmed(client, item.due.position, isConfirmed: false)
+      case .write where item.replicas == nil:
+        // The fence has lasted too long, and the next master may or may not have the write.
+        answerUncertain(client, item.due, ErrorReply.heldTooLong(configuration.waitMilliseconds))
+      case .write:
+        meter.unreplicated()
+        if operation(of: item.due)?.answersUnconfirmed == true {
+          item.reply.withUnsafeBytes { complete(client, item.due, $0) }
+          break
+        }
+        let text = ErrorReply.unreplicated(max(0, item.replicasReached))
+        answerError(client, item.due, text + ReplicaRoster.Missing.suffix(item.missing))
+      }
+      finishHeld(client)
+    }
+  }
+
+  private func answerWait(_ client: Client, _ item: HeldReply) {
+    var bytes: [UInt8] = []
+    bytes.writeInteger(Int64(max(0, item.replicasReached)))
+    bytes.withUnsafeBytes { complete(client, item.due, $0) }
+  }
+
+  /// Answers every `WAIT` with the current count, for a shutdown.
+  func answerWaits() {
+    guard held.items.contains(where: { $0.purpose == .wait }) else { return }
+    endHeld { $0.purpose == .wait }
+  }
+
+  /// Handles a reply on the barrier connection.
+  func receiveBarrierReply(_ kind: EntryKind, _ reply: UnsafeRawBufferPointer) {
+    if kind == .barrierMark { return held.marked(reply) }
+    guard held.answered(reply, view, at: now) else { return }
+    releaseHeld()
+    askReplicas()
+  }
+
+  /// Returns the unanswered writes that follow held ones, before their links are closed.
+  func writesBehindHeld() -> [ClientID: WritesBehind] {
+    guard !held.isEmpty else { return [:] }
+    var behind = retries.lostWritesBehindHeld()
+    for link in pool.all {
+      _ = Replay.verdicts(
+        lostCommands(link.queue).map(\.facts), policy: configuration.replay, behind: &behind)
+    }
+    return behind
+  }
+
+  /// Resolves the held replies of earlier masters. No client has seen them, so each write is
+  /// retried if that is safe, and is `UNCERTAIN` otherwise.
+  func endHeldOfOldGenerations(_ writesBehind: [ClientID: WritesBehind]) {
+    var behind = writesBehind
+    let lost = held.take { $0.generation != view.generation }
+    let unanswered = lost.map {
+      retryFacts($0.command, of: $0.due.client, $0.due.position, $0.due.kind)
+    }
+    let verdicts = Replay.verdicts(unanswered, policy: configuration.replay, behind: &behind)
+    for (item, verdict) in zip(lost, verdicts) {
+      refundHeld(item)
+      guard let client = clients[item.due.client] else { continue }
+      let isSessionCall = item.due.kind == .sessionCall
+      let isAgain =
+        verdict == .resend && item.purpose == .write && (item.due.kind == .client || isSessionCall)
+      if item.purpose == .wait {
+        answerWait(client, item)
+      } else if item.purpose == .confirmation {
+        delegate?.replicationConfirmed(client, item.due.position, isConfirmed: false)
+      } else if isAgain, let link = isSessionCall ? sessionLink(of: client) : sharedLink(of: client)
+      {
+        retries.deferCommand(
+          item.due, item.command, of: client, on: link, isUnknown: true, isReplyLost: true,
+          retryMilliseconds: now)
+      } else {
+        answerUncertain(client, item.due)
+      }
+      finishHeld(client)
+    }
+  }
+
+  /// Starts a barrier round if a held reply needs one and none is in progress.
+  func askReplicas() {
+    guard let count = held.wantedReplicas(view, at: now) else { return }
+    guard let link = pool.barrier else {
+      makeBarrierLink()
+      return makeLinks()
+    }
+    guard link.isReady, view.isServing else { return }
+    let commands = held.ask(for: count, view, at: now)
+    for (index, command) in commands.enumerated() {
+      let kind: EntryKind = index == commands.count - 1 ? .barrier : .barrierMark
+      command.withUnsafeBytes { enqueue($0, .nobody, 0, kind, on: link) }
+    }
+  }
+
+  func setDurability(_ client: Client, _ durability: Durability) {
+    held.setDurability(client, durability)
+    if durability.isReplicated {
+      makeBarrierLink()
+      makeLinks()
+    }
+  }
+
+  private func makeBarrierLink() {
+    guard pool.barrier == nil, held.needsBarrier else { return }
+    _ = pool.make(.barrier, for: self)
+  }
+}

@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+import Sessions
+
+// When a connection is lost, commands that are safe to repeat are retried. The rest are
+// `UNCERTAIN`.
+extension Upstream {
+  func checkTimeouts(_ link: Link) {
+    retries.expire(link)
+    let silence = now - link.progressMilliseconds
+    switch link.state {
+    case .idle: break
+    case .connecting, .handshake:
+      if silence > configuration.commandTimeoutMilliseconds { closeLink(link, event: .timedOut) }
+    case .ready:
+      if link.queue.isEmpty {
+        if silence > configuration.checkIdleMilliseconds { sendPing(link) }
+      } else if silence > configuration.commandTimeoutMilliseconds, !mayBeSilent(link) {
+        closeLink(link, event: .timedOut)
+      }
+      retries.retrySuspects(link)
+      retries.resendDue(link)
+    }
+  }
+
+  /// A leased connection may be silent while its command blocks. An idle subscriber has an empty
+  /// queue.
+  private func mayBeSilent(_ link: Link) -> Bool {
+    guard case .leased(let id) = link.purpose, let blocking = clients[id]?.pinned.blocking else {
+      return false
+    }
+    // The blocking command's timeout plus the usual command timeout.
+    let until = blocking.untilMilliseconds
+    return now < until.addingClamped(configuration.commandTimeoutMilliseconds)
+  }
+
+  /// Abandons a connection, and retries its unanswered commands if that is safe.
+  ///
+  /// - Parameter isReplyBad: Whether Redis has sent a malformed reply.
+  func closeLink(_ link: Link, event: LinkEvent?, isReplyBad: Bool = false) {
+    guard link.state != .idle else { return }
+    let isReplyBegun = isReplyBad || !link.input.isEmpty || link.isDiscarding
+    if let event {
+      report(link, event)
+      meter.lost(event)
+    }
+    retries.endUnconfirmed(link)
+    let wasUsed = link.state == .ready
+    if let event, !wasUsed { noteFailedAttempt(link, event) }
+    if wasUsed || link.state == .handshake { rememberStaleConnection(link) }
+    context.outbox.append(.closeLink(link.id))
+    link.disconnect()
+    context.budget.upstreamChanged(link)
+    if event != nil { backOff(link, wasUsed: wasUsed) }
+    switch link.purpose {
+    case .shared:
+      resolveUnanswered(link, suspicion: event == .closed ? (isReplyBegun ? 2 : 1) : 0)
+      if pool.has(link) { connect(link) }
+    case .barrier:
+      link.queue.removeAll()
+      held.barrierLost()
+      connect(link)
+    case .spare:
+      pool.removeSpare(link)
+      link.queue.removeAll()
+      // A failed spare stays in the pool, so that it keeps its backoff.
+      if event == nil { pool.remove(link) }
+    case .leased(let id):
+      pool.remove(link)
+      if let client = clients[id] { leases.loseLease(of: client, link) }
+    }
+  }
+
+  private func backOff(_ link: Link, wasUsed: Bool) {
+    link.connectMilliseconds =
+      now + (wasUsed ? link.backoffMilliseconds : max(20, link.backoffMilliseconds))
+    link.failureCount += 1
+  }
+
+  /// A hung Redis still runs a closed connection's commands when it resumes, so that connection
+  /// must be killed before anything is retried on the same process.
+  private func rememberStaleConnection(_ link: Link) {
+    guard link.queue.sentOffset > link.queue.firstOffset else { return }
+    link.staleConnections.add(link.facts.clientID, runID: link.facts.runID)
+  }
+
+  /// Defers the commands of a lost link that are safe to retry, and answers the rest with
+  /// `UNCERTAIN`.
+  ///
+  /// - Parameter suspicion: How strongly the loss points at the command whose reply was due.
+  private func resolveUnanswered(_ link: Link, suspicion: Int) {
+    guard !link.queue.isEmpty else { return }
+    let isBegun = link.queue.sentOffset > link.queue.firstOffset
+    let lost = lostCommands(link.queue)
+    link.queue.removeAll()
+    let verdicts = retries.judgeLost(lost, on: link)
+    let isSuspect = suspicion > 0 && isBegun
+    if isSuspect { link.isolatedGeneration = link.generation }
+    let breaker = isSuspect ? breaker(among: lost, link, suspicion) : nil
+    for (command, verdict) in zip(lost, verdicts) {
+      context.refund(command.due)
+      if command.due.kind == .kill { keepStaleConnection(command.bytes, of: link) }
+      if command.due.kind == .unblock { leases.giveUpBlocking(command.due) }
+      guard let client = clients[command.due.client] else { continue }
+      if command.due.kind == .kill {
+        answerError(client, command.due, "")
+        continue
+      }
+      if client.id == breaker, command.due.kind.hasPosition,
+        command.facts.wasSent || command.due.position == lost[0].due.position
+      {
+        context.noteClientRefused(client, "a reply that broke the connection to Redis")
+        answerUncertain(client, command.due, ErrorReply.breaksConnection)
+        continue
+      }
+      switch verdict {
+      case .resend:
+        // It does not matter whether a read was executed.
+        let isUnknown = command.facts.wasSent && command.facts.replay != .read
+        retries.deferCommand(
+          command.due, command.bytes, command.facts, of: client, on: link, isUnknown: isUnknown,
+          isReplyLost: command.facts.wasSent, retryMilliseconds: now)
+      case .uncertain: answerUncertain(client, command.due)
+      }
+    }
+  }
+
+  /// The client whose commands keep breaking a connection that carries no other client's.
+  private func breaker(among lost: [LostCommand], _ link: Link, _ suspicion: Int) -> ClientID? {
+    guard let first = lost.first, breaksAgain(first, link, suspicion),
+      let client = clients[first.due.client],
+      lost.allSatisfy({ $0.due.client == client.id || $0.due.kind == .kill })
+    else { return nil }
+    if lost.count == 1, first.due.kind == .client, !first.facts.isWrite {
+      context.budget.largeReads.noteBreaking(first.bytes, database: client.database, at: now)
+    }
+    return client.id
+  }
+
+  /// Whether a command seems to break its connections, because its reply was due each time a
+  /// connection to the same master broke. Twice is enough if the reply had begun. Otherwise the
+  /// network may be at fault, so it takes four times.
+  private func breaksAgain(_ lost: LostCommand, _ link: Link, _ suspicion: Int) -> Bool {
+    guard lost.due.kind.hasPosition, link.generation == view.generation, view.isServing, !isFenced,
+      let client = clients[lost.due.client]
+    else { return false }
+    var suspect = client.suspect ?? (0, 0, 0)
+    if (suspect.position, suspect.generation) != (lost.due.position, link.generation) {
+      suspect = (lost.due.position, link.generation, 0)
+    }
+    suspect.suspicion += suspicion
+    client.suspect = suspect
+    return suspect.suspicion >= 4
+  }
+
+  /// Remembers the target of a lost `CLIENT KILL`, for the next handshake with the same process.
+  private func keepStaleConnection(_ kill: [UInt8], of link: Link) {
+    link.staleConnections.add(reader.withArguments(kill) { $0.integer(3) }, runID: link.facts.runID)
+  }
+
+  /// Delivers a command's reply to its client or session operation.
+  func complete(_ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer) {
+    if due.kind == .sessionCall {
+      client.deferred.forgetAttempts(at: due.position)
+      delegate?.sessionCallAnswered(client, due.position, reply)
+      return
+    }
+    context.answer(
+      client, due.position, due.isSeen ? reply : UnsafeRawBufferPointer(start: nil, count: 0))
+  }
+
+  func answerError(_ client: Client, _ due: DueReply, _ text: String) {
+    var bytes: [UInt8] = []
+    bytes.writeError(text)
+    bytes.withUnsafeBytes { complete(client, due, $0) }
+  }
+
+  func answerUncertain(_ client: Client, _ due: DueReply, _ text: String = ErrorReply.uncertain) {
+    guard due.kind.hasPosition else { return }
+    delegate?.commandAbandoned(due)
+    if client.isQueueConsumer, due.kind != .sessionCall, configuration.areLostPopsClosed {
+      return closeQueueConsumer(client)
+    }
+    if client.origin != .statistics { meter.uncertain() }
+    answerError(client, due, text)
+  }
+
+  /// Closes a client whose writes are about to be retried although their lost connection could not
+  /// be killed. That connection could still execute them, after the client's later writes.
+  func abandonRetry(of client: Client) {
+    guard client.deferred.mayHaveRunBefore > client.order.issued, !client.isClosed else { return }
+    meter.uncertain()
+    context.close(client)
+  }
+
+  /// Queue consumers reconnect after a lost connection, but exit on an unknown error.
+  private func closeQueueConsumer(_ client: Client) {
+    guard !client.isClosed else { return }
+    meter.closedBlocked()
+    context.close(client)
+  }
+
+  /// Every command without a reply, with the facts that decide whether it is retried.
+  func lostCommands(_ queue: InFlightQueue) -> [LostCommand] {
+    reader.unanswered(queue, isRepairing: configuration.repairs != nil) {
+      clients[$0]?.sessionRuns[$1]?.call
+    }
+  }
+
+  func retryFacts(_ command: [UInt8], of client: ClientID, _ position: UInt64, _ kind: EntryKind)
+    -> Unanswered
+  {
+    reader.facts(
+      command, of: client, wasSent: true, isRepairing: configuration.repairs != nil,
+      call: kind == .sessionCall ? clients[client]?.sessionRuns[position]?.call : nil)
+  }
+}

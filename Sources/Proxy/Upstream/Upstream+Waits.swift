@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+// Clients that wait for the master, for the end of a fence or for a dedicated connection.
+extension Upstream {
+  /// Makes a client wait for the master, or rejects its command if none will come. `group` names
+  /// the links that it needs, if not its own.
+  func awaitMaster(_ client: Client, for group: LinkGroupKey? = nil) -> Disposition {
+    if let text = pool.databases.refusal(of: group ?? client.group) {
+      return context.reject(client, .database, text)
+    }
+    switch view.state {
+    case .hopeless(let reason): return context.rejectNoMaster(client, reason)
+    case .serving, .waiting:
+      guard !client.isFailingFast else { return context.rejectNoMaster(client, waitReason) }
+      client.awaitedGroup = group
+      return .wait(.master)
+    }
+  }
+
+  /// Makes a write, and all later commands of its client, wait for the end of the fence.
+  func awaitFence(_ client: Client) -> Disposition {
+    guard view.isServing, let fence = view.fence else { return awaitMaster(client) }
+    guard !client.isFailingFast else {
+      return context.rejectNoMaster(
+        client, "writes have been paused for \(configuration.waitMilliseconds) ms: \(fence.reason)")
+    }
+    return .wait(.fence)
+  }
+
+  func awaitLease(_ client: Client) -> Disposition {
+    guard !client.isFailingFast else {
+      guard pool.leasedCount >= configuration.leasesMax || isShareLeased(client) else {
+        return context.rejectNoMaster(client, waitReason)
+      }
+      meter.overloaded()
+      return context.reject(client, .overloaded, ErrorReply.noLease)
+    }
+    return .wait(.lease)
+  }
+
+  /// Delays a read whose last reply was very large. Returns nil if it may be sent.
+  func throttleLargeRead(_ client: Client, _ frame: UnsafeRawBufferPointer) -> Disposition? {
+    // Without a master the read waits like any other.
+    guard view.isServing else { return nil }
+    let turn = LargeReads.Turn(client: client.id, position: client.order.issued)
+    let isAdmitted = context.budget.largeReads.admit(
+      frame, database: client.database, as: turn, at: now
+    ) { turn in clients[turn.client].map { $0.order.answered <= turn.position } ?? false }
+    guard !isAdmitted else { return nil }
+    let limit = "limits.largeReadBytesPerSecond"
+    context.note(.clientSlowed(limit: limit, pid: client.peer?.pid ?? 0), about: limit)
+    let since = client.throttledMilliseconds ?? now
+    client.throttledMilliseconds = since
+    let timeout = min(LargeReads.timeoutMilliseconds, configuration.waitMilliseconds)
+    if now - since < timeout, !client.isFailingFast, !context.drain.isLate(at: now) {
+      return .wait(.throttle)
+    }
+    meter.overloaded()
+    return context.reject(client, .overloaded, ErrorReply.largeRead)
+  }
+
+  func isShareLeased(_ client: Client) -> Bool {
+    pool.processAtLeaseLimit(of: configuration.leasesMax).map { $0 == client.peer?.processKey }
+      ?? false
+  }
+
+  /// Logs when the pool becomes exhausted and when it recovers. This is rate-limited, because
+  /// clients can cause it at will.
+  func notePool() {
+    let isExhausted = waiters.count(.lease) > 0 && pool.leasedCount >= configuration.leasesMax
+    guard context.meter.notes.poolChanged(isExhausted: isExhausted, at: now) else { return }
+    context.outbox.append(
+      .note(isExhausted ? .poolExhausted(leased: pool.leasedCount) : .poolRecovered))
+  }
+
+  /// Whether the daemon has just started and expects its first master.
+  var isFirstMasterAwaited: Bool { view.generation == 0 && !view.isHopeless }
+
+  var waitReason: String {
+    switch view.state {
+    case .waiting(let reason) where context.drain.isActive,
+      .hopeless(let reason) where context.drain.isActive:
+      "holdfastd is shutting down and has no verified master: \(reason)"
+    case .waiting(let reason), .hopeless(let reason):
+      "no verified master within \(configuration.waitMilliseconds) ms: \(reason)"
+    case .serving:
+      "no connection to the master within \(configuration.waitMilliseconds) ms"
+        + (pool.refusal.map { ": \($0)" } ?? "")
+    }
+  }
+
+  /// Removes and returns the clients whose wait for the master, a fence or a lease is over.
+  func takeWaiters(where isOver: (Client) -> Bool) -> [Client] {
+    func isTaken(_ id: ClientID) -> Bool {
+      clients[id].map { !$0.isWaitingForUpstream || isOver($0) } ?? true
+    }
+    let ids = waiters.take(.master, where: isTaken) + waiters.take(.lease, where: isTaken)
+    return ids.compactMap { clients[$0] }.filter(\.isWaitingForUpstream)
+  }
+
+  func wakeMasterWaiters() {
+    for id in waiters.take(.master) {
+      guard let client = clients[id], client.block == .master || client.block == .fence else {
+        continue
+      }
+      let isReady = view.isServing && isLinkReady(awaitedBy: client)
+      let mustWait = client.block == .fence && isFenced
+      let group = client.awaitedGroup ?? client.group
+      guard !mustWait, isReady || pool.databases.refusal(of: group) != nil else {
+        context.waiting.keep(client, .master)
+        continue
+      }
+      context.noteWait(client)
+      context.waiting.end(client)
+    }
+  }
+
+  private func isLinkReady(awaitedBy client: Client) -> Bool {
+    guard let key = client.awaitedGroup else { return sharedLink(of: client)?.isReady ?? true }
+    if key == sessionGroup { return sessionLink(of: client)?.isReady ?? true }
+    return pool.isSelectable(key) || pool.group(key) == nil
+  }
+}

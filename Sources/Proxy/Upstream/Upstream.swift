@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// Identifies one of a worker's upstreams.
+package struct UpstreamID: Hashable, Sendable {
+  let index: Int
+
+  /// The first upstream, which is the only one unless a ``Routing`` asks for more.
+  package static let primary = UpstreamID(0)
+
+  package init(_ index: Int) { self.index = index }
+}
+
+/// The events that an upstream reports to the session and lock components above it.
+protocol UpstreamDelegate: AnyObject {
+  /// The call of a session command was answered, by Redis or with an error of the daemon's.
+  func sessionCallAnswered(_ client: Client, _ position: UInt64, _ reply: UnsafeRawBufferPointer)
+  /// A call is not retried, because it builds on steps that the new master may lack.
+  func sessionCallOutdated(_ client: Client, _ position: UInt64)
+  /// A session command's wait for a replica has ended.
+  func replicationConfirmed(_ client: Client, _ position: UInt64, isConfirmed: Bool)
+  /// A command will not be retried.
+  func commandAbandoned(_ due: DueReply)
+  func masterReplaced(_ upstream: Upstream)
+  /// Calls that waited for a connection or a master may be able to continue, or must fail.
+  func availabilityChanged()
+}
+
+/// Behavior that belongs to one upstream. Its state lives in that upstream's links.
+protocol UpstreamComponent: WorkerComponent { var upstream: Upstream { get } }
+
+extension UpstreamComponent { var context: WorkerContext { upstream.context } }
+
+/// One master with its replicas, and everything that a worker keeps for it. It outlives failovers.
+final class Upstream: WorkerComponent {
+  let id: UpstreamID
+  let context: WorkerContext
+  /// The worker, which owns this upstream.
+  unowned(unsafe) var delegate: (any UpstreamDelegate)?
+
+  /// The master as the control plane sees it.
+  private(set) var view = MasterView.initial
+  var pool: LinkPool
+  /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
+  var waiters = WaitLists()
+  var held = HeldReplies()
+  var primed: PrimedState
+  var answers = MasterAnswers()
+  var rotation = PasswordRotation()
+  var meter = UpstreamMeter()
+  private(set) var stall = StallDetector()
+
+  init(id: UpstreamID, context: WorkerContext) {
+    self.id = id
+    self.context = context
+    pool = LinkPool(upstream: id, table: context.links)
+    primed = PrimedState(context.configuration)
+  }
+
+  var retries: Retries { Retries(upstream: self) }
+  var errorHandler: ErrorHandler { ErrorHandler(upstream: self) }
+  var leases: Leases { Leases(upstream: self) }
+  var reauthenticator: Reauthenticator { Reauthenticator(upstream: self) }
+  var keysScanner: KeysScanner { KeysScanner(upstream: self) }
+
+  /// Whether writes must wait. Every write asks, and `view.isFenced` would be a cross-module call.
+  var isFenced: Bool { held.isFenced }
+
+  var routedClients: [Client] { clients.all.filter { $0.upstream === self } }
+
+  /// The last master's Redis version, or a plausible one before the first master.
+  var redisVersion: String { primed.version ?? "7.0.0" }
+
+  /// Applies the control plane's new view of the master. Returns whether anything changed.
+  func follow(_ news: MasterView, nowMilliseconds: Int64) -> Bool {
+    let view = stall.trusted(news)
+    guard view != self.view else { return false }
+    context.now = nowMilliseconds
+    noteCalm()
+    let isNewGeneration = view.generation != self.view.generation
+    let hadMaster = self.view.address != nil
+    let wasFenced = isFenced
+    let isNewFailover = view.failoverNumber != self.view.failoverNumber
+    // The provisional writes were never confirmed. They count for the failover so far, not for a
+    // new one.
+    if isNewGeneration {
+      meter.lost(held.endProvisional())
+      meter.forgetTrouble()
+    }
+    if isNewFailover, let last = meter.beginFailover(nowMilliseconds: now),
+      self.view.failoverNumber > 0
+    {
+      context.outbox.append(.figures(self.view.failoverNumber, last))
+    }
+    if view.allowsLocks, !self.view.allowsLocks { meter.endFailover(nowMilliseconds: now) }
+    if !view.allowsLocks { meter.noteUnrest() }
+    if !view.isServing, self.view.isServing { meter.lostMaster() }
+    self.view = view
+    held.follow(view, isStallSuspected: stall.isSuspected, at: now)
+    if isNewGeneration {
+      pool.databases.askAgain(now: now)
+      let writesBehind = writesBehindHeld()
+      for link in pool.all where link.state != .idle && link.generation != view.generation {
+        closeLink(link, event: nil)
+      }
+      if hadMaster { pool.switched(at: now) }
+      for link in pool.all {
+        link.failureCount = 0
+        link.connectMilliseconds = now
+      }
+      endHeldOfOldGenerations(writesBehind)
+      delegate?.masterReplaced(self)
+    } else {
+      if !view.isProvisional, view.isServing { _ = held.endProvisional() }
+      followFence(was: wasFenced)
+    }
+    switch view.state {
+    case .serving:
+      makeLinks()
+      wakeMasterWaiters()
+      for link in pool.all where link.isReady { retries.resendDue(link) }
+      delegate?.availabilityChanged()
+    case .hopeless:
+      failWaiters()
+      delegate?.availabilityChanged()
+    case .waiting: break
+    }
+    return true
+  }
+
+  /// Marks a quiet period. Later effects on requests may belong to the next failover.
+  private func noteCalm() {
+    let isPutOff = pool.all.contains { link in
+      link.deferred.commands.contains { $0.due.kind != .driverLock }
+    }
+    meter.noteCalm(
+      isQuiet: view.allowsLocks && waiters.count(.master) == 0 && !isPutOff, nowMilliseconds: now)
+  }
+
+  /// Applies a change within the same generation, which may release held replies.
+  private func followFence(was wasFenced: Bool) {
+    if isFenced && !wasFenced { leases.endBlockingWrites() }
+    releaseHeld()
+  }
+
+  /// Fails all waiting requests, because failover is impossible.
+  private func failWaiters() {
+    for client in takeWaiters(where: { _ in true }) {
+      context.noteWait(client)
+      context.waiting.end(client)
+    }
+    for link in pool.all { retries.expire(link, all: true) }
+  }
+
+  /// - Parameter lastEvent: When this thread last ran.
+  func suspectStall(since lastEvent: Int64) {
+    stall.noteGap()
+    // A write that was queued just before the gap may have been sent only after it.
+    if context.budget.commands > 0, stall.hasWritten(shortlyBefore: lastEvent) {
+      requestFreshView()
+    }
+  }
+
+  func confirmStall(at time: Int64) {
+    held.markViewStale()
+    stall.confirm(at: time)
+  }
+
+  /// Called before a client's write is sent.
+  func noteWrite(_ client: Client) {
+    client.writeGeneration = view.generation
+    if stall.noteWrite(at: now) { requestFreshView() }
+  }
+
+  /// Holds the replies to writes until the control plane has published its current view.
+  private func requestFreshView() {
+    guard stall.suspect(isServing: view.isServing, at: now) else { return }
+    held.markViewStale()
+    reportStall(isRepeated: false)
+  }
+
+  /// A report can be dropped under load, so it is repeated until a view arrives.
+  func repeatStallReport() { if stall.isReportOverdue(at: now) { reportStall(isRepeated: true) } }
+
+  func reportStall(isRepeated: Bool) {
+    guard let event = stall.report(isRepeated: isRepeated, at: now) else { return }
+    context.outbox.append(.report(LinkReport(generation: view.generation, event: event)))
+  }
+
+  /// Reports statistics, and expires or confirms held replies.
+  func tickReplies() {
+    reportStatistics()
+    expireHeld()
+    askReplicas()
+  }
+
+  /// Times out, opens and reauthenticates connections.
+  func tickConnections() {
+    for link in pool.all { checkTimeouts(link) }
+    makeLinks()
+    reauthenticator.reauthenticateLinks()
+    leases.moveSubscribers()
+  }
+
+  /// Ends blocking commands that must not continue, and closes unused link groups.
+  func tickCleanup() {
+    if !context.drain.isActive, isFenced { leases.endBlockingWrites() }
+    leases.endBlockingForNobody()
+    if now - pool.groupsCheckedMilliseconds >= 60_000 { closeIdleGroups() }
+  }
+
+  var needsFrequentTicks: Bool {
+    waiters.hasOthersThanForMaster || !held.isEmpty || !answers.askers.isEmpty
+      || view.isServing && pool.all.contains { $0.state != .ready || !$0.deferred.isEmpty }
+  }
+
+  /// Reports the failover's effects on requests. The host sums them over all workers.
+  private func reportStatistics() {
+    if meter.endTrouble(atMilliseconds: now) { context.outbox.append(.note(.masterAccepts)) }
+    noteCalm()
+    guard view.failoverNumber > 0, let news = meter.news() else { return }
+    context.outbox.append(.figures(view.failoverNumber, news))
+  }
+}

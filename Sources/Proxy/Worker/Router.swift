@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// How many upstreams a worker has, and which one serves a client. The default is one upstream.
+package struct Routing {
+  let count: Int
+  let choose: (Peer?) -> UpstreamID
+
+  package init(count: Int = 1, choose: @escaping (Peer?) -> UpstreamID = { _ in .primary }) {
+    self.count = max(1, count)
+    self.choose = choose
+  }
+}
+
+/// A worker's upstreams.
+final class Router {
+  let upstreams: [Upstream]
+  private let routing: Routing
+
+  init(_ routing: Routing, context: WorkerContext) {
+    self.routing = routing
+    upstreams = (0..<routing.count).map { Upstream(id: UpstreamID($0), context: context) }
+  }
+
+  subscript(id: UpstreamID) -> Upstream { upstreams[id.index] }
+
+  /// Chooses the upstream for all requests of a new client.
+  func upstream(for peer: Peer?) -> Upstream { self[routing.choose(peer)] }
+
+  var connectionProblem: ConnectionProblem? { upstreams.compactMap(\.currentProblem).first }
+}

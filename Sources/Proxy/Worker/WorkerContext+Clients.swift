@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Pausing, resuming and closing clients.
+extension WorkerContext {
+  /// Makes a client wait before its next command, at most until that command's deadline.
+  func wait(_ client: Client, for block: Client.Block) {
+    waiting.begin(client, block)
+    if block != .master { client.awaitedGroup = nil }
+    switch block {
+    case .master, .fence, .retry, .answer: _ = deadline(of: client, client.order.issued)
+    case .lease:
+      _ = deadline(of: client, client.order.issued)
+      client.upstream.makeLinks()
+      client.upstream.notePool()
+    case .setup, .inFlight, .deferred, .settle, .reply, .marker, .password, .moving, .compressing,
+      .turn, .throttle, .handOver, .closing:
+      break
+    }
+  }
+
+  /// Dispatches a client's next command again at the given time.
+  func retry(_ client: Client, atMilliseconds time: Int64) {
+    client.retryMilliseconds = time
+    wait(client, for: .retry)
+  }
+
+  /// How long `INFO` waits for a connection to the master, and how long `INFO` and locks wait for
+  /// the first master after the start.
+  private static let timeoutMilliseconds: Int64 = 1_000
+
+  /// Schedules a quick retry for something that arrives soon or never. Returns false after the
+  /// timeout.
+  func waitsBriefly(_ client: Client) -> Bool {
+    let deadline = deadline(of: client, client.order.issued)
+    let waited = now - (deadline - configuration.waitMilliseconds)
+    guard waited < Self.timeoutMilliseconds, !client.isFailingFast else { return false }
+    client.retryMilliseconds = now + 20
+    return true
+  }
+
+  /// Leaves a client's next commands to the new process. Returns false if there is none or the
+  /// client's state cannot be transferred, so that it must reconnect.
+  func beginHandOver(_ client: Client) -> Bool {
+    if client.block == .handOver { return true }
+    guard mayHandOver(client) else { return false }
+    if client.block != .closing { drain.countHandOver() }
+    waiting.begin(client, .handOver)
+    return true
+  }
+
+  func mayHandOver(_ client: Client) -> Bool {
+    drain.handOversLeft > 0 && client.mayBeHandedOver(configuration)
+  }
+
+  /// Stops dispatching a client's commands, and closes it once all are answered.
+  func finish(_ client: Client) {
+    guard !client.order.isSettled else { return close(client) }
+    waiting.begin(client, .closing)
+  }
+
+  /// Closes a client once the replies that have come are written.
+  func close(_ client: Client) {
+    guard !client.isClosed else { return }
+    client.markClosed()
+    waiting.begin(client, .closing)
+    outbox.queue(client)
+    outbox.append(.closeClient(client.id))
+  }
+
+  func abort(_ client: Client) {
+    guard !client.isAborted else { return }
+    silence(client)
+    outbox.append(.abortClient(client.id))
+  }
+
+  /// Stops dispatching a client's commands, and drops its unread replies.
+  func silence(_ client: Client) {
+    client.markAborted()
+    waiting.begin(client, .closing)
+    client.output = []
+    client.unsentBytes = 0
+    budget.outputChanged(client)
+  }
+
+  func closeIfSettled(_ client: Client) {
+    guard client.hasInputEnded, client.order.isSettled, !client.isBeingRead,
+      !client.wait.isResumeQueued, client.block != .password
+    else { return }
+    // If the client is not waiting, the remaining input is a partial request that will never
+    // complete.
+    let isTaken = client.inputCount == 0 || (client.block == nil && client.isWritable)
+    if isTaken { close(client) }
+  }
+
+  /// Ends a client's wait if its reason has ended.
+  func reconsider(_ client: Client) {
+    switch client.block {
+    case nil, .master, .fence, .lease, .setup, .reply, .marker, .retry, .answer, .password, .moving,
+      .compressing, .turn, .throttle, .handOver:
+      return
+    case .closing:
+      if client.order.isSettled { close(client) }
+      return
+    case .deferred: guard client.deferred.count == 0 else { return }
+    case .settle: guard client.order.isSettled else { return }
+    case .inFlight: guard hasRoomAgain(client) else { return }
+    }
+    waiting.end(client)
+  }
+
+  func noteWait(_ client: Client) {
+    let reason: WaitTimes.Reason =
+      client.block == .fence ? .fence : client.block == .lease ? .connection : .master
+    client.upstream.meter.waited(
+      milliseconds: now - (client.deadline.milliseconds - configuration.waitMilliseconds),
+      for: reason)
+  }
+
+  /// Returns a command's deadline, which spans all its waits and retries. A client's later commands
+  /// share it, but the daemon's own commands are independent.
+  ///
+  /// - Parameter sentMicroseconds: When the command was sent, or 0. If the master went silent, the
+  ///   wait began long before the connection was abandoned.
+  func deadline(of client: Client, _ position: UInt64, sentMicroseconds: Int64 = 0) -> Int64 {
+    // A run keeps its own copy, because the shared deadline changes once its first command is
+    // answered.
+    let run = client.sessionRuns[position]
+    if let deadline = run?.deadlineMilliseconds { return deadline }
+    if client.isInternal || client.order.answered > client.deadline.position
+      || client.deadline.milliseconds == 0
+    {
+      let wait = configuration.waitMilliseconds
+      let silence =
+        sentMicroseconds > 0 ? max(0, meter.nowMicroseconds - sentMicroseconds) / 1000 : 0
+      let remaining = max(wait - silence, min(wait, Self.lastChanceMilliseconds))
+      client.deadline = Deadline(position: position, milliseconds: now + remaining)
+    }
+    run?.deadlineMilliseconds = client.deadline.milliseconds
+    return client.deadline.milliseconds
+  }
+
+  /// An available new master is still tried, however long the old one was silent.
+  private static let lastChanceMilliseconds: Int64 = 1000
+
+  /// A client's in-flight limit on a link that others also use. It delays them by a fraction of a
+  /// millisecond, yet a pipeline is never bound by network latency.
+  static let sharedRequestsMax = 128
+
+  private static let sharedBytesMax = 256 << 10
+
+  /// How long a link counts as shared after one client's command has followed another's.
+  private static let sharedForMilliseconds: Int64 = 1_000
+
+  /// Returns a client's current in-flight limits, which are lower if others use its link.
+  private func room(of client: Client) -> (requests: Int, bytes: Int) {
+    guard client.lease == nil, let link = client.sessionLink ?? client.link,
+      now - link.sharedMilliseconds < Self.sharedForMilliseconds
+    else { return (client.admission.requestsMax, client.admission.bytesMax) }
+    return (
+      min(client.admission.requestsMax, Self.sharedRequestsMax),
+      min(client.admission.bytesMax, Self.sharedBytesMax)
+    )
+  }
+
+  /// Whether a client has room for one more command in flight; if not, it waits for its replies
+  /// (``Client/Block/inFlight``).
+  func hasRoom(_ client: Client, _ byteCount: Int) -> Bool {
+    let (requests, bytes) = (client.order.outstanding, client.usage.inFlightBytes + byteCount)
+    // The common case needs no access to the link.
+    if requests < min(Self.sharedRequestsMax, client.admission.requestsMax),
+      bytes <= min(Self.sharedBytesMax, client.admission.bytesMax)
+    {
+      return true
+    }
+    let room = room(of: client)
+    // One command at a time is always allowed, however large.
+    return requests < room.requests && (bytes <= room.bytes || client.usage.inFlightBytes == 0)
+  }
+
+  /// A client at its limit resumes once half of its room is free, not after every reply.
+  private func hasRoomAgain(_ client: Client) -> Bool {
+    let room = room(of: client)
+    return client.order.outstanding <= room.requests / 2
+      && client.usage.inFlightBytes <= room.bytes / 2
+  }
+
+  /// Puts a client's last commands back into its input, in order. They are inserted together,
+  /// because each insertion moves the remaining input.
+  func requeue(_ client: Client, _ commands: [(due: DueReply, bytes: [UInt8])]) {
+    var bytes: [UInt8] = []
+    for (due, command) in commands {
+      client.order.withdrawLast()
+      client.commandCount &-= 1
+      meter.withdrew(reader.index(of: command))
+      // The client had skipped only this reply.
+      if due.isSilent, client.replyMode != .off { bytes += Self.skipReply }
+      bytes += command
+    }
+    // The pending skip applies to the next command, not to a requeued one before it.
+    if client.replyMode == .skipNext {
+      client.replyMode = .on
+      bytes += Self.skipReply
+    }
+    client.unread(bytes)
+    budget.inputChanged(client)
+    // The data being compressed belongs to a later command, which is dispatched again after these.
+    if client.block == nil || client.block == .compressing { waiting.end(client) }
+  }
+
+  private static let skipReply = [UInt8].command(["CLIENT", "REPLY", "SKIP"])
+}

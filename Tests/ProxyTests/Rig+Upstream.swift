@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+
+@testable import Proxy
+
+extension Rig {
+  var upstream: Upstream { shard.router[.primary] }
+}
