@@ -21,7 +21,7 @@ struct Subscriptions {
   /// All other subscriptions that Redis counts with the patterns.
   var channelCount: Int { count - patterns.count }
 
-  /// Whether the client wants to be told that it may have missed messages.
+  /// Whether the client wants a notice when it may have missed messages.
   var wantsGaps: Bool { channels.contains(Self.gapChannel) }
 
   /// The channel on which the daemon reports that messages may have been missed.

@@ -26,7 +26,7 @@ struct UpstreamMeter {
 
   /// A master that was paused answers on the same connection, so those commands have waited too.
   /// Blocking commands wait in any case.
-  mutating func answered(_ due: DueReply) {
+  @inline(__always) mutating func answered(_ due: DueReply) {
     guard due.sentMicroseconds < masterLostMicroseconds, due.tries == 0, let kind = due.traffic,
       kind != .pinned
     else { return }

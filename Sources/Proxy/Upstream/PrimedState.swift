@@ -13,7 +13,7 @@ struct PrimedState {
   private var scriptsGeneration: UInt64 = 0
   /// `notify-keyspace-events`; nil if it is not known to be set.
   private var eventFlags: [UInt8]?
-  /// The generation whose master was told these flags, or asked for them.
+  /// The generation whose master has these flags, or was asked for them.
   private var eventsGeneration: UInt64 = 0
 
   init(_ configuration: ProxyConfiguration) {

@@ -97,7 +97,7 @@ extension Upstream {
     context.outbox.append(.report(LinkReport(generation: link.generation, event: event)))
   }
 
-  /// Notes that Redis refuses a database, and its error. The host is told if the settings name the
+  /// Notes that Redis refuses a database, and its error. The host is notified if the settings name the
   /// database.
   func refuseDatabase(_ key: LinkGroupKey, _ text: String) {
     let isNews = pool.databases.recordRefusal(key, text, now: now)

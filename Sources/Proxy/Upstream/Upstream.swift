@@ -188,6 +188,13 @@ final class Upstream: WorkerComponent {
     context.outbox.append(.report(LinkReport(generation: view.generation, event: event)))
   }
 
+  /// Does the work that is needed only once per batch of replies. Inlining it into the worker makes
+  /// the compiler copy `held`.
+  @inline(never) func batchDelivered(on link: Link) {
+    if !link.isReady { retries.retrySuspects(link) }
+    if !held.isEmpty { askReplicas() }
+  }
+
   /// Reports statistics, and expires or confirms held replies.
   func tickReplies() {
     reportStatistics()

@@ -194,8 +194,9 @@ extension Worker {
     guard let link = links[id] else { return }
     context.now = nowMilliseconds
     link.progressMilliseconds = nowMilliseconds
+    let upstream = link.upstream
     var taken = link.input.isEmpty ? 0 : continueReply(link, bytes)
-    if taken < bytes.count { taken = read(link, bytes, from: taken) }
+    if taken < bytes.count { taken = read(link, upstream, bytes, from: taken) }
     if taken < bytes.count {
       if !link.isDiscarding { link.input.makeRoom(for: link.scanner.bytesNeeded) }
       link.input.append(contentsOf: bytes[taken...])
@@ -205,9 +206,7 @@ extension Worker {
       limitReply(link)
       context.budget.upstreamChanged(link)
     }
-    // These run once per batch of replies.
-    if !link.isReady { link.upstream.retries.retrySuspects(link) }
-    if !link.upstream.held.isEmpty { link.upstream.askReplicas() }
+    upstream.batchDelivered(on: link)
     if locks.exits.mustLook(at: now) { locks.settleExits() }
     runResumeQueue()
   }

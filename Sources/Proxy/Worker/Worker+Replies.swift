@@ -5,9 +5,12 @@ import RESP
 import Sessions
 
 // Reply delivery: from a link's bytes to the client or component that waits for each reply.
+// The link's upstream is passed along, because each read of `link.upstream` costs a retain.
 extension Worker {
   /// Handles the complete replies, and returns the offset of an incomplete one.
-  func read(_ link: Link, _ bytes: UnsafeRawBufferPointer, from start: Int) -> Int {
+  func read(_ link: Link, _ upstream: Upstream, _ bytes: UnsafeRawBufferPointer, from start: Int)
+    -> Int
+  {
     let id = link.id
     var offset = start
     while link.id == id {
@@ -15,8 +18,10 @@ extension Worker {
         guard let frame = try link.scanner.next(in: bytes, from: offset) else { return offset }
         let reply = UnsafeRawBufferPointer(rebasing: bytes[offset..<offset + frame.byteCount])
         offset += frame.byteCount
-        receive(link, frame, reply)
-      } catch { link.upstream.closeLink(link, event: .closed, isReplyBad: true) }
+        receive(link, upstream, frame, reply)
+      } catch {
+        upstream.closeLink(link, event: .closed, isReplyBad: true)
+      }
     }
     return bytes.count
   }
@@ -38,20 +43,21 @@ extension Worker {
       }
       reply.removeLast(reply.count - frame.byteCount)
       context.outbox.offer(collected: reply)
-      reply.withUnsafeBytes { receive(link, frame, $0) }
+      reply.withUnsafeBytes { receive(link, link.upstream, frame, $0) }
       context.outbox.offer(collected: [])
     } catch { link.upstream.closeLink(link, event: .closed, isReplyBad: true) }
     return link.id == id ? reply.count - formerCount : bytes.count
   }
 
   @inline(__always) private func receive(
-    _ link: Link, _ frame: Frame, _ reply: UnsafeRawBufferPointer
+    _ link: Link, _ upstream: Upstream, _ frame: Frame, _ reply: UnsafeRawBufferPointer
   ) {
     switch link.phase {
-    case .ready: if link.isDiscarding { deliverTooLarge(link) } else { deliver(link, frame, reply) }
+    case .ready:
+      if link.isDiscarding { deliverTooLarge(link) } else { deliver(link, upstream, frame, reply) }
     // A late message for the connection's previous client is not a reply.
     case .handshake(let handshake):
-      if !frame.isPush { link.upstream.receiveHandshakeReply(link, handshake, reply) }
+      if !frame.isPush { upstream.receiveHandshakeReply(link, handshake, reply) }
     case .idle, .connecting: break
     }
   }
@@ -59,9 +65,9 @@ extension Worker {
   /// - Parameter isExecuted: Whether the command was executed although the reply is the daemon's
   ///   error.
   private func deliver(
-    _ link: Link, _ frame: Frame, _ reply: UnsafeRawBufferPointer, isExecuted: Bool = false
+    _ link: Link, _ upstream: Upstream, _ frame: Frame, _ reply: UnsafeRawBufferPointer,
+    isExecuted: Bool = false
   ) {
-    let upstream = link.upstream
     let isRefused = frame.isError && !isExecuted
     if case .leased(let id) = link.purpose {
       guard let client = clients[id] else { return }
@@ -114,7 +120,7 @@ extension Worker {
     {
       context.noteWait(client)
     }
-    settle(link, due, reply, write: write)
+    settle(link, upstream, due, reply, write: write)
     if let driver { locks.reportDriverLock(due, driver, reply) }
   }
 
@@ -132,16 +138,16 @@ extension Worker {
     link.upstream.meter.uncertain()
     var error: [UInt8] = []
     error.writeError(ErrorReply.uncertain)
-    error.withUnsafeBytes { settle(link, due, $0, write: nil) }
+    error.withUnsafeBytes { settle(link, link.upstream, due, $0, write: nil) }
     return true
   }
 
   /// Passes a reply to the client or component that waits for it. `write` is the command if the
   /// reply may have to be held.
   private func settle(
-    _ link: Link, _ due: DueReply, _ reply: UnsafeRawBufferPointer, write: [UInt8]?
+    _ link: Link, _ upstream: Upstream, _ due: DueReply, _ reply: UnsafeRawBufferPointer,
+    write: [UInt8]?
   ) {
-    let upstream = link.upstream
     link.failureCount = 0
     let client = clients[due.client]
     if due.kind.hasPosition { context.budget.refund(client, due.releasedBytes) }
@@ -240,7 +246,7 @@ extension Worker {
     var scanner = ReplyScanner(limits: configuration.replyLimits)
     error.withUnsafeBytes { bytes in
       if let frame = try? scanner.next(in: bytes, from: 0) {
-        deliver(link, frame, bytes, isExecuted: true)
+        deliver(link, link.upstream, frame, bytes, isExecuted: true)
       }
     }
   }

@@ -229,11 +229,11 @@ extension Worker {
       }
       if let kind = configuration.driverLocks?.kind(of: table[index].name, arguments) {
         return upstream.withRewrites(index, arguments, frame) {
-          locks.queueBehindWaiters(client, $0, kind) ?? forward(client, $0, kind)
+          locks.queueBehindWaiters(client, $0, kind) ?? forward(client, $0, kind, to: upstream)
         }
       }
       return upstream.withRewrites(index, arguments, frame) {
-        forward(client, $0, reader.kind(of: index, arguments, configuration))
+        forward(client, $0, reader.kind(of: index, arguments, configuration), to: upstream)
       }
     case .local(let command):
       guard context.checkArity(client, index, arguments) else { return .done }
@@ -255,10 +255,9 @@ extension Worker {
     }
   }
 
-  private func forward(_ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind)
-    -> Disposition
-  {
-    let upstream = route(client)
+  private func forward(
+    _ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind, to upstream: Upstream
+  ) -> Disposition {
     guard context.hasRoom(client, frame.count) else { return .wait(.inFlight) }
     guard context.budget.admits(frame.count, configuration) else {
       return context.refuseOverload(client)
@@ -288,7 +287,7 @@ extension Worker {
     }
     if upstream.isFenced { return upstream.awaitFence(client) }
     upstream.noteWrite(client)
-    return forward(client, frame, .client)
+    return forward(client, frame, .client, to: upstream)
   }
 
   /// Handles a command of a restricted client. Returns nil if the restriction has ended.

@@ -26,7 +26,7 @@ enum EntryKind: UInt8, Sendable {
   case transactionBegin
   /// `EXEC` or `DISCARD`: the transaction is over.
   case transactionEnd
-  /// `UNWATCH`: nothing is watched any more.
+  /// `UNWATCH`: no key is watched afterward.
   case unwatch
   /// `CLIENT TRACKING`: its answer says whether it is on.
   case tracking

@@ -52,7 +52,7 @@ struct Reauthenticator: UpstreamComponent {
     bytes.withUnsafeBytes { upstream.enqueue($0, client.id, 0, .own, on: link) }
   }
 
-  /// Makes a blocking command continue on another connection (``receiveUnblocked(_:)``). If Redis
+  /// Makes a blocking command continue on another connection (see ``Leases``). If Redis
   /// rejects `CLIENT UNBLOCK`, the command simply stays where it is.
   private func interruptBlocking(_ link: Link) {
     guard now >= link.nextUnblockMilliseconds, let id = link.facts.clientID,
