@@ -181,8 +181,8 @@ final class LinkConnection: StreamOwner, Watcher {
   /// Returns how many bytes the system has taken. The link keeps the rest.
   func write(_ bytes: UnsafeRawBufferPointer) -> Int { socket?.offer(bytes) ?? bytes.count }
 
-  /// Closes with linger 0: unsent bytes are dropped, and Redis learns of the end at once. The worker
-  /// is not told.
+  /// Closes with linger 0: unsent bytes are dropped, and Redis learns of the end at once. The
+  /// worker is not told.
   func abort() { close(isAborted: true) }
 
   private func close(isAborted: Bool) {

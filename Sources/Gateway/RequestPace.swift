@@ -2,9 +2,9 @@
 
 /// Counts the requests of a millisecond, their clients, and the requests of a turn.
 ///
-/// A worker that is faster than its clients finds few requests in a turn, and pays a write for each.
-/// Where many clients ask at the same time, a short pause lets requests gather. A few clients never
-/// wait.
+/// A worker that is faster than its clients finds few requests in a turn, and pays a write for
+/// each. Where many clients ask at the same time, a short pause lets requests gather. A few clients
+/// never wait.
 struct RequestPace {
   /// The fewest requests in a millisecond that make a pause worth while.
   private static let worthWhile = 24

@@ -65,8 +65,8 @@ package struct StatusService: Service {
     }
   }
 
-  /// Whether a failover's figures are whole: the workers' last ones come a moment after its end, and
-  /// whoever still waits is counted when it has its answer. After some seconds it waits for
+  /// Whether a failover's figures are whole: the workers' last ones come a moment after its end,
+  /// and whoever still waits is counted when it has its answer. After some seconds it waits for
   /// something else.
   static func hasFigures(after milliseconds: Int64, waiting: Int) -> Bool {
     milliseconds >= (waiting == 0 ? 300 : 3000)

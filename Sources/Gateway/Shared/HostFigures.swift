@@ -3,7 +3,8 @@ import NIOConcurrencyHelpers
 import Proxy
 import Synchronization
 
-/// What each worker counts. Any worker can add up the counts of all, so that clients see one daemon.
+/// What each worker counts. Any worker can add up the counts of all, so that clients see one
+/// daemon.
 final class HostFigures: Sendable {
   private let byWorker: NIOLockedValueBox<[WorkerStatistics]>
   private let lastClient = Atomic<Int64>(0)

@@ -97,8 +97,8 @@ extension Upstream {
     context.outbox.append(.report(LinkReport(generation: link.generation, event: event)))
   }
 
-  /// Notes that Redis refuses a database, and its error. The host is notified if the settings name the
-  /// database.
+  /// Notes that Redis refuses a database, and its error. The host is notified if the settings name
+  /// the database.
   func refuseDatabase(_ key: LinkGroupKey, _ text: String) {
     let isNews = pool.databases.recordRefusal(key, text, now: now)
     guard isNews, [home.database, sessionGroup.database].contains(key.database) else { return }
