@@ -64,6 +64,9 @@ public struct PendingDenial: Sendable, Hashable {
     return !epoch.user.isEmpty && epoch.former.isEmpty && members.isEmpty && handlesAlone.isEmpty
   }
 
+  /// Whether a bounded list keeps this in preference to the revocation of a single session.
+  package var hasPriority: Bool { epoch != nil && !carriesOnlyMarker }
+
   /// A copy that is safe to write to a file, with handles in place of credentials. A hashed id is
   /// not a credential, but a framework's key ends with its cookie's id.
   public var withoutIDs: PendingDenial {

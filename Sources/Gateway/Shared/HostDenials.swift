@@ -211,7 +211,7 @@ private struct DenialList {
     numbers[denial] = last
     guard byNumber.count > countMax else { return }
     while byNumber[oldest] == nil { oldest += 1 }
-    while oldestSingle <= last, byNumber[oldestSingle].map({ $0.epoch != nil }) ?? true {
+    while oldestSingle <= last, byNumber[oldestSingle].map(\.hasPriority) ?? true {
       oldestSingle += 1
     }
     if let denial = byNumber[oldestSingle] ?? byNumber[oldest] { remove(denial) }

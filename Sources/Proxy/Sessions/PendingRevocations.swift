@@ -52,7 +52,7 @@ struct PendingRevocations {
     }
     guard pending.count + confirming.count > countMax else { return nil }
     let (applied, unapplied) = (
-      confirming.firstIndex { $0.epoch == nil }, pending.firstIndex { $0.denial.epoch == nil }
+      confirming.firstIndex { !$0.hasPriority }, pending.firstIndex { !$0.denial.hasPriority }
     )
     guard applied != nil || unapplied == nil && !confirming.isEmpty else {
       return pending.remove(at: unapplied ?? 0).denial
