@@ -32,9 +32,10 @@ import Testing
     #expect(replies == ["+OK", value, "+OK", "+QUEUED", "[\(value)]"], sourceLocation: location)
   }
 
-  @Test func aFailoverDoesNotDelayTheOtherUpstream() {
+  @Test func aFailoverDoesNotDelayTheOtherUpstream() throws {
     #expect(rig.send(affected, "SET a 0") == ["+OK"])
-    let connections = second.readyConnections.count
+    expectOtherIsServed("before")
+    let connection = try #require(rig.shard.clients[other.id]?.link?.id)
 
     first.isFrozen = true
     #expect(rig.send(affected, "SET a 1") == [])
@@ -58,7 +59,7 @@ import Testing
 
     #expect(promoted.log.filter { $0.hasPrefix("SET") } == ["SET a 1", "SET a 2"])
     #expect(!second.log.contains { $0.hasPrefix("SET a") })
-    #expect(second.readyConnections.count == connections)
+    #expect(rig.shard.isCurrent(connection), "the other upstream keeps its shared connection")
     #expect(rig.upstream.meter.failover.resent == 1)
     let untouched = rig.shard.router[UpstreamID(1)].meter.counts
     #expect(untouched.resent == 0 && untouched.longestWaitMilliseconds == 0)
