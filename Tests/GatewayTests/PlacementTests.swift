@@ -5,28 +5,28 @@ import Testing
 
 @Suite struct PlacementTests {
   @Test func oneShardServesAll() {
-    let placement = Placement(shardCount: 1)
-    for _ in 0..<5 { #expect(placement.chooseShard(acceptedBy: 0) == 0) }
+    let placement = Placement(workerCount: 1)
+    for _ in 0..<5 { #expect(placement.chooseWorker(acceptedBy: 0) == 0) }
   }
 
   @Test func theyAreSpreadWhoeverAccepts() {
-    let placement = Placement(shardCount: 3)
+    let placement = Placement(workerCount: 3)
     var counts = [0, 0, 0]
-    for _ in 0..<30 { counts[placement.chooseShard(acceptedBy: 1)] += 1 }
+    for _ in 0..<30 { counts[placement.chooseWorker(acceptedBy: 1)] += 1 }
     #expect(counts == [10, 10, 10])
   }
 
   @Test func withEqualCountsWhoAcceptsServes() {
-    let placement = Placement(shardCount: 2)
-    #expect(placement.chooseShard(acceptedBy: 1) == 1)
+    let placement = Placement(workerCount: 2)
+    #expect(placement.chooseWorker(acceptedBy: 1) == 1)
     placement.clientGone(1)
-    #expect(placement.chooseShard(acceptedBy: 0) == 0)
+    #expect(placement.chooseWorker(acceptedBy: 0) == 0)
   }
 
   @Test func whereSomeLeaveOthersCome() {
-    let placement = Placement(shardCount: 2)
-    for _ in 0..<8 { _ = placement.chooseShard(acceptedBy: 0) }
+    let placement = Placement(workerCount: 2)
+    for _ in 0..<8 { _ = placement.chooseWorker(acceptedBy: 0) }
     for _ in 0..<3 { placement.clientGone(1) }
-    #expect((0..<3).map { _ in placement.chooseShard(acceptedBy: 0) } == [1, 1, 1])
+    #expect((0..<3).map { _ in placement.chooseWorker(acceptedBy: 0) } == [1, 1, 1])
   }
 }

@@ -58,8 +58,8 @@ struct TickPaceTests {
 struct SettlingProcessesTests {
   @Test func theLastShardSettlesIt() {
     var settling = SettlingProcesses()
-    settling.gone(7, shardCount: 3)
-    settling.gone(8, shardCount: 1)
+    settling.gone(7, workerCount: 3)
+    settling.gone(8, workerCount: 1)
     #expect([7, 7, 8, 7].map { settling.settled($0) } == [false, false, true, true])
     #expect(settling.isEmpty)
   }
