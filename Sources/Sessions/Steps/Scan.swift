@@ -114,7 +114,7 @@ protocol ScanningProcedure: Procedure {
   /// The command's name, for errors.
   var name: String { get }
   var isEnough: Bool { get }
-  /// Processes a batch of keys, and ends with ``continueScan()``.
+  /// Processes a batch of keys, and ends with `continueScan()`.
   mutating func visit(_ found: [[UInt8]]) -> SessionStep
   /// Called after the last batch.
   mutating func finish() -> SessionStep
