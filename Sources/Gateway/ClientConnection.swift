@@ -3,16 +3,16 @@ import CLinux
 import Glibc
 import Proxy
 
-/// The socket of one app's connection.
+/// The socket of one client connection.
 final class ClientConnection: StreamOwner {
   private static let marks = StreamSocket.Marks(high: 64 << 10, low: 32 << 10)
 
-  /// A connection that closes once the client has read its last replies.
+  /// The state of a connection that closes once the client has read its remaining replies.
   private struct Farewell {
-    /// Bytes that have not reached the client.
+    /// The number of bytes that have not reached the client.
     var left: Int
     var deadlineMilliseconds: Int64
-    /// It was told between two requests: there is no reply that it may miss.
+    /// Whether the client was sent EOF between requests, so it has no reply to miss.
     var isIdle = false
   }
 
@@ -24,7 +24,7 @@ final class ClientConnection: StreamOwner {
   private var seenIn: UInt32 = 0
   private var farewell: Farewell?
 
-  /// Takes an accepted descriptor over.
+  /// Takes ownership of an accepted descriptor.
   init(
     _ descriptor: CInt, _ entrance: Entrance, worker: WorkerLoop, poller: Poller,
     buffer: UnsafeMutableRawBufferPointer
@@ -54,18 +54,18 @@ final class ClientConnection: StreamOwner {
   }
 
   func ended(isOver: Bool) {
-    // The client may still read: its requests are answered before it is closed.
+    // After a half-close the client can still read, so answer its requests before closing.
     guard !isOver, farewell?.isIdle != true, let id else { return close() }
     worker.clientInputEnded(id)
   }
 
-  /// Tells a client between two requests that nothing more comes. Returns false where it was told
-  /// before, or has just sent something.
+  /// Sends EOF to a client that is between requests. Returns false if the connection is already
+  /// closing, or has unsent output or unread input.
   ///
-  /// The connection closes a moment later. A driver looks whether its connection is closed, then
-  /// writes: a write that fails between the two is told by phpredis as a key that does not exist.
-  /// A request that comes in this moment is not carried out, and its driver finds the end instead
-  /// of a reply.
+  /// The connection closes a moment later. A driver checks whether its connection is closed and
+  /// then writes. If the connection closed between those steps, the write would fail, which
+  /// phpredis reports as a missing key. Instead, a request that arrives during the delay is not
+  /// executed, and the driver reads EOF in place of a reply.
   func takeLeave(nowMilliseconds: Int64) -> Bool {
     guard farewell == nil, let socket, socket.isOpen, socket.isSettled, !hasUnreadInput else {
       return false
@@ -78,27 +78,28 @@ final class ClientConnection: StreamOwner {
     return true
   }
 
-  /// Whether the connection is open, and holds no more replies than may be handed over with it.
+  /// Whether the connection is open and its buffered replies are small enough to hand over with it.
   var mayBeHandedOver: Bool {
     guard farewell == nil, let socket, socket.isOpen else { return false }
     return socket.unsentCount <= Self.marks.high
   }
 
-  /// Whether the client has sent something that was not read yet.
+  /// Whether the client has sent data that has not been read yet.
   var hasUnreadInput: Bool { socket.map { count($0, UInt(FIONREAD)) > 0 } ?? false }
 
-  /// Gives the open descriptor away, with the replies that the system has not taken.
+  /// Transfers the open descriptor and any unsent replies to the caller.
   func release() -> (descriptor: CInt, unsent: [UInt8])? {
     defer { (socket, id) = (nil, nil) }
     return socket?.release()
   }
 
-  /// Ends the client's input: its next write fails at once. What it wrote before is still read.
+  /// Shuts down the client's input, so its next write fails immediately. Data that it has already
+  /// written is still read.
   ///
-  /// Closing instead would drop requests that the kernel holds, and the client could not know.
-  /// Returns false where input cannot be ended, as on TCP.
+  /// Closing instead would drop requests buffered in the kernel without the client knowing. Returns
+  /// false if input cannot be shut down, as with TCP.
   func endInput() -> Bool {
-    // What a client writes after its farewell is read and dropped.
+    // Anything that an idle client writes after it was sent EOF is read and discarded.
     guard farewell?.isIdle != true else { return true }
     guard entrance == .socket, let socket, socket.isOpen else { return false }
     return shutdown(socket.descriptor, CInt(SHUT_RD)) == 0
@@ -107,7 +108,7 @@ final class ClientConnection: StreamOwner {
   /// Reads what the client sent before its input ended, without waiting for an event.
   func readRest() { socket?.ready(.readable) }
 
-  /// Writes replies. Returns how many bytes are kept because the system does not take them yet.
+  /// Writes replies and returns the number of bytes that remain buffered.
   func write(_ bytes: inout [UInt8]) -> Int {
     socket?.write(taking: &bytes)
     return socket?.unsentCount ?? 0
@@ -120,11 +121,11 @@ final class ClientConnection: StreamOwner {
 
   func setReading(_ isReading: Bool) { socket?.setReading(isReading) }
 
-  /// Closes at once. The worker is told after its current work.
+  /// Closes immediately. The worker is notified after it finishes its current work.
   func close() {
     guard let open = socket else { return }
     socket = nil
-    // On the network a reset may come from anybody in between, and says nothing of what was read.
+    // On TCP, any intermediary can send a reset, so it does not show what the client has read.
     let hasUnread = entrance == .socket ? open.hasUnread : !open.isSettled
     open.close()
     guard let id else { return }
@@ -132,8 +133,8 @@ final class ClientConnection: StreamOwner {
     worker.clientClosed(id, self, hasUnread: hasUnread)
   }
 
-  /// Closes once all replies are certain to arrive, or when the client reads nothing for a while. A
-  /// client that reads slowly gets all of them. Returns whether the connection is closed.
+  /// Closes once all replies are certain to arrive, or when the client has read nothing for the
+  /// linger time. A slow reader still gets every reply. Returns whether the connection is closed.
   func closeAfterWriting(nowMilliseconds: Int64) -> Bool {
     guard let socket else { return true }
     if let farewell, farewell.isIdle {
@@ -143,7 +144,7 @@ final class ClientConnection: StreamOwner {
     }
     // Unread input would turn the close into a reset, and the client would lose replies.
     if farewell == nil { socket.setReading(true) }
-    // Bytes that the system has taken and the other end has not: tcp(7), unix(7).
+    // Bytes that the kernel has accepted but not yet delivered; see tcp(7) and unix(7).
     let unread = count(socket, UInt(TIOCOUTQ))
     let left = socket.unsentCount + unread
     if let former = farewell, left >= former.left {
@@ -153,7 +154,7 @@ final class ClientConnection: StreamOwner {
         left: left,
         deadlineMilliseconds: nowMilliseconds + worker.lingerMilliseconds)
     }
-    // The client can read what a Unix-domain socket has taken, even after this end is closed.
+    // Data accepted by a Unix-domain socket remains readable even after this end is closed.
     let isCertain = socket.isSettled && (entrance == .socket || unread == 0)
     guard !isCertain, nowMilliseconds < farewell?.deadlineMilliseconds ?? 0 else {
       close()

@@ -2,27 +2,27 @@
 import Proxy
 import RESP
 
-/// An operator's command. Its sender is allowed to administer.
+/// An administrative command from a client that is authorized to send it.
 public struct ConsoleAsk: Sendable {
-  /// The command's words.
+  /// The command's name and arguments.
   public let words: [String]
-  /// The protocol version of its connection.
+  /// The protocol version of the client's connection.
   public let version: RESPVersion
-  /// Who asks; nil: not known.
+  /// The process that sent the command, or nil if unknown.
   public var peer: Peer?
 
-  /// Names whoever asks, for the log.
+  /// A description of the sender, for the log.
   public var asker: String { peer.map { "uid \($0.uid), pid \($0.pid)" } ?? "an unknown client" }
 }
 
-/// The answer to an operator's command.
+/// The result of an administrative command.
 public struct ConsoleAnswer: Sendable {
-  /// The reply.
+  /// The reply to send to the client.
   public var reply: RESPValue
-  /// Whether events are pushed to the connection from here on; nil: no change.
+  /// Whether to push events to the connection from now on, or nil to leave that unchanged.
   public var isWatching: Bool?
 
-  /// An answer with this reply.
+  /// Creates a result with the given reply.
   public init(_ reply: RESPValue, isWatching: Bool? = nil) {
     self.reply = reply
     self.isWatching = isWatching

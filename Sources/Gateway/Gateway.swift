@@ -8,7 +8,7 @@ import Proxy
 import RESP
 import Sessions
 
-/// The data plane: listening sockets, and workers that share their clients.
+/// The data plane: the listening sockets and the workers that serve their clients.
 public final class Gateway: Sendable {
   private let workers: [NIOLoopBound<WorkerLoop>]
   private let reactors: [Reactor]
@@ -20,9 +20,9 @@ public final class Gateway: Sendable {
     var channels: [any Channel] = []
   }
 
-  /// Makes the workers, each with a thread. `report` is called on these threads.
+  /// Starts the workers, each on its own thread. `report` is called on those threads.
   ///
-  /// - Parameter group: Event loops that speak TLS.
+  /// - Parameter group: The event loops that handle TLS.
   public init(
     configuration: GatewayConfiguration, group: any EventLoopGroup,
     report: @escaping @Sendable (LinkReport) -> Void
@@ -55,8 +55,8 @@ public final class Gateway: Sendable {
     shared.locks.setWorkers(workers)
   }
 
-  /// The state directory; nil where none is set or usable. An unusable one is logged, and the
-  /// daemon serves without it.
+  /// Returns the state directory, or nil if it is unset or unusable. An unusable directory is
+  /// logged, and the daemon runs without it.
   private static func stateDirectory(
     _ configuration: GatewayConfiguration
   ) throws(ListenError) -> StateDirectory? {
@@ -77,10 +77,10 @@ public final class Gateway: Sendable {
     }
   }
 
-  /// Serves clients on a bound, listening socket, which the gateway owns from here on.
+  /// Serves clients on a bound, listening socket and takes ownership of it.
   ///
-  /// - Parameter isKept: Whether the socket stays open elsewhere when the daemon ends. Else clients
-  ///   that have connected by then are still served.
+  /// - Parameter isKept: Whether another process keeps the socket open after the daemon exits. If
+  ///   not, clients still in the backlog at shutdown are accepted and served.
   public func serve(listening descriptor: CInt, isKept: Bool = false) {
     serve(descriptor, .socket, isKept: isKept)
   }
@@ -91,27 +91,27 @@ public final class Gateway: Sendable {
     for worker in workers { worker.eventLoop.execute { worker.value.listen(descriptor, entrance) } }
   }
 
-  /// What another process has opened may be set otherwise.
+  /// A descriptor opened by another process may be in blocking mode.
   private static func neverBlock(_ descriptor: CInt) {
     _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK)
   }
 
-  /// Serves a client of the daemon before on its connection, which the gateway owns from here on.
+  /// Serves a client handed over by the old process and takes ownership of its descriptor.
   public func takeOver(_ descriptor: CInt, _ state: ConnectionState) {
     Self.neverBlock(descriptor)
     let placement = shared.placement
     placement.hand(descriptor, .socket, state, to: placement.chooseWorker(acceptedBy: 0))
   }
 
-  /// Takes no more clients from a socket of ``serve(listening:isKept:)``, and closes it.
+  /// Stops accepting clients on a socket passed to ``serve(listening:isKept:)``, and closes it.
   public func stopServing(listening descriptor: CInt) async throws {
     let isServed = listeners.withLockedValue { listeners in
       let index = listeners.descriptors.firstIndex { $0.socket == descriptor }
       return index.map { listeners.descriptors.remove(at: $0) } != nil
     }
-    // A second call would close somebody else's descriptor.
+    // A second call would close a descriptor number that may have been reused.
     guard isServed else { return }
-    // From here on connecting fails. TCP would drop those who wait to be accepted.
+    // Refuse new connections. On TCP, this would also drop the clients in the backlog.
     if ListeningAddress(of: descriptor).isUnix { shutdown(descriptor, CInt(SHUT_RD)) }
     for worker in workers {
       try await worker.eventLoop.submit { worker.value.stopListening(descriptor) }.get()
@@ -119,10 +119,10 @@ public final class Gateway: Sendable {
     close(descriptor)
   }
 
-  /// Serves clients on a TCP port and returns its address. Throws a ``ListenError`` where the port
-  /// cannot be served.
+  /// Serves clients on a TCP port and returns its address. Throws a ``ListenError`` if it cannot
+  /// listen on the port.
   ///
-  /// - Parameter handedOver: A socket that listens there already.
+  /// - Parameter handedOver: A socket that is already listening on that address, if any.
   public func serve(
     _ listener: TCPListener, handedOver: CInt?, backlog: Int32
   ) async throws -> ListeningAddress {
@@ -150,14 +150,14 @@ public final class Gateway: Sendable {
     shared.locks.masterChanged(view)
   }
 
-  /// Keeps what is known of a failover for `HOLDFAST.FAILOVERS`.
+  /// Records a failover's timeline for `HOLDFAST.FAILOVERS`.
   ///
-  /// - Parameter nowMilliseconds: The time by the clock of its times.
+  /// - Parameter nowMilliseconds: The current time on the clock that the timeline uses.
   public func record(_ timeline: FailoverTimeline, nowMilliseconds: Int64) {
     shared.reports.record(timeline, nowMilliseconds: nowMilliseconds)
   }
 
-  /// The last failovers and outages. Every worker answers with these from here on.
+  /// Returns the reports of recent failovers and outages, and passes any changes to the workers.
   public func refreshReports() -> FailoverReports {
     let (reports, hasNews) = shared.reports.read()
     guard hasNews else { return reports }
@@ -165,18 +165,18 @@ public final class Gateway: Sendable {
     return reports
   }
 
-  /// Pushes an event to every client that watches.
+  /// Pushes an event to every client that is watching events.
   public func push(_ event: RESPValue) {
     for worker in workers { worker.eventLoop.execute { worker.value.pushEvent(event) } }
   }
 
-  /// Applies those settings that may change while clients are connected.
+  /// Applies the settings that can change while clients are connected.
   public func reconfigure(_ configuration: GatewayConfiguration) {
     for worker in workers { worker.eventLoop.execute { worker.value.reconfigure(configuration) } }
     shared.locks.reconfigure(configuration.locks, sessions: configuration.proxy.sessions)
   }
 
-  /// Authenticates open connections to Redis with the password that is configured now.
+  /// Reauthenticates open connections to Redis with the current password.
   public func credentialsChanged() {
     for worker in workers { worker.eventLoop.execute { worker.value.credentialsChanged() } }
   }
@@ -187,10 +187,10 @@ public final class Gateway: Sendable {
   /// Whether Redis rejects the current password while open connections still use an earlier one.
   package var isPasswordRejected: Bool { shared.passwordRejections.isActive }
 
-  /// Databases that the settings name and Redis does not let us select, with Redis' reason.
+  /// The configured databases that Redis refuses to select, each with the reason it gave.
   public var refusedDatabases: [(number: Int, reason: String)] { shared.databases.refused }
 
-  /// Every client's connection.
+  /// Returns a snapshot of every client connection.
   public func connections() async throws -> [ConnectionView] {
     var all: [ConnectionView] = []
     for worker in workers {
@@ -199,7 +199,7 @@ public final class Gateway: Sendable {
     return all
   }
 
-  /// The lines of `CLIENT LIST`.
+  /// Returns the output of `CLIENT LIST`.
   public func clientLines(_ filter: ClientFilter) async throws -> String {
     var text = ""
     for worker in workers {
@@ -208,7 +208,7 @@ public final class Gateway: Sendable {
     return text
   }
 
-  /// Every connection to Redis.
+  /// Returns a snapshot of every connection to Redis.
   public func upstreams() async throws -> [UpstreamView] {
     var all: [UpstreamView] = []
     for worker in workers {
@@ -217,7 +217,7 @@ public final class Gateway: Sendable {
     return all
   }
 
-  /// The traffic of all workers together.
+  /// Returns the combined traffic of all workers.
   public func traffic() async throws -> Traffic? {
     var sum: Traffic?
     for worker in workers {
@@ -233,21 +233,21 @@ public final class Gateway: Sendable {
     return try await worker.eventLoop.flatSubmit { worker.value.askItself(words) }.get()
   }
 
-  /// Locks given, refused and freed since the start.
+  /// Counts of locks granted, refused and released since startup.
   public var lockStatistics: LockStatistics { shared.locks.statistics }
 
-  /// Calls `answered` on each worker's loop. A worker that hangs never calls it.
+  /// Calls `answered` on each worker's event loop. A hung worker never calls it.
   public func checkLiveness(_ answered: @escaping @Sendable () -> Void) {
     for worker in workers { worker.eventLoop.execute { answered() } }
   }
 
-  /// Clients at the TLS entrance that did not finish their handshake.
+  /// The number of clients that have failed to complete a TLS handshake since startup.
   public var unfinishedHandshakes: Int { shared.relay.handshakes.unfinishedCount }
 
-  /// How many workers there are.
+  /// The number of workers.
   public var shardCount: Int { workers.count }
 
-  /// Counts of all workers together.
+  /// Returns the combined statistics of all workers.
   public func statistics() async throws -> WorkerStatistics {
     var sum = WorkerStatistics()
     for worker in workers {
@@ -256,13 +256,13 @@ public final class Gateway: Sendable {
     return sum
   }
 
-  /// Accepts no more clients, lets requests in flight finish within the deadline, then closes
-  /// everything.
+  /// Stops accepting clients, waits up to `drainMilliseconds` for in-flight requests to finish, and
+  /// then closes everything.
   public func stop(drainMilliseconds: Int64) async throws {
     for (descriptor, isKept) in listeners.withLockedValue({ $0.descriptors }) where !isKept {
       try await stopServing(listening: descriptor)
     }
-    // Taken out: a second call would close somebody else's descriptors.
+    // Clear the list, or a second call would close descriptor numbers that may have been reused.
     let listening = listeners.withLockedValue { listeners in
       defer { listeners = Listeners() }
       return listeners
@@ -276,7 +276,7 @@ public final class Gateway: Sendable {
     shared.locks.stop()
     try await waitUntilDrained(milliseconds: drainMilliseconds)
     for worker in workers { worker.eventLoop.execute { worker.value.endDrain() } }
-    // Clients that still wait get an error, which needs only a moment.
+    // Clients that are still waiting get an error, which takes only a moment to send.
     try await waitUntilDrained(milliseconds: 200)
     for worker in workers {
       try await worker.eventLoop.submit { worker.value.stop() }.get()
@@ -286,7 +286,7 @@ public final class Gateway: Sendable {
     await shared.reports.flush()
   }
 
-  /// Ends the threads. The gateway must not be used afterwards.
+  /// Stops the worker threads. The gateway must not be used afterward.
   public func end() {
     for reactor in reactors { reactor.stop() }
   }

@@ -7,32 +7,32 @@ import RESP
 import Resolver
 import Sessions
 
-/// TLS towards Redis.
+/// TLS settings for connections to Redis.
 public struct UpstreamTLS: Sendable {
-  /// Makes the context: trusted authorities and our certificate. Called for each connection, so
-  /// that renewed files are used at once.
+  /// Returns the TLS context, with the trusted CAs and the client certificate. Called for each
+  /// connection, so renewed files take effect immediately.
   public let context: @Sendable () -> NIOSSLContext
-  /// The name that the certificate must have; nil: the host connected to.
+  /// The name that the server's certificate must match, or nil to use the host being connected to.
   public let serverName: String?
 
-  /// TLS with these contexts.
+  /// Creates TLS settings from a context provider and an optional server name.
   public init(context: @escaping @Sendable () -> NIOSSLContext, serverName: String?) {
     self.context = context
     self.serverName = serverName
   }
 }
 
-/// A listener on the loopback.
+/// A TCP listener on the loopback interface.
 public struct TCPListener: Sendable {
-  /// A name or address of the loopback.
+  /// A loopback host name or address.
   public let host: String
-  /// The port.
+  /// The port to listen on.
   public let port: Int
-  /// Makes the TLS context of each client, so that a renewed certificate is used at once; nil:
-  /// plain TCP.
+  /// Returns the TLS context, or is nil for plain TCP. Called for each client, so a renewed
+  /// certificate takes effect immediately.
   public var tls: (@Sendable () -> NIOSSLContext)?
 
-  /// A listener on this host and port.
+  /// Creates a listener configuration for a host and port.
   public init(host: String, port: Int, tls: (@Sendable () -> NIOSSLContext)?) {
     self.host = host
     self.port = port
@@ -40,52 +40,53 @@ public struct TCPListener: Sendable {
   }
 }
 
-/// How the data plane is run.
+/// The data plane's configuration.
 public struct GatewayConfiguration: Sendable {
-  /// What each worker is allowed. The host's limits are already divided among the workers.
+  /// Each worker's configuration. Host-wide limits are already divided among the workers.
   public var proxy: ProxyConfiguration
-  /// Event loops that share the clients.
+  /// The number of workers, each of which serves a share of the clients.
   public var shards = 1
-  /// Where clients that cannot use a Unix-domain socket connect; nil: nowhere.
+  /// The listener for clients that cannot use a Unix-domain socket, or nil to disable TCP.
   public var tcp: TCPListener?
-  /// The most clients with an unfinished TLS handshake. Where there are more, the oldest is closed.
+  /// The maximum number of TLS handshakes in progress. Beyond it, the oldest is closed.
   public var handshakesMax = 1024
-  /// How long a TLS handshake may take.
+  /// The TLS handshake timeout.
   public var handshakeMilliseconds: Int64 = 10_000
-  /// How long a client may read nothing of its last replies before it is closed.
+  /// How long a closing connection stays open while the client reads none of its remaining replies.
   public var lingerMilliseconds: Int64 = 5_000
-  /// How long a client that was told the end between two requests may still write without an error.
+  /// How long an idle client can still write without an error after it has been sent EOF.
   public var leaveMilliseconds: Int64 = 50
-  /// How many clients the next daemon takes over when this one stops.
+  /// The maximum number of clients handed over to the new process in a graceful restart.
   public var handOversMax = 0
-  /// Takes a client's connection for the next daemon. Owns the descriptor from then on.
+  /// Hands a client's connection over to the new process. Takes ownership of the descriptor.
   public var handOver: @Sendable (CInt, ConnectionState) -> Void = { descriptor, _ in
     close(descriptor)
   }
-  /// How long a connection to Redis may take.
+  /// The timeout for connecting to Redis.
   public var connectTimeoutMilliseconds: Int64 = 1_000
-  /// TLS to Redis; nil: plain TCP.
+  /// TLS settings for connections to Redis, or nil for plain TCP.
   public var tls: UpstreamTLS?
-  /// Finds the addresses of names.
+  /// Resolves host names.
   public var names = NameResolver()
-  /// Bounds of the host's queue of locks.
+  /// Limits for the host's lock queues.
   public var locks = LockConfiguration()
-  /// The most processes whose end is watched for. Locks of other processes end with their time.
+  /// The maximum number of processes watched for exit. Locks held by unwatched processes expire by
+  /// their TTL.
   public var processesMax = 10_000
-  /// Where ended sessions that no replica has confirmed are kept across a restart; nil: in memory
-  /// alone.
+  /// The directory that preserves unconfirmed revocations across a restart, or nil to keep them
+  /// only in memory.
   public var stateDirectory: String?
-  /// Answers operators' commands.
+  /// Handles administrative commands.
   public var console: @Sendable (ConsoleAsk) async -> ConsoleAnswer = { _ in
     ConsoleAnswer(.error("ERR administrative commands are not available on this daemon"))
   }
-  /// Called with what belongs in the log. Must not block.
+  /// Called with each log event. Must not block.
   public var note: @Sendable (GatewayNote) -> Void = { _ in }
-  /// Credentials for Redis; nil: no authentication. Called for each connection, so that a changed
-  /// secret is used at once.
+  /// Returns the credentials for Redis, or nil to skip authentication. Called for each connection,
+  /// so a rotated secret takes effect immediately.
   public var credentials: @Sendable () -> Credentials?
 
-  /// The defaults, without authentication.
+  /// Creates a configuration with default values. By default, it does not authenticate to Redis.
   public init(
     proxy: ProxyConfiguration = ProxyConfiguration(),
     credentials: @escaping @Sendable () -> Credentials? = { nil }
@@ -95,22 +96,22 @@ public struct GatewayConfiguration: Sendable {
   }
 }
 
-/// What the data plane has to say to the log.
+/// A log event from the data plane.
 public enum GatewayNote: Sendable, Equatable {
-  /// A note about a native command. `leftOut` similar notes were left out before it.
+  /// An event from a session command. `leftOut` similar events were suppressed before it.
   case session(SessionNote, leftOut: Int)
-  /// Something about clients.
+  /// An event from a worker.
   case shard(WorkerNote)
-  /// What the data connections observe of the master.
+  /// An event about the master, as observed by the data connections.
   case links(TrackerNote)
-  /// Redis refuses a database that the settings name, for this reason.
+  /// Redis refuses to select a configured database, for the given reason.
   case databaseRefused(Int, reason: String)
-  /// Redis lets this database be selected again.
+  /// A previously refused database can be selected again.
   case databaseBack(Int)
-  /// Clients at the TLS entrance that did not finish their handshake, since the start.
+  /// The number of clients that have failed to complete a TLS handshake since startup.
   case handshakesUnfinished(Int)
-  /// Ended sessions could not be saved for a restart, for this reason.
+  /// Pending revocations could not be saved to disk, for the given reason.
   case denialsNotSaved(String)
-  /// Ended sessions are saved again.
+  /// Saving pending revocations works again.
   case denialsSaved
 }

@@ -3,11 +3,12 @@ import NIOCore
 import Proxy
 import RESP
 
-/// Clients without a connection, by which the daemon itself asks a worker. Each asks once.
+/// Internal clients, which let the daemon send commands to a worker without a socket. Each sends
+/// one command.
 struct InnerClients {
-  /// What became of a reply.
+  /// The result of receiving output from the worker.
   enum Received {
-    /// The reply is for a client with a connection.
+    /// The output belongs to a regular client, not an internal one.
     case notOne
     /// The reply is not complete yet.
     case more
@@ -22,7 +23,7 @@ struct InnerClients {
 
   private var asked: [ClientID: Asked] = [:]
 
-  /// Adds a client for one question. Returns the bytes that the client sends.
+  /// Registers a client for one command and returns the encoded request.
   mutating func begin(
     _ id: ClientID, _ words: [String], _ promise: EventLoopPromise<RESPValue>
   ) -> [UInt8] {
@@ -33,7 +34,8 @@ struct InnerClients {
     return request
   }
 
-  /// Takes bytes from the worker. The first reply is that of `HELLO`, the second is the answer.
+  /// Consumes output from the worker. The first reply is for `HELLO` and the second for the
+  /// command.
   mutating func receive(_ id: ClientID, _ bytes: [UInt8]) -> Received {
     guard !asked.isEmpty, var one = asked[id] else { return .notOne }
     one.received += bytes
@@ -48,12 +50,12 @@ struct InnerClients {
     return .answered(reply, one.promise)
   }
 
-  /// Removes a client that the worker closes. Returns the promise of its answer, if that is still
-  /// due.
+  /// Removes a client that the worker is closing. Returns its promise if the reply is still
+  /// pending.
   mutating func end(_ id: ClientID) -> EventLoopPromise<RESPValue>? {
     asked.removeValue(forKey: id)?.promise
   }
 
-  /// Clients whose answer is still due.
+  /// The clients that are still waiting for a reply.
   var ids: [ClientID] { Array(asked.keys) }
 }

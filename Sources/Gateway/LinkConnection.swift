@@ -15,12 +15,12 @@ final class LinkConnection: StreamOwner, Watcher {
   private let poller: Poller
   private let buffer: UnsafeMutableRawBufferPointer
   private var socket: StreamSocket?
-  /// A socket that is being connected, and its place in the poller.
+  /// The socket of the connection attempt in progress, and its poller registration.
   private var connecting: (descriptor: CInt, place: Poller.Place)?
-  /// Addresses that were not tried yet.
+  /// The addresses that have not been tried yet.
   private var addresses: ArraySlice<SocketAddress> = []
   private var deadlineMilliseconds: Int64 = .max
-  /// When a silent address is given up for the next one.
+  /// The time at which to abandon an unresponsive address and try the next one.
   private var attemptMilliseconds: Int64 = .max
   private var isGivenUp = false
 
@@ -33,8 +33,8 @@ final class LinkConnection: StreamOwner, Watcher {
     self.buffer = buffer
   }
 
-  /// Connects within a time. A name is resolved anew at each attempt, and all its addresses are
-  /// tried.
+  /// Connects within the timeout. A host name is resolved again for each attempt, and all of its
+  /// addresses are tried.
   func open(
     _ address: NodeAddress, _ tls: UpstreamTLS?, _ relay: TLSRelay, _ names: NameResolver,
     nowMilliseconds: Int64, timeoutMilliseconds: Int64
@@ -54,7 +54,7 @@ final class LinkConnection: StreamOwner, Watcher {
     }
   }
 
-  /// Connects through the relay, which speaks TLS and returns a socket with plain bytes.
+  /// Connects through the relay, which handles TLS and returns a plaintext socket.
   private func agree(
     _ address: NodeAddress, _ tls: UpstreamTLS, _ relay: TLSRelay, _ names: NameResolver,
     timeoutMilliseconds: Int64
@@ -76,15 +76,15 @@ final class LinkConnection: StreamOwner, Watcher {
     }
   }
 
-  /// Connects to the first of these addresses that answers.
+  /// Tries the addresses in order until one accepts the connection.
   private func connect(to addresses: [SocketAddress]) {
     guard !isGivenUp else { return }
     self.addresses = addresses[...]
     tryNext()
   }
 
-  /// Gives up an address that has been silent for its share of the time. The last address has until
-  /// the deadline.
+  /// Abandons an address that has not responded within its share of the timeout. The last address
+  /// has until the overall deadline.
   func expire(nowMilliseconds: Int64) {
     guard socket == nil else { return }
     if nowMilliseconds >= deadlineMilliseconds { return fail(.connectFailed) }
@@ -118,8 +118,8 @@ final class LinkConnection: StreamOwner, Watcher {
     guard descriptor >= 0 else { return nil }
     set(descriptor, CInt(IPPROTO_TCP), TCP_NODELAY, 1)
     set(descriptor, SOL_SOCKET, SO_KEEPALIVE, 1)
-    // A blocking command or a subscription may be silent for long. The kernel checks whether the
-    // other end is still there.
+    // A blocking command or a subscription can be idle for a long time, so use TCP keepalive to
+    // detect a dead peer.
     set(descriptor, CInt(IPPROTO_TCP), TCP_KEEPIDLE, 5)
     set(descriptor, CInt(IPPROTO_TCP), TCP_KEEPINTVL, 2)
     set(descriptor, CInt(IPPROTO_TCP), TCP_KEEPCNT, 3)
@@ -134,7 +134,7 @@ final class LinkConnection: StreamOwner, Watcher {
     setsockopt(descriptor, level, option, &value, socklen_t(MemoryLayout<CInt>.size))
   }
 
-  /// The attempt to connect is over.
+  /// Called when the connection attempt has succeeded or failed.
   func ready(_ events: Readiness) {
     guard let (descriptor, place) = connecting else { return }
     connecting = nil
@@ -149,7 +149,7 @@ final class LinkConnection: StreamOwner, Watcher {
     attach(descriptor)
   }
 
-  /// Uses a connected descriptor, and owns it from here on.
+  /// Starts using a connected descriptor and takes ownership of it.
   private func attach(_ descriptor: CInt) {
     guard !isGivenUp, socket == nil else {
       Glibc.close(descriptor)
@@ -171,18 +171,18 @@ final class LinkConnection: StreamOwner, Watcher {
 
   func ended(isOver: Bool) { fail(.closed) }
 
-  /// Closes the connection and tells the worker the reason.
+  /// Closes the connection and reports the reason to the worker.
   func fail(_ event: LinkEvent) {
     guard !isGivenUp else { return }
     close(isAborted: false)
     worker.linkClosed(id, event)
   }
 
-  /// Returns how many bytes the system has taken. The link keeps the rest.
+  /// Returns the number of bytes that the kernel accepted. The link keeps the rest.
   func write(_ bytes: UnsafeRawBufferPointer) -> Int { socket?.offer(bytes) ?? bytes.count }
 
-  /// Closes with linger 0: unsent bytes are dropped, and Redis learns of the end at once. The
-  /// worker is not told.
+  /// Closes with a zero linger time, so unsent bytes are dropped and Redis sees the reset
+  /// immediately. The worker is not notified.
   func abort() { close(isAborted: true) }
 
   private func close(isAborted: Bool) {

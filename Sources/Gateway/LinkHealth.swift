@@ -2,9 +2,10 @@
 import Failover
 import Proxy
 
-/// Logs lasting problems of one worker's connections to Redis.
+/// Logs persistent problems with one worker's connections to Redis.
 struct LinkHealth {
-  /// Connections also fail in the moment before the control plane notices a dead master.
+  /// Delays logging, because connections also fail just before the control plane detects a dead
+  /// master.
   private static let delayMilliseconds: Int64 = 1000
 
   private var failingSince: Int64?

@@ -3,18 +3,18 @@ import CLinux
 import Glibc
 import NIOCore
 
-/// The address of a listening socket, as the kernel gives it.
+/// The address of a listening socket, as reported by the kernel.
 public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
   /// A Unix-domain socket at this path.
   case path(String)
-  /// A Unix-domain socket without a file, and so without permissions.
+  /// An abstract or unnamed Unix-domain socket, which has no file and therefore no permissions.
   case withoutFile
   /// A numeric address and a port.
   case tcp(host: String, port: Int)
   /// Anything else.
   case unknown
 
-  /// The address of a bound socket.
+  /// Reads the address of a bound socket.
   public init(of descriptor: CInt) {
     var storage = sockaddr_storage()
     var size = socklen_t(MemoryLayout<sockaddr_storage>.size)
@@ -28,7 +28,7 @@ public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
     withUnsafeBytes(of: storage) { bytes in
       switch CInt(storage.ss_family) {
       case AF_UNIX:
-        // unix(7): a name that begins with a null byte, or none, has no file.
+        // Abstract sockets (leading null byte) and unnamed sockets have no file; see unix(7).
         let name = bytes[MemoryLayout<sa_family_t>.size..<min(size, bytes.count)]
         guard let first = name.first, first != 0 else { return .withoutFile }
         return .path(String(decoding: name.prefix { $0 != 0 }, as: UTF8.self))
@@ -53,7 +53,7 @@ public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
     }
   }
 
-  /// The address as the settings name it.
+  /// The address in the format used by the configuration.
   public var description: String {
     switch self {
     case .path(let path): path
@@ -64,17 +64,18 @@ public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
   }
 }
 
-/// The sockets that the service manager has handed over, by entrance. The entrance decides what
-/// clients must prove: a TCP socket taken for a Unix-domain socket would let everybody in.
+/// The sockets passed in by the service manager, grouped by listener type. The type determines how
+/// clients authenticate: treating a TCP socket as a Unix-domain socket would let anyone in.
 public struct HandedOverSockets: Sendable {
-  /// Unix-domain sockets, whose files say who may connect.
+  /// Unix-domain sockets, whose file permissions control who can connect.
   public var unix: [CInt] = []
-  /// The TCP entrance.
+  /// The TCP listener's socket, if any.
   public var tcp: CInt?
 
-  /// Sorts the sockets. Throws a ``ListenError`` for a socket that is no entrance.
+  /// Classifies the sockets. Throws a ``ListenError`` if one is neither a Unix-domain socket with a
+  /// file nor the configured TCP listener.
   ///
-  /// - Parameter listener: What the settings say of the TCP entrance; nil: there is none.
+  /// - Parameter listener: The configured TCP listener, or nil if there is none.
   public init(
     _ sockets: [(name: String, descriptor: CInt)], listener: TCPListener?
   ) throws(ListenError) {
@@ -104,7 +105,7 @@ extension TCPListener {
     return own.ipAddress == host && own.port == port
   }
 
-  /// The address to listen on; nil where the host is neither `localhost` nor a numeric address.
+  /// The address to listen on, or nil if the host is neither `localhost` nor a numeric address.
   var resolved: SocketAddress? {
     try? SocketAddress(ipAddress: host == "localhost" ? "127.0.0.1" : host, port: port)
   }

@@ -2,9 +2,9 @@
 import Glibc
 import NIOCore
 
-/// Makes the listening socket for clients that cannot use a Unix-domain socket.
+/// Creates the listening socket for clients that cannot use a Unix-domain socket.
 enum LoopbackListener {
-  /// A bound, listening TCP socket.
+  /// Returns a bound, listening TCP socket.
   static func open(_ listener: TCPListener, backlog: Int32) throws(ListenError) -> CInt {
     let name = "tcp.address \(listener.host):\(listener.port)"
     guard let address = listener.resolved else {
@@ -19,7 +19,7 @@ enum LoopbackListener {
     var isOn: CInt = 1
     setsockopt(
       descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<CInt>.size))
-    // Accepted sockets inherit this option, tcp(7).
+    // Accepted sockets inherit this option; see tcp(7).
     setsockopt(
       descriptor, CInt(IPPROTO_TCP), TCP_NODELAY, &isOn, socklen_t(MemoryLayout<CInt>.size))
     let bound = address.withSockAddr { bind(descriptor, $0, socklen_t($1)) }

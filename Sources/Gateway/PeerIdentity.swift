@@ -21,16 +21,16 @@ enum PeerGroups {
   }
 }
 
-/// The process behind a Unix-domain socket, as the kernel saw it at connect.
+/// The process behind a Unix-domain socket, as recorded by the kernel at connect time.
 enum PeerCredentials {
-  /// Linux' `struct ucred`, see unix(7).
+  /// Linux's `struct ucred`; see unix(7).
   private struct Raw {
     var pid: Int32 = 0
     var uid: UInt32 = 0
     var gid: UInt32 = 0
   }
 
-  /// Nil where the other end is no local process.
+  /// Returns nil if the peer is not a local process.
   static func read(_ descriptor: CInt) -> Peer? {
     var raw = Raw()
     var size = socklen_t(MemoryLayout<Raw>.size)

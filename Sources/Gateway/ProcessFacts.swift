@@ -4,16 +4,16 @@ import NIOCore
 import Proxy
 
 extension ProcessFacts {
-  /// Set when the daemon begins to serve (``begin()``).
+  /// Set by ``begin()`` when the daemon starts serving.
   private static let started = NIODeadline.now()
 
-  /// When the daemon began to serve, in seconds since 1970.
+  /// When the daemon started serving, in seconds since the Unix epoch.
   public static let startSeconds = time(nil)
 
-  /// Starts the clock of the uptime.
+  /// Starts the uptime clock.
   static func begin() { _ = (started, startSeconds) }
 
-  /// This process, now.
+  /// A current snapshot of this process.
   public static var now: ProcessFacts {
     var facts = ProcessFacts()
     facts.id = getpid()
@@ -31,7 +31,7 @@ extension ProcessFacts {
     Double(time.tv_sec) + Double(time.tv_usec) / 1e6
   }
 
-  /// The second word of proc_pid_statm(5), in pages.
+  /// Reads the second field of proc_pid_statm(5), which is measured in pages.
   private static func residentBytes() -> Int64 {
     guard let file = fopen("/proc/self/statm", "r") else { return 0 }
     defer { fclose(file) }

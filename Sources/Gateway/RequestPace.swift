@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Counts the requests of a millisecond, their clients, and the requests of a turn.
+/// Decides when to pause for batching, by counting requests and clients per millisecond and
+/// requests per event-loop iteration.
 ///
-/// A worker that is faster than its clients finds few requests in a turn, and pays a write for
-/// each. Where many clients ask at the same time, a short pause lets requests gather. A few clients
-/// never wait.
+/// A worker that is faster than its clients finds few requests in each iteration, so it pays for a
+/// write on nearly every request. When many clients are active, a short pause lets requests
+/// accumulate. With only a few clients, the worker never pauses.
 struct RequestPace {
-  /// The fewest requests in a millisecond that make a pause worth while.
+  /// The minimum number of requests per millisecond that makes a pause worthwhile.
   private static let worthWhile = 24
-  /// The fewest clients in a millisecond for a pause. Among so many, each waits for the others
-  /// anyway.
+  /// The minimum number of clients per millisecond for a pause. With this many, they already wait
+  /// for each other.
   private static let crowd = 12
-  /// With so many requests in one turn no pause is needed.
+  /// An iteration with this many requests needs no pause.
   private static let enough = 40
 
   private struct Window {
@@ -26,11 +27,11 @@ struct RequestPace {
   private var turnMicroseconds: Int64 = 0
   private var inTurn = 0
 
-  /// Counts a client's bytes as one request, even if they are a pipeline. All calls of one turn
-  /// have the same time.
+  /// Counts one read from a client as one request, even if it contains a pipeline. All calls in an
+  /// iteration must pass the same time.
   ///
-  /// - Parameter seenIn: The number of the millisecond in which the client was last seen. It is
-  ///   kept with the client, and is 0 at first.
+  /// - Parameter seenIn: The one-millisecond window in which the client was last seen. It is stored
+  ///   with the client and starts at 0.
   mutating func countRequest(_ nowMicroseconds: Int64, seenIn: inout UInt32) {
     if nowMicroseconds != turnMicroseconds {
       turnMicroseconds = nowMicroseconds
@@ -51,8 +52,8 @@ struct RequestPace {
     }
   }
 
-  /// Whether a pause is worth while. Asked at the end of a turn; a turn without requests needs no
-  /// pause.
+  /// Whether a pause is worthwhile. Called at the end of an iteration; an iteration without
+  /// requests needs no pause.
   func isGathering(_ nowMicroseconds: Int64) -> Bool {
     lastWindow.requests >= Self.worthWhile && lastWindow.clients >= Self.crowd
       && inTurn < Self.enough && turnMicroseconds == nowMicroseconds && inTurn > 0

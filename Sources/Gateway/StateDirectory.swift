@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// The folder that outlives the process, held by one daemon at a time: two would overwrite each
-/// other's files.
+/// The directory for state that outlives the process. Only one daemon can hold it at a time,
+/// because two would overwrite each other's files.
 final class StateDirectory: Sendable {
   /// Why the directory cannot be used.
   enum Problem: Error, Equatable {
-    /// Another process holds the directory; its process id, where that can be read.
+    /// Another process holds the lock. `pid` is nil if its process ID cannot be read.
     case inUse(pid: Int?)
-    /// The reason, in words.
+    /// Any other failure, with a human-readable reason.
     case unusable(String)
   }
 
   let path: String
   private let lock: CInt
 
-  /// Locks the directory. The lock ends with this object, or with the process.
+  /// Locks the directory until this object is deallocated or the process exits.
   init(_ path: String) throws(Problem) {
     let name = "\(path)/lock"
     let lock = open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
@@ -30,7 +30,7 @@ final class StateDirectory: Sendable {
       }
       throw .inUse(pid: Self.holder(lock))
     }
-    // Another daemon names this process in its error.
+    // Record the pid so that a second daemon can include it in its error message.
     let pid = "\(getpid())\n"
     _ = ftruncate(lock, 0)
     _ = pwrite(lock, pid, pid.utf8.count, 0)

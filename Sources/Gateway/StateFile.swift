@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// A file of the state directory, which only the daemon's user can read. It is replaced as a whole,
-/// so that a crash leaves either the old or the new content.
+/// A file in the state directory, readable only by the daemon's user. It is replaced atomically, so
+/// a crash leaves either the old or the new contents.
 struct StateFile: Sendable {
-  /// Why a file was not replaced, in words.
+  /// A human-readable reason why the file could not be replaced.
   struct Failure: Error, Equatable { let reason: String }
 
   let path: String
 
-  /// The first bytes, at most so many; nil where there is no file to read.
+  /// Returns up to `bytesMax` bytes from the start of the file, or nil if it cannot be opened.
   func read(bytesMax: Int) -> [UInt8]? {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { return nil }
@@ -24,7 +24,7 @@ struct StateFile: Sendable {
     return Array(bytes.prefix(bytesMax))
   }
 
-  /// Replaces the content by these parts.
+  /// Replaces the file's contents with the concatenation of `parts`.
   func replace(with parts: [[UInt8]]) throws(Failure) {
     let draft = path + ".new"
     let descriptor = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)

@@ -10,19 +10,19 @@ import NIOTLS
 import Proxy
 import Resolver
 
-/// Speaks TLS on NIO's channels. Each connection is relayed to a pair of sockets, and its worker
-/// sees plain bytes.
+/// Terminates TLS on NIO channels. Each connection is relayed through a socket pair, so its worker
+/// sees only plaintext.
 ///
-/// Towards Redis the worker alone closes the inner pair, so that it first hears why the connection
-/// has ended.
+/// For connections to Redis, only the worker closes the socket pair, so that it first learns why
+/// the connection ended.
 struct TLSRelay: Sendable {
   private static let sendBytesMax: SocketOptionValue = 128 << 10
 
   let group: any EventLoopGroup
   let handshakes: Handshakes
-  /// A client that does not finish its handshake takes a place that others need.
+  /// The handshake timeout. A stalled handshake uses capacity that other clients need.
   let handshakeLimit: TimeAmount
-  /// How long a client may read nothing of its last replies.
+  /// How long a closing connection stays open while the client reads none of its remaining replies.
   let linger: TimeAmount
 
   init(
@@ -35,16 +35,16 @@ struct TLSRelay: Sendable {
     self.linger = linger
   }
 
-  /// Connects to Redis and agrees on TLS. Returns the worker's end of the pair, which the caller
-  /// closes.
+  /// Connects to Redis and performs the TLS handshake. Returns the worker's end of the socket pair,
+  /// which the caller must close.
   ///
-  /// - Parameter ended: Called with the reason when the connection ends later on.
+  /// - Parameter ended: Called with the reason when the established connection ends.
   func connect(
     to address: NodeAddress, _ tls: UpstreamTLS, _ names: NameResolver, timeoutMilliseconds: Int64,
     ended: @escaping @Sendable (LinkEvent) -> Void
   ) -> EventLoopFuture<CInt> {
     let literal = try? SocketAddress(ipAddress: address.host, port: address.port)
-    // Certificates are checked against the name; where there is none, against the address.
+    // The certificate is verified against the name, or against the address if there is no name.
     let serverName = tls.serverName ?? (literal == nil ? address.host : nil)
     let loop = group.next()
     let agreed = loop.makePromise(of: CInt.self)
@@ -77,15 +77,15 @@ struct TLSRelay: Sendable {
     return agreed.futureResult
   }
 
-  /// Serves TLS clients on a listening socket, and owns that socket from here on. `accepted` gets
-  /// the worker's end of a pair for each client.
+  /// Serves TLS clients on a listening socket and takes ownership of it. For each client,
+  /// `accepted` receives the worker's end of a socket pair.
   func serve(
     _ listening: CInt, _ context: @escaping @Sendable () -> NIOSSLContext,
     accepted: @escaping @Sendable (CInt) -> Void
   ) async throws -> any Channel {
     try await ServerBootstrap(group: group)
       .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-      // With a larger buffer, a client that reads slowly looks for long as if it read nothing.
+      // With a larger buffer, a slow reader would appear to make no progress for long periods.
       .childChannelOption(.socketOption(.so_sndbuf), value: Self.sendBytesMax)
       .childChannelInitializer { [handshakes, handshakeLimit, linger] channel in
         channel.eventLoop.makeCompletedFuture {
@@ -106,15 +106,15 @@ struct TLSRelay: Sendable {
   }
 }
 
-/// The side that speaks TLS. It makes the inner pair after the handshake.
+/// Handles the TLS side of a relay, and creates the socket pair after the handshake.
 private final class OuterHandler: ChannelInboundHandler {
   typealias InboundIn = ByteBuffer
 
   private let agreed: EventLoopPromise<CInt>
   private let handshakeLimit: TimeAmount
   private let linger: TimeAmount
-  /// Called when a connection to Redis has ended. Nil for a client: its inner pair is closed
-  /// instead.
+  /// Called when a connection to Redis ends. Nil for a client connection, whose socket pair is
+  /// closed instead.
   private let ended: (@Sendable (LinkEvent) -> Void)?
   private var failure = LinkEvent.closed
   private var isAgreed = false
@@ -199,13 +199,13 @@ private final class OuterHandler: ChannelInboundHandler {
   }
 }
 
-/// Why no connection came about.
+/// The reason a TLS connection could not be established.
 struct TLSRelayError: Error {
   let event: LinkEvent
 }
 
-/// One side of a relay. It passes what it reads to the other side, and reads no faster than the
-/// other side writes.
+/// One side of a relay. It forwards what it reads to the other side, and stops reading while the
+/// other side is not writable.
 private final class RelayHandler: ChannelDuplexHandler {
   typealias InboundIn = ByteBuffer
   typealias OutboundIn = ByteBuffer
@@ -215,14 +215,14 @@ private final class RelayHandler: ChannelDuplexHandler {
   private var context: ChannelHandlerContext?
   private var isActive: Bool
   private var isReadDue = false
-  /// Bytes that came with the end of the handshake, before the other side was there.
+  /// Bytes that arrived with the end of the handshake, before the other side was connected.
   private var early: [ByteBuffer] = []
-  /// The worker has closed its end: further bytes are dropped.
+  /// Whether the worker has closed its end. Any further bytes are dropped.
   private var isOver = false
-  /// Whether this side leads to the worker.
+  /// Whether this side faces the worker.
   private let isInner: Bool
-  /// Whether the connection leads to Redis. When the worker gives it up, nothing more may be
-  /// executed.
+  /// Whether this is a connection to Redis. Once the worker abandons such a connection, no more of
+  /// its commands may be executed.
   private let isUpstream: Bool
 
   private let linger: TimeAmount
@@ -307,7 +307,7 @@ private final class RelayHandler: ChannelDuplexHandler {
     context.fireChannelInactive()
   }
 
-  /// The worker has closed its end.
+  /// Closes the TLS connection after the worker has closed its end.
   private func endWithWorker() {
     guard let context else { return }
     isOver = true
@@ -328,7 +328,7 @@ private final class RelayHandler: ChannelDuplexHandler {
     context.close(promise: nil)
   }
 
-  /// Closes a client that reads nothing. A client that reads slowly gets everything.
+  /// Closes the connection if the client has stopped reading. A slow reader still gets every reply.
   private func closeWithoutProgress(since before: Int) {
     guard let context else { return }
     let left = (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0

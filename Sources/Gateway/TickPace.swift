@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// When a worker checks its deadlines: often while one may be near, and rarely while nothing
-/// happens. Times are in milliseconds.
+/// Schedules a worker's deadline checks: frequently while a deadline may be near, and rarely while
+/// the worker is idle. Times are in milliseconds.
 struct TickPace {
   private static let restlessMilliseconds: Int64 = 20
   private static let everyMilliseconds: Int64 = 100
@@ -9,12 +9,12 @@ struct TickPace {
 
   /// When the next tick is due.
   private(set) var nextMilliseconds: Int64 = 0
-  /// Nothing has happened since the last tick.
+  /// Whether nothing has happened since the last tick.
   private var isIdle = false
-  /// The next tick is far away, until something happens.
+  /// Whether the long idle interval is in effect. Any activity ends it.
   private var isResting = false
 
-  /// Something has happened, and may have set a new deadline.
+  /// Records activity, which may have set a new deadline.
   mutating func disturbed(nowMilliseconds now: Int64) {
     isIdle = false
     guard isResting else { return }
@@ -22,18 +22,18 @@ struct TickPace {
     nextMilliseconds = min(nextMilliseconds, now + Self.everyMilliseconds)
   }
 
-  /// Something has begun to wait whose deadline may be near.
+  /// Moves the next tick earlier, because a new wait may have a short deadline.
   mutating func hurry(nowMilliseconds now: Int64) {
     nextMilliseconds = min(nextMilliseconds, now + Self.restlessMilliseconds)
   }
 
-  /// A tick is over.
+  /// Schedules the next tick after one has finished.
   ///
   /// - Parameters:
-  ///   - isRestless: Something waits whose deadline may be near.
-  ///   - mayRest: Nothing is under way that a delay of two seconds would harm.
-  ///   - checkIdleMilliseconds: After how long a silent link is checked. Ticks come at least twice
-  ///     in that time.
+  ///   - isRestless: Whether something is waiting with a deadline that may be near.
+  ///   - mayRest: Whether all work in progress can tolerate a two-second delay.
+  ///   - checkIdleMilliseconds: How long a link can be idle before it is checked. At least two
+  ///     ticks occur in that time.
   mutating func ticked(
     isRestless: Bool, mayRest: Bool, checkIdleMilliseconds: Int64, nowMilliseconds now: Int64
   ) {

@@ -3,17 +3,17 @@
   import Glibc
 #endif
 
-/// Why a socket cannot be listened on.
+/// An error that prevents the daemon from listening on a socket.
 public struct ListenError: Error, CustomStringConvertible {
-  /// What was wrong and what to do.
+  /// The problem and how to fix it.
   public let description: String
 }
 
-/// Makes the daemon's own listening socket, where systemd does not hand one over.
+/// Creates the daemon's listening socket when systemd does not provide one.
 public enum UnixListener {
-  /// A bound, listening Unix-domain socket with this mode and group.
+  /// Returns a bound, listening Unix-domain socket with the given mode and group.
   ///
-  /// The socket file of a dead daemon is replaced, that of a live process never.
+  /// Replaces a stale socket file, but never one that a running process is listening on.
   public static func open(
     path: String, mode: UInt32, group: String?, backlog: Int32
   ) throws(ListenError) -> CInt {
@@ -21,7 +21,7 @@ public enum UnixListener {
     var address = try makeAddress(path, of: "listen.path")
     let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
     guard descriptor >= 0 else { throw failure("create a socket for", path) }
-    // Nobody may connect before mode and group are set.
+    // Prevent connections until the mode and group are set.
     let mask = umask(0o777)
     let bound = withSocketAddress(&address) { bind(descriptor, $0, $1) }
     umask(mask)
@@ -55,9 +55,9 @@ public enum UnixListener {
     return address
   }
 
-  /// Removes the socket file of a dead process, but never that of a live process.
+  /// Removes a stale socket file, but never one that a running process is listening on.
   ///
-  /// - Parameter setting: The key that names the path, for errors.
+  /// - Parameter setting: The name of the setting that specifies the path, for error messages.
   public static func removeStale(_ path: String, of setting: String) throws(ListenError) {
     var address = try makeAddress(path, of: setting)
     var status = stat()
@@ -65,8 +65,8 @@ public enum UnixListener {
     guard status.st_mode & S_IFMT == S_IFSOCK else {
       throw ListenError(description: "\(setting) \(path) exists and is not a socket: remove it")
     }
-    // Non-blocking, so that a full backlog gives EAGAIN instead of a wait. Somebody listens there,
-    // too.
+    // Non-blocking, so a full backlog returns EAGAIN instead of blocking. That error also means the
+    // socket is in use.
     let kind = SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue
     let probe = socket(AF_UNIX, Int32(kind), 0)
     defer { close(probe) }
@@ -78,8 +78,8 @@ public enum UnixListener {
     unlink(path)
   }
 
-  /// The number of a group that is given by its name, or by the number itself: in containers groups
-  /// have no names. Nil: this host does not know the name.
+  /// Returns the ID of a group given by name or by number, or nil if the name is unknown on this
+  /// host. Numbers are accepted because groups often have no names in containers.
   public static func groupID(of name: String) -> gid_t? {
     gid_t(name) ?? getgrnam(name).map { $0.pointee.gr_gid }
   }
@@ -110,14 +110,14 @@ public enum UnixListener {
   }
 }
 
-/// The file of a Unix-domain socket. When it is removed, new clients cannot connect, and the
-/// listener is not told.
+/// Identifies a Unix-domain socket's file. If the file is removed, new clients cannot connect, and
+/// the listener is not notified.
 public struct SocketFile: Sendable {
   private let path: String
   private let device: UInt64
   private let inode: UInt64
 
-  /// The socket file at this path; nil where there is none.
+  /// Identifies the socket file at `path`, or returns nil if there is none.
   public init?(_ path: String) {
     var status = stat()
     guard lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFSOCK else { return nil }
@@ -126,7 +126,7 @@ public struct SocketFile: Sendable {
     inode = UInt64(status.st_ino)
   }
 
-  /// Whether the same file is still there.
+  /// Whether the same file still exists at the path.
   public var isThere: Bool {
     guard let now = SocketFile(path) else { return false }
     return now.device == device && now.inode == inode

@@ -6,7 +6,7 @@ import Proxy
 import RESP
 import Sessions
 
-// What the control plane and the parts that all workers share tell a worker.
+// Calls between a worker and the control plane or the shared state.
 extension WorkerLoop {
   func deny(_ denial: PendingDenial, isOwner: Bool) {
     worker.deny(denial, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
@@ -57,7 +57,7 @@ extension WorkerLoop {
     worker.pushEvent(event, nowMilliseconds: nowMilliseconds)
   }
 
-  /// Answers an operator's command. That may take long, and does not block this loop.
+  /// Runs an administrative command. It may be slow, so it runs off this event loop.
   func askConsole(_ ask: HostAsk) {
     let words = ask.arguments.map { String(decoding: $0, as: UTF8.self) }
     let question = ConsoleAsk(words: words, version: ask.version, peer: ask.peer)
@@ -73,7 +73,7 @@ extension WorkerLoop {
     }
   }
 
-  /// Has a session's large data compressed on another thread.
+  /// Compresses a large session payload on a background thread.
   func pack(_ data: [UInt8], of id: ClientID, _ command: UInt64) {
     let bound = NIOLoopBound(self, eventLoop: loop)
     packing.async { [loop, level = configuration.proxy.sessions.compressionLevel] in

@@ -7,9 +7,11 @@ import Proxy
 import RESP
 import Sessions
 
-/// One worker on its thread: moves bytes between sockets and `Worker`, and carries its actions out.
+/// Runs one worker on its thread: moves bytes between the sockets and `Worker`, and executes the
+/// worker's actions.
 ///
-/// The output of a turn is gathered and leaves at its end, in one write for each socket.
+/// Output is buffered during each event-loop iteration and flushed at the end, with one write per
+/// socket.
 final class WorkerLoop: ReactorWork {
   let loop: Reactor
   let worker: Worker
@@ -22,26 +24,26 @@ final class WorkerLoop: ReactorWork {
   private var clients: [ClientConnection?] = []
   private var links: [LinkID: LinkConnection] = [:]
   private var acceptors: [Acceptor] = []
-  /// Clients that are closed once they have read their last replies.
+  /// Clients that will be closed once they have read their remaining replies.
   private var closing: [ClientConnection] = []
-  /// How long a client may read nothing while its connection is being closed. When the daemon
-  /// stops, clients of the next one wait for that.
+  /// How long a closing connection stays open while the client reads nothing. It is capped during
+  /// shutdown, because the new process's clients are waiting for this one to exit.
   var lingerMilliseconds: Int64 {
     worker.isDraining
       ? min(1_000, configuration.lingerMilliseconds) : configuration.lingerMilliseconds
   }
-  /// The daemon's own questions.
+  /// The clients for commands that the daemon sends itself.
   private var inner = InnerClients()
-  /// Work that must wait until the worker's current work is done.
+  /// Work deferred until the worker finishes its current work.
   private var later: [() -> Void] = []
-  /// Compresses sessions' large data, one after another.
+  /// A serial queue that compresses large session payloads.
   let packing = DispatchQueue(label: "packing")
   private var ticks = TickPace()
   private var health = LinkHealth()
-  /// When this thread meant to take its next turn, at the latest.
+  /// The latest time at which this thread expected to start its next iteration.
   private var dueMilliseconds = Int64.max
   private var pace = RequestPace()
-  /// When this turn began.
+  /// When the current iteration began.
   private var turnMicroseconds: Int64 = 0
   private(set) var nowMilliseconds: Int64 = 0
   /// The buffer that all sockets of this thread read into.
@@ -72,7 +74,7 @@ final class WorkerLoop: ReactorWork {
 
   deinit { buffer.deallocate() }
 
-  // MARK: The thread's turns
+  // MARK: Event-loop iterations
 
   func woken(eventCount: Int) {
     readClock()
@@ -80,7 +82,7 @@ final class WorkerLoop: ReactorWork {
     if eventCount > 0 { ticks.disturbed(nowMilliseconds: nowMilliseconds) }
   }
 
-  /// Also notices a gap since the last reading: a thread may be held up in the middle of a turn.
+  /// Also detects a gap since the last reading, because a thread can stall in mid-iteration.
   private func readClock() {
     let (now, lastMilliseconds) = (NIODeadline.now().uptimeNanoseconds, nowMilliseconds)
     worker.nowMicroseconds = Int64(now / 1000)
@@ -97,7 +99,7 @@ final class WorkerLoop: ReactorWork {
     if nowMilliseconds >= ticks.nextMilliseconds { tick() }
     if worker.hasNextTurn { worker.takeNextTurn(nowMilliseconds: nowMilliseconds) }
     repeat {
-      // Events of sockets come first: a request that is handed to a lost connection counts as sent.
+      // Handle socket events first, because a request written to a lost connection counts as sent.
       var due: [() -> Void] = []
       swap(&due, &later)
       for body in due { body() }
@@ -108,7 +110,7 @@ final class WorkerLoop: ReactorWork {
     return wait
   }
 
-  /// Ticks move subscribers to a new master, and try its links again.
+  /// May tick sooner, because ticks move subscribers to the new master and retry its links.
   func masterChanged(_ view: MasterView) {
     worker.masterChanged(view, nowMilliseconds: nowMilliseconds)
     if worker.isRestless { ticks.hurry(nowMilliseconds: nowMilliseconds) }
@@ -144,14 +146,14 @@ final class WorkerLoop: ReactorWork {
       }
       return 0
     }
-    // Closed first: a pop whose client has gone must not take what is pushed now.
+    // Close links first, so a departed client's blocking pop cannot consume a value pushed now.
     worker.takeActions { self.carryOut($0) }
     worker.takeLinkOutput { id, bytes in self.links[id]?.write(bytes) ?? bytes.count }
   }
 
   // MARK: Events from sockets
 
-  /// Takes connections from a listening socket.
+  /// Starts accepting connections from a listening socket.
   func listen(_ descriptor: CInt, _ entrance: Entrance) {
     acceptors.append(
       Acceptor(descriptor, poller: poller) { [unowned self] in accept($0, entrance) })
@@ -178,9 +180,10 @@ final class WorkerLoop: ReactorWork {
     }
   }
 
-  /// Serves a client on a connected descriptor. ``Placement`` has counted the client already.
+  /// Serves a client on a connected descriptor. ``Placement`` has already counted the client.
   ///
-  /// - Parameter state: What a client of the daemon before has set; nil: the client is new.
+  /// - Parameter state: The connection state handed over by the old process, or nil for a new
+  ///   client.
   func serve(_ descriptor: CInt, _ entrance: Entrance, _ state: ConnectionState? = nil) {
     let connection = ClientConnection(
       descriptor, entrance, worker: self, poller: poller, buffer: buffer)
@@ -229,7 +232,7 @@ final class WorkerLoop: ReactorWork {
     worker.clientInputEnded(id, nowMilliseconds: nowMilliseconds)
   }
 
-  /// A client's socket is closed. The worker is told after its current work.
+  /// Handles a closed client socket. The worker is notified after it finishes its current work.
   func clientClosed(_ id: ClientID, _ connection: ClientConnection, hasUnread: Bool) {
     shared.placement.clientGone(index)
     if clients[Int(id.slot)] === connection { clients[Int(id.slot)] = nil }
@@ -238,7 +241,7 @@ final class WorkerLoop: ReactorWork {
     }
   }
 
-  /// Returns false where the worker no longer wants this connection.
+  /// Returns false if the worker no longer needs this connection.
   func linkConnected(_ id: LinkID) -> Bool {
     guard worker.isCurrent(id) else { return false }
     worker.linkConnected(
@@ -247,8 +250,8 @@ final class WorkerLoop: ReactorWork {
   }
 
   func linkReceived(_ id: LinkID, _ bytes: UnsafeRawBufferPointer) {
-    // A write fence compares the time of a reply with that of a question by the control plane. With
-    // an old time a reply could pass for one that came before the question.
+    // A write fence compares a reply's arrival time with the time of a control plane query. With a
+    // stale clock, a reply could appear to have arrived before the query.
     readClock()
     worker.linkReceived(id, bytes, nowMilliseconds: nowMilliseconds)
   }
@@ -265,7 +268,7 @@ final class WorkerLoop: ReactorWork {
     }
   }
 
-  // MARK: Questions of the daemon itself
+  // MARK: Internal commands
 
   /// Sends a command as a client would, but without a connection.
   func askItself(_ words: [String]) -> EventLoopFuture<RESPValue> {
@@ -292,7 +295,7 @@ final class WorkerLoop: ReactorWork {
     worker.reconfigure(configuration.proxy)
   }
 
-  /// Closes everything at once.
+  /// Closes everything immediately.
   func stop() {
     stopListening()
     for id in inner.ids { endInner(id) }
@@ -350,7 +353,7 @@ final class WorkerLoop: ReactorWork {
   }
 
   private func takeLeave(_ id: ClientID) {
-    // It may have sent something in this very turn, after that was decided: its reply must arrive.
+    // The client may have sent a request since this action was queued, and must get its reply.
     guard worker.isBetweenRequests(id), let connection = connection(id),
       connection.takeLeave(nowMilliseconds: nowMilliseconds)
     else { return }
@@ -371,9 +374,9 @@ final class WorkerLoop: ReactorWork {
 
   private func endInput(_ id: ClientID) {
     later.append { [self] in
-      // Most drivers check whether a connection is closed before they write, but not whether it
-      // still takes requests. The rest is read at once: as a rule nothing is left, and the
-      // connection closes before the next write.
+      // Before writing, most drivers check whether a connection is closed, but not whether it still
+      // accepts requests. Read the remaining input immediately: usually there is none, so the
+      // connection closes before the driver's next write.
       if let connection = connection(id), connection.endInput() {
         connection.readRest()
       } else {

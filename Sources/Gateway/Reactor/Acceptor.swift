@@ -2,16 +2,17 @@
 import CLinux
 import Glibc
 
-/// Takes connections from a listening socket that several threads may share.
+/// Accepts connections from a listening socket that several threads may share.
 final class Acceptor: Watcher {
-  /// Connections accepted in one go, so that a storm of new clients does not starve the others.
+  /// The maximum number of connections accepted per event, so that a connection storm does not
+  /// starve existing clients.
   private static let turnMax = 32
 
   let descriptor: CInt
   private let poller: Poller
   private let accepted: (CInt) -> Void
   private var place: Poller.Place?
-  /// No descriptor or memory is left. Accepting starts again at the next tick.
+  /// Whether accepting is paused for lack of descriptors or memory. It resumes on the next tick.
   private(set) var isPaused = false
 
   init(_ descriptor: CInt, poller: Poller, _ accepted: @escaping (CInt) -> Void) {
@@ -30,7 +31,7 @@ final class Acceptor: Watcher {
         continue
       }
       switch errno {
-      // The client had gone before it was accepted.
+      // The call was interrupted, or the client disconnected before it was accepted.
       case EINTR, ECONNABORTED: continue
       case EMFILE, ENFILE, ENOBUFS, ENOMEM: return pause()
       default: return
@@ -44,24 +45,23 @@ final class Acceptor: Watcher {
     place = nil
   }
 
-  /// Listens again.
   func resume() {
     guard place == nil else { return }
     place = poller.add(descriptor, self, .readable, isShared: true)
-    // Otherwise the next tick tries again.
+    // If registration failed, the next tick retries it.
     isPaused = place == nil
   }
 
-  /// Accepts the clients that have already connected, and no more. They would be lost when the
+  /// Accepts the clients in the backlog and then stops. They would otherwise be lost when the
   /// socket is closed.
   ///
-  /// - Parameter countMax: The most clients that can wait to be accepted.
+  /// - Parameter countMax: The maximum size of the backlog.
   func finish(countMax: Int) {
     stop()
     for _ in 0..<(countMax / Self.turnMax + 1) { ready(.readable) }
   }
 
-  /// Accepts no more clients. The owner closes the descriptor.
+  /// Stops accepting clients. The owner is responsible for closing the descriptor.
   func stop() {
     if let place { poller.remove(place, descriptor) }
     place = nil

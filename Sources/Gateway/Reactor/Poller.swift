@@ -2,28 +2,29 @@
 import CLinux
 import Glibc
 
-/// What happened to a descriptor, as epoll(7) tells it.
+/// A descriptor's events, as reported by epoll(7).
 struct Readiness: OptionSet {
   let rawValue: UInt32
 
-  /// There is something to read, or input has ended.
+  /// Data is available to read, or input has ended.
   static let readable = Readiness(rawValue: EPOLLIN.rawValue)
-  /// The descriptor takes bytes.
+  /// The descriptor can accept more bytes.
   static let writable = Readiness(rawValue: EPOLLOUT.rawValue)
-  /// Both directions have ended, or the descriptor has failed.
+  /// Both directions are closed, or an error has occurred.
   static let over = Readiness(rawValue: EPOLLHUP.rawValue | EPOLLERR.rawValue)
 }
 
-/// An object that is told of a descriptor's events.
+/// An object that receives a descriptor's events.
 protocol Watcher: AnyObject {
-  /// Reads or writes what is possible without waiting. Events are level-triggered: they come again
-  /// while something is left.
+  /// Reads or writes as much as it can without blocking. Events are level-triggered, so they repeat
+  /// while the descriptor remains ready.
   func ready(_ events: Readiness)
 }
 
 /// The descriptors of one thread, and their watchers.
 final class Poller {
-  /// A descriptor's slot. A new owner of the slot never gets events of the former one.
+  /// A descriptor's registration. When an index is reused, the new watcher never receives events
+  /// meant for the previous one.
   struct Place {
     fileprivate let index: Int
   }
@@ -47,7 +48,8 @@ final class Poller {
 
   deinit { close(epoll) }
 
-  /// Watches a descriptor. Nil where the system does not allow it (no memory, or too many watches).
+  /// Registers a descriptor. Returns nil if the kernel refuses (out of memory, or too many
+  /// watches).
   func add(
     _ descriptor: CInt, _ watcher: any Watcher, _ wanted: Readiness, isShared: Bool = false
   ) -> Place? {
@@ -55,7 +57,7 @@ final class Poller {
     if index == slots.count { slots.append(Slot()) }
     slots[index].watcher = watcher
     slots[index].serial &+= 1
-    // Otherwise a new client would wake every thread that waits for the same listening socket.
+    // Without this flag, a new client would wake every thread waiting on the listening socket.
     let exclusive = isShared ? EPOLLEXCLUSIVE.rawValue : 0
     guard control(EPOLL_CTL_ADD, descriptor, index, wanted.rawValue | exclusive) else {
       slots[index].watcher = nil
@@ -69,14 +71,14 @@ final class Poller {
     _ = control(EPOLL_CTL_MOD, descriptor, place.index, wanted.rawValue)
   }
 
-  /// Ends a watch. No more events come.
+  /// Deregisters a descriptor. No further events are delivered for it.
   func remove(_ place: Place, _ descriptor: CInt) {
     _ = control(EPOLL_CTL_DEL, descriptor, place.index, 0)
     forget(place)
   }
 
-  /// Ends the watch of a descriptor that is closed next. The system forgets a socket by itself when
-  /// its last descriptor is closed.
+  /// Deregisters a descriptor that is about to be closed, without a system call. The kernel removes
+  /// a socket from epoll when its last descriptor is closed.
   func forget(_ place: Place) {
     slots[place.index].watcher = nil
     free.append(place.index)
@@ -91,8 +93,8 @@ final class Poller {
     return epoll_ctl(epoll, operation, descriptor, &event) == 0
   }
 
-  /// Waits for events and tells the watchers. Before that, `woken` is called with the number of
-  /// events.
+  /// Waits for events and dispatches them to the watchers. `woken` is called first, with the number
+  /// of events.
   func wait(milliseconds: Int, _ woken: (Int) -> Void) {
     let count = events.withUnsafeMutableBufferPointer {
       epoll_wait(epoll, $0.baseAddress, CInt($0.count), CInt(clamping: milliseconds))

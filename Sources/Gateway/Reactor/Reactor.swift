@@ -6,11 +6,11 @@ import NIOConcurrencyHelpers
 import NIOCore
 import Threads
 
-/// An event loop for a worker: one thread that waits for descriptors, timers and other threads'
-/// tasks.
+/// A worker's event loop: one thread that waits for descriptors, timers and tasks from other
+/// threads.
 ///
-/// It is an `EventLoop` of NIO, so that futures and `NIOLoopBound` work with it, but it carries no
-/// channels. The ``Poller`` and the thread's work are used on that thread alone.
+/// It conforms to NIO's `EventLoop` so that futures and `NIOLoopBound` work with it, but it hosts
+/// no channels. The ``Poller`` and the `ReactorWork` are used only on its thread.
 final class Reactor: EventLoop {
   private struct Timer {
     let id: UInt64
@@ -22,7 +22,7 @@ final class Reactor: EventLoop {
     var tasks: [@Sendable () -> Void] = []
     var timers: [Timer] = []
     var lastTimer: UInt64 = 0
-    /// The descriptor was written to, or will be in a moment, and was not read since.
+    /// Whether the eventfd has been signaled, or is about to be, since it was last read.
     var isWoken = false
     var isStopped = false
   }
@@ -31,7 +31,7 @@ final class Reactor: EventLoop {
   private let wakeUp = eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
   private let owner = NIOLockedValueBox<pthread_t?>(nil)
 
-  /// Starts the thread. `body` runs on it, gets the poller, and makes the thread's work.
+  /// Starts the thread. `body` runs on it and creates the work that the loop drives.
   static func start(
     named name: String, _ body: @escaping @Sendable (Reactor, Poller) -> any ReactorWork
   ) -> Reactor {
@@ -39,7 +39,7 @@ final class Reactor: EventLoop {
     do {
       try DetachedThread.start {
         _ = holdfast_name_thread(pthread_self(), name)
-        // Otherwise the kernel may make pauses longer, prctl(2).
+        // The default timer slack would let the kernel lengthen short pauses; see prctl(2).
         _ = holdfast_set_timer_slack(29, 1)
         reactor.owner.withLockedValue { $0 = pthread_self() }
         let poller = Poller()
@@ -66,7 +66,7 @@ final class Reactor: EventLoop {
       let (timers, isStopped, next) = takeDue()
       for timer in timers { timer.run() }
       if isStopped {
-        // Tasks that came just before the end. None is taken after it.
+        // Run the tasks queued just before the stop. No tasks are accepted after it.
         runTasks()
         return work.end()
       }
@@ -74,16 +74,17 @@ final class Reactor: EventLoop {
       let wait = min(due, next.map { ($0 - .now()).nanoseconds / 1_000_000 + 1 } ?? .max)
       poller.wait(milliseconds: hasTasks ? 0 : Int(max(0, wait))) { eventCount in
         work.woken(eventCount: eventCount)
-        // A fence may have been raised meanwhile: replies that are read now must not pass it.
+        // Run tasks first: a write fence raised during the wait must apply to the replies read
+        // next.
         runTasks()
       }
-      // The output that these events have caused leaves in one go.
+      // Flush the output from these events in one batch.
       _ = work.turn()
       if work.isGathering { Self.pause() }
     }
   }
 
-  /// Long enough for many more requests to come, and short compared with the time of a request.
+  /// Long enough for many more requests to arrive, but short relative to a request's latency.
   private static let pauseNanoseconds = 100_000
 
   private static func pause() {
@@ -120,7 +121,7 @@ final class Reactor: EventLoop {
     if isFirst { _ = eventfd_write(wakeUp, 1) }
   }
 
-  /// Ends the thread once the queued tasks are done.
+  /// Stops the thread once the queued tasks have run.
   func stop() {
     state.withLockedValue { $0.isStopped = true }
     wake()
@@ -132,7 +133,7 @@ final class Reactor: EventLoop {
     owner.withLockedValue { $0.map { pthread_equal($0, pthread_self()) != 0 } ?? false }
   }
 
-  /// After ``stop()`` tasks are dropped, and their futures never complete.
+  /// After ``stop()``, tasks are dropped and their futures never complete.
   func execute(_ task: @escaping @Sendable () -> Void) {
     state.withLockedValue { if !$0.isStopped { $0.tasks.append(task) } }
     wake()
@@ -178,21 +179,21 @@ final class Reactor: EventLoop {
   }
 }
 
-/// The work of a reactor's thread.
+/// The work that a reactor drives on its thread.
 protocol ReactorWork {
-  /// The wait for events is over. The watchers are told next; after a timeout there are no events.
+  /// Called when the wait returns, before events are dispatched. `eventCount` is 0 after a timeout.
   func woken(eventCount: Int)
-  /// Does what is due and writes the gathered output. Returns in how many milliseconds it must be
-  /// called again.
+  /// Performs the work that is due and flushes buffered output. Returns the maximum number of
+  /// milliseconds until the next call.
   func turn() -> Int64
-  /// Whether many clients ask at the same time, but only a few in each turn. A pause lets their
-  /// requests gather, and fewer writes are needed.
+  /// Whether many clients are active but each iteration sees only a few requests. A pause then lets
+  /// requests accumulate, so fewer writes are needed.
   var isGathering: Bool { get }
-  /// The thread ends.
+  /// Called just before the thread exits.
   func end()
 }
 
-/// Resets the descriptor by which other threads wake this thread.
+/// Resets the eventfd that other threads use to wake this thread.
 private final class Alarm: Watcher {
   private let descriptor: CInt
   private let onReset: () -> Void
@@ -202,7 +203,8 @@ private final class Alarm: Watcher {
     self.onReset = onReset
   }
 
-  /// The thread looks for tasks after this. Whoever has one from now on must write again.
+  /// The thread checks for tasks after this call. Any task queued later must signal the eventfd
+  /// again.
   func ready(_ events: Readiness) {
     var count: eventfd_t = 0
     _ = eventfd_read(descriptor, &count)

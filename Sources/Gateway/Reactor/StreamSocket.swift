@@ -2,33 +2,34 @@
 import CLinux
 import Glibc
 
-/// The owner of a ``StreamSocket``, which gets its bytes and events.
+/// The owner of a ``StreamSocket``, which receives its data and events.
 protocol StreamOwner: AnyObject {
-  /// Bytes have come. They are valid during the call.
+  /// Called with received bytes, which are valid only during the call.
   func received(_ bytes: UnsafeRawBufferPointer)
-  /// The socket takes more bytes, or should get none for now.
+  /// Signals backpressure: whether the owner can resume writing or should pause.
   func writable(_ isWritable: Bool)
-  /// The system has taken some of the kept bytes; `left` bytes are still kept.
+  /// Called after a flush of buffered output. `left` bytes remain buffered.
   func sent(left: Int)
-  /// The other end sends nothing more. `isOver`: it reads nothing either, and the owner closes.
-  /// This may follow a call without `isOver`.
+  /// Called when the peer has stopped sending. If `isOver` is true, it has also stopped reading,
+  /// and the owner must close the socket. Such a call may follow one in which `isOver` was false.
   func ended(isOver: Bool)
 }
 
-/// A connected stream socket that never blocks. Bytes that the system does not take at once are
-/// kept and sent later.
+/// A connected, non-blocking stream socket. Bytes that the kernel does not accept immediately are
+/// buffered and sent later.
 final class StreamSocket: Watcher {
-  /// Limits of the kept bytes: above `high` the owner should write no more, below `low` it may
-  /// again.
+  /// Watermarks for buffered output. The owner should stop writing above `high`, and can resume
+  /// below `low`.
   struct Marks {
     let high: Int
     let low: Int
   }
 
-  /// How much is read at once; all sockets of a thread share one buffer.
+  /// The maximum size of one read. All sockets on a thread share one read buffer.
   static let readBytesMax = 64 << 10
 
-  /// How much is sent at once, so that a large reply does not hold up the thread's other sockets.
+  /// The maximum size of one write, so that a large reply does not delay the thread's other
+  /// sockets.
   private static let writeBytesMax = 128 << 10
 
   let descriptor: CInt
@@ -41,13 +42,13 @@ final class StreamSocket: Watcher {
   private var pending = UnsentBytes()
   private var isReading = true
   private var isAboveMark = false
-  /// The owner has more bytes than the system took.
+  /// Whether the owner is waiting to write bytes that the kernel did not accept.
   private var isWaitedFor = false
   private var hasEnded = false
   private var wasReset = false
 
-  /// Takes over a connected, non-blocking descriptor. Nil where the descriptor cannot be watched;
-  /// it is closed then.
+  /// Takes ownership of a connected, non-blocking descriptor. If the descriptor cannot be
+  /// registered with the poller, closes it and returns nil.
   init?(
     _ descriptor: CInt, poller: Poller, buffer: UnsafeMutableRawBufferPointer, marks: Marks,
     owner: any StreamOwner
@@ -66,10 +67,10 @@ final class StreamSocket: Watcher {
 
   var isOpen: Bool { place != nil }
   var isSettled: Bool { pending.isEmpty }
-  /// Whether the other end is known to have gone without having read all that was written: then the
-  /// system says that it has reset the connection.
+  /// Whether the peer is known not to have read everything that was written: either the kernel
+  /// reported a connection reset, or output is still buffered.
   var hasUnread: Bool { wasReset || !isSettled }
-  /// Bytes that were written and that the system has not taken yet.
+  /// The number of buffered bytes that the kernel has not accepted yet.
   var unsentCount: Int { pending.count }
 
   func ready(_ events: Readiness) {
@@ -82,7 +83,8 @@ final class StreamSocket: Watcher {
     if isReading {
       read(isOver: isOver)
     } else if isOver {
-      // The other end reads no replies any more: requests that were not read yet are of no use.
+      // The peer can no longer read replies, so there is no point in reading its remaining
+      // requests.
       wasReset = wasReset || pendingError() == ECONNRESET
       end(isOver: true)
     }
@@ -107,7 +109,7 @@ final class StreamSocket: Watcher {
     return getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &code, &size) == 0 ? code : errno
   }
 
-  /// Tells the owner of the end, and reads nothing more.
+  /// Stops reading and notifies the owner that input has ended.
   private func end(isOver: Bool) {
     guard isOpen, isOver || !hasEnded else { return }
     hasEnded = true
@@ -116,7 +118,7 @@ final class StreamSocket: Watcher {
     updateInterest()
   }
 
-  /// Sends what the system takes at once and keeps the rest.
+  /// Sends as much as the kernel accepts immediately, and buffers the rest.
   func write(_ bytes: UnsafeRawBufferPointer) {
     let sent = send(bytes)
     guard isOpen, sent < bytes.count else { return }
@@ -125,7 +127,7 @@ final class StreamSocket: Watcher {
     noteKept(isFirst: wasEmpty)
   }
 
-  /// Sends a buffer that the socket may keep, so that the rest of a large reply is not copied.
+  /// Sends `bytes`, and may take over its storage to avoid copying the remainder of a large reply.
   func write(taking bytes: inout [UInt8]) {
     let sent = bytes.withUnsafeBytes { send($0) }
     guard isOpen, sent < bytes.count else { return }
@@ -134,8 +136,8 @@ final class StreamSocket: Watcher {
     noteKept(isFirst: true)
   }
 
-  /// Sends what the system takes at once, keeps nothing, and returns how many bytes that was. If
-  /// bytes are left, the owner is told when the socket takes more.
+  /// Sends as much as the kernel accepts immediately, without buffering, and returns the number of
+  /// bytes sent. If any remain, the owner is notified when the socket becomes writable.
   func offer(_ bytes: UnsafeRawBufferPointer) -> Int {
     let sent = send(bytes)
     if isOpen, sent < bytes.count {
@@ -152,8 +154,8 @@ final class StreamSocket: Watcher {
     owner?.writable(true)
   }
 
-  /// Returns how many bytes were sent, or all where the connection has failed. Nothing is sent
-  /// while older bytes are kept.
+  /// Returns the number of bytes sent, or the full count if the connection has failed. Sends
+  /// nothing while earlier bytes are still buffered.
   private func send(_ bytes: UnsafeRawBufferPointer) -> Int {
     guard isOpen, !bytes.isEmpty else { return bytes.count }
     guard pending.isEmpty else { return 0 }
@@ -164,7 +166,7 @@ final class StreamSocket: Watcher {
     return sent
   }
 
-  /// Returns how many bytes the system has taken; nil where it will never take any.
+  /// Returns the number of bytes that the kernel accepted, or nil if the connection has failed.
   private func sendNow(_ bytes: UnsafeRawBufferPointer) -> Int? {
     let count = min(bytes.count, Self.writeBytesMax)
     let sent = Glibc.send(descriptor, bytes.baseAddress, count, Int32(MSG_NOSIGNAL))
@@ -180,7 +182,7 @@ final class StreamSocket: Watcher {
     }
   }
 
-  /// Ends the connection. The owner is told by the next event, as at the end of reading.
+  /// Shuts the connection down. The next event notifies the owner, just as it does for EOF.
   private func fail() {
     wasReset = true
     pending = UnsentBytes()
@@ -209,20 +211,20 @@ final class StreamSocket: Watcher {
 
   private func updateInterest() {
     guard let place else { return }
-    // epoll reports the end of a connection in any case.
+    // epoll always reports hangups and errors, even with an empty interest set.
     var wanted: Readiness = isReading ? .readable : []
     if !pending.isEmpty || isWaitedFor { wanted.insert(.writable) }
     poller.change(place, descriptor, wanted)
   }
 
-  /// Tells the other end that nothing more comes. Does nothing while bytes are kept.
+  /// Sends EOF to the peer. Does nothing while output is still buffered.
   func endOutput() {
     guard isOpen, isSettled else { return }
     shutdown(descriptor, CInt(SHUT_WR))
   }
 
-  /// Stops using the descriptor, which stays open and is the caller's, as are the bytes that the
-  /// system has not taken. Nil where the socket is closed.
+  /// Transfers the open descriptor and any unsent bytes to the caller. Returns nil if the socket is
+  /// closed.
   func release() -> (descriptor: CInt, unsent: [UInt8])? {
     guard let place else { return nil }
     self.place = nil
@@ -231,7 +233,7 @@ final class StreamSocket: Watcher {
     return (descriptor, pending.withUnsafeBytes { Array($0) })
   }
 
-  /// Closes at once. `isAborted`: with linger 0, so that unsent bytes are dropped.
+  /// Closes immediately. If `isAborted` is true, uses a zero linger time to drop unsent bytes.
   func close(isAborted: Bool = false) {
     guard let place else { return }
     self.place = nil

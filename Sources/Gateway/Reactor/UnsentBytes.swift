@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// Bytes that wait for a socket. Only these count against a client's limits, so the memory of those
-/// that are sent goes back to the system on the way, and a large rest is never moved for that.
+/// A socket's output buffer. Only unsent bytes count against a client's limits, so the memory of
+/// sent bytes is released as sending progresses, without ever moving a large remainder.
 struct UnsentBytes {
-  /// A rest up to this size is copied; in front of a larger one, pages are freed in such steps.
+  /// A remainder up to this size is copied to a new buffer. For a larger one, the pages that have
+  /// been sent are freed in steps of this size.
   private static let stepBytes = 256 << 10
 
   private var storage: [UInt8] = []
-  /// Bytes before this are sent.
+  /// Bytes before this offset have been sent.
   private var offset = 0
-  /// Whole pages before this are freed.
+  /// Whole pages before this offset have been freed.
   private var freedOffset = 0
 
   var count: Int { storage.count - offset }
@@ -18,7 +19,7 @@ struct UnsentBytes {
 
   init() {}
 
-  /// Takes a buffer over, of which `sentCount` bytes are sent.
+  /// Takes ownership of a buffer whose first `sentCount` bytes have already been sent.
   init(taking bytes: inout [UInt8], sentCount: Int) {
     swap(&storage, &bytes)
     removeFirst(sentCount)
@@ -29,7 +30,7 @@ struct UnsentBytes {
   }
 
   mutating func append(_ bytes: UnsafeRawBufferPointer) {
-    // Growing would copy the sent bytes too.
+    // Compact first, because growing the array would also copy the bytes already sent.
     if offset > 0, storage.count + bytes.count > storage.capacity { compact() }
     storage.append(contentsOf: bytes)
   }

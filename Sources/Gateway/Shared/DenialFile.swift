@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import Sessions
 
-/// The file that keeps denials across a restart, a line for each. It has no session ids, and only
-/// the daemon's user can read it.
+/// The file that preserves pending revocations across a restart, one per line. It contains no
+/// session ids, and only the daemon's user can read it.
 ///
-/// A line is the epoch of a user (three or four parts of hex, or `-`), then what has ended: entries
-/// in hex, or `h` and a handle. A line with handles and no epoch may name their user as `h`, 24
-/// zeros and the name in hex. Releases that do not know this word keep it as an unused handle.
+/// Each line starts with a user's epoch change (three or four hex fields) or `-`. The revoked
+/// entries follow, each either in hex or as `h` plus a handle. A line with handles but no epoch may
+/// identify their user as `h`, 24 zeros and the name in hex. Releases that do not recognize this
+/// token keep it as an unused handle.
 struct DenialFile: Sendable {
   /// The result of writing a list.
   enum Outcome: Sendable, Equatable {
     case saved
-    /// The file had no room for so many ended sessions, the oldest.
+    /// The file was saved without this many of the oldest revoked sessions, which did not fit.
     case savedWithout(Int)
-    /// Nothing was saved, for this reason.
+    /// Nothing was saved, for the given reason.
     case failed(String)
   }
 
@@ -24,8 +25,8 @@ struct DenialFile: Sendable {
   /// The header of format 1, in which all entries are in hex.
   private static let formerHeader = Array("holdfast-denials 1\n".utf8)
 
-  /// The saved denials, from the first ``bytesMax`` bytes. Empty where there is no file, or none
-  /// with a known header.
+  /// Returns the revocations in the first ``bytesMax`` bytes of the file. Returns an empty list if
+  /// the file is missing or its header is not recognized.
   func load() -> [PendingDenial] {
     guard let bytes = read(),
       [Self.header, Self.formerHeader].contains(where: { bytes.starts(with: $0) })
@@ -44,9 +45,9 @@ struct DenialFile: Sendable {
     }
   }
 
-  /// The newest lines that the file has room for, in their order, and how many ended sessions are
-  /// left out. A line takes at most half of the room, so that one logout of many sessions does not
-  /// push out all others.
+  /// Returns the newest lines that fit in the file, in their original order, and the number of
+  /// revoked sessions omitted. A line can use at most half of the file, so that one logout of many
+  /// sessions does not displace all other revocations.
   private func fitting(_ denials: [PendingDenial]) -> (lines: [[UInt8]], leftOut: Int) {
     var room = bytesMax - Self.header.count
     var lines: [[UInt8]] = []
@@ -63,7 +64,7 @@ struct DenialFile: Sendable {
 
   private func read() -> ArraySlice<UInt8>? {
     guard let bytes = StateFile(path: path).read(bytesMax: bytesMax) else { return nil }
-    // The last line may be cut off, and is left out.
+    // At the size limit, the last line may be truncated, so drop it.
     guard bytes.count == bytesMax else { return bytes[...] }
     return bytes[..<(bytes.lastIndex(of: Self.lineEnd) ?? 0)]
   }
@@ -77,8 +78,8 @@ struct DenialFile: Sendable {
   private static let userMark = [handleMark] + repeatElement(UInt8(ascii: "0"), count: 24)
   private static let nothing = UInt8(ascii: "-")
 
-  /// A line with as many entries as there is room for, and how many are missing. The line is empty
-  /// where it would say nothing.
+  /// Encodes a line with as many entries as fit, and returns it with the number omitted. The line
+  /// is empty if it would carry no information.
   static func line(
     _ denial: PendingDenial, bytesMax: Int = .max
   ) -> (line: [UInt8], missing: Int) {
@@ -110,8 +111,8 @@ struct DenialFile: Sendable {
     return (isEmpty ? [] : line, words.count - count)
   }
 
-  /// Reads a line; nil where it is malformed. A delay is not stored: it is over by the time of a
-  /// restart, or nearly.
+  /// Parses a line, or returns nil if it is malformed. The revocation's delay is not stored,
+  /// because it has elapsed, or nearly so, by the time the daemon has restarted.
   static func parse(_ line: ArraySlice<UInt8>) -> PendingDenial? {
     let words = line.split(separator: space)
     guard let first = words.first else { return nil }

@@ -2,13 +2,13 @@
 import NIOConcurrencyHelpers
 import NIOCore
 
-/// Clients that have connected and not agreed on TLS yet. Where there are too many, the oldest is
-/// closed: honest clients agree within milliseconds, and the oldest only hold places.
+/// Tracks clients whose TLS handshake is in progress. If there are too many, the oldest is closed:
+/// legitimate clients finish within milliseconds, so the oldest is only using up capacity.
 final class Handshakes: Sendable {
   private struct State {
     var open: [UInt64: any Channel] = [:]
     var last: UInt64 = 0
-    /// No client with a smaller number is open.
+    /// A lower bound on the IDs of the handshakes in progress.
     var oldest: UInt64 = 1
     var unfinished = 0
     var toldAt: NIODeadline?
@@ -20,16 +20,16 @@ final class Handshakes: Sendable {
   private let openMax: Int
   private let tell: @Sendable (Int) -> Void
 
-  /// `tell` is called now and then, with the number of unfinished handshakes so far.
+  /// `tell` receives the total number of failed handshakes, at most once per `tellEvery`.
   init(openMax: Int, tell: @escaping @Sendable (Int) -> Void) {
     self.openMax = openMax
     self.tell = tell
   }
 
-  /// Handshakes that were not finished, since the start.
+  /// The number of handshakes that have failed to complete since startup.
   var unfinishedCount: Int { state.withLockedValue { $0.unfinished } }
 
-  /// A client begins its handshake. Returns the client's number.
+  /// Registers a new handshake and returns its ID.
   func begin(_ channel: any Channel) -> UInt64 {
     let (id, crowdedOut) = state.withLockedValue { state -> (UInt64, (any Channel)?) in
       state.last += 1
@@ -42,7 +42,7 @@ final class Handshakes: Sendable {
     return id
   }
 
-  /// A client has agreed on TLS, or its handshake has failed, was too late or was crowded out.
+  /// Records that a handshake has succeeded, failed, timed out or been evicted.
   func end(_ id: UInt64, isAgreed: Bool) {
     let count = state.withLockedValue { state -> Int? in
       state.open[id] = nil

@@ -5,41 +5,43 @@ import NIOCore
 import Proxy
 import Sessions
 
-/// Ended sessions that no replica has confirmed: told to every worker, and kept across a restart.
+/// Revocations that no replica has confirmed. They are broadcast to every worker and persisted
+/// across restarts.
 ///
-/// One queue writes the file, always with the current list, so that no older list can win. After
-/// each write the queue pauses while changes accumulate, unless a reply is waiting for the file.
+/// A serial queue writes the file, always from the current list, so a stale list cannot overwrite a
+/// newer one. After each write, the queue pauses to batch changes, unless a reply is waiting for
+/// the write.
 final class HostDenials: Sendable {
   private struct State {
     var denials = DenialList()
     var workers: [NIOLoopBound<WorkerLoop>] = []
-    /// The file lacks a change.
+    /// Whether there are changes that have not been written to the file.
     var isDirty = false
-    /// A write is queued or under way, or the queue pauses after it.
+    /// Whether a write is queued or in progress, or the queue is pausing after one.
     var isWriting = false
-    /// What the log was told last.
+    /// The most recently logged outcome.
     var told = Told.saved
   }
 
   private enum Told { case saved, partly, failed }
 
-  /// The pause before a failed write is tried again, even if nothing changes.
+  /// The delay before a failed write is retried, even if nothing has changed.
   private static let retryMilliseconds = 5_000
-  /// The pause after a write, as a multiple of the write's duration, within bounds. It grows with
-  /// the list too, which is written as a whole.
+  /// The pause after a write, as a multiple of the write's duration. The pause is clamped, and also
+  /// grows with the list, because the whole list is written each time.
   private static let restFactor = 4
   private static let denialsPerRestMillisecond = 4
   private static let restMilliseconds = 10...5_000
 
   private let state = NIOLockedValueBox(State())
-  /// Never a worker's thread: a disk may be slow.
+  /// Keeps disk I/O, which may be slow, off the worker threads.
   private let queue = DispatchQueue(label: "denials")
   private let directory: StateDirectory?
   private let file: DenialFile?
   private let countMax: Int
   private let note: @Sendable (GatewayNote) -> Void
 
-  /// Without a directory denials are kept in memory alone.
+  /// If `directory` is nil, revocations are kept only in memory.
   init(
     _ directory: StateDirectory?, countMax: Int, note: @escaping @Sendable (GatewayNote) -> Void
   ) {
@@ -49,10 +51,10 @@ final class HostDenials: Sendable {
     self.note = note
   }
 
-  /// Tells these workers of all denials, also of those that the previous daemon has left. The first
-  /// worker makes the latter certain.
+  /// Registers the workers and sends them the revocations saved by the old process. The first
+  /// worker retries those until a replica confirms them.
   ///
-  /// - Parameter hasPlainIDs: Whether the previous daemon is taken to have stored plain ids.
+  /// - Parameter hasPlainIDs: Whether to assume that the old process stored ids unhashed.
   func setWorkers(_ workers: [NIOLoopBound<WorkerLoop>], hasPlainIDs: Bool) {
     let left = load(hasPlainIDs: hasPlainIDs)
     state.withLockedValue { $0.workers = workers }
@@ -63,8 +65,8 @@ final class HostDenials: Sendable {
     }
   }
 
-  /// The denials that the previous daemon has left. They are written back at once. This shows
-  /// whether the directory can be used, and removes the ids that a file of format 1 may hold.
+  /// Loads the revocations saved by the old process and immediately writes them back. That tests
+  /// whether the directory is usable, and removes any session ids from a format 1 file.
   func load(hasPlainIDs: Bool) -> [PendingDenial] {
     guard let file else { return [] }
     let left = file.load().suffix(countMax).map { denial in
@@ -76,10 +78,10 @@ final class HostDenials: Sendable {
     return left
   }
 
-  /// A worker denies these sessions, and makes their end certain.
+  /// Adds a revocation and broadcasts it. Worker `index` retries it until a replica confirms it.
   ///
-  /// - Parameter saved: Called when every worker denies the sessions and the file has them, or
-  ///   cannot be written.
+  /// - Parameter saved: Called once every worker enforces the revocation and the write to the file
+  ///   has completed or failed.
   func add(_ denial: PendingDenial, from index: Int, saved: (@Sendable () -> Void)? = nil) {
     let others = change(from: index) { $0.add(denial, countMax: countMax) }
     let group = DispatchGroup()
@@ -97,13 +99,13 @@ final class HostDenials: Sendable {
     }
   }
 
-  /// A replica has confirmed the end of these sessions.
+  /// Removes a revocation that a replica has confirmed.
   func remove(_ denial: PendingDenial, from index: Int) {
     let others = change(from: index) { $0.remove(denial) }
     for worker in others { worker.eventLoop.execute { worker.value.allow(denial) } }
   }
 
-  /// Returns once the file has all denials, or cannot be written.
+  /// Returns once all revocations have been written to the file, or the write has failed.
   func flush() async {
     await withCheckedContinuation { done in
       queue.async {
@@ -130,7 +132,7 @@ final class HostDenials: Sendable {
     return others
   }
 
-  /// Writes as long as the file lacks a change, with a pause after each write.
+  /// Keeps writing while there are unsaved changes, pausing after each write.
   private func writeOnAndOn() {
     let isDirty = state.withLockedValue { state in
       state.isWriting = state.isDirty
@@ -149,7 +151,7 @@ final class HostDenials: Sendable {
     ) { self.writeOnAndOn() }
   }
 
-  /// Writes the file; only called on the queue. Returns false where that has failed.
+  /// Writes the file and returns whether that succeeded. Must be called on the queue.
   private func write() -> Bool {
     guard let file else { return true }
     let denials = state.withLockedValue { state in
@@ -162,8 +164,8 @@ final class HostDenials: Sendable {
     return !state.withLockedValue { $0.told == .failed }
   }
 
-  /// Logs a result only where it differs from the last one: a line for each write would bury
-  /// everything else.
+  /// Logs an outcome only if it differs from the previous one. A line per write would flood the
+  /// log.
   private func tell(
     _ outcome: DenialFile.Outcome, of denials: [PendingDenial], in file: DenialFile
   ) {
@@ -187,23 +189,23 @@ final class HostDenials: Sendable {
   }
 }
 
-/// Denials in the order they came, with an index to find one.
+/// Revocations in insertion order, with an index for lookups.
 private struct DenialList {
   private var byNumber: [UInt64: PendingDenial] = [:]
   private var numbers: [PendingDenial: UInt64] = [:]
   private var last: UInt64 = 0
-  /// No denial with a smaller number is there.
+  /// A lower bound on the numbers of all revocations in the list.
   private var oldest: UInt64 = 1
   /// A lower bound on the numbers of single-session revocations.
   private var oldestSingle: UInt64 = 1
 
   var count: Int { byNumber.count }
 
-  /// The oldest first.
+  /// All revocations, oldest first.
   var all: [PendingDenial] { byNumber.sorted { $0.key < $1.key }.map(\.value) }
 
-  /// Adds a denial. If there are too many, removes the oldest one of a single session, or else
-  /// the oldest logout.
+  /// Adds a revocation. If the list is full, evicts the oldest single-session revocation, or the
+  /// oldest logout if there is none.
   mutating func add(_ denial: PendingDenial, countMax: Int) {
     guard numbers[denial] == nil else { return }
     last += 1

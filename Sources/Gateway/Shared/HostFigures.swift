@@ -3,12 +3,11 @@ import NIOConcurrencyHelpers
 import Proxy
 import Synchronization
 
-/// What each worker counts. Any worker can add up the counts of all, so that clients see one
-/// daemon.
+/// Every worker's statistics. Any worker can sum them, so clients see a single daemon.
 final class HostFigures: Sendable {
   private let byWorker: NIOLockedValueBox<[WorkerStatistics]>
   private let lastClient = Atomic<Int64>(0)
-  /// One limit for all workers: connections to several workers must not allow more guesses.
+  /// One limit for all workers, so connecting to several does not allow more password guesses.
   private let guesses = NIOLockedValueBox(GuessLimit())
 
   init(workerCount: Int) {
@@ -16,7 +15,7 @@ final class HostFigures: Sendable {
       [WorkerStatistics](repeating: WorkerStatistics(), count: workerCount))
   }
 
-  /// The number of a new client; below 2^53 for longer than any host lives.
+  /// Returns the next client ID. In practice, it never reaches 2^53.
   func nextClient() -> Int64 { lastClient.add(1, ordering: .relaxed).newValue }
 
   func withGuessLimit(
@@ -25,13 +24,12 @@ final class HostFigures: Sendable {
     guesses.withLockedValue { body(&$0) }
   }
 
-  /// A worker tells its figures, now and then.
+  /// Stores a worker's latest statistics. Each worker calls this periodically.
   func publish(_ statistics: WorkerStatistics, of index: Int) {
     byWorker.withLockedValue { $0[index] = statistics }
   }
 
-  /// The figures of all workers: current ones of this worker, and the last published ones of the
-  /// others.
+  /// Returns the sum of this worker's current statistics and those last published by the others.
   func sum(_ own: WorkerStatistics, of index: Int) -> WorkerStatistics {
     byWorker.withLockedValue { all in
       var sum = own

@@ -7,7 +7,7 @@ import Proxy
 import RESP
 import Sessions
 
-/// The host's queue of locks, which all workers share: carries out what `LockTable` decides.
+/// The host's lock queues, shared by all workers. Executes the actions that `LockTable` produces.
 final class HostLocks: Sendable {
   private struct State {
     var table: LockTable
@@ -32,7 +32,8 @@ final class HostLocks: Sendable {
 
   // MARK: Events
 
-  /// - Parameter isInherited: Whether the process that has connected is gone: another one speaks.
+  /// - Parameter isInherited: Whether the process that opened the connection has exited and another
+  ///   process is using it.
   func ask(_ ask: HostAsk, isInherited: Bool, from index: Int) {
     var client = Self.client(ask.client, ask.peer, at: ask.position, from: index)
     client.isInherited = isInherited || Self.isGone(client)
@@ -56,7 +57,8 @@ final class HostLocks: Sendable {
     change(near: index) { table, _, _ in table.driverTook(lock, client) }
   }
 
-  /// Takes a lock over from the daemon before. If its process has ended meanwhile, it is freed.
+  /// Adopts a lock from the old daemon process. A process-scoped lock is released if its holder has
+  /// exited in the meantime.
   func takeOver(_ lock: HeldLock, _ id: ClientID, _ peer: Peer?, from index: Int) {
     let client = Self.client(id, peer, from: index)
     change(near: index) { table, now, random in
@@ -68,7 +70,8 @@ final class HostLocks: Sendable {
     }
   }
 
-  /// - Parameter position: Of the answer that gives the lock; by default no answer does.
+  /// - Parameter position: The position of the reply that grants the lock. The default means that
+  ///   there is no such reply.
   private static func client(
     _ id: ClientID, _ peer: Peer?, at position: UInt64 = .max, from index: Int
   ) -> LockClient {
@@ -77,8 +80,8 @@ final class HostLocks: Sendable {
       pid: peer?.pid ?? 0, uid: peer?.uid ?? 0)
   }
 
-  /// Whether a process has ended before it could be watched. One in another pid namespace has no id
-  /// here.
+  /// Whether the client's process exited before it could be watched. A process in another pid
+  /// namespace has no pid here, so it is never considered gone.
   private static func isGone(_ client: LockClient) -> Bool {
     client.process == nil && client.pid > 0 && kill(client.pid, 0) != 0 && errno == ESRCH
   }
@@ -137,13 +140,13 @@ final class HostLocks: Sendable {
     }
   }
 
-  /// The daemon stops: nobody waits for a lock any more.
+  /// Ends all lock waits because the daemon is shutting down.
   func stop() {
     change(near: 0) { table, now, random in table.stop(nowMilliseconds: now, random: &random) }
   }
 
-  /// Ends waits and locks whose time is over; called at each tick of the first worker. Returns the
-  /// milliseconds to the first deadline, which may be past; nil where there is none.
+  /// Expires waits and locks that have timed out. Called on each tick of the first worker. Returns
+  /// the milliseconds until the earliest deadline, which may be negative, or nil if there is none.
   func tick() -> Int64? {
     let deadline = state.withLockedValue { $0.table.nextDeadlineMilliseconds }
     guard let deadline else { return nil }
@@ -169,7 +172,7 @@ final class HostLocks: Sendable {
       return (state.table.takeActions(), state.workers)
     }
     for action in actions { carryOut(action, workers, near: index) }
-    // The first worker ticks for all. This wakes it, as its next tick may be far away.
+    // Only the first worker checks lock deadlines. Wake it, because its next tick may be far off.
     if index != 0 { workers.first?.eventLoop.execute {} }
   }
 
@@ -204,7 +207,7 @@ final class HostLocks: Sendable {
     Int64(NIODeadline.now().uptimeNanoseconds / 1_000_000)
   }
 
-  // MARK: Names of connections
+  // MARK: Connection keys
 
   private static func key(_ id: ClientID, _ index: Int) -> UInt64 {
     UInt64(index) << 56 | UInt64(UInt32(bitPattern: id.slot)) << 32 | UInt64(id.serial)
@@ -218,16 +221,16 @@ final class HostLocks: Sendable {
   }
 }
 
-/// Processes that are gone, while some workers may still have requests of theirs in flight.
+/// Processes that have exited but may still have requests in flight on some workers.
 struct SettlingProcesses {
-  /// How many workers may have requests in flight, by process.
+  /// For each process, the number of workers that may still have its requests in flight.
   private var workerCounts: [UInt64: Int] = [:]
 
   var isEmpty: Bool { workerCounts.isEmpty }
 
   mutating func gone(_ process: UInt64, workerCount: Int) { workerCounts[process] = workerCount }
 
-  /// One more worker has nothing left of this process. Returns whether it was the last worker.
+  /// Records that a worker has finished this process's requests. Returns whether it was the last.
   mutating func settled(_ process: UInt64) -> Bool {
     guard let count = workerCounts[process] else { return false }
     workerCounts[process] = count > 1 ? count - 1 : nil

@@ -7,14 +7,14 @@ import NIOConcurrencyHelpers
 import Proxy
 import RESP
 
-/// The reports of the last failovers and outages, written to by all workers and the control plane.
-/// They are kept in the state directory, for whoever asks after a restart.
+/// Reports of recent failovers and outages, updated by all workers and the control plane. They are
+/// saved in the state directory so that they remain available after a restart.
 final class HostReports: Sendable {
   private struct State {
     var reports: FailoverReports
-    /// Something was recorded since the reports were read.
+    /// Whether anything has been recorded since the reports were last read.
     var hasNews = false
-    /// A report that is over has changed since the file was written.
+    /// Whether a completed report has changed since the file was last written.
     var mustSave = false
   }
 
@@ -23,19 +23,19 @@ final class HostReports: Sendable {
 
   private let state: NIOLockedValueBox<State>
   private let file: StateFile?
-  /// Never a worker's thread: a disk may be slow.
+  /// Keeps disk I/O, which may be slow, off the worker threads.
   private let queue = DispatchQueue(label: "failovers")
 
-  /// Without a directory reports are kept in memory alone.
+  /// If `directory` is nil, reports are kept only in memory.
   init(_ directory: StateDirectory?) {
     file = directory.map { StateFile(path: "\($0.path)/failovers") }
     let earlier = file.map(Self.load) ?? []
-    // The workers do not have them yet.
+    // Loaded reports count as new, because the workers do not have them yet.
     state = NIOLockedValueBox(
       State(reports: FailoverReports(earlier: earlier), hasNews: !earlier.isEmpty))
   }
 
-  /// The reports, and whether they have changed since the last call.
+  /// Returns the reports, and whether they have changed since the last call.
   func read() -> (reports: FailoverReports, hasNews: Bool) {
     let (reports, hasNews, mustSave) = state.withLockedValue { state in
       defer { (state.hasNews, state.mustSave) = (false, false) }
@@ -67,7 +67,7 @@ final class HostReports: Sendable {
     }
   }
 
-  /// Returns once the file has all reports, or cannot be written.
+  /// Returns once all reports have been written to the file, or the write has failed.
   func flush() async {
     state.withLockedValue { $0.mustSave = true }
     _ = read()
@@ -85,7 +85,7 @@ final class HostReports: Sendable {
     return (value.elements ?? []).filter(isSound)
   }
 
-  /// Whether all numbers are small enough to calculate with: the file may have been changed.
+  /// Whether all numbers are small enough for safe arithmetic. The file may have been modified.
   private static func isSound(_ value: RESPValue) -> Bool {
     switch value {
     case .integer(let number): (0...1 << 53).contains(number)
@@ -96,7 +96,7 @@ final class HostReports: Sendable {
     }
   }
 
-  /// Writes the file. A failure is not logged: lost reports do no harm.
+  /// Writes the file. Failures are not logged, because losing reports is harmless.
   private func save(_ reports: FailoverReports) {
     guard let file else { return }
     var bytes = Self.header

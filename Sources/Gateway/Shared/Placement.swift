@@ -5,8 +5,8 @@ import Proxy
 
 /// Counts the clients of each worker, so that a new client goes to the worker with the fewest.
 ///
-/// All workers wait on the same listening socket, and the kernel mostly wakes the same one. Without
-/// this count one thread would serve nearly all clients.
+/// All workers wait on the same listening socket, and the kernel usually wakes the same one.
+/// Without these counts, one thread would serve nearly all clients.
 final class Placement: Sendable {
   private let counts: NIOLockedValueBox<[Int]>
   private let workers = NIOLockedValueBox<[NIOLoopBound<WorkerLoop>]>([])
@@ -15,8 +15,8 @@ final class Placement: Sendable {
     counts = NIOLockedValueBox([Int](repeating: 0, count: workerCount))
   }
 
-  /// Chooses the worker for a client that the worker `index` has accepted. It is the same worker,
-  /// unless another one serves fewer clients.
+  /// Chooses the worker for a client accepted by worker `index`. The accepting worker keeps the
+  /// client unless another worker has fewer clients.
   func chooseWorker(acceptedBy index: Int) -> Int {
     counts.withLockedValue { counts in
       var place = index
@@ -26,15 +26,14 @@ final class Placement: Sendable {
     }
   }
 
-  /// A client of this worker has gone.
   func clientGone(_ index: Int) { counts.withLockedValue { $0[index] -= 1 } }
 
-  /// From here on clients can be handed over.
+  /// Must be called before any client is handed to a worker.
   func setWorkers(_ workers: [NIOLoopBound<WorkerLoop>]) {
     self.workers.withLockedValue { $0 = workers }
   }
 
-  /// Has another worker serve a client.
+  /// Passes a client's connection to worker `index`.
   func hand(
     _ descriptor: CInt, _ entrance: Entrance, _ state: ConnectionState? = nil, to index: Int
   ) {

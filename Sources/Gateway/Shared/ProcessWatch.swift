@@ -5,18 +5,20 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 
-/// Notices the end of an app's process, whatever happens to its connections, by pidfd_open(2).
+/// Uses pidfd_open(2) to detect when a client process exits, regardless of what happens to its
+/// connections.
 ///
-/// Each living process that has connected takes one descriptor.
+/// Each running process that has connected uses one descriptor.
 final class ProcessWatch: Sendable {
   private struct Watched {
     let key: UInt64
     let descriptor: CInt
-    /// When it was last seen alive.
+    /// When the process was last seen alive.
     var aliveNanoseconds: UInt64 = 0
   }
 
-  /// Within this time a process id is not used again, and the end of its process is noticed.
+  /// How long a liveness check stays valid. A pid is not reused this quickly, and an exit is
+  /// detected within this time.
   private static let freshNanoseconds: UInt64 = 1_000_000
 
   private struct State {
@@ -24,7 +26,8 @@ final class ProcessWatch: Sendable {
     var pids: [UInt64: pid_t] = [:]
     var replaced: [UInt64: CInt] = [:]
     var lastKey: UInt64 = 0
-    /// The descriptors are closed, or soon will be: their numbers may be somebody else's.
+    /// Whether the descriptors are closed or about to be, in which case their numbers may be
+    /// reused.
     var isStopped = false
   }
 
@@ -35,10 +38,10 @@ final class ProcessWatch: Sendable {
   private let onExit: @Sendable (UInt64) -> Void
   private let thread = NIOThreadPool(numberOfThreads: 1)
 
-  /// The key of the wake-up descriptor: no process has it.
+  /// The key of the wake-up descriptor. It is never assigned to a process.
   private static let stop: UInt64 = 0
 
-  /// `onExit` is called with a process' key once the process has ended, on the watch's thread.
+  /// `onExit` is called on the watcher's thread with the key of each process that exits.
   init(countMax: Int, onExit: @escaping @Sendable (UInt64) -> Void) {
     self.countMax = countMax
     self.onExit = onExit
@@ -49,8 +52,8 @@ final class ProcessWatch: Sendable {
     thread.submit { _ in self.run() }
   }
 
-  /// A key that names the process for as long as it lives. Nil where the process cannot be watched:
-  /// it is in another pid namespace (0) or gone, or too many are watched.
+  /// Returns a key that identifies the process for its lifetime. Returns nil if the process is in
+  /// another pid namespace (pid 0) or has exited, or if too many processes are being watched.
   func key(of pid: pid_t) -> UInt64? {
     guard pid > 0 else { return nil }
     return state.withLockedValue { state in
@@ -62,7 +65,7 @@ final class ProcessWatch: Sendable {
           state.byPID[pid]?.aliveNanoseconds = now
           return known.key
         }
-        // The process id is in use again before the end of its first process was noticed.
+        // The pid was reused before the original process's exit was detected.
         state.replaced[known.key] = known.descriptor
         state.byPID[pid] = nil
       }
@@ -81,10 +84,10 @@ final class ProcessWatch: Sendable {
     }
   }
 
-  /// The id of the process with this key, if it lives.
+  /// Returns the pid for a key, or nil if the process has exited.
   func pid(of key: UInt64) -> pid_t? { state.withLockedValue { $0.pids[key] } }
 
-  /// Ends the thread and closes all descriptors. A second call does nothing.
+  /// Stops the thread and closes all descriptors. A second call does nothing.
   func stop() {
     state.withLockedValue { state in
       guard !state.isStopped else { return }
@@ -112,8 +115,8 @@ final class ProcessWatch: Sendable {
     }
   }
 
-  /// Returns false where the end is already known. epoll can report it again: a process that is
-  /// just being started has copies of all descriptors for a moment.
+  /// Returns false if the exit was already handled. epoll can report it again, because a child
+  /// process that is being spawned briefly holds copies of all descriptors.
   private func forget(_ key: UInt64) -> Bool {
     state.withLockedValue { state in
       guard let pid = state.pids.removeValue(forKey: key) else { return false }
@@ -138,7 +141,7 @@ final class ProcessWatch: Sendable {
     thread.shutdownGracefully { _ in }
   }
 
-  /// A pidfd is readable once its process has ended.
+  /// A pidfd becomes readable when its process exits.
   private static func isAlive(_ descriptor: CInt) -> Bool {
     var asked = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
     return poll(&asked, 1, 0) == 0

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import NIOConcurrencyHelpers
 
-/// Databases that the settings name and Redis refuses. The log has one line for the host, not one
-/// for each worker.
+/// The configured databases that Redis refuses to select. Each refusal is logged once for the host,
+/// not once per worker.
 final class RefusedDatabases: Sendable {
   private struct Refusal {
     var reason: String
@@ -17,8 +17,8 @@ final class RefusedDatabases: Sendable {
     }
   }
 
-  /// A worker was refused a database, or may select it again. Only changes for the whole host are
-  /// told.
+  /// Records that a worker was refused a database or, if `reason` is nil, can select it again. Only
+  /// changes to the host-wide state are logged.
   func note(
     _ number: Int, refusal reason: String?, from worker: Int, _ tell: (GatewayNote) -> Void
   ) {

@@ -2,21 +2,31 @@
 import NIOCore
 import Proxy
 
-/// What all workers share, each part behind a lock of its own. `Sources/README.md` says why each is
-/// one for the host.
+/// The state shared by all workers. Each part does its own locking.
 struct SharedParts: Sendable {
+  /// Shared so that each failover or outage has one report, which covers every worker's requests.
   let reports: HostReports
+  /// Shared so that a revoked session is refused by every worker, even after a restart.
   let denials: HostDenials
+  /// Shared so that a lock has only one holder, no matter which workers serve its clients.
   let locks: HostLocks
+  /// Shared because a process can have connections on several workers, but exits only once.
   let processes: ProcessWatch
+  /// Shared so that the limit on TLS handshakes in progress applies to the whole daemon.
   let relay: TLSRelay
+  /// Shared so that a new client can go to the worker with the fewest clients.
   let placement: Placement
+  /// Shared so that a refused database is logged once, not once per worker.
   let databases = RefusedDatabases()
+  /// Shared so that failing connections to Redis are logged once, not once per worker.
   let linkFailures = HostCondition()
+  /// Shared so that a password rejected by Redis is logged once, not once per worker.
   let passwordRejections = HostCondition()
+  /// Shared so that clients see a single daemon in `INFO`, in client IDs and in the limit on wrong
+  /// passwords.
   let figures: HostFigures
 
-  /// - Parameter group: Event loops that speak TLS.
+  /// - Parameter group: The event loops that handle TLS.
   init(
     _ configuration: GatewayConfiguration, _ directory: StateDirectory?, group: any EventLoopGroup
   ) {
@@ -36,7 +46,7 @@ struct SharedParts: Sendable {
     figures = HostFigures(workerCount: configuration.shards)
   }
 
-  /// Whether the process that has made a connection was watched, and has ended.
+  /// Whether the process that opened a connection was being watched and has exited.
   func hasEnded(_ peer: Peer?) -> Bool {
     peer?.processKey.map { processes.pid(of: $0) == nil } ?? false
   }

@@ -20,7 +20,7 @@ struct Unanswered {
   var effect = WriteEffect.other
 }
 
-/// Decides for each command of a abandoned link, in their order, whether it may be retried.
+/// Decides for each command of an abandoned link, in their order, whether it may be retried.
 enum Replay {
   /// - Parameter behind: Lost writes that the same clients sent after `commands`. The writes among
   ///   `commands` are added.
