@@ -170,7 +170,7 @@ struct DurabilityTests {
     #expect(try await plain.command("WAIT", "1", "2000") == .integer(1))
 
     let refused = try await sure.command("SET", "k", "one")
-    #expect(refused.errorWord == "UNREPLICATED" && "\(refused)".contains("1 replicas"))
+    #expect(refused.errorWord == "UNREPLICATED" && "\(refused)".contains("(1 confirmed)"))
     #expect(try await master.query(["GET", "k"]) == .text("one"))
     // Reads wait for nobody.
     #expect(try await sure.command("GET", "k") == .text("one"))

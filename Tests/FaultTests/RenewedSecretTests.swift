@@ -48,7 +48,7 @@ struct RenewedSecretTests {
       history.expectWork()
       #expect(history.errors == [] && history.wrongReads.isEmpty)
       #expect(history.errorCounts.keys.allSatisfy { $0 == "UNCERTAIN" })
-      let told = daemon.log.split(separator: "\n").filter { $0.contains("reload failed") }
+      let told = daemon.log.split(separator: "\n").filter { $0.contains(".tls: reload failed") }
       #expect(told.count == 2, "once for each: \(told)")
     }
   }
