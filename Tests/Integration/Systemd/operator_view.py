@@ -173,7 +173,8 @@ def silent_journal(lab, check):
             for number in range(200):
                 connection.call("SET", "silent", number)
         check("journald hangs during a failover: requests are answered", True)
-        check("and the command line answers", holdfast("status")[0] == 0)
+        # The exit status can be 1 for a moment, while the sentinels settle after the failover.
+        check("and the command line answers", wait_until("a healthy status", lambda: holdfast("status")[0] == 0))
     finally:
         subprocess.run(["systemctl", "kill", "-s", "CONT", units[0]], check=True, timeout=20)
     wait_for_entry(SWITCHED, f"HOLDFAST_OLD_MASTER={HOST}:{old}")
