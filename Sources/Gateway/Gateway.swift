@@ -150,6 +150,12 @@ public final class Gateway: Sendable {
     shared.locks.masterChanged(view)
   }
 
+  /// Gives every worker the new view of the cluster. Never blocks.
+  package func publish(_ view: ClusterView) {
+    for worker in workers { worker.eventLoop.execute { worker.value.clusterChanged(view) } }
+    shared.locks.clusterChanged(view)
+  }
+
   /// Records a failover's timeline for `HOLDFAST.FAILOVERS`.
   ///
   /// - Parameter nowMilliseconds: The current time on the clock that the timeline uses.

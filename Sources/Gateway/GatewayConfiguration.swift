@@ -82,6 +82,8 @@ public struct GatewayConfiguration: Sendable {
   }
   /// Called with each log event. Must not block.
   public var note: @Sendable (GatewayNote) -> Void = { _ in }
+  /// In a cluster, called with everything that the workers report, on their threads.
+  package var clusterReport: @Sendable (ClusterReport) -> Void = { _ in }
   /// Returns the credentials for Redis, or nil to skip authentication. Called for each connection,
   /// so a rotated secret takes effect immediately.
   public var credentials: @Sendable () -> Credentials?

@@ -116,6 +116,11 @@ final class WorkerLoop: ReactorWork {
     if worker.isRestless { ticks.hurry(nowMilliseconds: nowMilliseconds) }
   }
 
+  func clusterChanged(_ view: ClusterView) {
+    worker.clusterChanged(view, nowMilliseconds: nowMilliseconds)
+    if worker.isRestless { ticks.hurry(nowMilliseconds: nowMilliseconds) }
+  }
+
   var isGathering: Bool { pace.isGathering(turnMicroseconds) }
 
   private func tick() {
@@ -148,6 +153,7 @@ final class WorkerLoop: ReactorWork {
     }
     // Close links first, so a departed client's blocking pop cannot consume a value pushed now.
     worker.takeActions { self.carryOut($0) }
+    worker.takeClusterReports { self.configuration.clusterReport($0) }
     worker.takeLinkOutput { id, bytes in self.links[id]?.write(bytes) ?? bytes.count }
   }
 

@@ -36,7 +36,15 @@ package struct HashSlot: Hashable, Comparable, Sendable, CustomStringConvertible
   }
 
   /// A hash tag, without braces, that places a key in this slot.
-  package var tag: String { String(Self.tagNumbers[index]) }
+  ///
+  /// A CRC is linear, so the tag is the XOR of the patterns for the slot's bits. Each of its four
+  /// characters encodes four bits.
+  package var tag: String {
+    let bits = Self.tagPatterns.indices.reduce(Self.tagOfSlotZero) { bits, bit in
+      index >> bit & 1 == 1 ? bits ^ Self.tagPatterns[bit] : bits
+    }
+    return String(decoding: [12, 8, 4, 0].map { UInt8(0x40 | bits >> $0 & 15) }, as: UTF8.self)
+  }
 
   package var description: String { String(index) }
 
@@ -46,13 +54,9 @@ package struct HashSlot: Hashable, Comparable, Sendable, CustomStringConvertible
     (0..<8).reduce(byte << 8) { crc, _ in crc & 0x8000 == 0 ? crc << 1 : crc << 1 ^ 0x1021 }
   }
 
-  /// For each slot, the smallest number whose decimal digits hash to it. The largest is 109,757.
-  private static let tagNumbers: [Int32] = {
-    var numbers = [Int32](repeating: -1, count: count)
-    for number in (0...109_757 as ClosedRange<Int32>).reversed() {
-      var digits = String(number)
-      numbers[digits.withUTF8 { HashSlot(key: UnsafeRawBufferPointer($0)).index }] = number
-    }
-    return numbers
-  }()
+  private static let tagOfSlotZero = 0x1bf2
+  private static let tagPatterns = [
+    0x1afa, 0x06ed, 0x277b, 0x110c, 0x2a91, 0x39c0, 0x1f63, 0x277f, 0x1104, 0x2208, 0x1bea, 0x04cd,
+    0x233b, 0x198c,
+  ]
 }

@@ -4,7 +4,8 @@
 ///
 /// Valid only while the frame's bytes and the ranges stay where they are.
 public struct RequestArguments {
-  @usableFromInline let frame: UnsafeRawBufferPointer
+  /// The whole encoded request.
+  @usableFromInline package let frame: UnsafeRawBufferPointer
   @usableFromInline let ranges: UnsafeBufferPointer<ArgumentRange>
 
   /// A view of the arguments at `ranges`, which are relative to the start of `frame` and inside it.

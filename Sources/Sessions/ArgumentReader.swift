@@ -123,6 +123,10 @@ struct ArgumentReader {
     guard !user.elementsEqual(SessionCommand.everybody.utf8) else {
       throw failure("\(SessionCommand.everybody) is not a valid user ID because it means all users")
     }
+    // The user's keys would have an empty hash tag, and so be in different hash slots.
+    guard !configuration.isCluster || user.first != UInt8(ascii: "}") else {
+      throw failure("on a cluster, the user ID must not begin with }")
+    }
     return user
   }
 

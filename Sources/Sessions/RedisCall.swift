@@ -53,6 +53,8 @@ public struct RedisCall: Sendable, Equatable {
     var secondOffset = 0
     var furtherOffsets: [Int] = []
     var byteCount = 0
+    /// The single calls that were pipelined, including the last; empty for encoded reads.
+    var calls: [RedisCall] = []
   }
 
   /// The number of requests pipelined before this call. Pass each of their replies to
@@ -125,7 +127,7 @@ public struct RedisCall: Sendable, Equatable {
     let last = calls[calls.count - 1]
     var frame: [UInt8] = []
     frame.reserveCapacity(calls.reduce(0) { $0 + $1.frame.count })
-    var lead = Lead(count: calls.count - 1)
+    var lead = Lead(count: calls.count - 1, calls: calls)
     for (position, call) in calls.enumerated() {
       if position == 1 { lead.secondOffset = frame.count }
       if position > 1, position < lead.count { lead.furtherOffsets.append(frame.count) }
@@ -135,6 +137,32 @@ public struct RedisCall: Sendable, Equatable {
     self.init(frame, last.script, keyCount: last.keyCount, .guarded, calls.contains { $0.isWrite })
     acknowledgesWrite = calls.contains { $0.acknowledgesWrite }
     self.lead = lead
+  }
+
+  /// The encoded request of a single call.
+  package var request: [UInt8] { frame }
+
+  /// Returns the leading requests and this one as single calls, because a cluster may have their
+  /// keys on different shards.
+  package var separated: [RedisCall] {
+    var calls = lead.count == 0 ? [self] : lead.calls
+    if calls.isEmpty {
+      forEachRequest { request, _ in calls.append(RedisCall(reading: Array(request))) }
+      // The first read is the session's own.
+      calls[0].acknowledgesWrite = acknowledgesWrite
+    }
+    // A later call on another shard does not cover a background write.
+    for index in calls.indices where calls[index].isWrite && !calls[index].isOptional {
+      calls[index].acknowledgesWrite = true
+    }
+    return calls
+  }
+
+  /// Returns a read with another request, which is a part of this one or has another cursor.
+  package func replacing(request: [UInt8]) -> RedisCall {
+    var call = self
+    call.frame = request
+    return call
   }
 
   /// A copy whose failure does not end the session command.
@@ -183,5 +211,6 @@ public struct RedisCall: Sendable, Equatable {
     frame = []
     lead.byteCount = 0
     lead.furtherOffsets = []
+    lead.calls = []
   }
 }

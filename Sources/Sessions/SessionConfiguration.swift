@@ -51,6 +51,8 @@ public struct SessionConfiguration: Sendable, Equatable {
   public var countedUsersMax = 100_000
   /// Keys per second that a scan examines without `RATE`.
   public var scanKeysPerSecond: Int64 = 5000
+  /// Whether sessions are stored in a cluster, where a command's keys may be on several shards.
+  package var isCluster = false
 
   /// The defaults.
   public init() {}

@@ -4,7 +4,7 @@ import RESP
 /// The configuration and derived values that all session commands share.
 public final class SessionContext: Sendable {
   let configuration: SessionConfiguration
-  let keys: SessionKeys
+  package let keys: SessionKeys
   let slidingPercent: [UInt8]
   let perUserMax: [UInt8]
   let erased: [UInt8]
@@ -20,7 +20,7 @@ public final class SessionContext: Sendable {
   package init(_ configuration: SessionConfiguration, pendingEpochs: PendingEpochs) {
     self.pendingEpochs = pendingEpochs
     self.configuration = configuration
-    keys = SessionKeys(prefix: configuration.prefix)
+    keys = SessionKeys(prefix: configuration.prefix, isCluster: configuration.isCluster)
     slidingPercent = bytes(configuration.slidingPercent)
     perUserMax = bytes(configuration.perUserMax)
     erased = bytes(configuration.erasedMilliseconds)

@@ -126,7 +126,7 @@ enum ScriptReplies {
   private static func moved(
     _ command: [String], _ odd: Double, _ random: inout SimulationRandom
   ) -> RESPValue {
-    let stored = Array(SessionKeys.hashTag(of: Array(command[3].utf8)))
+    let stored = SessionKeys.hashTag(of: Array(command[3].utf8))
     let sealed = FuzzSessions.successors[stored]
     guard let sealed, !random.chance(odd) else {
       return .array([.text("MOVED"), .bulk(random.oddText())])

@@ -25,7 +25,9 @@ private final class Bench {
   }
 
   var upstream: Upstream { router[.primary] }
-  var inspector: Inspector { Inspector(context: context, router: router, sessions: sessions) }
+  var inspector: Inspector {
+    Inspector(context: context, router: router, sessions: sessions, cluster: nil)
+  }
   var local: LocalCommands {
     LocalCommands(
       context: context, admission: admission, authenticator: authenticator, inspector: inspector)

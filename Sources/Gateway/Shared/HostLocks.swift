@@ -140,6 +140,15 @@ final class HostLocks: Sendable {
     }
   }
 
+  func clusterChanged(_ view: ClusterView) {
+    let isDown: @Sendable ([UInt8]) -> Bool = { key in
+      view.slots[HashSlot(key: key).index].map { !view.shards[$0].allowsLocks } ?? true
+    }
+    change(near: 0) { table, now, random in
+      table.shardsChanged(isDown: isDown, nowMilliseconds: now, random: &random)
+    }
+  }
+
   /// Ends all lock waits because the daemon is shutting down.
   func stop() {
     change(near: 0) { table, now, random in table.stop(nowMilliseconds: now, random: &random) }

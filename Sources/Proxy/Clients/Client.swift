@@ -62,6 +62,13 @@ public final class Client {
     /// The daemon, for session statistics. Nobody waits for these commands, their order does not
     /// matter, and no metric counts them.
     case statistics
+    /// Another client, whose commands this ``Lane`` executes on one shard of a cluster.
+    case commandLane
+    /// The same for the calls of another client's session commands.
+    case callLane
+
+    /// Whether a command may not be retried after a later one for the same key was executed.
+    var keepsOrder: Bool { self != .statistics && self != .callLane }
   }
 
   private enum Lifecycle {
@@ -78,8 +85,9 @@ public final class Client {
   let peer: Peer?
   let entrance: Entrance
   let connectedMilliseconds: Int64
-  /// The worker keeps its upstreams for as long as it has clients.
-  unowned(unsafe) let upstream: Upstream
+  /// The worker keeps its upstreams for as long as it has clients. Only ``ClusterCommands`` changes
+  /// this, between two commands.
+  unowned(unsafe) var upstream: Upstream
   private(set) var origin: Origin
   private var lifecycle = Lifecycle.open
 
@@ -94,6 +102,7 @@ public final class Client {
   var deferred = DeferredSummary()
   var pinned = Pinned()
   var sessionRuns = SessionRuns()
+  var clusterRole = ClusterRole.none
 
   // MARK: Input and output (Worker)
 

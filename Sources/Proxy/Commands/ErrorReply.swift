@@ -90,6 +90,34 @@ enum ErrorReply {
   static let afterRejectedWatch =
     "this connection's last WATCH was rejected; nothing was executed; reconnect and try again"
 
+  static func tooManyKeys(_ countMax: Int) -> String {
+    "\(ErrorWord.denied) KEYS found more than \(countMax) keys; use SCAN or raise commands.keysMax"
+  }
+
+  /// Redis' own text.
+  static let crossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
+
+  static func partlyExecuted(code: Substring) -> String {
+    "\(ErrorWord.uncertain) this command spans several hash slots, and some of them failed with "
+      + "\(code); it may have been executed in part"
+  }
+
+  static let oneDatabase =
+    "ERR SELECT is not allowed: a cluster has only database 0; set cluster.databases to fold to "
+    + "map every database to it"
+
+  static let foldedFlush =
+    "\(ErrorWord.denied) FLUSHDB is not allowed: with cluster.databases set to fold, it would "
+    + "empty every database; delete keys by name"
+
+  static func notOnCluster(_ what: String) -> String {
+    "\(ErrorWord.denied) \(what) is not supported on a cluster; connect to its nodes directly"
+  }
+
+  static let leasedOnOtherShard =
+    "\(ErrorWord.denied) this connection watches keys or is subscribed on another shard; send "
+    + "this command on a separate connection"
+
   static let ambiguousName = "ERR unknown command: the name contains a NUL byte"
 
   static func refused(_ name: String, _ alternative: StaticString) -> String {

@@ -15,13 +15,16 @@ public struct Repairs: Sendable, Equatable {
   public var tombstonePrefixes: [[UInt8]] = []
   /// How long writes to a deleted key are ignored.
   public var tombstoneSeconds: Int64 = 30
+  var isCluster = false
 
   /// Creates rewrites that change nothing.
   public init() {}
 
-  /// The prefix of a deleted key's tombstone. Tombstones are stored in Redis so that they apply to
-  /// all hosts, and the prefix keeps them out of scans for sessions.
-  static let markPrefix = SessionKeys.deletedPrefix
+  /// The key of a deleted key's tombstone. Tombstones are stored in Redis so that they apply to all
+  /// hosts, and their prefix keeps them out of scans for sessions.
+  private func mark(of key: [UInt8]) -> [UInt8] {
+    SessionKeys.deletionMarker(of: key, isCluster: isCluster)
+  }
 
   /// `DEL` or `UNLINK` as a script that also writes tombstones. It deletes first, because at
   /// `maxmemory` Redis allows a script's `SET` only after another write.
@@ -113,7 +116,7 @@ public struct Repairs: Sendable, Equatable {
     var command: [UInt8] = []
     command.writeCommand(
       [
-        Array("EVAL".utf8), Self.write, Array("2".utf8), Array(key), Self.markPrefix + Array(key),
+        Array("EVAL".utf8), Self.write, Array("2".utf8), Array(key), mark(of: Array(key)),
         Array(answer.utf8), words[0],
       ] + words[2...])
     return command
@@ -122,7 +125,7 @@ public struct Repairs: Sendable, Equatable {
   private func deletion(_ name: String, _ arguments: RequestArguments) -> [UInt8]? {
     let keys = (1..<arguments.count).map { Array(arguments[$0]) }
     let marks = keys.filter { key in tombstonePrefixes.contains { key.starts(with: $0) } }
-      .map { Self.markPrefix + $0 }
+      .map(mark(of:))
     guard !marks.isEmpty else { return nil }
     var command: [UInt8] = []
     command.writeCommand(

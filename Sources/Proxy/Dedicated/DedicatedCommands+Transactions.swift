@@ -48,14 +48,23 @@ extension DedicatedCommands {
       return context.refuseOverload(client)
     }
     client.pinned.queued(isWrite: table.facts(index).isWrite)
+    if let result = handleUnqueueable(client, index, arguments) { return result }
+    upstream.withRewrites(index, arguments, frame) { upstream.send(client, $0, .client, on: link) }
+    return .done
+  }
+
+  /// Answers a command that cannot be part of a transaction. Returns nil if it can be queued.
+  func handleUnqueueable(_ client: Client, _ index: CommandIndex, _ arguments: RequestArguments)
+    -> Disposition?
+  {
     switch reader.route(of: index, table.facts(index), arguments, configuration) {
     // Redis answers `UNSUBSCRIBE` with several messages, and the last one cannot be identified.
-    case .pinnedOnly(.unsubscribe): poison(client, refusalInTransaction(index))
+    case .pinnedOnly(.unsubscribe): return poison(client, refusalInTransaction(index))
+    // Inside a transaction, `WAIT` does not block.
     case .pass, .pinnedOnly, .pinned(.blocking), .pinned(.watch), .pinned(.transaction),
-      .pinned(.interrupt):
-      upstream.withRewrites(index, arguments, frame) {
-        upstream.send(client, $0, .client, on: link)
-      }
+      .pinned(.interrupt), .local(.ping), .local(.echo), .local(.time), .local(.role),
+      .local(.info), .local(.wait):
+      return nil
     case .local(.reset), .local(.quit):
       guard context.checkArity(client, index, arguments) else {
         client.pinned.refusedOne()
@@ -63,34 +72,32 @@ extension DedicatedCommands {
       }
       return local.handle(
         client, table.facts(index).route == .local(.reset) ? .reset : .quit, arguments)
-    // Inside a transaction, `WAIT` does not block.
-    case .local(.ping), .local(.echo), .local(.time), .local(.role), .local(.info), .local(.wait):
-      upstream.send(client, frame, .client, on: link)
     case .local(let command) where command == .unknownSubcommand:
       client.pinned.refusedOne()
       // Without a subcommand, the error about missing arguments comes first.
       return context.checkArity(client, index, arguments)
         ? local.handle(client, command, arguments) : .done
     case .local, .session, .pinned(.subscription), .pinned(.tracking):
-      poison(client, refusalInTransaction(index))
+      return poison(client, refusalInTransaction(index))
     case .refused, .forbidden:
       if context.checkArity(client, index, arguments) {
         access.refuseForbidden(client, index, arguments)
       }
       client.pinned.refusedOne()
+      return .done
     }
-    return .done
   }
 
-  private func refusalInTransaction(_ index: CommandIndex) -> String {
+  func refusalInTransaction(_ index: CommandIndex) -> String {
     "\(ErrorWord.denied) \(reader.displayName(index)) is not allowed inside MULTI; "
       + "send it outside the transaction"
   }
 
   /// As in Redis, a transaction with a rejected command executes nothing.
-  private func poison(_ client: Client, _ text: String) {
+  func poison(_ client: Client, _ text: String) -> Disposition {
     client.pinned.refusedOne()
     context.reply(client) { $0.writeError(text) }
+    return .done
   }
 
   /// Answers `EXEC` without running it. After a rejected `WATCH`, the keys count as changed.

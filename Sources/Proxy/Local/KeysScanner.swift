@@ -48,11 +48,7 @@ struct KeysScanner: UpstreamComponent {
     for case .bulk(let key) in keys { scan.add(key) }
     client.keysScan = scan
     if scan.keys.count > configuration.keysMax {
-      return endKeys(
-        client,
-        error:
-          "\(ErrorWord.denied) KEYS found more than \(configuration.keysMax) keys; use SCAN or raise "
-          + "commands.keysMax")
+      return endKeys(client, error: ErrorReply.tooManyKeys(configuration.keysMax))
     }
     if cursor == "0" {
       endKeys(client, error: nil)

@@ -65,6 +65,7 @@ final class LockTracker: WorkerComponent {
     } else if reply.first == UInt8(ascii: "+"),
       let (token, milliseconds) = reader.withArguments(command, { DriverLocks.grant($0) })
     {
+      let client = client.lane.flatMap { clients[$0.owner] } ?? client
       client.hasLocks = true
       let lock = HeldLock(
         name: name, token: token, expiryMilliseconds: now + milliseconds,

@@ -13,6 +13,8 @@ final class SessionRun {
     case call(ticket: UInt64)
     /// A client's command that the host answers.
     case asked(isSilent: Bool)
+    /// One shard's part of a step of another run, in a cluster.
+    case part(ClusterPart)
   }
 
   enum Wait {
@@ -48,6 +50,8 @@ final class SessionRun {
   var appliedGeneration: UInt64?
   /// The reply, while it waits for the host to save this revocation.
   var unsaved: (denial: PendingDenial, answer: SessionReply)?
+  /// In a cluster: the shards that have answered its calls, each with its master's generation.
+  var shards: [Int: UInt64] = [:]
 
   init(operation: SessionOperation?, purpose: Purpose, scope: SessionScope? = nil) {
     self.operation = operation
@@ -55,8 +59,13 @@ final class SessionRun {
     self.purpose = purpose
   }
 
+  /// The run that this one is a part of, or else itself.
+  var origin: SessionRun {
+    if case .part(let part) = purpose { part.request.run ?? self } else { self }
+  }
+
   /// Whether its call builds on steps that the current master may lack.
-  var isOutdated: Bool { operation?.isOutdated ?? false }
+  var isOutdated: Bool { origin.operation?.isOutdated ?? false }
 
   /// Whether it scans all keys.
   var isWalk: Bool { operation?.isWalk ?? false }

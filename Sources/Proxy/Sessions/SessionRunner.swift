@@ -9,8 +9,11 @@ final class SessionRunner: WorkerComponent {
   /// Carries the daemon's own calls: revocation retries, cleanup, statistics and locks.
   private let backgroundUpstream: Upstream
   private(set) var backlog: SessionBacklog
+  /// In a cluster, this sends the calls, except for those that are already on a lane.
+  let clusterCalls: ClusterCalls?
 
-  init(context: WorkerContext, backgroundUpstream: Upstream) {
+  init(context: WorkerContext, backgroundUpstream: Upstream, cluster: ClusterRouter? = nil) {
+    clusterCalls = cluster.map(ClusterCalls.init)
     self.context = context
     self.backgroundUpstream = backgroundUpstream
     backlog = SessionBacklog(context.configuration)
@@ -29,9 +32,12 @@ final class SessionRunner: WorkerComponent {
     on link: Link? = nil
   ) {
     let position = client.order.issue()
-    if client.origin != .statistics { context.meter.sent() }
+    if client.origin != .statistics, client.origin != .callLane { context.meter.sent() }
     let run = SessionRun(operation: operation, purpose: purpose, scope: scope)
     run.keptBytes = keptBytes
+    if case .part(let part) = purpose {
+      run.deadlineMilliseconds = part.request.deadlineMilliseconds
+    }
     context.budget.keep(client, keptBytes)
     client.sessionRuns.append(run, at: position)
     carryOut(step, client, position, run, on: link)
@@ -51,6 +57,9 @@ final class SessionRunner: WorkerComponent {
     case .confirm(let timeout):
       run.call = nil
       run.wait = .confirmation
+      if let clusterCalls, client.lane == nil {
+        return clusterCalls.confirm(run, client, position, timeoutMilliseconds: timeout)
+      }
       run.appliedGeneration = route(client).view.generation
       awaitReplica(client, position, timeoutMilliseconds: timeout)
     case .pause where context.drain.isActive && run.isWalk: endScan(client, position, run)
@@ -72,6 +81,12 @@ final class SessionRunner: WorkerComponent {
     {
       return finishRun(client, position, run, denial)
     }
+    if let clusterCalls, client.lane == nil {
+      guard !run.isOutdated else { return advance(client, position, .null) }
+      run.wait = .reply
+      run.call?.forgetFrame()
+      return clusterCalls.send(call, of: run, client, position, backlog.context.keys)
+    }
     guard let link = link ?? upstream.sessionLink(of: client), link.isReady,
       upstream.view.isServing, !(upstream.isFenced && call.isWrite), client.deferred.count == 0
     else {
@@ -85,6 +100,7 @@ final class SessionRunner: WorkerComponent {
     context.budget.charge(client, call.byteCount)
     if client.origin != .statistics { upstream.noteSender(client.id, on: link) }
     run.leadReplies = 0
+    if client.isAsking { upstream.sendAsking(for: client, on: link) }
     call.forEachRequest { request, isLead in
       upstream.enqueue(
         request, client.id, position, isLead ? .lead : .sessionCall, on: link,
@@ -128,9 +144,10 @@ final class SessionRunner: WorkerComponent {
   /// Continues a command after its wait for a replica. If not `isConfirmed`, the outcome is
   /// unknown.
   func finishConfirmation(_ client: Client, _ position: UInt64, isConfirmed: Bool) {
-    guard let run = client.sessionRuns[position],
-      let step = run.operation?.confirmed(isConfirmed, nowMilliseconds: now)
-    else { return }
+    guard let run = client.sessionRuns[position] else { return }
+    guard let step = run.operation?.confirmed(isConfirmed, nowMilliseconds: now) else {
+      return finishRun(client, position, run, .value(.integer(isConfirmed ? 1 : 0)))
+    }
     carryOut(step, client, position, run)
   }
 
@@ -162,7 +179,7 @@ final class SessionRunner: WorkerComponent {
       case .master:
         guard let call = run.call else { continue }
         guard now < context.deadline(of: client, position), !route(client).view.isHopeless else {
-          if !client.isInternal { route(client).meter.noMaster() }
+          if !client.isInternal || client.origin == .callLane { route(client).meter.noMaster() }
           advance(client, position, .error(ErrorReply.noMaster(route(client).waitReason)))
           continue
         }
@@ -178,6 +195,12 @@ final class SessionRunner: WorkerComponent {
   /// Restarts scans, whose cursors are invalid on a new master.
   func masterReplaced(_ upstream: Upstream) {
     backlog.masterChanged(at: now)
+    guard clusterCalls == nil else {
+      for client in clients.all {
+        for run in client.sessionRuns.all { run.shardMasterChanged(upstream) }
+      }
+      return
+    }
     for client in upstream.routedClients where !client.sessionRuns.isEmpty {
       for run in client.sessionRuns.all { run.operation?.masterChanged() }
     }
@@ -214,6 +237,7 @@ final class SessionRunner: WorkerComponent {
         route(client).meter.noMaster()
       }
       if !isSilent { answer.write(into: &bytes, client.version) }
+    case .part(let part): finishPart(part, answer, on: client)
     case .call, .cleanup: break
     }
     if client.isInternal { bytes.removeAll(keepingCapacity: true) }
@@ -264,6 +288,7 @@ final class SessionRunner: WorkerComponent {
 
   private func forget(_ id: ClientID) {
     guard let client = clients[id] else { return }
+    clusterCalls?.cluster.removeLanes(of: client)
     context.budget.gone(client)
     context.clients.remove(id)
   }
@@ -307,9 +332,9 @@ final class SessionRunner: WorkerComponent {
 
   /// Starts a few revocation retries and cleanups at a time.
   private func runOwnWork() {
-    guard backlog.hasOwnWork, backgroundUpstream.view.isServing, !backgroundUpstream.isFenced else {
-      return
-    }
+    guard backlog.hasOwnWork else { return }
+    let upstreams = clusterCalls?.cluster.router.upstreams ?? [backgroundUpstream]
+    guard upstreams.contains(where: { $0.isUsable && !$0.isFenced }) else { return }
     let client = ownClient(for: .ends)
     while client.sessionRuns.count < 16 {
       var operation: SessionOperation

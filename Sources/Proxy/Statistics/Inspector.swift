@@ -9,6 +9,7 @@ struct Inspector: WorkerComponent {
   let context: WorkerContext
   let router: Router
   let sessions: SessionRunner
+  let cluster: ClusterRouter?
 
   var snapshot: WorkerStatistics {
     var result = totals
@@ -46,7 +47,7 @@ struct Inspector: WorkerComponent {
 
   /// Whether there is a verified master and the data connections of all workers work.
   func isUsable(_ figures: WorkerStatistics) -> Bool {
-    router.upstreams.allSatisfy { $0.view.isServing && $0.pool.hasConnected }
+    router.upstreams.allSatisfy { !$0.ownsKeys || $0.view.isServing && $0.pool.hasConnected }
       && figures.connectionProblem == nil
   }
 
@@ -63,6 +64,7 @@ struct Inspector: WorkerComponent {
   /// The number of clients, without internal ones.
   var connectedCount: Int {
     clients.count - sessions.backlog.ownClients.count - sessions.backlog.absent.count
+      - (cluster?.laneCount ?? 0)
   }
 
   func clientList(_ filter: ClientFilter) -> String {

@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// The scripts and keyspace event flags that each new master must be given.
+/// What each new master must be given: the apps' scripts and their keyspace event flags.
 struct PrimedState {
   /// The last reported Redis version, which clients also request while there is no master.
   private(set) var version: String?
-  /// Scripts that apps loaded.
-  private var scripts = ScriptMemory()
-  /// Scripts that apps ran by their text, and never loaded.
-  private var evaluated = ScriptMemory()
   /// The generation whose master was given the scripts.
   private var scriptsGeneration: UInt64 = 0
   /// `notify-keyspace-events`; nil if it is not known to be set.
@@ -16,32 +12,12 @@ struct PrimedState {
   /// The generation whose master has these flags, or was asked for them.
   private var eventsGeneration: UInt64 = 0
 
-  init(_ configuration: ProxyConfiguration) {
-    scripts.countMax = configuration.scriptsMax
-    scripts.bytesMax = configuration.scriptBytesMax
-    evaluated.countMax = configuration.scriptsMax
-    evaluated.bytesMax = configuration.scriptBytesMax
-  }
-
   mutating func connected(version: String?) { self.version = version ?? self.version }
 
-  // MARK: Scripts
-
-  func loadCommand(of digest: String) -> [UInt8]? { scripts[digest] ?? evaluated[digest] }
-
-  /// Remembers a script that an app runs by its text: the app may later name it by its digest.
-  mutating func ran(_ text: UnsafeRawBufferPointer) { evaluated.note(text) }
-
-  mutating func loaded(_ digest: String, by command: [UInt8]) {
-    scripts.remember(digest, command: command)
-  }
-
-  /// Returns the commands that load apps' scripts at a new master, once a generation: a new process
-  /// knows none of them.
-  mutating func takeLoadCommands(for generation: UInt64) -> [[UInt8]] {
-    guard scriptsGeneration != generation else { return [] }
-    scriptsGeneration = generation
-    return scripts.commands + evaluated.commands
+  /// Returns true once per generation, because a new process knows none of the apps' scripts.
+  mutating func needsScripts(for generation: UInt64) -> Bool {
+    defer { scriptsGeneration = generation }
+    return scriptsGeneration != generation
   }
 
   // Keyspace notifications are a per-process setting, and some frameworks enable them only at

@@ -2,8 +2,32 @@
 import RESP
 import Sessions
 
-/// Scripts that apps loaded or ran, so that a new master can be given them. The oldest are dropped
-/// for new ones.
+/// Scripts that apps loaded or ran, so that a new master or another shard can be given them.
+struct AppScripts {
+  private var loaded: ScriptMemory
+  /// Scripts that apps ran by their text, and never loaded.
+  private var evaluated: ScriptMemory
+
+  init(_ configuration: ProxyConfiguration) {
+    var memory = ScriptMemory()
+    memory.countMax = configuration.scriptsMax
+    memory.bytesMax = configuration.scriptBytesMax
+    (loaded, evaluated) = (memory, memory)
+  }
+
+  var loadCommands: [[UInt8]] { loaded.commands + evaluated.commands }
+
+  func loadCommand(of digest: String) -> [UInt8]? { loaded[digest] ?? evaluated[digest] }
+
+  /// Remembers a script that an app runs by its text: the app may later name it by its digest.
+  mutating func ran(_ text: UnsafeRawBufferPointer) { evaluated.note(text) }
+
+  mutating func loaded(_ digest: String, by command: [UInt8]) {
+    loaded.remember(digest, command: command)
+  }
+}
+
+/// A bounded set of scripts. The oldest are dropped for new ones.
 struct ScriptMemory {
   var countMax = 256
   var bytesMax = 4 << 20

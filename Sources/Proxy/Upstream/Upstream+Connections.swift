@@ -58,7 +58,7 @@ extension Upstream {
   func makeSpares() {
     guard view.isServing else { return }
     let needed = neededSpareCount
-    let size = pool.poolSize(of: configuration.sparesMax, at: now)
+    let size = pool.poolSize(of: sparesMax, at: now)
     while !context.drain.isActive,
       pool.spareCount < needed || pool.spareCount + pool.leasedCount < size,
       pool.spareCount + pool.leasedCount < configuration.leasesMax
@@ -69,7 +69,12 @@ extension Upstream {
     let saturated = pool.processAtLeaseLimit(of: configuration.leasesMax)
     return max(
       waiters.count(.lease, but: saturated) + waiters.count(.moving),
-      min(1, configuration.sparesMax))
+      min(1, sparesMax))
+  }
+
+  /// Every host connects to every shard of a cluster, so spares are opened only once they are used.
+  private var sparesMax: Int {
+    configuration.cluster == nil || pool.hasLeased ? configuration.sparesMax : 0
   }
 
   /// Whether the link serves a configured database, so that the daemon is not ready without it.
@@ -94,7 +99,7 @@ extension Upstream {
   }
 
   func report(_ link: Link, _ event: LinkEvent) {
-    context.outbox.append(.report(LinkReport(generation: link.generation, event: event)))
+    report(LinkReport(generation: link.generation, event: event))
   }
 
   /// Notes that Redis refuses a database, and its error. The host is notified if the settings name
@@ -159,10 +164,21 @@ extension Upstream {
     let isSilent = context.consumeReplyMode(client)
     context.budget.charge(client, frame.count)
     noteSender(client.id, on: link)
+    // `ASKING` before `MULTI` covers the whole transaction.
+    if client.isAsking, kind == .transactionBegin || client.pinned.transaction == .none {
+      sendAsking(for: client, on: link)
+    }
     enqueue(
       frame, client.id, position, kind, on: link, isSilent: isSilent,
       traffic: client.lease == nil ? context.meter.currentClass : .pinned)
     context.meter.sent()
+  }
+
+  /// Lets the next command use a slot that the node is still importing.
+  func sendAsking(for client: Client, on link: Link) {
+    [UInt8].command(["ASKING"]).withUnsafeBytes {
+      enqueue($0, link.isShared ? .nobody : client.id, 0, .own, on: link)
+    }
   }
 
   func enqueue(

@@ -30,7 +30,7 @@ extension Upstream {
     return command
   }
 
-  /// Answers a write, or holds its reply. `write` is nil foreverything else.
+  /// Answers a write, or holds its reply. `write` is nil for everything else.
   func acknowledge(
     _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, write: [UInt8]?
   ) {
@@ -56,7 +56,7 @@ extension Upstream {
   }
 
   func operation(of due: DueReply) -> SessionCommand? {
-    clients[due.client]?.sessionRuns[due.position]?.operation?.command
+    clients[due.client]?.sessionRuns[due.position]?.origin.operation?.command
   }
 
   private func hold(

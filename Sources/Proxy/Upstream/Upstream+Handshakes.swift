@@ -79,7 +79,8 @@ extension Upstream {
   }
 
   private func loadScripts(on link: Link) {
-    for load in primed.takeLoadCommands(for: view.generation) {
+    guard primed.needsScripts(for: view.generation) else { return }
+    for load in context.scripts.loadCommands {
       load.withUnsafeBytes { enqueue($0, .nobody, 0, .own, on: link) }
     }
   }
@@ -138,7 +139,7 @@ extension Upstream {
       let digest = value.text, digest.utf8.count == 40,
       let command = link.queue.firstEntryBytes({ Array($0) })
     else { return }
-    primed.loaded(digest, by: command)
+    context.scripts.loaded(digest, by: command)
   }
 
   /// Remembers the keyspace events that a client has set, if Redis has accepted them.

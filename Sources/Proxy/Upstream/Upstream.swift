@@ -6,7 +6,7 @@ import RESP
 package struct UpstreamID: Hashable, Sendable {
   let index: Int
 
-  /// The first upstream, which is the only one unless a ``Routing`` asks for more.
+  /// The first upstream, which is the only one without a cluster or a ``Routing``.
   package static let primary = UpstreamID(0)
 
   package init(_ index: Int) { self.index = index }
@@ -41,11 +41,13 @@ final class Upstream: WorkerComponent {
 
   /// The master as the control plane sees it.
   private(set) var view = MasterView.initial
+  /// False for a cluster shard without slots, which no request has to wait for.
+  var ownsKeys = true
   var pool: LinkPool
   /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
   var waiters = WaitLists()
   var held = HeldReplies()
-  var primed: PrimedState
+  var primed = PrimedState()
   var answers = MasterAnswers()
   var rotation = PasswordRotation()
   var meter = UpstreamMeter()
@@ -55,7 +57,7 @@ final class Upstream: WorkerComponent {
     self.id = id
     self.context = context
     pool = LinkPool(upstream: id, table: context.links)
-    primed = PrimedState(context.configuration)
+    if context.configuration.cluster != nil { held.useBarrierKeys(in: []) }
   }
 
   var retries: Retries { Retries(upstream: self) }
@@ -66,6 +68,9 @@ final class Upstream: WorkerComponent {
 
   /// Whether writes must wait. Every write asks, and `view.isFenced` would be a cross-module call.
   var isFenced: Bool { held.isFenced }
+
+  /// Whether it can execute commands that name no key.
+  var isUsable: Bool { ownsKeys && view.isServing }
 
   var routedClients: [Client] { clients.all.filter { $0.upstream === self } }
 
@@ -185,7 +190,12 @@ final class Upstream: WorkerComponent {
 
   func reportStall(isRepeated: Bool) {
     guard let event = stall.report(isRepeated: isRepeated, at: now) else { return }
-    context.outbox.append(.report(LinkReport(generation: view.generation, event: event)))
+    report(LinkReport(generation: view.generation, event: event))
+  }
+
+  func report(_ report: LinkReport) {
+    guard configuration.cluster != nil else { return context.outbox.append(.report(report)) }
+    context.outbox.append(ClusterReport.link(shard: id.index, report))
   }
 
   /// Does the work that is needed only once per batch of replies. Inlining it into the worker makes

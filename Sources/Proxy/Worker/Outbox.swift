@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// What the I/O layer must carry out: actions in order, and the clients and links with bytes to
 /// write.
@@ -6,6 +7,9 @@ struct Outbox {
   private var actions: [Action] = []
   private var clients: [ClientID] = []
   private var links: [Int] = []
+  /// A cluster's lanes with replies, which the worker itself collects.
+  private var lanes: [ClientID] = []
+  private var clusterReports: [ClusterReport] = []
   /// A pool of output buffers.
   private var buffers: [[UInt8]] = []
   private static let buffersMax = 64
@@ -14,14 +18,17 @@ struct Outbox {
   /// The buffer of the request or reply that is being handled.
   private var collected: [UInt8] = []
 
-  var isEmpty: Bool { actions.isEmpty && clients.isEmpty && links.isEmpty }
+  var isEmpty: Bool {
+    actions.isEmpty && clients.isEmpty && links.isEmpty && lanes.isEmpty && clusterReports.isEmpty
+  }
 
   mutating func append(_ action: Action) { actions.append(action) }
+  mutating func append(_ report: ClusterReport) { clusterReports.append(report) }
 
   mutating func queue(_ client: Client) {
     guard !client.isOutputQueued else { return }
     client.isOutputQueued = true
-    clients.append(client.id)
+    if client.origin == .commandLane { lanes.append(client.id) } else { clients.append(client.id) }
   }
 
   mutating func queue(_ link: Link) {
@@ -52,6 +59,18 @@ struct Outbox {
     return taken
   }
 
+  mutating func takeLanes() -> [ClientID] {
+    var taken: [ClientID] = []
+    swap(&taken, &lanes)
+    return taken
+  }
+
+  mutating func takeClusterReports() -> [ClusterReport] {
+    defer { clusterReports = [] }
+    return clusterReports
+  }
+
+  mutating func reuseLanes(_ list: inout [ClientID]) { Self.reuse(&list, as: &lanes) }
   mutating func reuse(_ list: inout [Action]) { Self.reuse(&list, as: &actions) }
   mutating func reuse(_ list: inout [ClientID]) { Self.reuse(&list, as: &clients) }
   mutating func reuse(_ list: inout [Int]) { Self.reuse(&list, as: &links) }

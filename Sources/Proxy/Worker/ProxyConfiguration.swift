@@ -95,6 +95,8 @@ public struct ProxyConfiguration: Sendable {
   public var repairs: Repairs?
   /// The access rules; nil allows everything.
   public var access: AccessPolicy?
+  /// Nil unless the upstreams are the shards of a cluster. It cannot change while a worker runs.
+  package var cluster: ClusterOptions?
   /// The daemon's version, for `INFO` and `HELLO`.
   public var version = "0.1.0"
 

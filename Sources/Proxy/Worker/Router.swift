@@ -13,12 +13,22 @@ package struct Routing {
 
 /// A worker's upstreams.
 final class Router {
-  let upstreams: [Upstream]
+  private(set) var upstreams: [Upstream]
   private let routing: Routing
 
   init(_ routing: Routing, context: WorkerContext) {
     self.routing = routing
     upstreams = (0..<routing.count).map { Upstream(id: UpstreamID($0), context: context) }
+  }
+
+  /// Adds upstreams for a cluster's new shards. None is ever removed.
+  func addShards(upTo count: Int, context: WorkerContext, delegate: any UpstreamDelegate) {
+    while upstreams.count < count {
+      let upstream = Upstream(id: UpstreamID(upstreams.count), context: context)
+      upstream.delegate = delegate
+      upstream.ownsKeys = false
+      upstreams.append(upstream)
+    }
   }
 
   subscript(id: UpstreamID) -> Upstream { upstreams[id.index] }

@@ -36,6 +36,11 @@ extension Worker {
     guard let client = clients[id], client.block != .closing else { return }
     context.now = nowMilliseconds
     client.activeMilliseconds = nowMilliseconds
+    receive(bytes, from: client)
+    runResumeQueue()
+  }
+
+  @inline(__always) func receive(_ bytes: UnsafeRawBufferPointer, from client: Client) {
     if client.inputCount == 0 {
       let taken = process(client, bytes)
       if taken < bytes.count {
@@ -45,7 +50,6 @@ extension Worker {
       bufferInput(client, bytes)
       resume(client)
     }
-    runResumeQueue()
   }
 
   /// A client's socket has become writable or unwritable.
@@ -98,6 +102,7 @@ extension Worker {
   private func remove(_ client: Client) {
     route(client).held.setDurability(client, .async)
     if !sessions.keepUntilFinished(client) {
+      cluster?.removeLanes(of: client)
       context.budget.gone(client)
       context.clients.remove(client.id)
     }
@@ -128,6 +133,8 @@ extension Worker {
     guard !client.admission.isRestricted || client.admission.isReserved else {
       return context.close(client)
     }
+    // The old process may have followed sentinels, and a cluster has no other database.
+    guard cluster == nil || state.database ?? 0 == 0 else { return context.close(client) }
     state.restore(client)
     for lock in state.locks where lock.expiryMilliseconds > nowMilliseconds {
       client.hasLocks = true

@@ -141,7 +141,7 @@ extension Worker {
   /// Settings that may change while clients are connected take effect with their next commands.
   public func reconfigure(_ configuration: ProxyConfiguration) {
     let former = self.configuration.durability
-    context.configuration = configuration
+    context.configuration = configuration.effective
     sessions.applyConfiguration()
     let needsGroups = configuration.access?.needsGroups ?? false
     for client in clients.all where !client.isInternal {
@@ -168,6 +168,7 @@ extension Worker {
   public func endDrain(nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     drainer.expireAll()
+    cluster?.expireParked()
     tick(nowMilliseconds: now)
   }
 }

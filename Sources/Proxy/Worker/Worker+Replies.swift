@@ -83,6 +83,7 @@ extension Worker {
     let write = upstream.held.isInspecting ? upstream.writeOfFirst(link, isError: isRefused) : nil
     if isRefused, !upstream.reauthenticator.isAuthReplyDue(link),
       upstream.errorHandler.interceptError(link, reply) || endRefusedRetry(link, reply)
+        || hideRedirect(link, reply)
     {
       return
     }
@@ -133,13 +134,24 @@ extension Worker {
           && (ServerReply.isTransient(reply) || ServerReply.isOutOfMemory(reply)),
       let due = link.queue.takeReply()
     else { return false }
+    link.upstream.meter.uncertain()
+    replaceReply(link, due, with: .error(ErrorReply.uncertain))
+    return true
+  }
+
+  /// Returns whether a cluster's error on a client's dedicated connection was handled.
+  private func hideRedirect(_ link: Link, _ reply: UnsafeRawBufferPointer) -> Bool {
+    guard let outcome = cluster?.intercept(reply, on: link) else { return false }
+    guard case .replaced(let replacement) = outcome else { return true }
+    guard let due = link.queue.takeReply() else { return false }
+    replaceReply(link, due, with: replacement)
+    return true
+  }
+
+  private func replaceReply(_ link: Link, _ due: DueReply, with reply: [UInt8]) {
     context.meter.answered(due, isError: true)
     link.upstream.meter.answered(due)
-    link.upstream.meter.uncertain()
-    var error: [UInt8] = []
-    error.writeError(ErrorReply.uncertain)
-    error.withUnsafeBytes { settle(link, link.upstream, due, $0, write: nil) }
-    return true
+    reply.withUnsafeBytes { settle(link, link.upstream, due, $0, write: nil) }
   }
 
   /// Passes a reply to the client or component that waits for it. `write` is the command if the

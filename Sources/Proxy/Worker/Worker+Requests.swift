@@ -136,7 +136,7 @@ extension Worker {
     }
     sessions.discardCompressed(of: client)
     client.commandCount += 1
-    context.meter.took(index)
+    if client.origin != .commandLane { context.meter.took(index) }
     return taken
   }
 
@@ -163,6 +163,12 @@ extension Worker {
         return context.reject(client, .denied, refusal)
       }
     }
+    if let cluster, client.origin != .commandLane,
+      let result = ClusterCommands(cluster: cluster, dedicated: dedicated)
+        .handle(client, index, arguments)
+    {
+      return result
+    }
     if frame.count > RequestLimits.smallestBytes,
       let result = handleLarge(client, index, arguments, frame)
     {
@@ -170,7 +176,7 @@ extension Worker {
     }
     // This follows the access check, so that a refused script cannot be run by its digest.
     if index == reader.eval || index == reader.evalReadOnly, let text = arguments.argument(1) {
-      route(client).primed.ran(text)
+      context.scripts.ran(text)
     }
     if !client.pinned.isPlain {
       if let result = dedicated.handleAfterRejection(client, index, arguments) { return result }

@@ -19,13 +19,14 @@ extension Worker {
     !context.waiting.isEmpty || !sessions.backlog.waiters.isEmpty || !locks.exits.isEmpty
       || !authenticator.passwordQueue.isEmpty || context.budget.hasUnfinished
       || context.budget.hasHeldBack || context.drain.isActive
+      || cluster?.delayedClients.isEmpty == false
       || router.upstreams.contains(where: \.needsFrequentTicks)
   }
 
   /// Whether something waits for a master, or for the end of a fence. The control plane ends such a
   /// wait, and its deadline is seconds away.
   public var awaitsMaster: Bool {
-    router.upstreams.contains { !$0.view.isServing || $0.waiters.count(.master) > 0 }
+    router.upstreams.contains { $0.ownsKeys && !$0.view.isServing || $0.waiters.count(.master) > 0 }
   }
 
   /// Whether background work is pending, such as a revocation that no replica has confirmed.
@@ -94,7 +95,9 @@ extension Worker {
         bytes += command.bytes.count
       }
     }
-    for client in clients.all { bytes += client.sessionRuns.all.reduce(0) { $0 + $1.keptBytes } }
+    for client in clients.all {
+      bytes += client.sessionRuns.all.reduce(client.cluster?.keptBytes ?? 0) { $0 + $1.keptBytes }
+    }
     var found: [String] = []
     if commands != context.budget.commands {
       found.append("\(context.budget.commands) in flight, \(commands) found")

@@ -26,6 +26,7 @@ extension Worker {
       reviewAskers(at: upstream)
       upstream.tickConnections()
     }
+    cluster?.resendParked()
     sessions.resumeWaiting()
     locks.settleExits()
     admission.closeExpired()

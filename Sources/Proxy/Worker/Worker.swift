@@ -10,6 +10,8 @@ import RESP
 public final class Worker: WorkerComponent {
   let context: WorkerContext
   let router: Router
+  /// Nil unless the upstreams are the shards of a cluster.
+  let cluster: ClusterRouter?
   let access: AccessControl
   let admission: Admission
   let authenticator: Authenticator
@@ -27,17 +29,20 @@ public final class Worker: WorkerComponent {
   package init(configuration: ProxyConfiguration, routing: Routing) {
     context = WorkerContext(configuration)
     router = Router(routing, context: context)
+    cluster = configuration.cluster == nil ? nil : ClusterRouter(context: context, router: router)
     access = AccessControl(context: context)
     admission = Admission(context: context)
     authenticator = Authenticator(context: context, admission: admission)
-    sessions = SessionRunner(context: context, backgroundUpstream: router[.primary])
+    sessions = SessionRunner(
+      context: context, backgroundUpstream: router[.primary], cluster: cluster)
     locks = LockTracker(context: context)
-    inspector = Inspector(context: context, router: router, sessions: sessions)
+    inspector = Inspector(context: context, router: router, sessions: sessions, cluster: cluster)
     local = LocalCommands(
       context: context, admission: admission, authenticator: authenticator, inspector: inspector)
     dedicated = DedicatedCommands(
       context: context, access: access, local: local, sessions: sessions)
     for upstream in router.upstreams { upstream.delegate = self }
+    cluster?.delegate = self
   }
 
   var drainer: Drainer { Drainer(context: context, router: router, sessions: sessions) }
@@ -89,6 +94,7 @@ public final class Worker: WorkerComponent {
   /// Passes each writable client's pending replies to `write`, which returns how many bytes the
   /// connection still holds. `write` may keep the buffer; otherwise it is reused.
   public func takeClientOutput(_ write: (ClientID, inout [UInt8]) -> Int) {
+    if let cluster { while cluster.collectReplies() { runResumeQueue() } }
     var taken = context.outbox.takeClients()
     for id in taken {
       guard let client = clients[id] else { continue }

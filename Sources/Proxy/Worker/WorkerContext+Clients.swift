@@ -68,6 +68,11 @@ extension WorkerContext {
   }
 
   func abort(_ client: Client) {
+    if let lane = client.lane {
+      // A lane's replies are its owner's.
+      if let owner = clients[lane.owner], !owner.isInternal { abort(owner) }
+      return
+    }
     guard !client.isAborted else { return }
     silence(client)
     outbox.append(.abortClient(client.id))
@@ -126,7 +131,8 @@ extension WorkerContext {
     // answered.
     let run = client.sessionRuns[position]
     if let deadline = run?.deadlineMilliseconds { return deadline }
-    if client.isInternal || client.order.answered > client.deadline.position
+    if client.isInternal && client.origin != .commandLane
+      || client.order.answered > client.deadline.position
       || client.deadline.milliseconds == 0
     {
       let wait = configuration.waitMilliseconds

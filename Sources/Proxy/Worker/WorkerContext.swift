@@ -16,9 +16,11 @@ final class WorkerContext {
   var outbox = Outbox()
   var meter: Meter
   let reader = CommandReader()
+  var scripts: AppScripts
 
   init(_ configuration: ProxyConfiguration) {
-    self.configuration = configuration
+    self.configuration = configuration.effective
+    scripts = AppScripts(configuration)
     meter = Meter(commandCount: reader.table.count)
   }
 
@@ -37,6 +39,7 @@ extension WorkerComponent {
   @inline(__always) var reader: CommandReader { _read { yield context.reader } }
   @inline(__always) var table: CommandTable { _read { yield context.reader.table } }
 
-  /// Returns the upstream for a client's request. A reply uses ``Link/upstream`` instead.
+  /// Returns the upstream for a client's request. A reply uses ``Link/upstream`` instead. In a
+  /// cluster, ``ClusterCommands`` has chosen it.
   @inline(__always) func route(_ client: Client) -> Upstream { client.upstream }
 }

@@ -88,7 +88,7 @@ struct UserLogout: Procedure {
   private mutating func kept(_ answer: ScriptAnswer) -> SessionStep {
     let epochs = context.pendingEpochs.adjust(flow.epochs, for: except?.stored)
     if answer.word == .ok, let coming = answer.bytes(0), let epoch = epochs.ofUser {
-      return changeEpoch(to: coming, from: epoch)
+      return afterReplication { $0.changeEpoch(to: coming, from: epoch) }
     }
     if answer.word != .moved || except?.follow(answer) != true { except = nil }
     return begin()

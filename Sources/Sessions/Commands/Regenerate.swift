@@ -217,10 +217,11 @@ struct SessionRegenerate: Procedure {
       return begin()
     }
     guard request.options.isRejecting, !isCommitting, let addition = addition(of: copy) else {
-      return commit(copy)
+      return afterReplication { $0.commit(copy) }
     }
     return addToIndex(addition) { work, isAdmitted in
-      isAdmitted ? work.commit(copy) : work.giveUp(.reply(LoginOptions.limitReached))
+      guard isAdmitted else { return work.giveUp(.reply(LoginOptions.limitReached)) }
+      return work.afterReplication { $0.commit(copy) }
     }
   }
 

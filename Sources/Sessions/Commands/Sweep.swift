@@ -38,6 +38,12 @@ extension SessionContext {
     guard database == nil || pattern != nil else {
       throw reader.failure("DB requires PATTERN, because native sessions are all in one database")
     }
+    if configuration.isCluster {
+      guard database ?? 0 == 0 else {
+        throw reader.failure("a cluster has only database 0; omit DB")
+      }
+      database = nil
+    }
     let scan = Scan(
       pattern: pattern ?? Scan.sessions(keys), in: database, keysPerSecond: rate, from: cursor,
       limitMilliseconds: seconds.map { $0 * 1000 })

@@ -44,6 +44,6 @@ extension SessionKeys {
 extension GlobalEpoch {
   /// Adapts a single call to the key format of this Redis.
   func adapt(_ call: RedisCall, _ keys: SessionKeys) -> RedisCall {
-    layout == .braces ? call : call.inTransition(keys)
+    layout == .braces || keys.isCluster ? call : call.inTransition(keys)
   }
 }

@@ -51,8 +51,7 @@ enum LockScript {
           and (held == token or token:sub(-1) == ':' and held:sub(1, #token) == token) then
         freed = 1
         held = false
-        -- This alone is allowed to a Redis whose memory is full; behind it, everything is.
-        call('DEL', key)
+        \(Fragment.allowingSet("key"))
         call('SET', key, 'freed:' .. token, 'PX', 20000)
       end
       if secret == '' then return {'OK', freed} end
@@ -78,8 +77,8 @@ enum LockScript {
         if floor > number and floor < most and floor == math.floor(floor) then number = floor end
       end
       local text = string.format('%.0f', number)
-      -- After a DEL, Redis allows the SET at maxmemory. Some drivers lock even to read.
-      call('DEL', key)
+      -- Some drivers lock even to read, so this must work at maxmemory.
+      \(Fragment.allowingSet("key"))
       call('SET', key, own .. text, 'PX', ms)
       if found[1] then call('HSET', session, 'fence', text) end
       return {'OK', freed, own .. text, number, tonumber(ms)}

@@ -128,7 +128,7 @@ extension LockTable {
     let isOld = now - began > Self.lateMilliseconds && now - began > expiry - now
     // Release the lock for the next waiter if this one has left. Do the same if the master is not
     // verified, as when the call was retried on a new one.
-    guard let waiter, isVerified, !isOld else {
+    guard let waiter, mayGrant(entry), !isOld else {
       entry.tasks.append(.release(nil, token: token, untilMilliseconds: max(expiry, now)))
       guard let waiter else { return }
       if waiter.deadlineMilliseconds > now {

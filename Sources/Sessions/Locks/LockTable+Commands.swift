@@ -95,7 +95,8 @@ extension LockTable {
       deadlineMilliseconds: now + wanted.waitMilliseconds,
       isImmediate: wanted.waitMilliseconds == 0 || isStopping,
       wantsToWait: wanted.waitMilliseconds > 0, attemptsLeft: max(1, wanted.retries))
-    if waiter.isImmediate, !isVerified || isHeld(entry, now) {
+    entry.isShardDown = isShardDown(wanted.name.key)
+    if waiter.isImmediate, !mayGrant(entry) || isHeld(entry, now) {
       return refuse(waiter, entry, now)
     }
     addToIndex(&entry, wanted.name, to: client)

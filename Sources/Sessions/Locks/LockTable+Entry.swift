@@ -71,6 +71,8 @@ extension LockTable {
 
   /// The state of one lock.
   struct Entry {
+    /// In a cluster: whether the lock's shard has no verified master.
+    var isShardDown = false
     var holder: Holder?
     var waiters: [Waiter] = []
     var tasks: [Task] = []

@@ -23,6 +23,8 @@ public struct LockTable: Sendable {
   private(set) var isStopping = false
   /// Whether locks may be granted: the master is verified, and neither provisional nor fenced.
   public private(set) var isVerified = false
+  /// Whether the cluster shard that has a key is down.
+  private(set) var isShardDown: @Sendable ([UInt8]) -> Bool = { _ in false }
   /// See ``LockStatistics``.
   public internal(set) var statistics = LockStatistics()
 
@@ -61,6 +63,21 @@ public struct LockTable: Sendable {
     }
   }
 
+  /// Reports which keys have no verified master in a cluster. Their locks are not granted.
+  package mutating func shardsChanged(
+    isDown: @escaping @Sendable ([UInt8]) -> Bool, nowMilliseconds now: Int64,
+    random: inout some RandomNumberGenerator
+  ) {
+    (isVerified, isShardDown) = (true, isDown)
+    for name in entries.keys.sorted() where entries[name]?.isShardDown != isDown(name.key) {
+      entries[name]?.pauseMilliseconds = .min
+      advance(name, now, &random)
+    }
+  }
+
+  /// Whether a lock's master is verified.
+  func mayGrant(_ entry: Entry) -> Bool { isVerified && !entry.isShardDown }
+
   /// Begins shutdown: sends waiters to the new process and refuses new waits. Calls in flight
   /// complete.
   public mutating func stop(
@@ -93,7 +110,7 @@ public struct LockTable: Sendable {
       if let holder = entry.holder, holder.expiryMilliseconds <= now {
         forgetHolder(&entry)
       }
-      if isVerified { entry.keepExpiredWaitersUntilAnswered(now) }
+      if mayGrant(entry) { entry.keepExpiredWaitersUntilAnswered(now) }
       if let waiter = entry.attempt?.waiter, entry.attempt?.isWaiterGone == false,
         !waiter.isImmediate, waiter.deadlineMilliseconds <= now
       {
@@ -193,13 +210,14 @@ public struct LockTable: Sendable {
   ) {
     guard var entry = entries[name] else { return }
     defer { store(entry, of: name) }
-    if !isVerified { refuseImmediate(&entry, now) }
+    entry.isShardDown = isShardDown(name.key)
+    if !mayGrant(entry) { refuseImmediate(&entry, now) }
     guard entry.attempt == nil else { return }
     let isPaused = now < entry.pauseMilliseconds
     if let task = entry.tasks.first, task.hasClient || !isPaused {
       entry.tasks.removeFirst()
       begin(&entry, name, task, now)
-    } else if isVerified, !isPaused, entry.holder?.isExternal ?? true, !entry.waiters.isEmpty {
+    } else if mayGrant(entry), !isPaused, entry.holder?.isExternal ?? true, !entry.waiters.isEmpty {
       begin(&entry, name, nil, now)
     }
   }
@@ -210,7 +228,7 @@ public struct LockTable: Sendable {
     case .extend: isFree = false
     // The same call releases the lock and grants it to the next waiter.
     case .release(_, let token, _):
-      isFree = isVerified && (entry.holder == nil || entry.holder?.token == token)
+      isFree = mayGrant(entry) && (entry.holder == nil || entry.holder?.token == token)
     case nil: isFree = true
     }
     let waiter = isFree ? entry.waiters.first : nil
@@ -274,7 +292,7 @@ public struct LockTable: Sendable {
 
   mutating func refuse(_ waiter: Waiter, _ entry: Entry, _ now: Int64) {
     let reply = refusal(entry, now)
-    if isVerified { statistics.busy += 1 } else { statistics.noMaster += 1 }
+    if mayGrant(entry) { statistics.busy += 1 } else { statistics.noMaster += 1 }
     if isStopping, waiter.wantsToWait {
       let client = waiter.client
       actions.append(
@@ -287,7 +305,7 @@ public struct LockTable: Sendable {
   }
 
   private func refusal(_ entry: Entry, _ now: Int64) -> SessionReply {
-    guard isVerified else {
+    guard mayGrant(entry) else {
       return .error(
         "\(ErrorWord.noMaster) locks cannot be granted without a verified master; try again later")
     }

@@ -29,6 +29,10 @@ enum Fragment {
     """
   }
 
+  /// Lets a script overwrite the string `key` at `maxmemory`, where Redis allows a `SET` only after
+  /// another write. `DEL` would do that too, but not while a cluster migrates the key's slot.
+  static func allowingSet(_ key: String) -> String { "call('PEXPIRE', \(key), 60000)" }
+
   /// Drops a few expired entries of a sorted set, so that no call has to clear a large backlog.
   static func clear(atMost count: Int) -> String {
     """
@@ -146,14 +150,26 @@ enum Fragment {
     """
 
   /// Defines `bury`, which replaces a session with a tombstone.
+  ///
+  /// It never deletes the key: while a cluster migrates a slot, a script cannot write a missing key.
   static let tombstone =
     written + """
       -- Ends a session; the tombstone outlives every retry and every slow write. It keeps what a
       -- second run of an earlier command answers.
       local function bury(why, ms, nonce)
         local writes, made = written(), call('HGET', key, 'made')
-        call('DEL', key)
+        -- After an HDEL, Redis allows the rest at maxmemory.
+        call('HDEL', key, 'data')
         call('HSET', key, 'gone', why, 'nonce', nonce, 'writes', writes, 'made', made or '')
+        local isKept, cursor = {gone = true, nonce = true, writes = true, made = true}, '0'
+        repeat
+          local page, others = call('HSCAN', key, cursor, 'COUNT', 100), {}
+          for i = 1, #page[2], 2 do
+            if not isKept[page[2][i]] then others[#others + 1] = page[2][i] end
+          end
+          if #others > 0 then call('HDEL', key, unpack(others)) end
+          cursor = page[1]
+        until cursor == '0'
         call('PEXPIRE', key, ms)
       end
 

@@ -20,8 +20,7 @@ enum KeyScript {
   static let mark = Script(
     "mark",
     Fragment.select + """
-      -- First what a Redis allows whose memory is full: behind it, everything is.
-      call('DEL', key)
+      \(Fragment.allowingSet("key"))
       call('SET', key, '', 'PX', ARGV[2])
       return {'OK'}
       """)

@@ -17,10 +17,10 @@ enum RevocationScript {
   static let count = Script(
     "count",
     """
-    local count = (tonumber(redis.call('GET', KEYS[1])) or 0) + 1
-    -- After a DEL, Redis allows the SET at maxmemory.
-    redis.call('DEL', KEYS[1])
-    redis.call('SET', KEYS[1], count, 'PX', ARGV[1])
+    local call, key = redis.call, KEYS[1]
+    local count = (tonumber(call('GET', key)) or 0) + 1
+    \(Fragment.allowingSet("key"))
+    call('SET', key, count, 'PX', ARGV[1])
     return {'OK', count}
     """)
 

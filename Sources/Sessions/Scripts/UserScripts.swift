@@ -175,8 +175,7 @@ enum UserScript {
     movable: "markagain",
     """
     local call, epoch, marker = redis.call, unpack(KEYS)
-    -- After a DEL, Redis allows the rest at maxmemory.
-    if call('DEL', marker) == 0 and ARGV[1] ~= '' then
+    if \(Fragment.allowingSet("marker")) == 0 and ARGV[1] ~= '' then
       call('SET', epoch, ARGV[1], 'XX', 'KEEPTTL')
     end
     \(setMarker)
@@ -192,7 +191,7 @@ enum UserScript {
     local call, key = redis.call, KEYS[1]
     if (call('GET', key) or '') ~= ARGV[1] then return {'OK'} end
     local left = ARGV[3] ~= '' and ARGV[3] or math.max(1, call('PTTL', key))
-    call('DEL', key)
+    \(Fragment.allowingSet("key"))
     call('SET', key, ARGV[2], 'PX', left)
     return {'OK'}
     """)

@@ -299,8 +299,8 @@ extension SessionContext {
   func marking(_ entries: [IndexEntry]) -> [RedisCall] {
     guard configuration.erasedMilliseconds > 0 else { return [] }
     return entries.compactMap(\.attached).map { database, key in
-      RedisCall(KeyScript.mark, [SessionKeys.deletedPrefix + key], [database, erased], .background)
-        .optional
+      let marker = SessionKeys.deletionMarker(of: key, isCluster: keys.isCluster)
+      return RedisCall(KeyScript.mark, [marker], [database, erased], .background).optional
     }
   }
 }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 
 /// The names of Redis keys. Hash tags put a session in the same hash slot as its lock, and a user's
 /// index in the same slot as the user's epoch (`keyHashSlot` in Redis' `cluster.c`).
@@ -9,8 +10,15 @@ public struct SessionKeys: Sendable, Equatable {
   /// The prefix of the marker for a framework's deleted key.
   public static let deletedPrefix = Array("holdfast:deleted:".utf8)
 
+  /// The marker for a framework's deleted key. In a cluster, it is in that key's hash slot.
+  package static func deletionMarker(of key: [UInt8], isCluster: Bool) -> [UInt8] {
+    deletedPrefix + (isCluster ? bytes("{\(HashSlot(key: key).tag)}") : []) + key
+  }
+
   /// The prefix of all keys.
   public let prefix: [UInt8]
+  /// A cluster has only key format 2.
+  let isCluster: Bool
   /// Precomputed, because nearly every command uses them.
   let sessions: KeyTemplate
   let userEpochs: KeyTemplate
@@ -33,7 +41,10 @@ public struct SessionKeys: Sendable, Equatable {
   }
 
   /// Creates the key names for a prefix.
-  public init(prefix: String) {
+  public init(prefix: String) { self.init(prefix: prefix, isCluster: false) }
+
+  init(prefix: String, isCluster: Bool) {
+    self.isCluster = isCluster
     self.prefix = bytes(prefix)
     sessions = KeyTemplate(head: bytes(prefix + "session:{"), tail: bytes("}"))
     userEpochs = KeyTemplate(head: bytes(prefix + "user:{"), tail: bytes("}:epoch"))
@@ -58,7 +69,7 @@ public struct SessionKeys: Sendable, Equatable {
   /// empty. It is in the hash slot of the matching epoch, and has one name in both key formats.
   func logoutMarker(ofUser user: [UInt8]) -> [UInt8] {
     guard user.isEmpty else { return key("user:{", user, "}:revoked") }
-    return key("sessions:{", Array(Self.hashTag(of: globalEpoch)), "}:revoked")
+    return key("sessions:{", Self.hashTag(of: globalEpoch), "}:revoked")
   }
   /// See ``KeyLayout``.
   var layout: [UInt8] { key("sessions:layout", []) }
@@ -75,15 +86,12 @@ public struct SessionKeys: Sendable, Equatable {
 
   /// A script's stored result for a retry, in the hash slot of another key.
   func once(_ nonce: [UInt8], beside other: [UInt8]) -> [UInt8] {
-    key("once:{", Array(Self.hashTag(of: other)), "}:") + nonce
+    key("once:{", Self.hashTag(of: other), "}:") + nonce
   }
 
   /// The part of a key that determines its hash slot.
-  static func hashTag(of key: [UInt8]) -> ArraySlice<UInt8> {
-    guard let open = key.firstIndex(of: UInt8(ascii: "{")),
-      let close = key[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
-    else { return key[...] }
-    return key[open + 1..<close]
+  static func hashTag(of key: [UInt8]) -> [UInt8] {
+    key.withUnsafeBytes { Array(HashSlot.hashTag(of: $0) ?? $0) }
   }
 
   // MARK: Parsing keys

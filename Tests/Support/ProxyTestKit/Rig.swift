@@ -86,6 +86,7 @@ package final class Rig {
   package var onAction: ((Action) -> Void)?
   /// Told what links see.
   package var onReport: ((LinkReport) -> Void)?
+  package var onClusterReport: ((ClusterReport) -> Void)?
   /// Whether a node accepts connections, by its port.
   package var isReachable: (Int) -> Bool = { _ in true }
   /// Commands handed to connections of another generation than the present one.
@@ -270,6 +271,7 @@ package final class Rig {
       return bytes.count
     }
     shard.takeActions { carryOut($0) }
+    shard.takeClusterReports { onClusterReport?($0) }
   }
 
   private func carryOut(_ action: Action) {

@@ -6,6 +6,7 @@ import RESP
 ///
 /// `WAIT` succeeds immediately on a connection that has written nothing. A `PUBLISH` advances the
 /// offset that `WAIT` waits for (Redis 7.0 `pubsub.c`, `publishCommand` forces its propagation).
+/// A cluster does not replicate `PUBLISH`, so there a `SET` with a short TTL advances it.
 struct Barrier {
   struct Answer {
     /// How many replicas have every write that preceded the round.
@@ -19,6 +20,10 @@ struct Barrier {
   /// The timeout of each `WAIT`.
   static let sliceMilliseconds = 50
   static let channel = "holdfast:barrier"
+
+  /// In a cluster, keys in slots that the master owns. If one fails, the next round uses another.
+  var keys: [String]?
+  private var failureCount = 0
 
   /// The current round covers the held replies below this number.
   private(set) var coveredBelow: UInt64 = 0
@@ -52,11 +57,19 @@ struct Barrier {
       var bytes: [UInt8] = []
       switch step {
       case .offset, .progress: bytes.writeCommand(["INFO", "replication"])
-      case .publish: bytes.writeCommand(["PUBLISH", Self.channel, ""])
+      case .publish: bytes.writeCommand(mark)
       case .wait: bytes.writeCommand(["WAIT", "\(count)", "\(Self.sliceMilliseconds)"])
       }
       return bytes
     }
+  }
+
+  /// The command that advances the replication offset.
+  private var mark: [String] {
+    guard let keys else { return ["PUBLISH", Self.channel, ""] }
+    return [
+      "SET", keys.isEmpty ? Self.channel : keys[failureCount % keys.count], "", "PX", "10000",
+    ]
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) {
@@ -79,6 +92,7 @@ struct Barrier {
     isUnderWay = false
     guard !isVoid, let answer else {
       // Not allowed, or the node's role has changed.
+      failureCount += 1
       notBeforeMilliseconds = now + Int64(Self.sliceMilliseconds)
       return nil
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
 import Failover
+import RESP
 
 /// A reply that is withheld from its client, because the write could still be lost.
 struct HeldReply {
@@ -193,6 +194,11 @@ struct HeldReplies {
       last = item
     }
     return true
+  }
+
+  /// Makes the barrier work in a cluster, with keys in these slots of the master.
+  mutating func useBarrierKeys(in slots: [HashSlot]) {
+    barrier.keys = slots.map { "\(Barrier.channel):{\($0.tag)}" }
   }
 
   mutating func barrierLost() { barrier.lost() }

@@ -29,6 +29,7 @@ struct LinkPool {
   /// How many links are spare, ready or not, and how many are leased.
   private(set) var spareCount = 0
   private(set) var leasedCount = 0
+  private(set) var hasLeased = false
   private var leasesByProcess: [UInt64: Int] = [:]
   /// When the master was last replaced, if ever.
   private var switchedMilliseconds: Int64?
@@ -152,6 +153,7 @@ struct LinkPool {
     client.pinned.leased(link.id)
     spareCount -= 1
     leasedCount += 1
+    hasLeased = true
     if let process = link.assignment.process { leasesByProcess[process, default: 0] += 1 }
   }
 

@@ -124,6 +124,11 @@ struct DeferredSummary {
     if mayHaveRunBefore > position { mayHaveRunBefore += 1 }
   }
 
+  /// Whether any of the client's recent writes may have been executed on a lost connection.
+  var hasUncertainAttempts: Bool {
+    mayHaveRunBefore > 0 || details?.uncertainAttempts.isEmpty == false
+  }
+
   func hasUncertainAttempt(at position: UInt64) -> Bool {
     details?.uncertainAttempts.contains(position) ?? false
   }

@@ -87,10 +87,11 @@ extension ErrorHandler {
     }
   }
 
-  private func scriptSource(of call: RequestArguments) -> [UInt8]? {
+  /// Bytes that contain the source of the script that a command runs, if that is known.
+  func scriptSource(of call: RequestArguments) -> [UInt8]? {
     guard let script = call.argument(1) else { return nil }
     if call.matches(0, "EVAL") || call.matches(0, "EVAL_RO") { return Array(script) }
     guard call.matches(0, "EVALSHA") || call.matches(0, "EVALSHA_RO") else { return nil }
-    return upstream.primed.loadCommand(of: String(decoding: script, as: UTF8.self))
+    return context.scripts.loadCommand(of: String(decoding: script, as: UTF8.self))
   }
 }

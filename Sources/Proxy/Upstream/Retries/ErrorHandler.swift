@@ -129,7 +129,7 @@ struct ErrorHandler: UpstreamComponent {
     return reader.withArguments(command) { arguments in
       arguments.argument(1).flatMap {
         let digest = String(decoding: $0, as: UTF8.self)
-        return upstream.primed.loadCommand(of: digest)
+        return context.scripts.loadCommand(of: digest)
       }
     }
   }

@@ -20,8 +20,8 @@ struct Retries: UpstreamComponent {
     guard due.kind.hasPosition || due.kind == .keysScan else { return }
     // The reads before the call may be stale by the time of the retry.
     if due.kind == .sessionCall, let run = client.sessionRuns[due.position] {
-      run.leadReplies = nil
-      if isUnknown, run.call?.isWrite == true { run.operation?.writeReplyWasLost() }
+      run.origin.leadReplies = nil
+      if isUnknown, run.call?.isWrite == true { run.origin.operation?.writeReplyWasLost() }
     }
     let facts = facts ?? upstream.retryFacts(bytes, of: due.client, due.position, due.kind)
     // The first attempt of an idempotent write may also have been on a leased connection.
@@ -170,7 +170,7 @@ struct Retries: UpstreamComponent {
       let id = command.due.client
       let isSuperseded =
         command.due.position < positions[id] ?? 0
-        && clients[id].map { $0.origin != .statistics } == true
+        && clients[id]?.origin.keepsOrder == true
         && writes[id]?.supersedes(command.facts) == true
       if isSuperseded, command.isUnknown || command.unconfirmed != nil {
         writes[id]?.add(command.facts, .uncertain)

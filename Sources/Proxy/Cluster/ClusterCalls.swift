@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+import Sessions
+
+/// Sends the steps of session commands to the shards that have their keys.
+///
+/// A command waits only for the shards of its own session and user. Statistics are skipped while
+/// their shard is down, and the global epoch is then taken from the last read.
+final class ClusterCalls: WorkerComponent {
+  let cluster: ClusterRouter
+  /// The last reply to a read of the global epoch.
+  ///
+  /// An outdated epoch cannot undo a completed `SESSION.LOGOUTALL *`, because that command replaces
+  /// every session with a tombstone before it replies.
+  private var globalEpoch: [UInt8]?
+
+  init(_ cluster: ClusterRouter) { self.cluster = cluster }
+
+  var context: WorkerContext { cluster.context }
+
+  private struct Planned {
+    let target: ClusterTarget
+    let call: RedisCall
+    var fallback: [UInt8]?
+    var readsGlobalEpoch = false
+    /// The reply, if no shard is asked.
+    var reply: [UInt8]?
+  }
+
+  /// A step gets at least this long, however long the earlier steps of its command have waited.
+  private static let stepMillisecondsMin: Int64 = 1_000
+
+  // MARK: Calls
+
+  func send(
+    _ call: RedisCall, of run: SessionRun, _ client: Client, _ position: UInt64, _ keys: SessionKeys
+  ) {
+    var planned: [Planned] = []
+    var merges: [(merge: ReplyMerge, partCount: Int)] = []
+    for single in call.separated {
+      let (parts, merge) = plan(single, of: run, client, keys)
+      planned += parts
+      merges.append((merge, parts.count))
+    }
+    run.leadReplies = 0
+    let request = request(.call(run, merges), of: run, client, position, partCount: planned.count)
+    for (index, one) in planned.enumerated() {
+      let part = ClusterPart(request, index: index, one.target, .call(one.call))
+      part.fallback = one.fallback
+      part.readsGlobalEpoch = one.readsGlobalEpoch
+      cluster.submit(part, of: client, reply: one.reply)
+    }
+  }
+
+  private func request(
+    _ receiver: ClusterRequest.Receiver, of run: SessionRun, _ client: Client, _ position: UInt64,
+    partCount: Int
+  ) -> ClusterRequest {
+    let wait = configuration.waitMilliseconds
+    let deadline = run.deadlineMilliseconds ?? now + wait
+    run.deadlineMilliseconds = deadline
+    return ClusterRequest(
+      of: client.id, at: position, receiver, partCount: partCount,
+      deadlineMilliseconds: max(deadline, now + min(wait, Self.stepMillisecondsMin)))
+  }
+
+  private func plan(_ call: RedisCall, of run: SessionRun, _ client: Client, _ keys: SessionKeys)
+    -> ([Planned], ReplyMerge)
+  {
+    let home = ClusterTarget.shard(cluster.homeUpstream(of: client).id.index)
+    return reader.withArguments(call.request) { arguments in
+      let index = table.find(arguments)
+      var names: [[UInt8]] = []
+      if let index { table.forEachKey(of: index, arguments: arguments) { names.append(Array($0)) } }
+      guard !arguments.matches(0, "MGET") else {
+        // Each key has its own role, even if two share a slot.
+        let parts = names.map { name in
+          var read: [UInt8] = []
+          read.writeCommand([Array(arguments[0]), name])
+          return plan(call.replacing(request: read), key: name, of: run, keys)
+        }
+        return (parts, .values(positions: names.indices.map { [$0] }))
+      }
+      if let name = names.first { return ([plan(call, key: name, of: run, keys)], .first) }
+      // Evictions matter on every shard that the command has used.
+      if arguments.matches(0, "INFO"), !run.shards.isEmpty {
+        let targets = run.shards.keys.sorted().map(ClusterTarget.shard)
+        return (targets.map { plan(call, at: $0, of: run, keys) }, .text)
+      }
+      switch cluster.planner.decide(index, arguments, cluster.map, keysMax: 0) {
+      case .plan(let plan):
+        let parts = plan.parts.map {
+          Planned(target: $0.target, call: call.replacing(request: $0.command))
+        }
+        return (parts, plan.merge)
+      case .anyShard: return ([plan(call, at: home, of: run, keys)], .first)
+      case .noShards:
+        let error = ErrorReply.noMaster(cluster.unassignedReason(nil))
+        return ([Planned(target: home, call: call, reply: .error(error))], .first)
+      case .refused(let text):
+        return ([Planned(target: home, call: call, reply: .error(text))], .first)
+      }
+    }
+  }
+
+  private func plan(_ call: RedisCall, key: [UInt8], of run: SessionRun, _ keys: SessionKeys)
+    -> Planned
+  {
+    plan(call, at: .slot(HashSlot(key: key)), key: key, of: run, keys)
+  }
+
+  private func plan(
+    _ call: RedisCall, at target: ClusterTarget, key: [UInt8]? = nil, of run: SessionRun,
+    _ keys: SessionKeys
+  ) -> Planned {
+    var planned = Planned(target: target, call: call)
+    switch keys.role(of: call, key: key) {
+    case .required: break
+    case .optional: planned.fallback = Array("$-1\r\n".utf8)
+    case .statistics:
+      planned.fallback = .error(ErrorReply.noMaster("the shard with the statistics is unavailable"))
+    case .globalEpochRead:
+      planned.readsGlobalEpoch = true
+      // A scan revokes sessions by the epoch, so it needs the real one.
+      if !run.isWalk { planned.fallback = globalEpoch }
+    case .layoutRead(let layout):
+      var reply: [UInt8] = []
+      // A script reads it with `GET`, and anything else with `MGET`.
+      if call.script == nil { reply.writeArrayHeader(1) }
+      reply.writeBulk(layout)
+      planned.reply = reply
+    }
+    return planned
+  }
+
+  /// Remembers the global epoch if this part has read it.
+  func noteReply(_ reply: [UInt8], to part: ClusterPart) {
+    if part.readsGlobalEpoch, reply.first == UInt8(ascii: "*") { globalEpoch = reply }
+  }
+
+  /// Returns the reply to each request of a call, in order.
+  func replies(to request: ClusterRequest, _ merges: [(merge: ReplyMerge, partCount: Int)])
+    -> [[UInt8]]
+  {
+    var rest = request.replies[...]
+    return merges.map { merge, count in
+      defer { rest = rest.dropFirst(count) }
+      return merge.merge(Array(rest.prefix(count)), isWrite: false, .two)
+    }
+  }
+
+  // MARK: Confirmations
+
+  /// Waits for a replica of every shard that the command has used. Its reads count too, because
+  /// they may have seen an earlier command's revocation.
+  func confirm(_ run: SessionRun, _ client: Client, _ position: UInt64, timeoutMilliseconds: Int64)
+  {
+    let shards = run.isOutdated ? [] : run.shards.sorted { $0.key < $1.key }
+    let request = request(
+      .confirmation(run), of: run, client, position, partCount: max(1, shards.count))
+    let payload = ClusterPart.Payload.confirmation(timeoutMilliseconds: timeoutMilliseconds)
+    guard !shards.isEmpty else {
+      let part = ClusterPart(request, index: 0, .shard(0), payload)
+      return cluster.submit(part, of: client, reply: Self.confirmation(!run.isOutdated))
+    }
+    for (index, (shard, generation)) in shards.enumerated() {
+      let part = ClusterPart(request, index: index, .shard(shard), payload)
+      part.fallback = Self.confirmation(false)
+      let isSameMaster = cluster.upstream(shard).view.generation == generation
+      cluster.submit(part, of: client, reply: isSameMaster ? nil : part.fallback)
+    }
+  }
+
+  static func confirmation(_ isConfirmed: Bool) -> [UInt8] {
+    Array((isConfirmed ? ":1\r\n" : ":0\r\n").utf8)
+  }
+}
+
+extension SessionRun {
+  /// No master has this generation.
+  private static let lostGeneration: UInt64 = 0
+
+  /// Records that a shard has answered one of the command's calls.
+  func noteShard(_ upstream: Upstream, for part: ClusterPart) {
+    guard case .call = part.payload, part.fallback == nil, !part.readsGlobalEpoch,
+      shards[upstream.id.index] != Self.lostGeneration
+    else { return }
+    shards[upstream.id.index] = upstream.view.generation
+  }
+
+  /// Restarts the command if it has used a shard whose master was replaced. If it cannot restart,
+  /// the new master may lack its writes, so they are never reported as confirmed.
+  func shardMasterChanged(_ upstream: Upstream) {
+    guard shards[upstream.id.index] != nil else { return }
+    operation?.masterChanged()
+    shards[upstream.id.index] = isOutdated ? nil : Self.lostGeneration
+  }
+}

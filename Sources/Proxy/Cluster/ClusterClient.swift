@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// What a client is to the ``ClusterRouter``.
+enum ClusterRole {
+  /// The worker has no cluster, or the client has not needed a shard yet.
+  case none
+  case owner(ClusterClient)
+  case lane(Lane)
+}
+
+extension Client {
+  var lane: Lane? { if case .lane(let lane) = clusterRole { lane } else { nil } }
+
+  /// Nil if the client has not needed a shard yet.
+  var cluster: ClusterClient? { if case .owner(let state) = clusterRole { state } else { nil } }
+
+  /// Returns ``cluster``, and creates it on first use.
+  func joinCluster() -> ClusterClient {
+    if let cluster { return cluster }
+    let state = ClusterClient()
+    clusterRole = .owner(state)
+    return state
+  }
+
+  /// Whether the next command that it sends to Redis must follow `ASKING`.
+  var isAsking: Bool { origin != .connection && lane?.key.destination.isAsking == true }
+}
+
+/// A client's lanes, and its commands that shards have not answered yet.
+final class ClusterClient {
+  var lanes: [Lane] = []
+  /// In the order of the client's commands. Finished parts are removed lazily.
+  private(set) var parts: [ClusterPart] = []
+  private(set) var pendingCount = 0
+  /// How many of the pending parts were not executed at their first attempt.
+  private(set) var redirectedCount = 0
+  /// The ``ShardMap/revision`` by which the pending parts were routed.
+  private var revision: UInt64 = 0
+  private var hasKeyedParts = false
+  /// The slots of pending commands with several keys.
+  private var sharedSlots: Set<HashSlot> = []
+  /// The bytes of pending commands, which are kept for a redirect.
+  var keptBytes = 0
+  /// Whether it is in ``ClusterRouter/delayedClients``.
+  var isListedAsDelayed = false
+  var transaction: QueuedTransaction?
+  /// The slot of the watched keys; meaningless unless the client is watching any.
+  var watchedSlot: HashSlot?
+
+  /// Whether a command can be sent now without overtaking an earlier one for the same keys.
+  func mayFollow(_ plan: CommandPlan, isWrite: Bool, revision: UInt64) -> Bool {
+    guard pendingCount > 0 else { return true }
+    guard redirectedCount == 0, revision == self.revision else { return false }
+    return plan.parts.allSatisfy { part in
+      // An app expects a command such as `PUBLISH` to follow its earlier writes on every shard.
+      guard let slot = part.target.slot else { return !hasKeyedParts }
+      return !isWrite || !sharedSlots.contains(slot)
+    }
+  }
+
+  func add(_ part: ClusterPart, revision: UInt64) {
+    if parts.count > 2 * pendingCount + 64 { parts.removeAll(where: \.isDone) }
+    if pendingCount == 0 { self.revision = revision }
+    parts.append(part)
+    pendingCount += 1
+    guard let slot = part.target.slot else { return }
+    hasKeyedParts = true
+    if part.hasSeveralKeys { sharedSlots.insert(slot) }
+  }
+
+  /// Records that a part was not executed.
+  func delay(_ part: ClusterPart, _ state: ClusterPart.State) {
+    if part.attempts == 0 { redirectedCount += 1 }
+    part.attempts += 1
+    part.state = state
+  }
+
+  func finish(_ part: ClusterPart) {
+    part.state = .done
+    if part.attempts > 0 { redirectedCount -= 1 }
+    pendingCount -= 1
+    guard pendingCount == 0 else { return }
+    parts.removeAll(keepingCapacity: parts.capacity <= 64)
+    hasKeyedParts = false
+    if !sharedSlots.isEmpty { sharedSlots = [] }
+  }
+}

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// Routes a client's commands in a cluster.
+///
+/// Most commands go through lanes, so one client can use all shards at the same time. For a
+/// command that needs a dedicated connection or must wait for a shard, the client itself is bound
+/// to that shard's upstream, and is then handled as with a single master.
+struct ClusterCommands: WorkerComponent {
+  let cluster: ClusterRouter
+  let dedicated: DedicatedCommands
+
+  var context: WorkerContext { cluster.context }
+
+  /// Returns nil if the command is now handled as with a single master.
+  func handle(_ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments)
+    -> Disposition?
+  {
+    let route =
+      index.map { reader.route(of: $0, table.facts($0), arguments, configuration) } ?? .pass
+    if let state = client.cluster, state.transaction != nil {
+      if client.pinned.isOpen { return queue(client, state, index, route, arguments) }
+      dropTransaction(of: client, state)
+    }
+    if !client.pinned.isPlain {
+      guard client.pinned.transaction == .none else {
+        return checkWatchedSlot(client, index, route, arguments)
+      }
+      if let result = dedicated.handleAfterRejection(client, index, arguments) { return result }
+      // Such a connection accepts only subscription commands.
+      if client.pinned.stream != .none, client.version == .two, route != .pinned(.subscription) {
+        return nil
+      }
+    }
+    guard let index else { return arguments.isHTTP ? nil : forward(client, nil, arguments) }
+    guard route == .pass || context.hasFittingArity(index, arguments) else { return nil }
+    switch route {
+    case .pass, .local(.keys): return forward(client, index, arguments)
+    case .local(.wait): return forwardWait(client, arguments)
+    case .local(.select): return select(client, arguments) ?? bindToHome(client)
+    case .local: return bindToHome(client)
+    case .session, .pinnedOnly: return client.order.isSettled ? bindToHome(client) : .wait(.settle)
+    case .pinned(let reason):
+      return client.order.isSettled ? pin(client, reason, index, arguments) : .wait(.settle)
+    case .refused, .forbidden: return nil
+    }
+  }
+
+  func refuse(_ client: Client, _ text: String) -> Disposition {
+    context.reply(client) { $0.writeError(text) }
+    return .done
+  }
+
+  // MARK: Commands that go through lanes
+
+  private func forward(_ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments)
+    -> Disposition
+  {
+    if isFolding, arguments.matches(0, "FLUSHDB") { return refuse(client, ErrorReply.foldedFlush) }
+    let plan: CommandPlan
+    switch cluster.planner.decide(index, arguments, cluster.map, keysMax: configuration.keysMax) {
+    case .plan(let decided): plan = decided
+    case .anyShard:
+      let home = ClusterTarget.shard(cluster.homeUpstream(of: client).id.index)
+      plan = CommandPlan(parts: [.init(target: home, command: Array(arguments.frame))])
+    case .noShards: return awaitOwner(client, of: nil)
+    case .refused(let text): return refuse(client, text)
+    }
+    let isWrite = index.map { table.facts($0).isWrite } ?? true
+    return checkAdmission(client, plan, isWrite: isWrite, byteCount: arguments.frame.count)
+      ?? submit(plan, of: client, isWrite: isWrite, byteCount: arguments.frame.count)
+  }
+
+  /// Delays or rejects a command. Returns nil if it can be sent.
+  private func checkAdmission(
+    _ client: Client, _ plan: CommandPlan, isWrite: Bool, byteCount: Int
+  ) -> Disposition? {
+    // Commands that bypass the lanes could be overtaken.
+    if client.lease != nil || client.link != nil || !client.sessionRuns.isEmpty {
+      guard client.order.isSettled else { return .wait(.settle) }
+      client.link = nil
+    }
+    guard client.cluster?.mayFollow(plan, isWrite: isWrite, revision: cluster.map.revision) ?? true
+    else { return .wait(.settle) }
+    for part in plan.parts {
+      if let result = awaitShard(client, part.target) { return result }
+    }
+    guard context.hasRoom(client, byteCount) else { return .wait(.inFlight) }
+    return context.budget.admits(byteCount, configuration) ? nil : context.refuseOverload(client)
+  }
+
+  private func submit(_ plan: CommandPlan, of client: Client, isWrite: Bool, byteCount: Int)
+    -> Disposition
+  {
+    let request = cluster.beginRequest(
+      of: client, plan.merge, partCount: plan.parts.count, isWrite: isWrite)
+    request.keptBytes = byteCount
+    cluster.keep(byteCount, for: client, client.joinCluster())
+    for (index, planned) in plan.parts.enumerated() {
+      let part = ClusterPart(request, index: index, planned.target, .command(planned.command))
+      part.hasSeveralKeys = planned.hasSeveralKeys
+      cluster.submit(part, of: client)
+    }
+    return .done
+  }
+
+  /// `WAIT` asks every shard that the client has written to, and returns the lowest count.
+  private func forwardWait(_ client: Client, _ arguments: RequestArguments) -> Disposition {
+    guard client.order.isSettled else { return .wait(.settle) }
+    let state = client.joinCluster()
+    let writers = state.lanes.map(\.client) + [client]
+    for writer in writers { moveLastWrite(of: writer, toLaneOf: client) }
+    let written = state.lanes.map(\.client).filter { $0.writeGeneration > 0 }
+    let upstreams = written.isEmpty ? [cluster.homeUpstream(of: client)] : written.map(\.upstream)
+    let command = Array(arguments.frame)
+    let plan = CommandPlan(
+      parts: upstreams.map { .init(target: .shard($0.id.index), command: command) }, merge: .minimum
+    )
+    if let result = checkAdmission(client, plan, isWrite: false, byteCount: 0) { return result }
+    _ = submit(plan, of: client, isWrite: false, byteCount: 0)
+    // A write to a former master is reported once, or `WAIT` would keep answering 0.
+    for lane in written where lane.writeGeneration != lane.upstream.view.generation {
+      lane.writeGeneration = 0
+    }
+    return .doneBefore(.settle)
+  }
+
+  /// Records a write on the lane that answers `WAIT` for the writer's shard.
+  private func moveLastWrite(of writer: Client, toLaneOf client: Client) {
+    let generation = writer.writeGeneration
+    guard generation > 0 else { return }
+    writer.writeGeneration = 0
+    let key = Lane.Key(destination: .init(shard: writer.upstream.id.index), isForCalls: false)
+    let lane = cluster.lane(key, of: client, client.joinCluster()).client
+    lane.writeGeneration = max(lane.writeGeneration, generation)
+  }
+
+  // MARK: Binding a client to a shard
+
+  /// Makes a client wait for a shard that is down. Its commands stay unread meanwhile, so an outage
+  /// does not use up the in-flight budget that the other shards need.
+  func awaitShard(_ client: Client, _ target: ClusterTarget) -> Disposition? {
+    guard let shard = cluster.map.shard(of: target) else { return awaitOwner(client, of: target) }
+    let upstream = cluster.upstream(shard)
+    // A client with a dedicated connection cannot leave its shard, so its lane waits instead.
+    guard !upstream.view.isServing, client.lease == nil else { return nil }
+    return bind(client, to: upstream) ?? upstream.awaitMaster(client)
+  }
+
+  private func awaitOwner(_ client: Client, of target: ClusterTarget?) -> Disposition {
+    guard !client.isFailingFast else {
+      return context.rejectNoMaster(client, cluster.unassignedReason(target))
+    }
+    client.retryMilliseconds = now
+    return .wait(.retry)
+  }
+
+  /// Returns nil once the client, which has no lease, uses this upstream.
+  private func bind(_ client: Client, to upstream: Upstream) -> Disposition? {
+    guard client.upstream !== upstream else { return nil }
+    guard client.order.isSettled else { return .wait(.settle) }
+    moveLastWrite(of: client, toLaneOf: client)
+    let durability = client.durability
+    client.upstream.held.setDurability(client, .async)
+    client.upstream = upstream
+    client.link = nil
+    upstream.setDurability(client, durability)
+    return nil
+  }
+
+  private func bindToHome(_ client: Client) -> Disposition? {
+    client.lease == nil ? bind(client, to: cluster.homeUpstream(of: client)) : nil
+  }
+
+  private func pin(
+    _ client: Client, _ reason: PinReason, _ index: CommandIndex, _ arguments: RequestArguments
+  ) -> Disposition? {
+    switch reason {
+    case .transaction: return beginTransaction(client)
+    case .watch, .blocking: return bindToKeys(client, isWatch: reason == .watch, index, arguments)
+    case .subscription where table[index].name == "SUBSCRIBE" || table[index].name == "PSUBSCRIBE":
+      let isKeyspace = (1..<arguments.count).contains { arguments[$0].starts(with: "__key".utf8) }
+      guard isKeyspace else { return bindToHome(client) }
+      return refuse(client, ErrorReply.notOnCluster("A subscription to keyspace notifications"))
+    case .subscription, .tracking, .interrupt:
+      return refuse(client, ErrorReply.notOnCluster(reader.displayName(index)))
+    }
+  }
+
+  private func bindToKeys(
+    _ client: Client, isWatch: Bool, _ index: CommandIndex, _ arguments: RequestArguments
+  ) -> Disposition? {
+    let state = client.joinCluster()
+    let keys = cluster.planner.keys(of: index, arguments)
+    // Redis reports a syntax error.
+    guard keys != .none else { return bindToHome(client) }
+    guard case .slot(let slot, _) = keys,
+      !isWatch || !client.pinned.isWatching || slot == state.watchedSlot
+    else { return context.reject(client, .denied, ErrorReply.crossSlot) }
+    if isWatch {
+      state.watchedSlot = slot
+      if client.pinned.isWatching { return nil }
+    }
+    guard let shard = cluster.map.shard(of: .slot(slot)) else {
+      return awaitOwner(client, of: .slot(slot))
+    }
+    let upstream = cluster.upstream(shard)
+    if client.lease != nil, client.upstream !== upstream {
+      guard client.pinned.isOver else {
+        return context.reject(client, .denied, ErrorReply.leasedOnOtherShard)
+      }
+      client.upstream.leases.abandonLease(of: client)
+    }
+    return bind(client, to: upstream)
+  }
+
+  // MARK: Databases
+
+  private var isFolding: Bool { configuration.cluster?.foldsDatabases ?? false }
+
+  /// Returns nil for database 0, and for a number that no Redis accepts.
+  private func select(_ client: Client, _ arguments: RequestArguments) -> Disposition? {
+    guard let database = arguments.integer(1), (1...Int64(Int32.max)).contains(database) else {
+      return nil
+    }
+    guard isFolding else { return refuse(client, ErrorReply.oneDatabase) }
+    client.pinned.rejected.select = nil
+    context.reply(client) { $0.writeSimple("OK") }
+    return .done
+  }
+}

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+import Sessions
+
+// A redirected part is parked, and sent again once that cannot reorder commands for the same key.
+extension ClusterRouter {
+  /// Redirects that are followed without a pause. More of them mean that nodes disagree.
+  private static let immediateAttemptsMax = 3
+  private static let pauseMilliseconds: Int64 = 20
+  private static let staleReportIntervalMilliseconds: Int64 = 20
+
+  /// Returns false if the redirect is the part's final reply.
+  func handle(
+    _ redirect: Redirect, _ reply: [UInt8], to part: ClusterPart, on lane: Lane, of client: Client,
+    _ state: ClusterClient
+  ) -> Bool {
+    // A script without keys is never redirected, so the text is its own.
+    guard let slot = part.target.slot else { return false }
+    if lane.client.deferred.hasUncertainAttempts, isWrite(part) { part.mayHaveRun = true }
+    guard let command = part.command, mayImitateRedirects(command, on: lane) else {
+      follow(redirect, part, from: lane, of: client, state)
+      return true
+    }
+    // A script can write and then return any error. A read of the same keys cannot.
+    var probe: [UInt8] = []
+    probe.writeCommand([Array("EXISTS".utf8)] + keys(of: command))
+    state.delay(part, .probing(reply))
+    let request = ClusterRequest(
+      of: client.id, at: part.request.position, .probe(of: part), partCount: 1,
+      deadlineMilliseconds: part.request.deadlineMilliseconds)
+    let probing = ClusterPart(request, index: 0, .slot(slot), .command(probe))
+    state.add(probing, revision: map.revision)
+    send(probing, of: client, state, to: lane.key.destination)
+    return true
+  }
+
+  func receiveProbeReply(
+    _ reply: [UInt8], about script: ClusterPart, on lane: Lane, of client: Client,
+    _ state: ClusterClient
+  ) {
+    guard case .probing(let error) = script.state else { return }
+    if let redirect = Redirect(reply) {
+      follow(redirect, script, from: lane, of: client, state)
+    } else if !mustRepeat(script, of: client, state) {
+      finish(script, error, of: client, state)
+    }
+  }
+
+  private func mayImitateRedirects(_ command: [UInt8], on lane: Lane) -> Bool {
+    guard reader.isScript(command) else { return false }
+    let source = reader.withArguments(command, lane.client.upstream.errorHandler.scriptSource(of:))
+    return source.map(ScriptProbe.mayImitateErrors) ?? true
+  }
+
+  private func follow(
+    _ redirect: Redirect, _ part: ClusterPart, from lane: Lane, of client: Client,
+    _ state: ClusterClient
+  ) {
+    let destination = learn(from: redirect, at: lane.key.destination.shard)
+    let isImmediate = destination != nil && part.attempts < Self.immediateAttemptsMax
+    // A call that nothing depends on must not wait for the end of a migration or an outage.
+    if !isImmediate, let fallback = part.fallback {
+      return finish(part, fallback, of: client, state)
+    }
+    park(
+      part, of: client, state, for: destination,
+      pauseMilliseconds: isImmediate ? 0 : Self.pauseMilliseconds, reason: redirect.reason)
+  }
+
+  /// Returns where a redirect leads, if that is known. If it contradicts the view, the control
+  /// plane is asked for a new one.
+  @discardableResult
+  func learn(from redirect: Redirect, at source: Int) -> ClusterPart.Destination? {
+    var destination: ClusterPart.Destination?
+    let isStale: Bool
+    switch redirect {
+    case .moved(let slot, let endpoint):
+      destination = map.shard(at: endpoint, namedBy: source).map { .init(shard: $0) }
+      isStale = destination == nil || destination?.shard != map.shard(of: .slot(slot))
+    case .ask(_, let endpoint):
+      destination = map.shard(at: endpoint, namedBy: source).map {
+        .init(shard: $0, isAsking: true)
+      }
+      isStale = destination == nil
+    case .tryAgain: isStale = false
+    case .clusterDown: isStale = true
+    }
+    if isStale, now - staleReportMilliseconds >= Self.staleReportIntervalMilliseconds {
+      staleReportMilliseconds = now
+      context.outbox.append(ClusterReport.staleView(shard: source))
+    }
+    return destination
+  }
+
+  func park(
+    _ part: ClusterPart, of client: Client, _ state: ClusterClient,
+    for destination: ClusterPart.Destination? = nil, pauseMilliseconds: Int64, reason: String
+  ) {
+    state.delay(
+      part, .parked(destination, retryMilliseconds: now + pauseMilliseconds, reason: reason))
+    if !state.isListedAsDelayed { delayedClients.append(client.id) }
+    state.isListedAsDelayed = true
+  }
+
+  // MARK: Order
+
+  /// Handles a command that was executed although an earlier one for the same key was not. A read
+  /// is repeated after that command. A write ends it, because it would now run out of order.
+  func mustRepeat(_ part: ClusterPart, of client: Client, _ state: ClusterClient) -> Bool {
+    guard let command = part.command else { return false }
+    let isLaterWrite = isWrite(part)
+    for earlier in state.parts {
+      if earlier === part { break }
+      guard earlier.target == part.target, earlier.attempts > 0, !earlier.isDone,
+        isLaterWrite || isWrite(earlier), let other = earlier.command, mayShareKeys(command, other)
+      else { continue }
+      switch earlier.state {
+      case .sent, .done: continue
+      case .probing: earlier.mayHaveRun = earlier.mayHaveRun || isLaterWrite
+      case .parked: break
+      }
+      guard isLaterWrite else {
+        park(part, of: client, state, pauseMilliseconds: 0, reason: Redirect.tryAgain.reason)
+        return true
+      }
+      finish(earlier, .error(ErrorReply.overtaken), of: client, state)
+    }
+    return false
+  }
+
+  private func isWrite(_ part: ClusterPart) -> Bool {
+    switch part.payload {
+    case .command(let command): reader.isWrite(command)
+    case .transaction: true
+    case .call(let call): call.isWrite
+    case .confirmation: false
+    }
+  }
+
+  private func keys(of command: [UInt8]) -> [[UInt8]] {
+    reader.withArguments(command) { arguments in
+      var keys: [[UInt8]] = []
+      guard let index = table.find(arguments) else { return keys }
+      table.forEachKey(of: index, arguments: arguments) { keys.append(Array($0)) }
+      return keys
+    }
+  }
+
+  /// An unknown command may touch any key of its slot.
+  private func mayShareKeys(_ left: [UInt8], _ right: [UInt8]) -> Bool {
+    let (left, right) = (keys(of: left), keys(of: right))
+    return left.isEmpty || right.isEmpty || !Set(left).isDisjoint(with: right)
+  }
+
+  // MARK: Sending again
+
+  /// Sends or ends the parked parts of all clients.
+  ///
+  /// - Parameter isViewNew: Whether the view has changed, so that no part waits out its pause.
+  func resendParked(isViewNew: Bool = false) {
+    let ids = delayedClients
+    delayedClients = []
+    for id in ids {
+      guard let client = clients[id], let state = client.cluster else { continue }
+      resendParked(of: client, isViewNew: isViewNew)
+      state.isListedAsDelayed = state.redirectedCount > 0
+      if state.isListedAsDelayed { delayedClients.append(id) }
+    }
+  }
+
+  /// An app's commands for one slot are sent in order, to one lane, and only while none of them is
+  /// in flight.
+  func resendParked(of client: Client, isViewNew: Bool = false) {
+    guard let state = client.cluster, state.redirectedCount > 0 else { return }
+    var blocked: Set<ClusterTarget> = []
+    for part in state.parts where part.isOrdered {
+      switch part.state {
+      case .sent, .probing: blocked.insert(part.target)
+      case .parked, .done: break
+      }
+    }
+    var chosen: [ClusterTarget: ClusterPart.Destination] = [:]
+    for part in state.parts {
+      guard case .parked(let named, let retryMilliseconds, let reason) = part.state else {
+        continue
+      }
+      let owner = map.shard(of: part.target).map { ClusterPart.Destination(shard: $0) }
+      // The named shard may have failed or left the cluster since.
+      let destination = [named, owner].lazy.compactMap { $0 }.first {
+        upstream($0.shard).view.isServing
+      }
+      let isInOrder =
+        !part.isOrdered
+        || !blocked.contains(part.target) && chosen[part.target] ?? destination == destination
+      // A command that a failover has delayed still follows a few redirects after its deadline.
+      let isLate = now >= part.request.deadlineMilliseconds
+      if isLate, destination == nil || part.attempts > Self.immediateAttemptsMax {
+        giveUp(part, because: reason, of: client, state)
+      } else if let destination, isInOrder, isViewNew || retryMilliseconds <= now {
+        chosen[part.target] = destination
+        if part.hasSeveralKeys { blocked.insert(part.target) }
+        send(part, of: client, state, to: destination)
+      } else {
+        blocked.insert(part.target)
+      }
+    }
+  }
+
+  /// Ends all parked parts, for a shutdown.
+  func expireParked() {
+    for client in delayedClients.compactMap({ clients[$0] }) {
+      guard let state = client.cluster else { continue }
+      for part in state.parts {
+        guard case .parked(_, _, let reason) = part.state else { continue }
+        giveUp(part, because: "holdfastd is shutting down and \(reason)", of: client, state)
+      }
+    }
+  }
+
+  private func giveUp(
+    _ part: ClusterPart, because reason: String, of client: Client, _ state: ClusterClient
+  ) {
+    if client.origin != .statistics { client.upstream.meter.noMaster() }
+    let text = ErrorReply.noMaster(map.owners.isEmpty ? unassignedReason(nil) : reason)
+    finish(part, .error(text), of: client, state)
+  }
+
+  /// Answers the parts that need not wait for a shard that is down.
+  func useFallbacks() {
+    for client in clients.all {
+      for part in client.cluster?.parts ?? [] where !part.isDone {
+        guard let fallback = part.fallback, let shard = map.shard(of: part.target),
+          !upstream(shard).view.isServing
+        else { continue }
+        answer(part, fallback, on: nil)
+      }
+    }
+  }
+}

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+import DequeModule
+import Failover
+import RESP
+import Sessions
+
+/// What the router needs from the worker's other components.
+protocol ClusterRouterDelegate: AnyObject {
+  /// Dispatches commands as if a lane had sent them.
+  func dispatch(_ commands: UnsafeRawBufferPointer, on lane: Client)
+  /// Starts one step of a session command on a lane. It ends with ``ClusterRouter/answer(_:_:on:)``.
+  func start(_ step: SessionStep, of part: ClusterPart, on lane: Client)
+  /// Every part of a session command's step has its reply.
+  func sessionStepAnswered(_ request: ClusterRequest, of client: Client)
+  func laneRemoved(_ lane: Client)
+}
+
+/// Sends the parts of requests to the shards of a cluster, and collects their replies.
+///
+/// Each shard is an ``Upstream``, which a client reaches through a ``Lane``. Replies are collected
+/// once per event-loop iteration, so no component is reentered.
+final class ClusterRouter: WorkerComponent {
+  let context: WorkerContext
+  let router: Router
+  let planner = CommandPlanner()
+  /// The worker, which owns this router.
+  unowned(unsafe) var delegate: (any ClusterRouterDelegate)?
+
+  private(set) var map = ShardMap()
+  private(set) var laneCount = 0
+  /// Replies that did not come through a lane's output. `lane` is nil if no shard sent the reply.
+  private var answers: Deque<(part: ClusterPart, reply: [UInt8], lane: Lane?)> = []
+  /// The clients that may have parked parts.
+  var delayedClients: [ClientID] = []
+  /// When the control plane was last told that the view may be outdated.
+  var staleReportMilliseconds = Int64.min / 2
+
+  init(context: WorkerContext, router: Router) {
+    self.context = context
+    self.router = router
+  }
+
+  func upstream(_ shard: Int) -> Upstream { router[UpstreamID(shard)] }
+
+  /// Returns a shard for commands that name no key, preferring the client's current one.
+  func homeUpstream(of client: Client) -> Upstream {
+    guard !client.upstream.isUsable else { return client.upstream }
+    return router.upstreams.first(where: \.isUsable) ?? client.upstream
+  }
+
+  // MARK: The view
+
+  /// Adopts a view, for which the router already has upstreams. Returns whether slots have moved.
+  func updateMap(_ view: ClusterView) -> Bool {
+    let revision = map.revision
+    map.update(view)
+    guard map.revision != revision else { return false }
+    for upstream in router.upstreams {
+      let owner = map.owner(upstream.id.index)
+      upstream.ownsKeys = owner != nil || map.owners.isEmpty && upstream.id == .primary
+      upstream.held.useBarrierKeys(in: owner.map { [$0.lastSlot, $0.firstSlot] } ?? [])
+    }
+    return true
+  }
+
+  /// Why a part has no shard to wait for.
+  func unassignedReason(_ target: ClusterTarget?) -> String {
+    guard !map.owners.isEmpty, let slot = target?.slot else { return upstream(0).waitReason }
+    return "no shard of the cluster owns hash slot \(slot)"
+  }
+
+  // MARK: Sending
+
+  /// Gives a client's command its position in the reply order, and returns its request.
+  func beginRequest(of client: Client, _ merge: ReplyMerge, partCount: Int, isWrite: Bool)
+    -> ClusterRequest
+  {
+    let isSilent = context.consumeReplyMode(client)
+    return ClusterRequest(
+      of: client.id, at: client.order.issue(), .client(merge, isSilent: isSilent, isWrite: isWrite),
+      partCount: partCount, deadlineMilliseconds: now + configuration.waitMilliseconds)
+  }
+
+  /// Charges bytes that are kept for a client. A negative count releases them.
+  func keep(_ byteCount: Int, for client: Client, _ state: ClusterClient) {
+    state.keptBytes += byteCount
+    context.budget.keep(client, byteCount)
+  }
+
+  /// Sends a new part to its shard, or parks it until its slot has one.
+  ///
+  /// - Parameter reply: The part's reply, if it needs no shard.
+  func submit(_ part: ClusterPart, of client: Client, reply: [UInt8]? = nil) {
+    let state = client.joinCluster()
+    state.add(part, revision: map.revision)
+    let shard = map.shard(of: part.target)
+    let isServing = shard.map { upstream($0).view.isServing } ?? false
+    if let reply = reply ?? (isServing ? nil : part.fallback) {
+      answer(part, reply, on: nil)
+    } else if let shard {
+      send(part, of: client, state, to: .init(shard: shard))
+    } else {
+      park(part, of: client, state, pauseMilliseconds: 0, reason: unassignedReason(part.target))
+    }
+  }
+
+  func send(
+    _ part: ClusterPart, of client: Client, _ state: ClusterClient,
+    to destination: ClusterPart.Destination
+  ) {
+    part.state = .sent
+    let lane = lane(.init(destination: destination, isForCalls: !part.isOrdered), of: client, state)
+    switch part.payload {
+    case .command(let bytes), .transaction(let bytes, _):
+      lane.expect(part)
+      bytes.withUnsafeBytes { delegate?.dispatch($0, on: lane.client) }
+    case .call(let call): delegate?.start(.call(call), of: part, on: lane.client)
+    case .confirmation(let timeout):
+      delegate?.start(.confirm(timeoutMilliseconds: timeout), of: part, on: lane.client)
+    }
+  }
+
+  // MARK: Lanes
+
+  /// Returns a lane with the client's current protocol version and durability.
+  func lane(_ key: Lane.Key, of client: Client, _ state: ClusterClient) -> Lane {
+    let lane = state.lanes.first { $0.key == key } ?? addLane(key, of: client, state)
+    let inner = lane.client
+    if !key.isForCalls, inner.version != client.version {
+      inner.version = client.version
+      inner.link = nil
+    }
+    if inner.durability != client.durability {
+      inner.upstream.setDurability(inner, client.durability)
+    }
+    return lane
+  }
+
+  private func addLane(_ key: Lane.Key, of client: Client, _ state: ClusterClient) -> Lane {
+    let origin: Client.Origin =
+      !key.isForCalls ? .commandLane : client.origin == .statistics ? .statistics : .callLane
+    let upstream = upstream(key.destination.shard)
+    let inner = context.clients.insert {
+      Client(
+        id: $0, number: client.number, peer: client.peer, entrance: .inside, origin: origin,
+        upstream: upstream, configuration: configuration, nowMilliseconds: now)
+    }
+    inner.hasOwnDurability = true
+    // A link is not ready until it has killed its stale connections. With the same choice of link,
+    // none of the client's lanes can overtake a command that such a connection still holds.
+    inner.linkChoice = client.linkChoice
+    let lane = Lane(key, client: inner, owner: client.id, limits: configuration.replyLimits)
+    inner.clusterRole = .lane(lane)
+    state.lanes.append(lane)
+    laneCount += 1
+    return lane
+  }
+
+  /// Removes the lanes of a client that is being removed. Their pending replies are dropped.
+  func removeLanes(of client: Client) {
+    guard let state = client.cluster else { return }
+    keep(-state.keptBytes, for: client, state)
+    client.clusterRole = .none
+    for inner in state.lanes.map(\.client) {
+      inner.clusterRole = .none
+      inner.upstream.held.setDurability(inner, .async)
+      context.budget.gone(inner)
+      context.clients.remove(inner.id)
+      inner.upstream.leases.abandonLease(of: inner)
+      delegate?.laneRemoved(inner)
+    }
+    laneCount -= state.lanes.count
+  }
+
+  // MARK: Replies
+
+  /// Queues a part's reply for ``collectReplies()``.
+  func answer(_ part: ClusterPart, _ reply: [UInt8], on lane: Lane?) {
+    answers.append((part, reply, lane))
+    // The worker has work for as long as a client is queued.
+    if let owner = clients[part.request.owner] { context.outbox.queue(owner) }
+  }
+
+  /// Handles the replies that have arrived. Returns false if there were none.
+  func collectReplies() -> Bool {
+    var lanes = context.outbox.takeLanes()
+    guard !lanes.isEmpty || !answers.isEmpty else {
+      context.outbox.reuseLanes(&lanes)
+      return false
+    }
+    for id in lanes {
+      guard let inner = clients[id], let lane = inner.lane else { continue }
+      inner.isOutputQueued = false
+      var output: [UInt8] = []
+      swap(&output, &inner.output)
+      context.budget.outputChanged(inner)
+      output.withUnsafeBytes { lane.match($0) { receive($1, to: $0, on: lane) } }
+      context.outbox.recycle(&output)
+      guard let owner = clients[lane.owner] else { continue }
+      // An upstream closes a client if it can no longer keep the client's commands in order.
+      if inner.isClosed { context.close(owner) } else { resendParked(of: owner) }
+    }
+    context.outbox.reuseLanes(&lanes)
+    while let (part, reply, lane) = answers.popFirst() {
+      receive(reply, to: part, on: lane)
+      if part.attempts > 0, let owner = clients[part.request.owner] { resendParked(of: owner) }
+    }
+    return true
+  }
+
+  private func receive(_ reply: [UInt8], to part: ClusterPart, on lane: Lane?) {
+    guard !part.isDone, let client = clients[part.request.owner], let state = client.cluster else {
+      return
+    }
+    guard let lane else { return finish(part, reply, of: client, state) }
+    if case .probe(let script) = part.request.receiver {
+      state.finish(part)
+      return receiveProbeReply(reply, about: script, on: lane, of: client, state)
+    }
+    if let redirect = Redirect(reply),
+      handle(redirect, reply, to: part, on: lane, of: client, state)
+    {
+      return
+    }
+    if state.redirectedCount > 0, mustRepeat(part, of: client, state) { return }
+    part.request.run?.noteShard(lane.client.upstream, for: part)
+    finish(part, reply, of: client, state)
+  }
+
+  func finish(_ part: ClusterPart, _ reply: [UInt8], of client: Client, _ state: ClusterClient) {
+    state.finish(part)
+    let request = part.request
+    guard request.record(part.mayHaveRun ? Self.doubting(reply) : reply, at: part.index) else {
+      return
+    }
+    guard case .client(let merge, let isSilent, let isWrite) = request.receiver else {
+      delegate?.sessionStepAnswered(request, of: client)
+      return
+    }
+    keep(-request.keptBytes, for: client, state)
+    let merged = isSilent ? [] : merge.merge(request.replies, isWrite: isWrite, client.version)
+    merged.withUnsafeBytes { context.answer(client, request.position, $0) }
+  }
+
+  /// Replaces an error that claims that nothing was executed.
+  private static func doubting(_ reply: [UInt8]) -> [UInt8] {
+    let words = [ErrorWord.noMaster, .overloaded]
+    return words.contains { reply.starts(with: "-\($0) ".utf8) }
+      ? .error(ErrorReply.uncertain) : reply
+  }
+}
+
+extension [UInt8] {
+  /// An encoded error reply.
+  static func error(_ text: String) -> [UInt8] {
+    var bytes: [UInt8] = []
+    bytes.writeError(text)
+    return bytes
+  }
+}

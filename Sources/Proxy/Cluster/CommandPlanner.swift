@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// The commands that a cluster needs in order to execute one command of a client.
+struct CommandPlan {
+  struct Part {
+    let target: ClusterTarget
+    let command: [UInt8]
+    /// Whether it has several keys, so that a migrating slot may reject it but accept later ones.
+    var hasSeveralKeys = false
+  }
+
+  let parts: [Part]
+  var merge = ReplyMerge.first
+}
+
+/// Decides which shards execute a command. It is pure.
+struct CommandPlanner {
+  enum Decision {
+    case plan(CommandPlan)
+    /// The command names no key, so any shard can execute it.
+    case anyShard
+    /// The command needs all shards, and none is known yet.
+    case noShards
+    case refused(String)
+  }
+
+  /// The slots of a command's keys.
+  enum Keys: Equatable {
+    case none
+    case slot(HashSlot, count: Int)
+    case severalSlots
+  }
+
+  /// The commands that are not simply sent to the slot of their keys.
+  private enum Rule {
+    /// Split by slot. Each key is followed by this many arguments.
+    case split(ReplyMerge, valuesPerKey: Int)
+    case multiGet
+    case everyShard(ReplyMerge)
+    /// A shard that is down is skipped, because its next master is given the known scripts.
+    case servingShards(ReplyMerge)
+    case keys
+    case scan
+  }
+
+  private static let rules: [String: Rule] = {
+    var rules: [String: Rule] = [
+      "MGET": .multiGet, "MSET": .split(.first, valuesPerKey: 1), "DBSIZE": .everyShard(.sum),
+      "KEYS": .keys, "SCAN": .scan, "SCRIPT|LOAD": .servingShards(.first),
+      "SCRIPT|EXISTS": .servingShards(.existing),
+    ]
+    for name in ["DEL", "UNLINK", "EXISTS", "TOUCH"] { rules[name] = .split(.sum, valuesPerKey: 0) }
+    for name in [
+      "FLUSHALL", "FLUSHDB", "SCRIPT|FLUSH", "FUNCTION|LOAD", "FUNCTION|DELETE", "FUNCTION|FLUSH",
+      "FUNCTION|RESTORE", "CONFIG|SET",
+    ] { rules[name] = .everyShard(.first) }
+    return rules
+  }()
+
+  private let table = CommandTable.standard
+  private let rules = CommandTable.standard.specs.map { CommandPlanner.rules[$0.name] }
+
+  /// An unknown command is probably a module's, and most of those take their key first.
+  func keys(of index: CommandIndex?, _ arguments: RequestArguments) -> Keys {
+    guard let index else {
+      return arguments.argument(1).map { .slot(HashSlot(key: $0), count: 1) } ?? .none
+    }
+    var keys = Keys.none
+    table.forEachKey(of: index, arguments: arguments) { key in
+      switch keys {
+      case .none: keys = .slot(HashSlot(key: key), count: 1)
+      case .slot(let slot, let count):
+        keys = HashSlot(key: key) == slot ? .slot(slot, count: count + 1) : .severalSlots
+      case .severalSlots: break
+      }
+    }
+    return keys
+  }
+
+  /// Whether one shard cannot give the right answer to this command.
+  func needsAllShards(_ index: CommandIndex) -> Bool {
+    switch rules[Int(index.rawValue)] {
+    case .everyShard, .servingShards, .keys, .scan: true
+    case .split, .multiGet, nil: false
+    }
+  }
+
+  /// - Parameter keysMax: The maximum number of keys that `KEYS` returns.
+  func decide(
+    _ index: CommandIndex?, _ arguments: RequestArguments, _ map: ShardMap, keysMax: Int
+  ) -> Decision {
+    let rule = index.flatMap { rules[Int($0.rawValue)] }
+    switch keys(of: index, arguments) {
+    case .slot(let slot, let count):
+      let command = Array(arguments.frame)
+      return .plan(
+        CommandPlan(parts: [.init(target: .slot(slot), command: command, hasSeveralKeys: count > 1)]
+        )
+      )
+    case .severalSlots: return split(arguments, rule)
+    case .none: break
+    }
+    func broadcast(to owners: [ShardMap.Owner], _ merge: ReplyMerge) -> Decision {
+      let command = Array(arguments.frame)
+      let parts = owners.map { CommandPlan.Part(target: .shard($0.shard), command: command) }
+      return parts.isEmpty ? .noShards : .plan(CommandPlan(parts: parts, merge: merge))
+    }
+    switch rule {
+    case .everyShard(let merge): return broadcast(to: map.owners, merge)
+    case .keys: return broadcast(to: map.owners, .keys(countMax: keysMax))
+    case .servingShards(let merge):
+      let serving = map.owners.filter { map.view.shards[$0.shard].isServing }
+      return broadcast(to: serving.isEmpty ? map.owners : serving, merge)
+    case .scan: return scan(arguments, map)
+    case .split, .multiGet, nil: return .anyShard
+    }
+  }
+
+  private func split(_ arguments: RequestArguments, _ rule: Rule?) -> Decision {
+    var width = 1
+    var merge: ReplyMerge?
+    switch rule {
+    case .multiGet: break
+    case .split(let given, let valuesPerKey): (merge, width) = (given, 1 + valuesPerKey)
+    case .everyShard, .servingShards, .keys, .scan, nil: return .refused(ErrorReply.crossSlot)
+    }
+    guard (arguments.count - 1) % width == 0 else {
+      return .refused(ErrorReply.arity(String(decoding: arguments[0], as: UTF8.self)))
+    }
+    var slots: [HashSlot] = []
+    var positions: [HashSlot: [Int]] = [:]
+    for position in stride(from: 1, to: arguments.count, by: width) {
+      let slot = HashSlot(key: arguments[position])
+      if positions[slot] == nil { slots.append(slot) }
+      positions[slot, default: []].append(position)
+    }
+    let groups = slots.map { positions[$0] ?? [] }
+    let parts = zip(slots, groups).map { slot, keys in
+      var command: [UInt8] = []
+      command.writeArrayHeader(1 + keys.count * width)
+      command.writeBulk(arguments[0])
+      for key in keys { for offset in 0..<width { command.writeBulk(arguments[key + offset]) } }
+      return CommandPlan.Part(target: .slot(slot), command: command, hasSeveralKeys: keys.count > 1)
+    }
+    return .plan(CommandPlan(parts: parts, merge: merge ?? .values(positions: groups)))
+  }
+
+  private func scan(_ arguments: RequestArguments, _ map: ShardMap) -> Decision {
+    // Redis reports a missing cursor.
+    guard let text = arguments.argument(1) else { return .anyShard }
+    guard text.count <= 20, let cursor = UInt64(String(decoding: text, as: UTF8.self)) else {
+      return .refused("ERR invalid cursor")
+    }
+    guard let step = ScanCursor.step(at: cursor, in: map.owners) else { return .noShards }
+    var command: [UInt8] = []
+    command.writeArrayHeader(arguments.count)
+    command.writeBulk(arguments[0])
+    command.writeBulk(String(step.cursor))
+    for position in 2..<arguments.count { command.writeBulk(arguments[position]) }
+    return .plan(
+      CommandPlan(parts: [.init(target: .shard(step.shard), command: command)], merge: .scan(step)))
+  }
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+import DequeModule
+import RESP
+
+/// An internal client that executes another client's commands on one shard.
+///
+/// To its upstream, a lane is an ordinary client of one master. Waits, retries and durability
+/// therefore work on each shard exactly as they do with Sentinel.
+final class Lane {
+  struct Key: Hashable {
+    let destination: ClusterPart.Destination
+    /// Whether it carries the calls of session commands, which have no order among themselves.
+    let isForCalls: Bool
+  }
+
+  let key: Key
+  let client: Client
+  let owner: ClientID
+  /// The parts whose replies are due, in order. A lane for calls has none.
+  private var due: Deque<ClusterPart> = []
+  /// How many replies to the first part have arrived, and the first error among them.
+  private var progress: (count: Int, error: [UInt8]?) = (0, nil)
+  private var scanner: ReplyScanner
+
+  init(_ key: Key, client: Client, owner: ClientID, limits: ScanLimits) {
+    self.key = key
+    self.client = client
+    self.owner = owner
+    scanner = ReplyScanner(limits: limits)
+  }
+
+  func expect(_ part: ClusterPart) { due.append(part) }
+
+  /// Passes each part that the lane's output answers to `body`, with its reply.
+  func match(_ output: UnsafeRawBufferPointer, _ body: (ClusterPart, [UInt8]) -> Void) {
+    var offset = 0
+    while offset < output.count, let part = due.first,
+      let frame = try? scanner.next(in: output, from: offset)
+    {
+      var reply = Array(UnsafeRawBufferPointer(rebasing: output[offset..<offset + frame.byteCount]))
+      offset += frame.byteCount
+      if case .transaction(_, let count) = part.payload {
+        progress.count += 1
+        guard progress.count == count else {
+          if frame.isError, progress.error == nil { progress.error = reply }
+          continue
+        }
+        if let cause = progress.error, reply.starts(with: "-EXECABORT".utf8) {
+          reply = Redirect(cause) != nil ? cause : Self.abort(because: cause)
+        }
+        progress = (0, nil)
+      }
+      due.removeFirst()
+      body(part, reply)
+    }
+  }
+
+  /// The client has already seen `QUEUED` for the rejected command, so `EXEC` reports its error.
+  private static func abort(because error: [UInt8]) -> [UInt8] {
+    Array("-EXECABORT Transaction discarded because of: ".utf8) + error.dropFirst()
+  }
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// An error by which a cluster node declines a command without executing it.
+enum Redirect: Equatable {
+  /// Another node owns the slot.
+  case moved(HashSlot, Endpoint)
+  /// The slot is being migrated, and the command's keys can only be at the importing node.
+  case ask(HashSlot, Endpoint)
+  /// The slot is being migrated, and the command's keys are split between two nodes.
+  case tryAgain
+  case clusterDown
+
+  struct Endpoint: Equatable {
+    /// Nil if the node has the same host as the one that replied, or its host is unknown.
+    let host: String?
+    let port: Int
+  }
+
+  /// No redirect is longer, and other replies can be very long.
+  private static let bytesMax = 512
+
+  /// Returns nil for any other reply.
+  init?(_ reply: some Collection<UInt8>) {
+    guard reply.first == UInt8(ascii: "-"), reply.count <= Self.bytesMax else { return nil }
+    let words = String(decoding: reply.dropFirst().dropLast(2), as: UTF8.self).split(separator: " ")
+    switch words.first {
+    case "TRYAGAIN": self = .tryAgain
+    case "CLUSTERDOWN": self = .clusterDown
+    case "MOVED", "ASK":
+      // An IPv6 address has no brackets here, so the port follows the last colon.
+      guard words.count == 3, let slot = Int(words[1]).flatMap(HashSlot.init(index:)),
+        let colon = words[2].lastIndex(of: ":"), let port = Int(words[2][colon...].dropFirst())
+      else { return nil }
+      let host = String(words[2][..<colon])
+      let endpoint = Endpoint(host: host.isEmpty || host == "?" ? nil : host, port: port)
+      self = words[0] == "ASK" ? .ask(slot, endpoint) : .moved(slot, endpoint)
+    default: return nil
+    }
+  }
+
+  /// Why a command timed out if this was the last reply to it.
+  var reason: String {
+    switch self {
+    case .moved(let slot, _): "no verified master owns hash slot \(slot)"
+    case .ask, .tryAgain: "the command's hash slot is being migrated; run holdfast doctor"
+    case .clusterDown: "the cluster is down"
+    }
+  }
+}

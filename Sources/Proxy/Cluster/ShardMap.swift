@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// Where a command, or a part of one, is sent.
+enum ClusterTarget: Hashable {
+  /// To whichever shard owns the slot.
+  case slot(HashSlot)
+  case shard(Int)
+
+  var slot: HashSlot? { if case .slot(let slot) = self { slot } else { nil } }
+}
+
+/// A worker's copy of the cluster's view, with the lookups that routing needs.
+struct ShardMap {
+  /// A shard that owns slots.
+  struct Owner {
+    let shard: Int
+    let firstSlot: HashSlot
+    fileprivate(set) var lastSlot: HashSlot
+  }
+
+  private(set) var view = ClusterView.initial
+  /// Ordered by their first slots, so that all hosts agree on the order.
+  private(set) var owners: [Owner] = []
+  /// Increases whenever a slot changes its shard.
+  private(set) var revision: UInt64 = 0
+
+  mutating func update(_ news: ClusterView) {
+    defer { view = news }
+    guard news.slots != view.slots else { return }
+    revision += 1
+    owners = []
+    var positions: [Int: Int] = [:]
+    for index in 0..<HashSlot.count {
+      guard let shard = news.slots[index], let slot = HashSlot(index: index) else { continue }
+      if let position = positions[shard] {
+        owners[position].lastSlot = slot
+      } else {
+        positions[shard] = owners.count
+        owners.append(Owner(shard: shard, firstSlot: slot, lastSlot: slot))
+      }
+    }
+  }
+
+  /// Returns nil if the slot is unassigned.
+  func shard(of target: ClusterTarget) -> Int? {
+    switch target {
+    case .slot(let slot): view.slots[slot.index]
+    case .shard(let shard): shard
+    }
+  }
+
+  /// Returns the shard whose master a redirect from `source` names, if it is known.
+  func shard(at endpoint: Redirect.Endpoint, namedBy source: Int) -> Int? {
+    guard let host = endpoint.host ?? view.shards[source].address?.host else { return nil }
+    let address = NodeAddress(host: host, port: endpoint.port)
+    return view.shards.firstIndex { $0.address == address && $0.isServing }
+  }
+
+  func owner(_ shard: Int) -> Owner? { owners.first { $0.shard == shard } }
+}
