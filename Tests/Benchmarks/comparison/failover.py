@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The sections `failover` and `shipped`: every client through every fault, several times."""
+import dataclasses
+import json
+import statistics
+import sys
+from dataclasses import dataclass
+
+from . import chart, children, peers
+from .section import Options, Results, Section, paragraph, progress, spread, table
+from .trial import FAST_FAILOVER, FREEZE_SECONDS, REPOINT_REPLICAS, Client, Fault, Trial
+
+ROUNDS = 3
+FAULT_TITLES = {"kill": "Master killed", "switchover": "Switchover", "freeze": f"Master frozen for {FREEZE_SECONDS} s"}
+COLUMNS = [chart.Column("pause", "Pause", 2, " s"), chart.Column("errors", "Errors"),
+           chart.Column("lost", "Writes lost")]
+
+
+@dataclass(frozen=True)
+class Comparison:
+    clients: dict[str, Client]
+    # The slowest first, so that the last trials end at about the same time.
+    faults: list[Fault]
+    peers: list[str]
+    uses_examples: bool
+
+    def measure(self, options: Options) -> Results:
+        rounds = options.rounds or ROUNDS
+        trials = [(name, Trial(client, fault, self.uses_examples, number))
+                  for number in range(rounds) for fault in self.faults for name, client in self.clients.items()]
+        commands = [[sys.executable, "-m", f"{__package__}.trial", json.dumps(dataclasses.asdict(trial))]
+                    for _, trial in trials]
+        runs, failures = [], []
+        for index, output in children.run_concurrently(commands, options.jobs):
+            name, trial = trials[index]
+            title = f"{name}, {trial.fault}, round {trial.round + 1}"
+            if output is None:
+                failures.append(f"{title}: the trial failed")
+                progress(failures[-1])
+                continue
+            run = {"client": name, "fault": trial.fault, "round": trial.round, **json.loads(output)}
+            runs.append(run)
+            progress(f"{title}: pause {run['pause']:.2f} s, {run['errors']} errors, {run['lost']} lost")
+        return {"rounds": rounds, "jobs": options.jobs, "peers": peers.versions(*self.peers),
+                "clients": list(self.clients), "runs": runs, "failures": failures}
+
+
+def _grouped(results: Results) -> dict[str, dict[str, list[Results]]]:
+    """The runs by the fault's title, then by client."""
+    groups: dict[str, dict[str, list[Results]]] = {}
+    for fault, title in FAULT_TITLES.items():
+        for client in results["clients"]:
+            if runs := [run for run in results["runs"] if (run["fault"], run["client"]) == (fault, client)]:
+                groups.setdefault(title, {})[client] = runs
+    return groups
+
+
+def markdown(results: Results) -> str:
+    rows = [[fault if index == 0 else "", client,
+             *(spread((run[column.key] for run in runs), column.digits, column.unit) for column in COLUMNS)]
+            for fault, clients in _grouped(results).items() for index, (client, runs) in enumerate(clients.items())]
+    note = (f"Runs per row: {results['rounds']}, with {results['jobs']} topologies at a time. "
+            f"Peers: {', '.join(results['peers'])}.")
+    if repeated := sum(run["promotions"] > 1 for run in results["runs"]):
+        note += f" In {repeated} of the {len(results['runs'])} runs, Sentinel failed over more than once."
+    return table(["Fault", "Client", *(column.title for column in COLUMNS)], rows, 2) + "\n\n" + paragraph(note)
+
+
+def draw(results: Results) -> str:
+    return chart.draw(COLUMNS, {
+        fault: [chart.Row(client, {column.key: statistics.median(run[column.key] for run in runs)
+                                   for column in COLUMNS}, is_highlighted=client.startswith("Holdfast"))
+                for client, runs in clients.items()]
+        for fault, clients in _grouped(results).items()})
+
+
+FAILOVER = Section(Comparison({
+    "Holdfast": Client(proxy="holdfastd"),
+    "redis-py with Sentinel": Client(),
+    "redis-py with Sentinel and retries": Client("redis-py with retries"),
+    "phpredis with Sentinel": Client("phpredis"),
+    "HAProxy with role checks": Client(proxy="haproxy"),
+}, ["freeze", "switchover", "kill"], ["redis-py", "phpredis", "HAProxy"], uses_examples=False).measure, markdown, draw)
+
+SHIPPED = Section(Comparison({
+    "Holdfast, default settings": Client(proxy="holdfastd"),
+    "Holdfast, fastFailover": Client(proxy="holdfastd", settings=(FAST_FAILOVER,)),
+    "Holdfast, fastFailover and repointReplicas": Client(proxy="holdfastd", settings=(FAST_FAILOVER, REPOINT_REPLICAS)),
+    "redis-py with Sentinel and retries": Client("redis-py with retries"),
+}, ["switchover", "kill"], ["redis-py"], uses_examples=True).measure, markdown, draw)

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Starts the programs that Holdfast is compared with. Each has one thread and listens on a Unix socket."""
+import re
+import subprocess
+
+from topology import HOST
+
+from . import CACHE
+from .lab import Lab, Proxy
+from .load import PYTHON, VALUE_BYTES
+
+HAPROXY = str(CACHE / "peers/usr/sbin/haproxy")
+NUTCRACKER = str(CACHE / "peers/usr/sbin/nutcracker")
+VERSION_COMMANDS = {
+    "HAProxy": [HAPROXY, "-v"],
+    "nutcracker": [NUTCRACKER, "--version"],
+    "phpredis": ["php", "-r", "echo phpversion('redis');"],
+    "redis-py": [PYTHON, "-c", "import redis; print(redis.__version__)"],
+}
+
+
+def version(command: list[str]) -> str:
+    output = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True).stdout
+    return re.findall(r"\d+\.\d+\.\d+", output)[0]
+
+
+def versions(*names: str) -> list[str]:
+    return [f"{name} {version(VERSION_COMMANDS[name])}" for name in names]
+
+
+def start_haproxy(lab: Lab) -> Proxy:
+    """With several nodes, HAProxy checks every second which of them report the master role."""
+    lines = ["global", "nbthread 1", "maxconn 1000",
+             "listen redis", "mode tcp", f"bind unix@{lab.socket_of('haproxy')}",
+             "timeout connect 1s", "timeout client 5m", "timeout server 5m"]
+    if len(lab.ports) > 1:
+        lines += ["option tcp-check", r'tcp-check send "INFO replication\r\n"', "tcp-check expect string role:master",
+                  "timeout check 1s", "default-server check inter 1s on-marked-down shutdown-sessions"]
+    lines += [f"server node{port} {HOST}:{port}" for port in lab.ports]
+    return lab.start_proxy("haproxy", [HAPROXY, "-db", "-f", lab.write("haproxy.cfg", "\n".join(lines) + "\n")])
+
+
+def start_nutcracker(lab: Lab) -> Proxy:
+    configuration = lab.write("nutcracker.yml", (
+        f"redis:\n  listen: {lab.socket_of('nutcracker')} 0600\n  redis: true\n  preconnect: true\n"
+        f"  servers:\n    - {HOST}:{lab.master_port}:1\n"))
+    return lab.start_proxy("nutcracker", [
+        NUTCRACKER, "--conf-file", configuration, "--stats-addr", HOST, "--stats-port", str(lab.free_port())])
+
+
+def start_floor(lab: Lab) -> Proxy:
+    return lab.start_proxy("floor", [str(CACHE / "floor"), lab.socket_of("floor"), str(VALUE_BYTES)])

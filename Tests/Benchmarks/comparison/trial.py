@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One fault on a new topology, as one kind of client sees it. Takes a Trial as JSON, and prints the result as JSON."""
+import collections
+import json
+import random
+import signal
+import sys
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+import topology
+
+from . import peers, server_files
+from .lab import Lab, Process, keys_on, poll
+from .load import Library, Load
+
+CLIENTS = 8
+FREEZE_SECONDS = 8
+FAST_FAILOVER = "failover.fastFailover=true"
+REPOINT_REPLICAS = "failover.repointReplicas=true"
+
+Fault = Literal["switchover", "kill", "freeze"]
+
+
+@dataclass(frozen=True)
+class Client:
+    library: Library = "redis-py"
+    proxy: Literal["holdfastd", "haproxy"] | None = None
+    settings: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Trial:
+    client: Client
+    fault: Fault
+    uses_examples: bool
+    round: int
+
+
+def inject(lab: Lab, trial: Trial) -> Process | None:
+    """Causes the fault. Returns the process of `holdfast switchover`, if it started one."""
+    if trial.fault == "kill":
+        lab.kill_master()
+    elif trial.fault == "freeze":
+        lab.master_process.send_signal(signal.SIGSTOP)
+        time.sleep(FREEZE_SECONDS)
+        lab.master_process.send_signal(signal.SIGCONT)
+    elif trial.client.proxy == "holdfastd":
+        tool = str(Path(topology.holdfastd_program()).with_name("holdfast"))
+        return lab.run("switchover", tool, [tool, "switchover", "--yes", "--socket", lab.socket_of("holdfastd")])
+    else:
+        lab.command_failover()
+    return None
+
+
+def measure(lab: Lab, trial: Trial) -> dict[str, Any]:
+    lab.start_replicated()
+    sockets = []
+    if trial.client.proxy == "holdfastd":
+        sockets.append(lab.start_holdfastd(settings=trial.client.settings).socket)
+    elif trial.client.proxy == "haproxy":
+        sockets.append(peers.start_haproxy(lab).socket)
+    load = Load(lab, trial.client.library, CLIENTS, sockets)
+    poll("a topology that is ready for a failover", lab.is_ready_for_failover)
+    load.wait_until_steady(1.5)
+    # Sentinel pings once a second. Without this, every round would hit about the same point of that period.
+    time.sleep(random.Random(trial.round).random())
+    if lab.promotions():
+        raise RuntimeError("Sentinel replaced the master before the fault; use fewer --jobs or an idle machine")
+
+    began = time.monotonic()
+    switchover = inject(lab, trial)
+    # Clients can lose writes to the old master until it is demoted, so the trial lasts at least until then.
+    poll("a new master that all other nodes follow", lambda: lab.promotions() and lab.settled_master())
+    load.wait_until_steady(1.0)
+    load.stop()
+    if switchover and switchover.wait(30) != 0:
+        raise RuntimeError(f"holdfast switchover failed:\n{lab.log_of('switchover')}")
+
+    stored = keys_on(poll("a master that all other nodes follow", lab.settled_master))
+    errors = load.errors_since(began)
+    return {"pause": load.pause_since(began), "errors": len(errors),
+            "lost": sum(write.detail not in stored for write in load.writes), "writes": len(load.writes),
+            "promotions": len(lab.promotions()), "messages": collections.Counter(errors)}
+
+
+def main() -> None:
+    fields = json.loads(sys.argv[1])
+    trial = Trial(**{**fields, "client": Client(**fields["client"])})
+    with Lab(server_files.examples() if trial.uses_examples else server_files.minimal(1000)) as lab:
+        try:
+            print(json.dumps(measure(lab, trial)))
+        except RuntimeError as error:
+            sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    main()
