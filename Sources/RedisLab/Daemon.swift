@@ -44,6 +44,14 @@ public final class Daemon: Sendable {
       executable: executable)
   }
 
+  /// Starts the daemon with all of a cluster's nodes as seeds, and waits until its socket answers.
+  package static func start(
+    for cluster: RedisCluster, arguments: [String] = [], executable: String? = nil
+  ) async throws -> Daemon {
+    try await start(
+      arguments: ["--cluster", cluster.addressList] + arguments, executable: executable)
+  }
+
   /// Starts the daemon with these arguments; `--listen` with a socket of its own, and `--config`
   /// where `configuration` is given, are put before them.
   /// - Throws: `LabError.failed` with the end of its log where it exits, `LabError.timeout` where
