@@ -15,39 +15,40 @@ struct Demo: Sendable {
   }
 
   /// Returns true if no request failed and no acknowledged write is missing.
-  func run(once: Bool) async throws -> Bool {
+  func run(once: Bool, isCluster: Bool) async throws -> Bool {
     let program = try daemonPath ?? Daemon.find()
-    terminal.say("Starting a Redis master, two replicas and three sentinels.", .step)
-    return try await Topology.with { lab in
-      let replicas = lab.nodes.dropFirst().map { "\($0.port)" }.joined(separator: ", ")
-      let sentinels = lab.sentinels.map { "\($0.port)" }.joined(separator: ", ")
-      terminal.say("Master on port \(lab.initialMaster.port), replicas on \(replicas).")
-      terminal.say("Sentinels on ports \(sentinels).")
-      terminal.say("Starting holdfastd with the sentinels' addresses.", .step)
-      let daemon = try await Daemon.start(for: lab, executable: program)
-      do {
-        let passed = try await killMaster(lab, daemon)
-        if !once { try await stayUp(lab, daemon, program: program) }
-        await daemon.stop()
-        terminal.say("Stopped all processes and removed their files.")
-        if once { terminal.line("Run the demo without --once to try the holdfast command.") }
-        return passed
-      } catch {
-        if !(error is CancellationError) {
-          let tail = daemon.log.split(separator: "\n").suffix(15)
-          terminal.line("The end of the daemon's log:\n" + tail.joined(separator: "\n"))
-        }
-        await daemon.stop()
-        throw error
+    if isCluster {
+      return try await ClusterDeployment.with(terminal) {
+        try await run(on: $0, program: program, once: once)
       }
+    }
+    return try await SentinelDeployment.with(terminal) {
+      try await run(on: $0, program: program, once: once)
     }
   }
 
-  private func killMaster(_ lab: Topology, _ daemon: Daemon) async throws -> Bool {
+  private func run(on lab: some Deployment, program: String, once: Bool) async throws -> Bool {
+    let daemon = try await lab.startDaemon(program)
+    do {
+      let passed = try await killMaster(lab, daemon)
+      if !once { try await stayUp(lab, daemon, program: program) }
+      await daemon.stop()
+      terminal.say("Stopped all processes and removed their files.")
+      if once { terminal.line("Run the demo without --once to try the holdfast command.") }
+      return passed
+    } catch {
+      if !(error is CancellationError) {
+        let tail = daemon.log.split(separator: "\n").suffix(15)
+        terminal.line("The end of the daemon's log:\n" + tail.joined(separator: "\n"))
+      }
+      await daemon.stop()
+      throw error
+    }
+  }
+
+  private func killMaster(_ lab: some Deployment, _ daemon: Daemon) async throws -> Bool {
     try await waitForMaster(daemon)
-    terminal.say("holdfastd has found the master and is ready.")
-    let recorder = try await EventRecorder.start(lab)
-    defer { recorder.stop() }
+    terminal.say("holdfastd is ready.")
     let traffic = try Traffic(to: daemon.endpoint)
     defer { traffic.stopSoon() }
     terminal.say(
@@ -56,23 +57,20 @@ struct Demo: Sendable {
     try await traffic.waitUntilSteady(forMilliseconds: 2000)
     terminal.say("\(traffic.snapshot.requests) requests so far.")
 
-    let master = lab.initialMaster
-    let killed = (events: recorder.now, traffic: traffic.now)
+    let master = try await lab.master()
+    let killed = (time: ContinuousClock.now, traffic: traffic.now)
     master.killNow()
-    terminal.say("Killed the master (port \(master.port)) with kill -9.", .bad)
-    let promoted = try await lab.waitForPromotion(insteadOf: master)
-    terminal.say("The sentinels promoted the replica on port \(promoted.port).")
+    terminal.say("Killed the master on port \(master.port) with kill -9.", .bad)
+    try await lab.waitForFailover(of: master)
     try await traffic.waitUntilSteady(forMilliseconds: 2000)
     terminal.say("Requests have been succeeding again for two seconds.", .good)
 
     let totals = try await traffic.stop()
-    terminal.say(
-      "Checking all \(totals.writes.count) acknowledged writes on the new master.", .step)
-    let missing = try await missingWrites(totals.writes, on: await lab.currentMaster())
+    terminal.say("Checking all \(totals.writes.count) acknowledged writes in Redis.", .step)
+    let missing = try await missingWrites(totals.writes, owner: await lab.keyOwner())
     let report = DemoReport(
       totals: totals, missing: missing, killedAt: killed.traffic,
-      events: recorder.events.filter { $0.milliseconds >= killed.events },
-      eventsKilledAt: killed.events)
+      milestones: lab.milestones(since: killed.time))
     report.print(on: terminal)
     return report.passed
   }
@@ -87,21 +85,21 @@ struct Demo: Sendable {
   }
 
   private func missingWrites(
-    _ writes: [Traffic.Write], on node: Node
+    _ writes: [Traffic.Write], owner: @escaping KeyOwner
   ) async throws -> [Traffic.Write] {
     try await LabThread.run {
-      let client = try node.connectBlocking()
+      let reader = DirectReader(owner: owner)
       return try writes.filter { write in
         let read = write.isHash ? ["HGET", write.key, "user"] : ["GET", write.key]
-        return try client.command(read).text != write.value
+        return try reader.command(read, key: write.key).text != write.value
       }
     }
   }
 
-  private func stayUp(_ lab: Topology, _ daemon: Daemon, program: String) async throws {
+  private func stayUp(_ lab: some Deployment, _ daemon: Daemon, program: String) async throws {
     let path = Self.resolved(program)
     let directory = String(path[..<(path.lastIndex(of: "/") ?? path.endIndex)])
-    let master = try await lab.currentMaster()
+    let master = try await lab.master()
     let crash = "kill -9 \(master.pid.map { "\($0)" } ?? "PID")"
     terminal.line(
       """
@@ -110,15 +108,9 @@ struct Demo: Sendable {
 
         export PATH=\(shellQuoted(directory)):$PATH
         export HOLDFAST_SOCKET=\(shellQuoted(daemon.socketPath))
-        holdfast status
-        holdfast failovers
-        redis-cli -s "$HOLDFAST_SOCKET" SETEX session:me 600 hello
-        holdfast doctor
-        holdfast switchover --yes
-        redis-cli -s "$HOLDFAST_SOCKET" GET session:me
-        holdfast events
+        \(lab.commandsToTry.joined(separator: "\n  "))
 
-      To crash the current master, run '\(crash)'. A dead node is restarted
+      To crash a master, run '\(crash)'. A dead node is restarted
       after ten seconds. Press Ctrl-C here to stop the demo.
 
       """)

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import RedisLab
 
 /// The demo's results.
 struct DemoReport {
@@ -7,9 +6,7 @@ struct DemoReport {
   let missing: [Traffic.Write]
   /// On the traffic's clock.
   let killedAt: Double
-  let events: [SentinelEvent]
-  /// On the events' clock.
-  let eventsKilledAt: Double
+  let milestones: [Milestone]
 
   var passed: Bool {
     totals.errorCount == 0 && totals.wrongReads == 0 && missing.isEmpty && !totals.writes.isEmpty
@@ -48,21 +45,7 @@ struct DemoReport {
 
   private var timeline: [(Double, String)] {
     var lines = [(0.0, "the master is killed")]
-    let shown = [
-      ("+sdown", "a sentinel marks the master as down (+sdown)"),
-      ("+odown", "a quorum of sentinels agrees (+odown)"),
-      ("+selected-slave", "Sentinel selects a replica (+selected-slave)"),
-      ("+promoted-slave", "Sentinel sees the promotion (+promoted-slave)"),
-      ("+switch-master", "Sentinel announces the new master (+switch-master)"),
-    ]
-    for (channel, text) in shown {
-      let isMaster = channel == "+sdown" ? "master" : ""
-      if let event = events.first(where: {
-        $0.channel == channel && $0.payload.hasPrefix(isMaster)
-      }) {
-        lines.append((event.milliseconds - eventsKilledAt, text))
-      }
-    }
+    lines += milestones.map { ($0.milliseconds, $0.text) }
     if let first = firstWriteAfter {
       lines.append((first - killedAt, "writes through Holdfast resume"))
     }

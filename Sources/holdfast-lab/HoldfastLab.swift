@@ -24,6 +24,9 @@ struct DemoCommand: AsyncParsableCommand {
   @Flag(help: "Exit after the failover instead of staying up for experiments.")
   var once = false
 
+  @Flag(help: "Use a cluster of three masters with one replica each, and fast failover.")
+  var cluster = false
+
   @Option(help: "The holdfastd executable. (default: the one next to holdfast-lab)")
   var daemon: String?
 
@@ -32,7 +35,7 @@ struct DemoCommand: AsyncParsableCommand {
     let passed: Bool
     do {
       passed = try await Interrupt.race {
-        try await Demo(terminal, daemonPath: daemon).run(once: once)
+        try await Demo(terminal, daemonPath: daemon).run(once: once, isCluster: cluster)
       }
     } catch is CancellationError {
       terminal.say("Interrupted. All processes were stopped.")

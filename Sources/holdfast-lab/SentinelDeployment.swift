@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+import RedisLab
+
+/// A master, two replicas and three sentinels.
+struct SentinelDeployment: Deployment {
+  private let lab: Topology
+  private let recorder: EventRecorder
+  private let terminal: Terminal
+
+  static func with(
+    _ terminal: Terminal, _ body: @Sendable (Self) async throws -> Bool
+  ) async throws -> Bool {
+    terminal.say("Starting a Redis master, two replicas and three sentinels.", .step)
+    return try await Topology.with { lab in
+      let replicas = lab.nodes.dropFirst().map { "\($0.port)" }.joined(separator: ", ")
+      let sentinels = lab.sentinels.map { "\($0.port)" }.joined(separator: ", ")
+      terminal.say("Master on port \(lab.initialMaster.port), replicas on \(replicas).")
+      terminal.say("Sentinels on ports \(sentinels).")
+      let recorder = try await EventRecorder.start(lab)
+      defer { recorder.stop() }
+      return try await body(Self(lab: lab, recorder: recorder, terminal: terminal))
+    }
+  }
+
+  var nodes: [Node] { lab.nodes }
+
+  var commandsToTry: [String] {
+    [
+      "holdfast status", "holdfast failovers",
+      #"redis-cli -s "$HOLDFAST_SOCKET" SETEX session:me 600 hello"#, "holdfast doctor",
+      "holdfast switchover --yes", #"redis-cli -s "$HOLDFAST_SOCKET" GET session:me"#,
+      "holdfast events",
+    ]
+  }
+
+  func startDaemon(_ program: String) async throws -> Daemon {
+    terminal.say("Starting holdfastd with the sentinels' addresses.", .step)
+    return try await Daemon.start(for: lab, executable: program)
+  }
+
+  func master() async throws -> Node { try await lab.currentMaster() }
+
+  func waitForFailover(of master: Node) async throws {
+    let promoted = try await lab.waitForPromotion(insteadOf: master)
+    terminal.say("The sentinels promoted the replica on port \(promoted.port).")
+  }
+
+  func milestones(since kill: ContinuousClock.Instant) -> [Milestone] {
+    let killedAt = (kill - recorder.start).inMilliseconds
+    let events = recorder.events.filter { $0.milliseconds >= killedAt }
+    let shown = [
+      ("+sdown", "a sentinel marks the master as down (+sdown)"),
+      ("+odown", "a quorum of sentinels agrees (+odown)"),
+      ("+selected-slave", "Sentinel selects a replica (+selected-slave)"),
+      ("+promoted-slave", "Sentinel sees the promotion (+promoted-slave)"),
+      ("+switch-master", "Sentinel announces the new master (+switch-master)"),
+    ]
+    return shown.compactMap { channel, text in
+      let prefix = channel == "+sdown" ? "master" : ""
+      let event = events.first { $0.channel == channel && $0.payload.hasPrefix(prefix) }
+      return event.map { Milestone(milliseconds: $0.milliseconds - killedAt, text: text) }
+    }
+  }
+
+  func keyOwner() async throws -> KeyOwner {
+    let master = try await lab.currentMaster()
+    return { _ in master }
+  }
+}
