@@ -120,7 +120,7 @@ class Lab(topology.Topology):
         for section, password in self.files.passwords.items():
             settings += [f"{section}.username=holdfast",
                          f"{section}.passwordFile={self.write(f'{name}.{section}-password', password)}"]
-        # An empty file, so that the settings of a Holdfast that is installed on this machine do not apply.
+        # An empty file keeps out the configuration of a Holdfast that is installed on this machine.
         return self.start_proxy(name, [
             topology.holdfastd_program(), "--config", self.write(f"{name}.yaml", ""), "--listen", self.socket_of(name),
             "--sentinels", ",".join(f"{HOST}:{port}" for port in self.sentinels), "--master", MASTER_NAME,

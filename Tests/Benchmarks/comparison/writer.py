@@ -19,13 +19,10 @@ def connect(plan: dict[str, Any], number: int) -> redis.Redis:
     if sockets := plan["sockets"]:
         # The settings that the README recommends.
         return redis.Redis(unix_socket_path=sockets[number % len(sockets)], socket_timeout=25, retry=never, protocol=2)
-    options = {"socket_timeout": plan["timeout"], "socket_connect_timeout": plan["timeout"], "protocol": 2}
-    sentinels = Sentinel([tuple(each) for each in plan["sentinels"]], sentinel_kwargs={**options, "retry": never})
-    if not plan["retries"]:
-        return sentinels.master_for(plan["master"], retry=never, **options)
-    return sentinels.master_for(
-        plan["master"], retry=Retry(ExponentialBackoff(base=0.01, cap=0.25), 60),
-        retry_on_error=[redis.ConnectionError, redis.TimeoutError, redis.ReadOnlyError], **options)
+    options = {"socket_timeout": plan["timeout"], "socket_connect_timeout": plan["timeout"], "retry": never,
+               "protocol": 2}
+    sentinels = Sentinel([tuple(each) for each in plan["sentinels"]], sentinel_kwargs=options)
+    return sentinels.master_for(plan["master"], **options)
 
 
 def report(outcome: str, number: int, detail: str) -> None:
@@ -35,13 +32,20 @@ def report(outcome: str, number: int, detail: str) -> None:
 
 def work(plan: dict[str, Any], number: int) -> None:
     client = connect(plan, number)
+    # Retries wrap the whole call, so that each attempt asks the sentinels. With the client's own `retry` option, a
+    # command that is already running keeps reconnecting to the old master, which would flatter Holdfast.
+    retry = Retry(ExponentialBackoff(base=0.01, cap=0.1), 200 if plan["retries"] else 0, (redis.RedisError,))
+
+    def call(*command: object) -> None:
+        retry.call_with_retry(lambda: client.execute_command(*command), lambda _: None)
+
     for sequence in itertools.count():
         time.sleep((number * plan["interval"] / plan["clients"] - time.monotonic()) % plan["interval"])
         key = f"{plan['prefix']}:{number}:{sequence}"
         try:
-            client.execute_command("SETEX", key, 3600, "x" * plan["bytes"])
+            call("SETEX", key, 3600, "x" * plan["bytes"])
             report("written", number, key)
-            client.get(key)
+            call("GET", key)
         except redis.RedisError as error:
             report("failed", number, " ".join(f"{type(error).__name__}: {error}".split())[:60])
 
