@@ -82,15 +82,23 @@ extension History {
     at node: Node, excused: [TimeSpan] = [], mayRefuse: Bool = false,
     longest: Duration = longestDefaultWait
   ) async throws {
+    try await verify(owner: { _ in node }, excused: excused, mayRefuse: mayRefuse, longest: longest)
+  }
+
+  /// The same for keys that are spread over several masters.
+  func verify(
+    owner: @escaping KeyOwner, excused: [TimeSpan] = [], mayRefuse: Bool = false,
+    longest: Duration = longestDefaultWait
+  ) async throws {
     let isTimeout = { (error: String) in ["NOMASTER", "UNCERTAIN"].contains(where: error.contains) }
     #expect(errors.filter { !isTimeout($0) } == [])
     let timeouts = errors.filter(isTimeout)
     expectInTime(mayRefuse || timeouts.isEmpty, "requests timed out: \(timeouts)")
     expectInTime(longestWait <= longest, "a request waited \(longestWait), more than \(longest)")
     verifyReplies(excused)
-    try await verifyWrites(at: node, excused)
-    try await verifyCounters(at: node, excused)
-    try await verifyLists(at: node, excused)
+    try await verifyWrites(owner, excused)
+    try await verifyCounters(owner, excused)
+    try await verifyLists(owner, excused)
   }
 
   /// The same for a master that sentinels have replaced. Excused is what they alone are to blame
@@ -126,23 +134,27 @@ extension History {
 
   /// The acknowledged writes that a node does not hold, with what it says instead.
   func lostWrites(at node: Node) async throws -> [(write: Write, reply: RESPValue)] {
+    try await lostWrites { _ in node }
+  }
+
+  func lostWrites(owner: @escaping KeyOwner) async throws -> [(write: Write, reply: RESPValue)] {
     let replies = try await LabThread.run { [writes] in
-      let client = try node.connectBlocking()
-      return try writes.map { try client.command(["GET", $0.key]) }
+      let reader = DirectReader(owner: owner)
+      return try writes.map { try reader.command(["GET", $0.key], key: $0.key) }
     }
     return zip(writes, replies).filter { $1 != .text($0.value) }.map { (write: $0, reply: $1) }
   }
 
-  private func verifyWrites(at node: Node, _ excused: [TimeSpan]) async throws {
-    let lost = try await lostWrites(at: node).filter {
+  private func verifyWrites(_ owner: @escaping KeyOwner, _ excused: [TimeSpan]) async throws {
+    let lost = try await lostWrites(owner: owner).filter {
       !(excused.cover($0.write.acknowledged) && $0.reply == .null)
     }
     #expect(lost.map { "\($0.write.key): \($0.reply)" } == [])
   }
 
-  private func verifyCounters(at node: Node, _ excused: [TimeSpan]) async throws {
+  private func verifyCounters(_ owner: KeyOwner, _ excused: [TimeSpan]) async throws {
     for (key, counter) in counters {
-      let value = try await node.query(["GET", key]).integerValue ?? 0
+      let value = try await owner(key).query(["GET", key]).integerValue ?? 0
       let acknowledged = counter.acknowledged.count
       let certain = counter.acknowledged.count { !excused.cover($0) }
       #expect(
@@ -151,9 +163,9 @@ extension History {
     }
   }
 
-  private func verifyLists(at node: Node, _ excused: [TimeSpan]) async throws {
+  private func verifyLists(_ owner: KeyOwner, _ excused: [TimeSpan]) async throws {
     for (key, list) in lists {
-      let elements = try await node.query(["LRANGE", key, "0", "-1"]).elements ?? []
+      let elements = try await owner(key).query(["LRANGE", key, "0", "-1"]).elements ?? []
       let rounds = elements.map { element in
         element.text.flatMap { $0.split(separator: "=").last }.flatMap { Int($0) } ?? -1
       }

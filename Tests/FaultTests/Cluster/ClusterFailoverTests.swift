@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import Testing
+
+@Suite("A cluster's master dies, freezes or steps down", .faultTest)
+struct ClusterFailoverTests {
+  private static let fastFailover = setting("failover.fastFailover=true")
+
+  @Test("The cluster replaces a dead master and a frozen one by itself")
+  func automaticFailover() async throws {
+    try await ClusterRig.with(RedisCluster.Options()) { rig in
+      try await Self.killWithoutFastFailover(rig, rig.shards[0])
+      try await Self.freezeAndWake(rig, rig.shards[1])
+    }
+  }
+
+  @Test("Fast failover replaces a dead master, and leaves a planned failover alone")
+  func fastAndPlannedFailover() async throws {
+    try await ClusterRig.with(arguments: Self.fastFailover) { rig in
+      try await Self.plannedFailover(rig, rig.shards[0])
+      try await Self.killWithFastFailover(rig, rig.shards[1])
+    }
+  }
+
+  @Test("Five daemons turn one crash into one failover")
+  func fiveDaemons() async throws {
+    var options = RedisCluster.Options.slowToFailOver
+    // A late request to the second replica would depose the first.
+    options.replicasPerMaster = 2
+    try await ClusterRig.with(options, arguments: Self.fastFailover) { rig in
+      try await Self.withDaemons(5, including: [rig], Self.oneCrashCausesOneFailover)
+    }
+  }
+
+  @Test("While one shard is down, the others answer, also through a daemon that starts then")
+  func shardOutage() async throws {
+    try await ClusterRig.with(arguments: setting("failover.waitMilliseconds=25000")) { rig in
+      // Its master is the first seed.
+      let shard = rig.shards[0]
+      let waiting = try await rig.connect()
+      let key = try shard.key("waiting")
+      try await waiting.expect("SET \(key) before", .okay)
+      try await rig.cluster.waitUntilConverged()
+      await shard.master.kill()
+      try await waiting.send("GET \(key)")
+      try await Self.otherShardsAnswer(rig)
+      try await rig.withAnotherDaemon { late in
+        try await Self.otherShardsAnswer(late)
+        try #require(try await waiting.earlyReply() == nil)
+        try await rig.cluster.failOver(to: shard.replica, force: true)
+        #expect(try await waiting.receive("GET during the outage") == .text("before"))
+        try await late.connect().expect("GET \(key)", .text("before"))
+      }
+    }
+  }
+
+  private static func killWithoutFastFailover(
+    _ rig: ClusterRig, _ shard: RedisCluster.Shard
+  ) async throws {
+    try await rig.underLoad("kill", slot: shard.slot(), failedShard: shard) { _ in
+      await shard.master.kill()
+      try await rig.cluster.waitForPromotion(in: shard)
+    }
+    #expect(rig.cluster.forcedFailoverRequestCount == 0, "fast failover is off by default")
+  }
+
+  /// The woken master acknowledges the writes that were queued on its connections, and loses them.
+  private static func freezeAndWake(_ rig: ClusterRig, _ shard: RedisCluster.Shard) async throws {
+    try await rig.underLoad("freeze", slot: shard.slot(), failedShard: shard) { progress in
+      shard.master.freeze()
+      try await rig.cluster.waitForPromotion(in: shard)
+      try await progress()
+      shard.master.thaw()
+      try await eventually("demotion of \(shard.master)") {
+        try await shard.master.info("replication")["role"] == "slave"
+      }
+    }
+  }
+
+  private static func plannedFailover(_ rig: ClusterRig, _ shard: RedisCluster.Shard) async throws {
+    try await rig.underLoad("planned", slot: shard.slot()) { progress in
+      try await rig.cluster.failOver(to: shard.replica)
+      try await progress()
+      try await rig.cluster.waitUntilConverged()
+    }
+    #expect(rig.cluster.failoverCount == 1 && rig.cluster.forcedFailoverRequestCount == 0)
+  }
+
+  /// The node timeout is far beyond the requests' deadline, so only the daemon can save them.
+  private static func killWithFastFailover(
+    _ rig: ClusterRig, _ shard: RedisCluster.Shard
+  ) async throws {
+    let before = rig.cluster.failoverCount
+    try await rig.underLoad("fast", slot: shard.slot(), failedShard: shard) { progress in
+      await shard.master.kill()
+      try await progress()
+      // It returns empty, and claims its slots until it hears from the others.
+      try await shard.master.restart()
+      try await rig.cluster.waitUntilConverged()
+    }
+    #expect(try await rig.cluster.owner(of: shard.slot()) === shard.replica)
+    #expect(rig.cluster.failoverCount == before + 1)
+  }
+
+  private static func withDaemons(
+    _ count: Int, including rigs: [ClusterRig],
+    _ body: @Sendable ([ClusterRig]) async throws -> Void
+  ) async throws {
+    guard rigs.count < count else { return try await body(rigs) }
+    try await rigs[0].withAnotherDaemon(arguments: fastFailover) { added in
+      try await withDaemons(count, including: rigs + [added], body)
+    }
+  }
+
+  private static func oneCrashCausesOneFailover(_ rigs: [ClusterRig]) async throws {
+    let (cluster, shard) = (rigs[0].cluster, rigs[0].shards[0])
+    let keys = try rigs.indices.map { try shard.key("daemon:\($0)") }
+    var apps: [ClusterApp] = []
+    for rig in rigs { apps.append(try await rig.connect()) }
+    for (app, key) in zip(apps, keys) { try await app.expect("SET \(key) before", .okay) }
+
+    // The last daemon stalls, and notices the crash only when the failover is over.
+    rigs[4].daemon.freeze()
+    await shard.master.kill()
+    for (app, key) in zip(apps, keys) { try await app.send("SET \(key) after") }
+    for app in apps.dropLast() { #expect(try await app.receive("SET") == .okay) }
+    rigs[4].daemon.thaw()
+    #expect(try await apps[4].receive("SET at the stalled daemon") == .okay)
+
+    try await cluster.waitUntilConverged()
+    for (app, key) in zip(apps, keys.reversed()) {
+      try await app.expect("GET \(key)", .text("after"))
+    }
+    #expect(cluster.failoverCount == 1)
+  }
+
+  private static func otherShardsAnswer(_ rig: ClusterRig) async throws {
+    let app = try await rig.connect()
+    let keys = try rig.keys("healthy").dropFirst()
+    for key in keys { try await app.expect("SET \(key) v", .okay) }
+    try await app.expect("MGET \(keys.joined(separator: " "))", .bulks("v", "v"))
+  }
+}
