@@ -90,7 +90,10 @@ struct FailoverReportTests {
   /// that is left.
   @Test("The new master dies before the old one follows it: all that it took is told as lost")
   func staleSuccessor() async throws {
-    try await withLab(TopologyOptions { $0.replicas = 1 }) { lab, daemon in
+    // Right after a switch, the sentinels list the old master as `disconnected`. Until the daemon
+    // reads those lists again, it would consider a second failover impossible and fail requests.
+    let arguments = setting("failover.whenImpossible=wait")
+    try await withLab(TopologyOptions { $0.replicas = 1 }, arguments: arguments) { lab, daemon in
       let (old, new) = (lab.nodes[0], lab.nodes[1])
       let (left, back) = (Moment(), Moment())
       let history = try await Load.on(daemon) { load in
@@ -98,6 +101,7 @@ struct FailoverReportTests {
         try await lab.commandFailover()
         try await lab.waitForPromotion(insteadOf: old)
         try await daemon.waitUntilServing(new)
+        try await Self.waitUntilEverySentinelCanPromote(old, in: lab)
         try await load.waitForProgress()
         try #require(try await old.query(["ROLE"]).elements?.first == .text("master"))
         await new.kill()
@@ -111,6 +115,18 @@ struct FailoverReportTests {
       let reports = try await daemon.failovers()
       #expect(reports.first?.text("history") == "continued", "\(reports)")
       #expect(reports.last?.text("history") == "broken", "\(reports)")
+    }
+  }
+
+  /// Each sentinel switches in its own time, and then connects to the old master as a new replica.
+  private static func waitUntilEverySentinelCanPromote(_ old: Node, in lab: Topology) async throws {
+    for sentinel in lab.sentinels {
+      try await eventually("\(sentinel) being connected to \(old) as a replica", every: 20) {
+        let list = try await sentinel.query(["SENTINEL", "REPLICAS", lab.options.masterName])
+        return (list.elements ?? []).compactMap(\.dictionary).contains {
+          $0["port"]?.integerValue == Int64(old.port) && $0["flags"]?.text == "slave"
+        }
+      }
     }
   }
 
