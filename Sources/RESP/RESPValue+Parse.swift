@@ -15,63 +15,27 @@ extension RESPValue {
     guard let frame = try scanner.next(in: bytes, from: start) else { return nil }
     let reply = bytes[(start + frame.replyOffset)..<(start + frame.byteCount)]
     var builder = ValueBuilder(bytes: UnsafeRawBufferPointer(rebasing: reply))
-    return (try builder.build(), frame.byteCount)
+    return (try builder.readValue(depth: 0), frame.byteCount)
+  }
+
+  /// Parses the first reply in `bytes`; nil if it is incomplete, malformed or exceeds a limit.
+  package init?(reply bytes: UnsafeRawBufferPointer, limits: ScanLimits = ScanLimits()) {
+    guard let parsed = try? Self.parse(bytes, from: 0, limits: limits) else { return nil }
+    self = parsed.value
   }
 }
 
-/// Builds a value from a reply that is valid and whole.
+/// Builds a value from a reply that the scanner has found valid and complete.
 private struct ValueBuilder {
   let bytes: UnsafeRawBufferPointer
-  private var position = 0
-  private var open: [Aggregate] = []
+  var position = 0
 
-  /// An aggregate some of whose elements are still to come.
-  private struct Aggregate {
-    let type: UInt8
-    var elementsDue: Int
-    var elements: [RESPValue] = []
-
-    /// Nil for an attribute, which is no element of what it stands in.
-    var value: RESPValue? {
-      switch type {
-      case ReplyType.attribute: return nil
-      case ReplyType.set: return .set(elements)
-      case ReplyType.push: return .push(elements)
-      case ReplyType.map:
-        return .map(
-          stride(from: 0, to: elements.count, by: 2).map {
-            RESPValue.Pair(key: elements[$0], value: elements[$0 + 1])
-          })
-      default: return .array(elements)
-      }
+  /// Reads the next value and skips its attributes. ``RESPValue/depthMax`` bounds the recursion.
+  mutating func readValue(depth: Int) throws(ProtocolError) -> RESPValue {
+    while bytes[position] == ReplyType.attribute {
+      position += 1
+      _ = try readAggregate(ReplyType.attribute, depth: depth)
     }
-  }
-
-  init(bytes: UnsafeRawBufferPointer) {
-    self.bytes = bytes
-  }
-
-  mutating func build() throws(ProtocolError) -> RESPValue {
-    while position < bytes.count {
-      if let value = try readElement(), let reply = close(value) { return reply }
-      while let last = open.last, last.elementsDue == 0 {
-        open.removeLast()
-        if let value = last.value, let reply = close(value) { return reply }
-      }
-    }
-    throw .replyTooBig  // Not reached: the frame is whole.
-  }
-
-  /// Hand a value to the aggregate it stands in. Returns it if there is none: it is the reply.
-  private mutating func close(_ value: RESPValue) -> RESPValue? {
-    guard let last = open.indices.last else { return value }
-    open[last].elements.append(value)
-    open[last].elementsDue -= 1
-    return nil
-  }
-
-  /// Nil for an aggregate, which is open then.
-  private mutating func readElement() throws(ProtocolError) -> RESPValue? {
     let type = bytes[position]
     position += 1
     switch type {
@@ -82,29 +46,29 @@ private struct ValueBuilder {
     case ReplyType.double: return .double(Double(readLine()) ?? .nan)
     case ReplyType.bigNumber: return .bigNumber(readLine())
     case ReplyType.bulk: return readBody().map { .bulk($0) } ?? .null
-    case ReplyType.bulkError:
-      return readBody().map { .error(String(decoding: $0, as: UTF8.self)) }
+    case ReplyType.bulkError: return .error(String(decoding: readBody() ?? [], as: UTF8.self))
     case ReplyType.verbatim:
-      return readBody().map {
-        .verbatim(String(decoding: $0.prefix(3), as: UTF8.self), Array($0.dropFirst(4)))
-      }
+      let body = readBody() ?? []
+      return .verbatim(String(decoding: body.prefix(3), as: UTF8.self), Array(body.dropFirst(4)))
     case ReplyType.null:
       _ = readLine()
       return .null
-    default: return try openAggregate(type, count: Int(readNumber()))
+    default: return try readAggregate(type, depth: depth)
     }
   }
 
-  private mutating func openAggregate(
-    _ type: UInt8, count: Int
-  ) throws(ProtocolError) -> RESPValue? {
+  private mutating func readAggregate(_ type: UInt8, depth: Int) throws(ProtocolError) -> RESPValue
+  {
+    let count = Int(readNumber())
     if count < 0 { return .null }
-    guard open.count < RESPValue.depthMax else { throw .depth }
+    guard depth < RESPValue.depthMax else { throw .depth }
     let isPaired = type == ReplyType.map || type == ReplyType.attribute
-    var aggregate = Aggregate(type: type, elementsDue: isPaired ? 2 * count : count)
-    aggregate.elements.reserveCapacity(min(aggregate.elementsDue, 16))
-    open.append(aggregate)
-    return nil
+    var elements: [RESPValue] = []
+    elements.reserveCapacity(min(isPaired ? 2 * count : count, 16))
+    for _ in 0..<(isPaired ? 2 * count : count) { elements.append(try readValue(depth: depth + 1)) }
+    if isPaired { return .map(RESPValue.pairs(byTurns: elements) ?? []) }
+    if type == ReplyType.set { return .set(elements) }
+    return type == ReplyType.push ? .push(elements) : .array(elements)
   }
 
   private mutating func readLine() -> String {

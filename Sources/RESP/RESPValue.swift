@@ -102,7 +102,7 @@ extension RESPValue {
     }
   }
 
-  private static func pairs(byTurns elements: [RESPValue]) -> [Pair]? {
+  static func pairs(byTurns elements: [RESPValue]) -> [Pair]? {
     guard elements.count.isMultiple(of: 2) else { return nil }
     return stride(from: 0, to: elements.count, by: 2).map {
       Pair(key: elements[$0], value: elements[$0 + 1])

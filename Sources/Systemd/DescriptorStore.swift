@@ -116,9 +116,7 @@ public final class DescriptorStore: Sendable {
     guard size > 0, size <= ScanLimits().frameBytesMax else { return nil }
     var bytes = [UInt8](repeating: 0, count: Int(size))
     guard pread(file, &bytes, bytes.count, 0) == bytes.count else { return nil }
-    return try? bytes.withUnsafeBytes {
-      try RESPValue.parse($0, from: 0, limits: ScanLimits())?.value
-    }
+    return bytes.withUnsafeBytes { RESPValue(reply: $0) }
   }
 
   /// The kernel's name for a socket, the same in each process that has it.

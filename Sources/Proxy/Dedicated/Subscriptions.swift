@@ -39,7 +39,7 @@ struct Subscriptions {
       // "*3\r\n$9\r\nsubscribe": the kind is short and near the start.
       let head = String(decoding: reply.prefix(28), as: UTF8.self)
       guard head.contains("subscribe\r\n"),
-        let value = try? RESPValue.parse(reply, from: 0, limits: limits)?.value,
+        let value = RESPValue(reply: reply, limits: limits),
         let elements = value.elements, elements.count == 3, let kind = elements[0].text,
         kind.hasSuffix("subscribe"), let count = elements[2].clampedInteger
       else { return nil }

@@ -38,7 +38,7 @@ struct KeysScanner: UpstreamComponent {
 
   func continueKeys(_ client: Client, _ link: Link, _ reply: UnsafeRawBufferPointer) {
     guard var scan = client.keysScan else { return }
-    let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    let value = RESPValue(reply: reply, limits: configuration.replyLimits)
     guard let parts = value?.elements, parts.count == 2, let cursor = parts[0].text,
       let keys = parts[1].elements
     else {

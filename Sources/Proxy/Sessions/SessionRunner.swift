@@ -111,7 +111,7 @@ final class SessionRunner: WorkerComponent {
 
   /// Continues a command with the reply to its call, which may be an error of the daemon's.
   func advance(_ client: Client, _ position: UInt64, _ reply: UnsafeRawBufferPointer) {
-    let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    let value = RESPValue(reply: reply, limits: configuration.replyLimits)
     advance(client, position, value ?? .error("ERR Redis sent a reply that could not be parsed"))
   }
 

@@ -50,7 +50,7 @@ extension Upstream {
       return ServerReply.isNull(reply) && reader.writesNothingWhereNull(write)
     }
     guard operation(of: due) != nil,
-      let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+      let value = RESPValue(reply: reply, limits: configuration.replyLimits)
     else { return false }
     return SessionOperation.isRefusal(value)
   }

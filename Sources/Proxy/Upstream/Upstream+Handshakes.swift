@@ -27,7 +27,7 @@ extension Upstream {
   func receiveHandshakeReply(
     _ link: Link, _ handshake: Link.Handshake, _ reply: UnsafeRawBufferPointer
   ) {
-    var value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    var value = RESPValue(reply: reply, limits: configuration.replyLimits)
     if link.credentials != nil, handshake.steps.isHelloReplyDue {
       value = value.map { Redaction.loginReply($0, command: "HELLO") }
     }
@@ -135,7 +135,7 @@ extension Upstream {
 
   func rememberScript(_ link: Link, _ reply: UnsafeRawBufferPointer) {
     guard
-      let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value,
+      let value = RESPValue(reply: reply, limits: configuration.replyLimits),
       let digest = value.text, digest.utf8.count == 40,
       let command = link.queue.firstEntryBytes({ Array($0) })
     else { return }
@@ -152,7 +152,7 @@ extension Upstream {
   }
 
   func learnKeyspaceEvents(_ reply: UnsafeRawBufferPointer) {
-    let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+    let value = RESPValue(reply: reply, limits: configuration.replyLimits)
     if case .bulk(let flags)? = value?.elements?.last { primed.learnedEvents(flags) }
   }
 }

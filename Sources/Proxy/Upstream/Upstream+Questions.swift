@@ -38,7 +38,7 @@ extension Upstream {
   private func parseAnswer(_ reply: UnsafeRawBufferPointer, isInfo: Bool) -> MasterAnswers.Answer {
     if reply.first == UInt8(ascii: "-") { return .error(Array(reply)) }
     guard reply.count <= MasterAnswers.bytesMax,
-      let value = try? RESPValue.parse(reply, from: 0, limits: configuration.replyLimits)?.value
+      let value = RESPValue(reply: reply, limits: configuration.replyLimits)
     else { return .unusable }
     switch value {
     case .bulk(let text), .verbatim(_, let text): return isInfo ? .info(InfoText(text)) : .unusable

@@ -185,7 +185,7 @@ struct SessionSet: Procedure {
       stage = .comparing(read)
     case .writing(let known, let content, awaitsEpochs: true):
       let isFresh = flow.epochs.global.isFresh(at: beganMilliseconds)
-      guard let value = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?.value,
+      guard let value = RESPValue(reply: reply),
         flow.epochs.receive(value, withGlobal: !isFresh, sentMilliseconds: beganMilliseconds),
         flow.epochs.ofUser == content.epoch, flow.epochs.global.value == known.globalEpoch.value
       else { return }

@@ -38,7 +38,7 @@ struct Batch: Sendable {
   }
 
   mutating func receiveLead(_ reply: UnsafeRawBufferPointer) {
-    let value = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?.value
+    let value = RESPValue(reply: reply)
     leadReplies.append(value ?? .error("ERR Redis sent a reply that could not be parsed"))
   }
 

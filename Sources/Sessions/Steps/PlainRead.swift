@@ -71,7 +71,7 @@ struct PlainRead: Sendable {
     if repliesCount == 1 {
       session = query.parse(reply)
     } else {
-      receiveEpochs((try? RESPValue.parse(reply, from: 0, limits: ScanLimits()))?.value ?? .null)
+      receiveEpochs(RESPValue(reply: reply) ?? .null)
     }
   }
 

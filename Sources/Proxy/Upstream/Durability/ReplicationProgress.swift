@@ -9,7 +9,7 @@ struct ReplicationProgress {
 
   /// Parses the reply to `INFO replication`; nil if it is an error or the node is not a master.
   init?(_ reply: UnsafeRawBufferPointer) {
-    guard let info = try? RESPValue.parse(reply, from: 0, limits: ScanLimits())?.value,
+    guard let info = RESPValue(reply: reply),
       info.infoField("role") == "master",
       let offset = info.infoField("master_repl_offset").flatMap({ UInt64($0) })
     else { return nil }
