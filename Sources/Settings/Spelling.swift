@@ -95,7 +95,7 @@ enum Spelling {
       guard FileText.isInvisible(scalar) else { return String(scalar) }
       let digits = String(scalar.value, radix: 16, uppercase: true)
       let (mark, width) = digits.count > 4 ? ("\\U", 8) : ("\\u", 4)
-      return mark + String(repeating: "0", count: width - digits.count) + digits
+      return mark + leftPadded(digits, to: width, with: "0")
     }
     return "\"" + escaped.joined() + "\""
   }

@@ -31,6 +31,11 @@ public func size(bytes: Int64) -> String {
   return "\(bytes) B"
 }
 
+/// Right-aligns the text in `width` characters. Longer text is returned unchanged.
+package func leftPadded(_ text: String, to width: Int, with filler: Character = " ") -> String {
+  String(repeating: filler, count: max(0, width - text.count)) + text
+}
+
 /// A wall-clock time, formatted for display.
 public struct ClockTime: Sendable {
   /// `2026-01-31`.
@@ -46,14 +51,11 @@ public struct ClockTime: Sendable {
     var seconds = time_t(milliseconds / 1000)
     var parts = tm()
     _ = isUTC ? gmtime_r(&seconds, &parts) : localtime_r(&seconds, &parts)
-    func padded(_ number: Int32, _ width: Int = 2) -> String {
-      let digits = "\(number)"
-      return String(repeating: "0", count: max(0, width - digits.count)) + digits
-    }
+    func digits(_ number: Int32) -> String { leftPadded("\(number)", to: 2, with: "0") }
     zone = isUTC ? "UTC" : parts.tm_zone.map { String(cString: $0) } ?? "local"
-    day = "\(parts.tm_year + 1900)-\(padded(parts.tm_mon + 1))-\(padded(parts.tm_mday))"
+    day = "\(parts.tm_year + 1900)-\(digits(parts.tm_mon + 1))-\(digits(parts.tm_mday))"
     time =
-      "\(padded(parts.tm_hour)):\(padded(parts.tm_min)):\(padded(parts.tm_sec))."
-      + padded(Int32(milliseconds % 1000), 3)
+      "\(digits(parts.tm_hour)):\(digits(parts.tm_min)):\(digits(parts.tm_sec))."
+      + leftPadded("\(milliseconds % 1000)", to: 3, with: "0")
   }
 }

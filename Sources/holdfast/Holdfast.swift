@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import Glibc
+import Wording
 
 /// The operator's command line tool.
 struct Holdfast: AsyncParsableCommand {
-  static let version = "0.1.0"
-
   static let configuration = CommandConfiguration(
     commandName: "holdfast",
     abstract: "Set up, monitor and administer holdfastd, a high-availability proxy for Redis.",
@@ -17,7 +16,7 @@ struct Holdfast: AsyncParsableCommand {
       Exit status: 0 on success, 1 if the command failed or found a problem, 2 if the daemon is \
       unreachable, 64 for a usage error.
       """,
-    version: "holdfast \(version)",
+    version: "holdfast \(productVersion)",
     groupedSubcommands: [
       CommandGroup(
         name: "Setup",
@@ -41,7 +40,7 @@ struct Version: ParsableCommand {
     abstract: "Print the version of this command.",
     discussion: "'holdfast status' shows the version of the running daemon.")
 
-  func run() { put("holdfast \(Holdfast.version)\n") }
+  func run() { put("holdfast \(productVersion)\n") }
 }
 
 @main

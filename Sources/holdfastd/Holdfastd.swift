@@ -9,7 +9,7 @@ import Wording
 /// The daemon's command line. Options override the environment and the file.
 @main
 struct Holdfastd: AsyncParsableCommand {
-  static let version = "0.1.0"
+  static let version = productVersion
 
   static let configuration = CommandConfiguration(
     commandName: "holdfastd",

@@ -77,7 +77,6 @@ struct Wiring {
     _ settings: Settings, _ secrets: SecretFiles
   ) throws -> ProxyConfiguration {
     var proxy = settings.gateway.proxy
-    proxy.version = Holdfastd.version
     proxy.port = settings.tcp.address?.port ?? 0
     proxy.durability = durability(settings.durability)
     if !settings.locks.prefixes.isEmpty { proxy.driverLocks = settings.locks }

@@ -32,6 +32,7 @@ struct MetricsAccessTests {
 
   @Test(arguments: [
     ("", ""), ("Zg==", "f"), ("Zm8=", "fo"), ("Zm9v", "foo"), ("Zm9vYmFy", "foobar"),
+    ("Zg", "f"), ("Zm8", "fo"),
   ]) func base64IsThatOfRFC4648(text: String, plain: String) {
     #expect(MetricsAccess.bytes(base64: text) == Array(plain.utf8))
   }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
 import NIOHTTP1
 import NIOSSL
 import Sessions
@@ -30,21 +31,10 @@ package struct MetricsAccess: Sendable {
     return isEqualInConstantTime(given, Array(password().utf8))
   }
 
-  /// Decodes base64 (RFC 4648); nil where the text is none.
+  /// Decodes Base64 (RFC 4648), with or without its padding; nil if the text is invalid.
   static func bytes(base64 text: some StringProtocol) -> [UInt8]? {
-    var bytes: [UInt8] = []
-    var (bits, bitCount) = (UInt32(0), 0)
-    for letter in text.utf8.prefix(while: { $0 != UInt8(ascii: "=") }) {
-      guard let value = alphabet.firstIndex(of: letter) else { return nil }
-      bits = bits << 6 | UInt32(value)
-      bitCount += 6
-      guard bitCount >= 8 else { continue }
-      bitCount -= 8
-      bytes.append(UInt8(truncatingIfNeeded: bits >> UInt32(bitCount)))
-    }
-    return bytes
+    let digits = String(text.prefix { $0 != "=" })
+    let padding = String(repeating: "=", count: (4 - digits.utf8.count % 4) % 4)
+    return Data(base64Encoded: digits + padding).map { [UInt8]($0) }
   }
-
-  private static let alphabet = Array(
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 }

@@ -54,7 +54,7 @@ struct Health {
         (headline, tone, master) = ("Serving", .good, "Reads and writes")
       }
     case .waiting(let reason), .hopeless(let reason):
-      let isFailing = status.text("state") == "no-master"
+      let isFailing = if case .hopeless = view.state { true } else { false }
       (headline, tone) = isFailing ? ("No master", .bad) : ("Waiting for a master", .warning)
       master = "Unavailable"
       let age = status.isNull("state-ms") ? "" : " for \(status.duration("state-ms"))"

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 import Sessions
+import Wording
 
 /// A worker's limits, timeouts and retry policy. Totals apply to one worker; see
 /// ``part(ofShards:)``.
@@ -98,7 +99,7 @@ public struct ProxyConfiguration: Sendable {
   /// Nil unless the upstreams are the shards of a cluster. It cannot change while a worker runs.
   package var cluster: ClusterOptions?
   /// The daemon's version, for `INFO` and `HELLO`.
-  public var version = "0.1.0"
+  public var version = productVersion
 
   /// The defaults.
   public init() {}

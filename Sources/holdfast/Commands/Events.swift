@@ -90,7 +90,7 @@ struct EventLine {
       default: nil
       }
     let time = timestamp(event.number("time-ms"), isPrecise: true)
-    let id = String(repeating: " ", count: max(0, 4 - event.text("id").count)) + event.text("id")
+    let id = leftPadded(event.text("id"), to: 4)
     let head = drawing.paint("\(id)  \(time)", .dim) + "  "
     guard let columns = drawing.columns, columns < 160 else {
       return head + drawing.paint(drawing.padded(event.text("event"), 24), tone)

@@ -32,7 +32,7 @@ struct Report: ParsableCommand {
 
   private var parts: [(title: String, text: () throws -> String)] {
     [
-      ("Host", { Self.host + "holdfast \(Holdfast.version)\n" }),
+      ("Host", { Self.host + "holdfast \(productVersion)\n" }),
       ("Status", { StatusScreen().text(Fields(try ask("HOLDFAST.STATUS"))) }),
       ("Non-default settings", { Config.Show.table(try ask("HOLDFAST.CONFIG")) }),
       ("Doctor", { FindingList(drawing: Drawing(columns: 100)).text(try rows("HOLDFAST.DOCTOR")) }),

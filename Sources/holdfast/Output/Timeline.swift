@@ -57,8 +57,8 @@ struct Timeline {
     let rows = [(Int64(0), "first detected by this host")] + times
     return rows.map { time, label in
       let bar = String(repeating: "─", count: Int(max(0, time) * Int64(barWidth) / last)) + "●"
-      let space = String(repeating: " ", count: max(0, 7 - "\(time)".count))
-      return "  \(space)\(time) ms  \(drawing.padded(bar, barWidth + 1))  \(label)\n"
+      let number = leftPadded("\(time)", to: 7)
+      return "  \(number) ms  \(drawing.padded(bar, barWidth + 1))  \(label)\n"
     }.joined()
   }
 
