@@ -112,7 +112,7 @@ let package = Package(
       name: "Settings",
       dependencies: [
         "CYAML", "Failover", "Gateway", "Proxy", "RESP", "SentinelMonitor", "Sessions", "Systemd",
-        "Wording",
+        "Wording", nioTLS,
       ],
       swiftSettings: strict),
     // What operators see: the console, the log, the metrics, the status line, changed settings.

@@ -76,38 +76,18 @@ struct Prober: Sendable {
 extension SetupRequest.TLSOptions {
   /// A client that verifies the certificate chain and the name, as the daemon does by default.
   func client() throws(SetupError) -> TLS {
-    var configuration = TLSConfiguration.makeClientConfiguration()
-    configuration.minimumTLSVersion = .tlsv12
-    if let caFile {
-      let (file, roots) = try Self.read(caFile, "--tls-ca-file", NIOSSLCertificate.fromPEMBytes)
-      configuration.trustRoots = file.hasTrustAttributes ? .file(caFile) : .certificates(roots)
-    }
-    if let certificateFile, let keyFile {
-      configuration.certificateChain = try Self.read(
-        certificateFile, "--tls-cert-file", NIOSSLCertificate.fromPEMBytes
-      ).items.map { .certificate($0) }
-      configuration.privateKey = try Self.read(keyFile, "--tls-key-file") {
-        [try NIOSSLPrivateKey(bytes: $0, format: .pem)]
-      }.items.first.map { .privateKey($0) }
-    }
-    guard let context = try? NIOSSLContext(configuration: configuration) else {
-      throw SetupError("The key in --tls-key-file does not match --tls-cert-file.")
-    }
-    return TLS(context: { context }, serverName: serverName)
-  }
-
-  private static func read<Item>(
-    _ path: String, _ option: String, _ parse: ([UInt8]) throws -> [Item]
-  ) throws(SetupError) -> (file: PEMFile, items: [Item]) {
-    let file: PEMFile
-    do throws(Files.Failure) {
-      file = try PEMFile(path)
+    do throws(TLSContext.Failure) {
+      let context = try TLSContext.client(
+        caFile: caFile, certificateFile: certificateFile, keyFile: keyFile)
+      return TLS(context: { context }, serverName: serverName)
     } catch {
-      throw SetupError("Cannot use \(option) \(path): \(error.reason).")
+      switch error {
+      case .unreadable(let role, let path, let reason), .invalid(let role, let path, let reason):
+        let name = role == .caFile ? "ca" : role == .keyFile ? "key" : "cert"
+        throw SetupError("Cannot use --tls-\(name)-file \(path): \(reason).")
+      case .keyMismatch:
+        throw SetupError("The key in --tls-key-file does not match --tls-cert-file.")
+      }
     }
-    guard let items = try? parse(file.bytes), !items.isEmpty else {
-      throw SetupError("Cannot use \(option) \(path): \(file.diagnosis).")
-    }
-    return (file, items)
   }
 }

@@ -63,7 +63,11 @@ struct SecretFiles: Sendable {
     let authorities = tls.caFile.map { [$0] } ?? systemAuthorities
     let files = authorities + [tls.certificateFile, tls.keyFile].compactMap { $0 }
     return try KeptFiles(key: key, files: files, lookEvery: .seconds(1)) {
-      try context(tls, key: key)
+      try naming(key) {
+        try TLSContext.client(
+          caFile: tls.caFile, certificateFile: tls.certificateFile, keyFile: tls.keyFile,
+          verify: tls.verify)
+      }
     }
   }
 
@@ -72,32 +76,6 @@ struct SecretFiles: Sendable {
     "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
   ]
 
-  /// The context for connections to Redis or sentinels: the client certificate and the verification
-  /// mode.
-  private static func context(_ tls: Settings.TLS, key: String) throws -> NIOSSLContext {
-    var configuration = TLSConfiguration.makeClientConfiguration()
-    if let file = tls.caFile {
-      let path = "\(key).caFile"
-      let roots = try certificates(file, path)
-      configuration.trustRoots =
-        try pem(file, path).hasTrustAttributes ? .file(file) : .certificates(roots)
-    }
-    if let file = tls.certificateFile {
-      configuration.certificateChain = try certificates(file, "\(key).certificateFile").map {
-        .certificate($0)
-      }
-    }
-    if let file = tls.keyFile {
-      configuration.privateKey = try privateKey(file, "\(key).keyFile")
-    }
-    switch tls.verify {
-    case .full: configuration.certificateVerification = .fullVerification
-    case .ca: configuration.certificateVerification = .noHostnameVerification
-    case .none: configuration.certificateVerification = .none
-    }
-    return try context(configuration, key: key)
-  }
-
   /// A listener's TLS context; nil if it has no certificate.
   private static func server(
     _ certificateFile: String?, _ keyFile: String?, key: String
@@ -105,58 +83,23 @@ struct SecretFiles: Sendable {
     guard let certificateFile, let keyFile else { return nil }
     let files = [certificateFile, keyFile]
     return try KeptFiles(key: "\(key).tls", files: files, lookEvery: .seconds(1)) {
-      try context(
-        .makeServerConfiguration(
-          certificateChain: certificates(certificateFile, "\(key).certificateFile").map {
-            .certificate($0)
-          },
-          privateKey: privateKey(keyFile, "\(key).keyFile")), key: key)
+      try naming(key) { try TLSContext.server(certificateFile: certificateFile, keyFile: keyFile) }
     }
   }
 
-  // MARK: Errors that name the file
-
-  private static func pem(_ file: String, _ key: String) throws(UnusableFile) -> PEMFile {
-    do throws(Files.Failure) {
-      return try PEMFile(file)
-    } catch {
-      throw UnusableFile(description: "\(key): cannot use \(file): \(error.reason)")
-    }
-  }
-
-  private static func certificates(
-    _ file: String, _ key: String
-  ) throws(UnusableFile) -> [NIOSSLCertificate] {
-    let text = try pem(file, key)
-    let found = (try? NIOSSLCertificate.fromPEMBytes(text.bytes)) ?? []
-    guard !found.isEmpty else {
-      throw UnusableFile(
-        description: "\(key): \(file) contains no PEM certificate: \(text.diagnosis)")
-    }
-    return found
-  }
-
-  private static func privateKey(
-    _ file: String, _ key: String
-  ) throws(UnusableFile) -> NIOSSLPrivateKeySource {
-    let text = try pem(file, key)
-    guard let found = try? NIOSSLPrivateKey(bytes: text.bytes, format: .pem) else {
-      throw UnusableFile(
-        description: "\(key): \(file) contains no unencrypted PEM private key: "
-          + text.diagnosis)
-    }
-    return .privateKey(found)
-  }
-
-  /// Each file has already been parsed, so a failure means that they do not match.
-  private static func context(
-    _ configuration: TLSConfiguration, key: String
-  ) throws(UnusableFile) -> NIOSSLContext {
-    var configuration = configuration
-    configuration.minimumTLSVersion = .tlsv12
+  /// Words a failure in terms of the settings in the section `key`.
+  private static func naming(_ key: String, _ make: () throws -> NIOSSLContext) throws
+    -> NIOSSLContext
+  {
     do {
-      return try NIOSSLContext(configuration: configuration)
-    } catch {
+      return try make()
+    } catch TLSContext.Failure.unreadable(let role, let path, let reason) {
+      throw UnusableFile(description: "\(key).\(role.rawValue): cannot use \(path): \(reason)")
+    } catch TLSContext.Failure.invalid(let role, let path, let reason) {
+      let item = role == .keyFile ? "unencrypted PEM private key" : "PEM certificate"
+      throw UnusableFile(
+        description: "\(key).\(role.rawValue): \(path) contains no \(item): \(reason)")
+    } catch TLSContext.Failure.keyMismatch {
       throw UnusableFile(
         description: "\(key).keyFile: the key does not match \(key).certificateFile")
     }
