@@ -9,9 +9,6 @@ extension Settings {
     /// Restrictions for other clients. The first rule that matches a client's user or group
     /// applies.
     public var rules: [AccessRule] = []
-
-    /// The defaults.
-    public init() {}
   }
 }
 

@@ -83,9 +83,6 @@ extension Settings {
     public var backlog = 4096
     /// The file that holds the password of its clients; `nil` if none is required.
     public var passwordFile: String?
-
-    /// All defaults.
-    public init() {}
   }
 
   /// A listener on the loopback, for clients that cannot use a Unix-domain socket.
@@ -101,9 +98,6 @@ extension Settings {
     public var certificateFile: String?
     /// PEM file of the certificate's key.
     public var keyFile: String?
-
-    /// All defaults.
-    public init() {}
   }
 
   /// Redis Sentinel, which names the master.
@@ -118,9 +112,6 @@ extension Settings {
     public var passwordFile: String?
     /// TLS to the sentinels.
     public var tls = TLS()
-
-    /// All defaults.
-    public init() {}
   }
 
   /// Redis itself.
@@ -133,9 +124,6 @@ extension Settings {
     public var passwordFile: String?
     /// TLS to Redis.
     public var tls = TLS()
-
-    /// All defaults.
-    public init() {}
   }
 
   /// TLS of one kind of connection.
@@ -152,9 +140,6 @@ extension Settings {
     public var serverName: String?
     /// How the server's certificate is verified.
     public var verify = Verification.full
-
-    /// All defaults: no TLS.
-    public init() {}
 
     /// How a server's certificate is verified.
     public enum Verification: String, Sendable, CaseIterable {
@@ -183,9 +168,6 @@ extension Settings {
     public var replicas: Int?
     /// How long replicas may take. After that the write is answered `UNREPLICATED`.
     public var timeoutMilliseconds: Int64 = 1000
-
-    /// All defaults.
-    public init() {}
   }
 
   /// Which commands are allowed.
@@ -202,9 +184,6 @@ extension Settings {
     public var profile = Profile.safe
     /// `commands.allow`: commands to allow, in upper case, with subcommands as `CONFIG|SET`.
     public var open: [String] = []
-
-    /// All defaults.
-    public init() {}
   }
 
   /// The Prometheus endpoint.
@@ -219,9 +198,6 @@ extension Settings {
     public var keyFile: String?
     /// Whether `holdfast_links` and `holdfast_locks_total` use the label values of release 1d1f191.
     public var hasLegacyLabels = false
-
-    /// The defaults.
-    public init() {}
   }
 }
 

@@ -79,11 +79,7 @@ struct YAMLReader: ~Copyable {
       case YAML_DOCUMENT_START_EVENT:
         // A `---` at the end of a file starts an empty document.
         guard let node = try node(depth: 0, &anchors), !node.isNothing else { continue }
-        guard root == nil else {
-          throw YAMLError(
-            problem: "the file has more than one document; remove the extra ---",
-            line: Self.line(event))
-        }
+        guard root == nil else { fallthrough }
         root = node
       default:
         throw YAMLError(

@@ -74,7 +74,7 @@ struct ReferenceTests {
     #expect(
       KeyTable.variable(of: "sentinel.connectTimeoutMilliseconds")
         == "HOLDFAST_SENTINEL_CONNECT_TIMEOUT_MILLISECONDS")
-    #expect(Set(Settings.reference.map(\.variable)).count == Settings.reference.count)
+    #expect(Set(KeyTable.all.map(\.variable)).count == KeyTable.all.count)
   }
 
   /// A value that differs from the default, for every key.

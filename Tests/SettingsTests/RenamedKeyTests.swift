@@ -127,3 +127,8 @@ struct RenamedKeyTests {
       ])
   }
 }
+
+extension Settings {
+  /// Every key under its released name, always in the same order.
+  var lines: [SettingLine] { KeyTable.all.map(line) }
+}

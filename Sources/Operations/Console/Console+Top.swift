@@ -26,12 +26,9 @@ extension Console {
 
   /// Errors that Holdfast answered itself. The classes count only Redis' replies.
   private static func ownErrors(_ counts: WorkerStatistics) -> RESPValue {
-    let errors: [(String, UInt64)] = [
-      ("nomaster", counts.noMaster), ("uncertain", counts.uncertain),
-      ("overloaded", counts.overloaded), ("unreplicated", counts.unreplicated),
-      ("denied", counts.denied + counts.refusedCommands),
-    ]
-    return .fields(errors.map { ($0.0, .integer(Int64(clamping: $0.1))) })
+    let names = ["nomaster", "uncertain", "overloaded", "unreplicated", "denied"]
+    let counters = Snapshot.counters(counts)
+    return .fields(names.compactMap { name in counters.first { $0.0 == name } })
   }
 
   private static func row(_ kind: TrafficClass, _ traffic: Traffic) -> RESPValue {

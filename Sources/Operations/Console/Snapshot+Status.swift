@@ -120,7 +120,7 @@ extension Snapshot {
     .fields([("database", .count(database.number)), ("reason", .text(database.reason))])
   }
 
-  private static func counters(_ counts: WorkerStatistics) -> [(String, RESPValue)] {
+  static func counters(_ counts: WorkerStatistics) -> [(String, RESPValue)] {
     [
       ("commands", counts.commands), ("resent", counts.resent), ("uncertain", counts.uncertain),
       ("nomaster", counts.noMaster), ("overloaded", counts.overloaded),

@@ -29,7 +29,7 @@ struct Doctor: ParsableCommand {
     drawing.columns = min(drawing.columns ?? 80, 100)
     let findings = (answer.elements ?? []).map { Fields($0) }
     format.print(answer, or: FindingList(drawing: drawing).text(findings))
-    let codes = (answer.elements ?? []).map { Fields($0).number("exit-code") }
+    let codes = findings.map { $0.number("exit-code") }
     if let worst = codes.max(), worst > 0 { throw ExitCode(Int32(clamping: worst)) }
   }
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 
 // The source of the table in the manual's error reference.
 extension ErrorWord {
   /// When the daemon replies with this code, in Markdown.
-  package var meaning: String {
+  var meaning: String {
     switch self {
     case .noMaster: "No usable master within `failover.waitMilliseconds`."
     case .uncertain: "The reply was lost, and the command could not be retried safely or in time."
@@ -25,7 +26,7 @@ extension ErrorWord {
   }
 
   /// What an app should do about this code, in Markdown.
-  package var advice: String {
+  var advice: String {
     switch self {
     case .noMaster: "Respond with HTTP 503 and `Retry-After`."
     case .uncertain: "Read the current state before repeating the command."
