@@ -17,7 +17,7 @@ let nioTLS: Target.Dependency = .product(name: "NIOSSL", package: "swift-nio-ssl
 
 let package = Package(
   name: "holdfast",
-  // For apps: the daemon itself runs on Linux.
+  // These platforms are for the client libraries. The daemon runs on Linux.
   platforms: [.macOS(.v15), .iOS(.v18)],
   products: [
     .executable(name: "holdfastd", targets: ["holdfastd"]),
@@ -31,7 +31,7 @@ let package = Package(
     .library(name: "RESP", targets: ["RESP"]),
     .library(name: "Proxy", targets: ["Proxy"]),
   ],
-  // What these need is fetched and compiled where an app asks for them, and never for the daemon.
+  // Their dependencies are built only if an app enables the trait, and never for the daemon.
   traits: [
     .trait(
       name: "Hummingbird", description: "HoldfastHummingbird: sessions as a middleware",
@@ -55,7 +55,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
   ],
   targets: [
-    // Pure: bytes, decisions, the data path's state machines.
+    // Modules without I/O: the protocol, decisions and the data path's state machines.
     .target(name: "RESP", swiftSettings: strict),
     .target(name: "Failover", swiftSettings: strict),
     .target(name: "Doctor", swiftSettings: strict),
@@ -76,13 +76,13 @@ let package = Package(
       ],
       swiftSettings: strict),
 
-    // Times, sizes and answers as people read them; what a misspelt name meant.
+    // Text formatting, and suggestions for misspelled names.
     .target(name: "Wording", dependencies: ["RESP"], swiftSettings: strict),
 
     // Input and output.
     .target(name: "Clocks", swiftSettings: strict),
     .target(name: "Threads", swiftSettings: strict),
-    // For whoever asks and waits: a blocking client, which needs no NIO, and a pipelined one.
+    // Two small clients: a blocking one, which needs no NIO, and a pipelined one.
     .target(name: "RESPBlockingClient", dependencies: ["RESP"], swiftSettings: strict),
     .target(
       name: "RESPClient", dependencies: ["RESP", .product(name: "NIOCore", package: "swift-nio")],
@@ -115,7 +115,7 @@ let package = Package(
         "Wording", nioTLS,
       ],
       swiftSettings: strict),
-    // What operators see: the console, the log, the metrics, the status line, changed settings.
+    // Administrative commands, logs, metrics, the status page and reloads.
     .target(
       name: "Operations",
       dependencies: [
@@ -198,12 +198,12 @@ let package = Package(
       ],
       swiftSettings: strict),
 
-    // A shard with its input and output in memory.
+    // A worker with in-memory I/O.
     .target(
       name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions", "TestSupport"],
       path: "Tests/Support/ProxyTestKit", swiftSettings: strict),
 
-    // The project's files, folders of tests' own, and choices that a seed repeats.
+    // Access to the project's files, temporary directories and seeded randomness.
     .target(name: "TestSupport", path: "Tests/Support/TestSupport", swiftSettings: strict),
 
     .testTarget(

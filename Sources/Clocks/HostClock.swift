@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// The kernel's clocks. What decides reads none of them: the time is handed in.
+/// The kernel's clocks. State machines never read them; they receive the time as an argument.
 public enum HostClock {
-  /// Since 1970; it jumps where somebody sets it.
+  /// Time since 1970. It jumps if the system clock is set.
   public static var wallMicroseconds: Int64 { microseconds(CLOCK_REALTIME) }
 
-  /// Since 1970; it jumps where somebody sets it.
+  /// Time since 1970. It jumps if the system clock is set.
   public static var wallMilliseconds: Int64 { wallMicroseconds / 1000 }
 
-  /// Since the host started; it never jumps.
+  /// Monotonic time since the host started.
   public static var uptimeMicroseconds: Int64 { microseconds(CLOCK_MONOTONIC) }
 
-  /// Since the host started; it never jumps.
+  /// Monotonic time since the host started.
   public static var uptimeMilliseconds: Int64 { uptimeMicroseconds / 1000 }
 
   private static func microseconds(_ clock: clockid_t) -> Int64 {

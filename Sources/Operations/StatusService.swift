@@ -65,9 +65,9 @@ package struct StatusService: Service {
     }
   }
 
-  /// Whether a failover's figures are whole: the workers' last ones come a moment after its end,
-  /// and whoever still waits is counted when it has its answer. After some seconds it waits for
-  /// something else.
+  /// Whether a failover's statistics are complete. The workers report a moment after it ends, and a
+  /// waiting request is counted when it gets its reply. After a few seconds, waits have other
+  /// causes.
   static func hasFigures(after milliseconds: Int64, waiting: Int) -> Bool {
     milliseconds >= (waiting == 0 ? 300 : 3000)
   }

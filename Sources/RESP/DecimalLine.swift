@@ -2,7 +2,7 @@
 
 /// A decimal number up to its CR LF, read as its bytes arrive: what is read is never read again.
 ///
-/// As in Redis, a leading zero and "-0" are refused, since a number has one spelling.
+/// As in Redis, a leading zero and "-0" are rejected, so each number has only one form.
 struct DecimalLine {
   enum Progress {
     case incomplete

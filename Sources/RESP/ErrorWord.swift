@@ -5,7 +5,7 @@
 public enum ErrorWord: String, CaseIterable, Sendable, CustomStringConvertible {
   /// No verified master within the wait.
   case noMaster = "NOMASTER"
-  /// It was sent, and nobody knows whether it was executed.
+  /// The command was sent, and may or may not have been executed.
   case uncertain = "UNCERTAIN"
   /// Executed, and not confirmed by replicas in time.
   case unreplicated = "UNREPLICATED"
@@ -15,11 +15,11 @@ public enum ErrorWord: String, CaseIterable, Sendable, CustomStringConvertible {
   case denied = "DENIED"
   /// There is no such session.
   case noSession = "NOSESSION"
-  /// Somebody else has written.
+  /// Another client has changed the session.
   case conflict = "CONFLICT"
-  /// Another holds the lock.
+  /// Another client holds the lock.
   case lockBusy = "LOCKBUSY"
-  /// The lock's time was over.
+  /// The lock has expired.
   case lockLost = "LOCKLOST"
   /// The session is bound to other addresses.
   case bindingMismatch = "BINDMISMATCH"
@@ -32,23 +32,23 @@ public enum ErrorWord: String, CaseIterable, Sendable, CustomStringConvertible {
   /// The key that was to be attached is not there.
   case noKey = "NOKEY"
 
-  /// Whether a command that is answered so was executed.
+  /// Whether a command that failed with an error code was executed.
   public enum Execution: String, Sendable {
-    /// Not at all: it may be sent again.
+    /// It was not executed, so it can be retried.
     case no
-    /// Nobody knows.
+    /// It may have been executed.
     case perhaps
-    /// On the master of that time.
+    /// It was executed on the node that was the master then.
     case yes
   }
 
   /// How the message of a ``tooBig`` error begins if it is about the reply to an executed command.
   package static let executedPrefix = "the command was executed"
 
-  /// The word of an error's text; nil: it is none of the daemon's own.
+  /// The code of an error message; nil if it is not one of the daemon's codes.
   public init?(of text: String) { self.init(rawValue: String(text.prefix { $0 != " " })) }
 
-  /// Whether the command was executed. ``tooBig`` about a reply is the exception, and says so.
+  /// Whether the command was executed. The exception is ``tooBig`` for a reply: see its message.
   public var wasExecuted: Execution {
     switch self {
     case .noMaster, .overloaded, .denied, .noSession, .conflict, .lockBusy, .lockLost,
@@ -59,6 +59,6 @@ public enum ErrorWord: String, CaseIterable, Sendable, CustomStringConvertible {
     }
   }
 
-  /// As it stands in an error.
+  /// The code as it appears in an error.
   public var description: String { rawValue }
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension RESPValue {
-  /// As much of an `INFO` as is looked at; Redis' own has some ten thousand bytes.
+  /// The most of an `INFO` reply that is parsed. Redis' own is about ten kilobytes.
   public static let infoBytesMax = 1 << 20
 
-  /// Calls `body` with the name and the value of each line of an `INFO`, as bytes: what a server
-  /// says must not cost the time of whoever asks it.
+  /// Calls `body` with the name and value of each line of an `INFO` reply. They are passed as
+  /// bytes, so that a large reply stays cheap to read.
   public func forEachInfoLine(
     _ body: (_ name: ArraySlice<UInt8>, _ value: ArraySlice<UInt8>) -> Void
   ) {

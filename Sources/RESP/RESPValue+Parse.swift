@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension RESPValue {
-  /// How many aggregates may stand within each other.
+  /// The maximum nesting depth of aggregates.
   static let depthMax = 32
 
   /// The reply that begins at `start` of `bytes`, without its attributes, and how many bytes it
@@ -10,7 +10,7 @@ extension RESPValue {
   public static func parse(
     _ bytes: UnsafeRawBufferPointer, from start: Int, limits: ScanLimits
   ) throws(ProtocolError) -> (value: RESPValue, byteCount: Int)? {
-    // The scanner knows what is valid; building then is about meaning alone.
+    // The scanner validates the reply, so the builder does not have to.
     var scanner = ReplyScanner(limits: limits)
     guard let frame = try scanner.next(in: bytes, from: start) else { return nil }
     let reply = bytes[(start + frame.replyOffset)..<(start + frame.byteCount)]
@@ -78,7 +78,7 @@ private struct ValueBuilder {
     return line
   }
 
-  /// The scanner has seen that it is one: a sign, then digits.
+  /// Reads an optional sign and digits.
   private mutating func readNumber() -> Int64 {
     let isNegative = bytes[position] == ASCII.minus
     if isNegative || bytes[position] == UInt8(ascii: "+") { position += 1 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Cuts a stream of replies into values, however its bytes come: for clients that ask and wait.
+/// Splits a stream of replies into values, regardless of how its bytes arrive.
 public struct ReplyReader: Sendable {
   private let limits: ScanLimits
   private var scanner: ReplyScanner
@@ -26,8 +26,8 @@ public struct ReplyReader: Sendable {
     input.append(contentsOf: bytes)
   }
 
-  /// The next reply or push; nil: more must come first. Throws a ``ProtocolError`` for what is no
-  /// reply, or a too large one; nothing more can be read then.
+  /// The next reply or push, or nil if more bytes are needed. Throws a ``ProtocolError`` for a
+  /// malformed or oversized reply, after which the reader is unusable.
   public mutating func next() throws(ProtocolError) -> RESPValue? {
     guard start < input.count else { return nil }
     let read = input.withUnsafeBytes { bytes in
@@ -43,7 +43,7 @@ public struct ReplyReader: Sendable {
     return read.value
   }
 
-  /// Bytes as they came, at most so many; what is left of a reply is no reply any more.
+  /// Removes up to `count` raw bytes. The rest of a partly removed reply cannot be parsed.
   public mutating func takeBytes(atMost count: Int) -> [UInt8] {
     let end = min(start + count, input.count)
     defer { start = end }

@@ -59,7 +59,7 @@ public struct ReplyScanner: Sendable {
     state.phase == .body ? state.offset + state.bodyCount + 2 : 0
   }
 
-  /// How many bytes of the incomplete reply need never be looked at again; tests rely on it.
+  /// How many bytes of the incomplete reply will not be scanned again; tests rely on it.
   var scannedByteCount: Int { state.offset }
 
   /// Forget a reply that was begun.
@@ -67,9 +67,8 @@ public struct ReplyScanner: Sendable {
     state = State()
   }
 
-  /// How many of the incomplete reply's first `byteCount` bytes may be thrown away where nobody
-  /// wants it. It begins behind them from then on, and the frame that `next` finds is its end
-  /// alone.
+  /// Returns how many of the incomplete reply's first `byteCount` bytes the caller may discard. The
+  /// reply then starts after them, and the frame that `next` finds covers only the remainder.
   public mutating func discard(of byteCount: Int) -> Int {
     var count = state.offset
     switch state.phase {
@@ -77,7 +76,7 @@ public struct ReplyScanner: Sendable {
       let skipped = min(max(0, byteCount - count), state.bodyCount)
       state.bodyCount -= skipped
       count += skipped
-      // Its first bytes cannot be checked any more.
+      // The format prefix can no longer be checked.
       if state.type == ReplyType.verbatim { state.type = ReplyType.bulk }
     case .line where count - state.lineOffset > Self.checkedLineBytesMax:
       // Only text is this long, and text is not checked.
@@ -253,7 +252,7 @@ public struct ReplyScanner: Sendable {
     state.phase = .type
   }
 
-  /// Check what stands on a line of its own.
+  /// Validates a single-line value.
   @inline(__always)
   private func checkLine(
     _ bytes: UnsafeRawBufferPointer, _ start: Int, _ end: Int, type: UInt8

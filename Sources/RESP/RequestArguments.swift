@@ -35,7 +35,7 @@ public struct RequestArguments {
     index >= 0 && index < ranges.count ? self[index] : nil
   }
 
-  /// A view of these arguments, put into a frame of their own.
+  /// Copies the arguments into a temporary frame, and calls `body` with a view of them.
   public static func withView<Result>(
     of arguments: [[UInt8]], _ body: (RequestArguments) -> Result
   ) -> Result {

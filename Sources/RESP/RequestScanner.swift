@@ -78,7 +78,7 @@ public struct RequestScanner: Sendable {
     state.phase == .body ? state.offset + state.bodyCount + 2 : 0
   }
 
-  /// How many bytes of the incomplete request need never be looked at again; tests rely on it.
+  /// How many bytes of the incomplete request will not be scanned again; tests rely on it.
   var scannedByteCount: Int { state.offset }
 
   /// Memory that ``arguments`` takes, in bytes.

@@ -15,7 +15,7 @@ public enum RequestFailure: Error, Sendable {
   /// The connection is closed.
   ///
   /// - Parameters:
-  ///   - cause: The error of the connection; nil: the other end closed it.
+  ///   - cause: The connection's error, or nil if the peer closed it.
   ///   - last: The last of the request's replies that did come.
   ///   - wasSent: Whether the request was sent; if not, it cannot have been executed.
   case closed(cause: (any Error)?, last: RESPValue?, wasSent: Bool)
@@ -35,9 +35,9 @@ public struct PipelinedClient: Sendable {
   /// False once the connection is closed.
   public var isOpen: Bool { channel.isActive }
 
-  /// Sends commands at once and waits for as many replies; error replies are values.
+  /// Sends commands in one write and waits for their replies. Error replies are returned as values.
   ///
-  /// - Parameter timeoutMilliseconds: For all of them together; nil: as long as it takes.
+  /// - Parameter timeoutMilliseconds: The timeout for all replies together; nil for none.
   /// - Throws: ``RequestFailure``.
   public func ask(
     _ request: [UInt8], replies count: Int = 1, timeoutMilliseconds: Int64? = nil
@@ -71,7 +71,7 @@ public struct PipelinedClient: Sendable {
     }
     let waiter = PipelineRequest.Waiter(
       repliesDue: count, promise: promise, timeoutMilliseconds: timeoutMilliseconds)
-    // The handler confirms that it has the request. Where that fails, nobody has seen it.
+    // The handler acknowledges the request. If that fails, the request was never sent.
     channel.writeAndFlush(PipelineRequest(bytes: request, waiter: waiter)).whenFailure {
       [cause] _ in
       promise.fail(RequestFailure.closed(cause: cause.first, last: nil, wasSent: false))
@@ -138,7 +138,7 @@ struct PipelineRequest: Sendable {
   }
 
   let bytes: [UInt8]
-  /// Nil: no reply is waited for.
+  /// Nil if no reply is expected.
   let waiter: Waiter?
 }
 

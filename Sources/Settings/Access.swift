@@ -4,7 +4,7 @@ import Proxy
 extension Settings {
   /// Access control on the Unix socket.
   public struct Access: Sendable, Equatable {
-    /// The group whose members may use `HOLDFAST.*`, besides root and the daemon's own user.
+    /// The group whose members may use `HOLDFAST.*`, in addition to root and the daemon's user.
     public var adminGroup: String? = "holdfast-admin"
     /// Restrictions for other clients. The first rule that matches a client's user or group
     /// applies.

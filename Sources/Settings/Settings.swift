@@ -164,7 +164,7 @@ extension Settings {
 
     /// What an acknowledgement means.
     public var mode = Mode.async
-    /// Replicas that must have a write; nil: all that can be promoted.
+    /// How many replicas must have a write; nil for all that can be promoted.
     public var replicas: Int?
     /// How long replicas may take. After that the write is answered `UNREPLICATED`.
     public var timeoutMilliseconds: Int64 = 1000

@@ -6,11 +6,11 @@ import Glibc
 import RESP
 import Synchronization
 
-/// Clients' connections that the service manager keeps while the service restarts
-/// (`FileDescriptorStoreMax=`, systemd.service(5)). The next process gets them beside its sockets.
+/// Client connections that the service manager keeps during a restart (`FileDescriptorStoreMax=`,
+/// systemd.service(5)). The new process receives them with its listening sockets.
 ///
-/// What the next process must know of each is in a file in memory, which is kept too: names of
-/// descriptors would stand in that process' environment.
+/// Their state is stored in an in-memory file, which is kept too. Descriptor names would expose it
+/// in the new process' environment.
 public final class DescriptorStore: Sendable {
   /// How many connections the manager keeps; 0: none.
   ///
@@ -35,7 +35,7 @@ public final class DescriptorStore: Sendable {
 
   /// Keeps a connection for ``send()``, which closes it here.
   ///
-  /// - Parameter state: What the next process is told of it.
+  /// - Parameter state: The connection's state, for the new process.
   public func add(_ descriptor: CInt, state: RESPValue) {
     kept.withLock { $0.append(KeptConnection(descriptor: descriptor, state: state)) }
   }

@@ -24,13 +24,13 @@ public enum Event: String, Sendable, CaseIterable {
   case masterObjectivelyDown = "ebe338c9b53c4b2ba62a6440f22ca9dd"
   /// The sentinels reach the master again.
   case masterUp = "fca0a6b161b94806a837aebf20862e88"
-  /// An operator rehearses: a sentinel was told to fail over.
+  /// An operator asked a sentinel for a switchover.
   case drillStarted = "70ea9fad203a490cb4aa8a495985e5cc"
   /// A sentinel began a failover.
   case failoverStarted = "bf361d17b9334ba3b9e49989a15ff87f"
-  /// The master's host refuses connections: a sentinel was told to replace the master at once.
+  /// The master's host refuses connections, so a fast failover was requested.
   case failoverHastened = "19c146f6c3a64494bb6a9b2ee7c7fc67"
-  /// The same, but Sentinel's own time is waited for.
+  /// The master's host refuses connections, but a fast failover is not safe.
   case failoverNotHastened = "1104ad6ff1264482936063afc638fc14"
   /// A failover was given up.
   case failoverAborted = "82cbb4160afc442692f41fe9921c3652"
@@ -59,7 +59,7 @@ public enum Event: String, Sendable, CaseIterable {
   case sentinelsDisagree = "5137543a82b041f0aeb2b196292efe01"
   /// A sentinel was discovered or forgotten.
   case sentinelSetChanged = "caa4ba4c14ab4bf294ca9fe5da4a7e8a"
-  /// A sentinel entered or left TILT: its clock jumped, its word counts less.
+  /// A sentinel entered or left TILT mode, in which it starts no failover.
   case sentinelTilt = "19b23a9625bd4c07beb5777cdc6e4cdf"
   /// A replica appeared, vanished or changed its state.
   case replicaChanged = "a1cb26367aa044e4a6aa00e0529a106d"
@@ -79,11 +79,11 @@ public enum Event: String, Sendable, CaseIterable {
   case metricsUnavailable = "76787efc9a2549ac8c9b82320b1c7257"
   /// `metrics.listen` is listened on after all.
   case metricsAvailable = "9a597374d9fe4247a33b09d42ff02ff0"
-  /// No connection can be leased: clients that need one of their own are refused.
+  /// The pool is exhausted, so clients cannot get a dedicated connection.
   case poolExhausted = "e1246d51620a4feaa369056c49271715"
   /// Connections can be leased again.
   case poolRecovered = "a2dc71542ca0409a80fe6e58c9359c4e"
-  /// The master answers, and refuses for a reason of its own: memory, disk, a script.
+  /// The master rejects commands because of its memory, its disk or a running script.
   case masterRefuses = "4b3c23b947f24e99ad726c65b4b30077"
   /// The master has refused nothing for a while.
   case masterAccepts = "2f4f41df7f3d4d06ac427bff1347c0ac"
@@ -111,7 +111,7 @@ public enum Event: String, Sendable, CaseIterable {
   case socketLost = "e047fb66df7a41b893a32be300a6d905"
   /// The file of the listening socket is there again.
   case socketBack = "e7b395578a904d4f92a36d3b6470307a"
-  /// The daemon stood still, and looks at the master before it sends anything.
+  /// The daemon was stalled, and verifies the master again before it sends requests.
   case stoodStill = "efceddf9354a4f8c85db139e595c2a98"
   /// A new configuration is in force.
   case configurationReloaded = "5d37900d03f645ce95769722978be9e7"
@@ -130,7 +130,7 @@ public enum Event: String, Sendable, CaseIterable {
 }
 
 extension Event {
-  /// How grave it is.
+  /// The default severity.
   public var priority: Priority {
     switch self {
     case .masterLost, .masterUnreachable, .generationAbandoned, .authenticationFailed, .tlsFailed,

@@ -22,7 +22,7 @@ public struct EventLimiter: Sendable {
   /// Nothing counted yet.
   public init() {}
 
-  /// How many events of this kind were left out before this event; nil: this event is left out too.
+  /// Returns how many events of this kind were suppressed before this one, or nil to suppress it.
   public mutating func admit(_ kind: Event, nowMilliseconds now: Int64) -> Int? {
     var count = counts[kind] ?? Count(sinceMilliseconds: now)
     if now - count.sinceMilliseconds >= Self.everyMilliseconds {

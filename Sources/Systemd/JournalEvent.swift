@@ -2,11 +2,11 @@
 import RESP
 import Wording
 
-/// How grave an event is, as in syslog.
+/// An event's severity, as in syslog.
 public enum Priority: Int, Sendable, Comparable, CaseIterable {
   /// Unusable.
   case emergency = 0
-  /// To be acted on at once.
+  /// Requires immediate action.
   case alert
   /// A critical failure.
   case critical
@@ -43,7 +43,7 @@ public enum Priority: Int, Sendable, Comparable, CaseIterable {
 public struct JournalEvent: Sendable {
   /// Its kind.
   public var kind: Event
-  /// How grave it is.
+  /// Its severity.
   public var priority: Priority
   /// One line for people.
   public var message: String

@@ -7,7 +7,7 @@ import Wording
 
 /// How events are written where there is no journal.
 public enum LogFormat: String, Sendable, CaseIterable {
-  /// One line for people, with the time where nobody else adds it.
+  /// One line of text, with a timestamp unless the service manager adds one.
   case text
   /// One object a line, for programs.
   case json
@@ -92,7 +92,7 @@ enum JournalOutput: Sendable, Equatable {
     ClockTime(milliseconds: HostClock.wallMilliseconds).time
   }
 
-  /// For whoever gathers logs of many hosts: ISO 8601.
+  /// ISO 8601 in UTC, for logs that are collected from many hosts.
   private static func date() -> String {
     let now = ClockTime(milliseconds: HostClock.wallMilliseconds, isUTC: true)
     return "\(now.day)T\(now.time)Z"

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// A thread of its own for work that blocks, or that must not wait for others.
+/// A dedicated thread for work that blocks, or that must not wait for other work.
 public enum DetachedThread {
-  /// No thread can be started: `errno` of `pthread_create(3)`.
+  /// A thread could not be started.
   public struct Failure: Error, Sendable, CustomStringConvertible {
-    /// What the system said.
+    /// The result of `pthread_create(3)`.
     public let code: CInt
-    /// In words.
+    /// A message with the reason.
     public var description: String {
       "cannot start a thread: \(String(cString: strerror(code)))"
     }

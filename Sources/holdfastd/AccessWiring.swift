@@ -6,8 +6,8 @@ import Settings
 
 /// Looks up the users and groups of access rules on this host.
 enum AccessWiring {
-  /// The policy that the settings describe. Throws for a user or group that the host does not know:
-  /// the rule would silently apply to nobody.
+  /// The policy that the settings describe. Throws for a user or group that does not exist on this
+  /// host, because the rule would silently match no client.
   static func policy(_ settings: Settings.Access) throws -> AccessPolicy {
     var policy = AccessPolicy()
     policy.adminUIDs = [0, geteuid()]

@@ -12,9 +12,9 @@ actor Listeners {
   private struct Entry {
     let path: String
     var descriptor: CInt
-    /// The socket's file; nil: it could not be found.
+    /// The socket's file; nil if it was not found.
     var file: SocketFile?
-    /// The unit that has opened the socket; nil: the daemon has opened it.
+    /// The unit that opened the socket; nil if the daemon did.
     let unit: String?
     var isLost = false
   }

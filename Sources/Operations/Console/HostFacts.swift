@@ -9,10 +9,10 @@ import Sessions
 import Settings
 
 extension DeploymentFacts {
-  /// Descriptors beside those of clients: links to Redis, sentinels, logs, certificates.
+  /// Descriptors for everything except clients: Redis, sentinels, logs and certificates.
   private static let otherDescriptors = 200
 
-  /// What this host's settings, files and limits say.
+  /// Adds the facts from this host's settings, files and limits.
   mutating func look(at settings: Settings) {
     masterName = settings.redis.address == nil ? settings.sentinel.master : nil
     seedCount = Set(settings.sentinel.addresses).count

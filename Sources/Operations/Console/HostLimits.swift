@@ -4,7 +4,8 @@ import Settings
 
 /// The limits that the kernel and the daemon's unit set.
 enum HostLimits {
-  /// Memory of the process' control group, in bytes; nil: no limit, or not known.
+  /// The memory limit of the process' control group, in bytes; nil if there is none or it is
+  /// unknown.
   static var memoryBytesMax: Int? { memoryBytesMax(reading: lines(of:)) }
 
   /// The lowest limit of the process' control group and its ancestors, with cgroup v2 or v1.
@@ -30,7 +31,7 @@ enum HostLimits {
     return limits.min()
   }
 
-  /// Connections that may wait to be accepted at any socket; nil: not known.
+  /// The kernel's limit on a socket's backlog; nil if it is unknown.
   static var backlogMax: Int? {
     lines(of: "/proc/sys/net/core/somaxconn").first.flatMap { Int($0) } ?? measuredBacklogMax
   }

@@ -4,18 +4,17 @@ import NIOHTTP1
 import NIOSSL
 import Sessions
 
-/// Who may ask at `metrics.listen`, and how.
+/// TLS and authentication for `metrics.listen`.
 package struct MetricsAccess: Sendable {
-  /// The TLS context with the certificate, asked for at each connection; nil: plain HTTP.
+  /// Returns the TLS context for each new connection; nil for plain HTTP.
   package var tls: (@Sendable () -> NIOSSLContext)?
-  /// The password that clients must give, asked for at each request; nil: none.
+  /// Returns the password for each request; nil if none is required.
   package var password: (@Sendable () -> String)?
 
-  /// Everybody may ask, by plain HTTP.
+  /// Allows every client, over plain HTTP.
   package init() {}
 
-  /// Whether a request names the password: behind a user's name (RFC 7617), or as a token
-  /// (RFC 6750).
+  /// Whether a request has the password, as Basic (RFC 7617) or Bearer (RFC 6750) credentials.
   func admits(_ headers: HTTPHeaders) -> Bool {
     guard let password else { return true }
     let words = headers.first(name: "authorization")?.split(separator: " ") ?? []

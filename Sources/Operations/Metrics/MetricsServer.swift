@@ -9,8 +9,8 @@ import ServiceLifecycle
 import Synchronization
 import Systemd
 
-/// Answers `GET` of metrics, of health and of a status page, on an address or a socket.
-/// Where it cannot listen it tries again, and sessions are served meanwhile.
+/// Serves metrics, health checks and the status page, on an address or a socket. If it cannot
+/// listen, it retries without affecting apps.
 package struct MetricsServer: Service {
   private let address: String
   private let access: MetricsAccess
@@ -84,7 +84,7 @@ package struct MetricsServer: Service {
       .serverChannelOption(.backlog, value: Int32(Self.connectionsMax))
       .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
       .childChannelInitializer { [access, daemon, connections] channel in
-        // A limit of its own, so that scrapers cannot use up the descriptors that apps need.
+        // A separate limit, so that scrapers cannot use up the descriptors that apps need.
         guard connections.add(channel, atMost: Self.connectionsMax) else { return channel.close() }
         return channel.eventLoop.makeCompletedFuture {
           if let tls = access.tls {
@@ -115,16 +115,16 @@ package struct MetricsServer: Service {
 /// The open connections.
 private final class OpenConnections: Sendable {
   private struct State {
-    /// Those that are served, the oldest first.
+    /// The connections being served, oldest first.
     var served: [any Channel] = []
-    /// Those that are closing too: TLS takes its time.
+    /// Includes connections that are closing, which takes time with TLS.
     var count = 0
   }
 
   private let state = Mutex(State())
 
-  /// Adds one. Where there are `most` already, the oldest is closed: it is the likeliest of those
-  /// that ask nothing. False: there is no room while so many are closing.
+  /// Adds a connection. At the limit, the oldest is closed, because it is the most likely to be
+  /// idle. Returns false if too many are still closing.
   func add(_ channel: any Channel, atMost most: Int) -> Bool {
     let (isRoom, oldest) = state.withLock { state -> (Bool, (any Channel)?) in
       guard state.count < 2 * most else { return (false, nil) }
@@ -170,7 +170,7 @@ private final class MetricsHandler: ChannelInboundHandler {
   }
 
   private func answer(_ context: ChannelHandlerContext, _ head: HTTPRequestHead) {
-    // A client that asks on and reads nothing would fill the memory.
+    // A client that keeps sending requests without reading would exhaust memory.
     guard context.channel.isWritable else { return context.close(promise: nil) }
     guard access.admits(head.headers) else {
       return send(

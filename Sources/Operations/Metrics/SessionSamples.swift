@@ -4,8 +4,7 @@ import RESP
 import ServiceLifecycle
 import Synchronization
 
-/// Figures that Redis must be asked for. They are looked up now and then, and only where
-/// `metrics.listen` is set.
+/// Metrics that require a query to Redis. They are sampled only if `metrics.listen` is set.
 final class SessionSamples: Sendable {
   private struct State {
     var active: Int64?
@@ -15,15 +14,15 @@ final class SessionSamples: Sendable {
 
   private let state = Mutex(State())
 
-  /// Living sessions; nil: not known.
+  /// The number of live sessions; nil if unknown.
   var active: Int64? { state.withLock { $0.active } }
-  /// Sessions of the user who has most, where they are very many; nil: not known.
+  /// The largest session count of any user, or 0 if all have few; nil if unknown.
   var largestUser: Int64? { state.withLock { $0.largestUser } }
-  /// Session keys without a time to live, of all hosts; nil: not looked for yet.
+  /// Session keys without a TTL, across all hosts; nil before the first scan.
   var withoutTTL: Int64? { state.withLock { $0.withoutTTL } }
 
   func lookAtActive(_ gateway: Gateway) async {
-    // Without an answer they are not known: what was true before an outage is no figure of it.
+    // Without a reply, the values become unknown rather than stale.
     let answer = (try? await gateway.ask(["SESSION.STATS", "ACTIVE"]))?.dictionary
     state.withLock {
       $0.active = answer?["active"]?.integerValue
@@ -31,17 +30,16 @@ final class SessionSamples: Sendable {
     }
   }
 
-  /// The key with the result of the last scan, which all hosts read; it has no number while one
-  /// scans.
+  /// The key that shares the last result between hosts. It holds no number during a scan.
   private static let sharedKey = "holdfast:keys-without-ttl"
 
-  /// A part of a scan takes so long at most. Without another one soon, the scan is taken for
-  /// abandoned, and another host may begin one.
+  /// The longest step of a scan. If no step follows soon, the scan is considered abandoned, and
+  /// another host may start one.
   private static let partSeconds = 300
   private static let abandonedSeconds = 600
 
-  /// Scans the whole database of sessions, at the rate of `sessions.scanKeysPerSecond`, if no host
-  /// has done so lately. Many hosts are often started at once, and Redis is one for all.
+  /// Scans the session database at the rate of `sessions.scanKeysPerSecond`, unless a host has done
+  /// so recently. Many hosts often start together, and they share one Redis.
   func lookForKeysWithoutTTL(_ gateway: Gateway) async {
     let lifetime = "\(SampleService.sweepEverySeconds)"
     let mark = ["SET", Self.sharedKey, "scanning", "EX", "\(Self.abandonedSeconds)"]
@@ -57,7 +55,7 @@ final class SessionSamples: Sendable {
     state.withLock { $0.withoutTTL = count ?? $0.withoutTTL }
   }
 
-  /// Scans part by part, and renews the mark in between. Nil: it has failed.
+  /// Scans in steps, and renews the marker between them. Returns nil if the scan fails.
   private func countWithoutTTL(_ gateway: Gateway, _ mark: [String]) async -> Int64? {
     var (count, cursor): (Int64, String) = (0, "0")
     repeat {

@@ -59,7 +59,7 @@ public final class Client {
     case departed
     /// The daemon, for locks, revocations and cleanup.
     case daemon
-    /// The daemon, for session statistics. Nobody waits for these commands, their order does not
+    /// The daemon, for session statistics. No client waits for these commands, their order does not
     /// matter, and no metric counts them.
     case statistics
     /// Another client, whose commands this ``Lane`` executes on one shard of a cluster.
@@ -130,7 +130,7 @@ public final class Client {
   var isStuck = false
   /// Whether its deadline has passed, so that every command it has sent so far fails immediately.
   var isFailingFast = false
-  /// Whether the I/O layer was asked to accept no more input.
+  /// Whether the I/O layer was asked to stop accepting input.
   var isInputEnding = false
   var hasInputEnded = false
 

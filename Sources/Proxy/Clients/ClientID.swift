@@ -4,6 +4,6 @@
 public typealias ClientID = SlotID<Client>
 
 extension SlotID<Client> {
-  /// Stands in for a client where the daemon sends a command of its own.
+  /// A placeholder for commands that the daemon sends itself.
   static var nobody: ClientID { ClientID(slot: Int32.max, serial: 0) }
 }

@@ -43,8 +43,8 @@ extension RequestArguments {
     return isLater && areOptionsOver(at: 4) ? .settling : .once
   }
 
-  /// With LIMIT a second run trims as much again, and `~` has a limit of its own (`t_stream.c`).
-  /// ACKED depends on what other clients have done meanwhile.
+  /// With LIMIT, a second run trims as much again, and `~` implies a limit (`t_stream.c`). ACKED
+  /// depends on what other clients have done meanwhile.
   var trimClass: ReplayClass {
     guard matches(2, "MAXLEN") || matches(2, "MINID"), !matches(3, "~") else { return .once }
     var index = matches(3, "=") ? 5 : 4

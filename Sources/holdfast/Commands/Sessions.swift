@@ -149,7 +149,7 @@ struct Sessions: ParsableCommand {
       }
       let reply = try format.withProgress("Logging out all users") { progress in
         let connection = try common.connect(timeoutSeconds: 600, progress: progress)
-        // That release would log out a user named `*` and report that nobody was logged in.
+        // The first release would treat `*` as a user name, and report no sessions.
         try connection.rejectFirstRelease()
         return try connection.ask(["SESSION.LOGOUTALL", "*"])
       }

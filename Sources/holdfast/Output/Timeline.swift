@@ -6,7 +6,7 @@ import Wording
 struct Timeline {
   var drawing = Drawing()
 
-  /// The width that remains beside a time and the longest label.
+  /// The width that remains after a time and the longest label.
   private var barWidth: Int { min(40, max(4, (drawing.columns ?? 80) - 57)) }
 
   private static let steps = [
