@@ -52,7 +52,8 @@ struct Rig: Sendable {
   }
 }
 
-/// Gives the body a rig, and asserts afterwards that no key without TTL is left.
+/// Gives the body a rig, and asserts afterwards that no key without TTL is left. It then deletes
+/// the test's keys: every scan, snapshot and sweep of another test would have to pass over them.
 func withSessions(
   replaying isReplaying: Bool = false,
   _ change: (inout SessionConfiguration) -> Void = { _ in },
@@ -66,7 +67,9 @@ func withSessions(
   let runner = try rig.connect()
   try runner.learnLayout()
   try await body(rig, runner)
-  #expect(try runner.keysWithoutTTL() == [])
+  let keys = try runner.allKeys()
+  #expect(try runner.keysWithoutTTL(among: keys) == [])
+  _ = try runner.client.command([bytes("DEL"), runner.keys.layout] + keys)
 }
 
 /// Carries out an operation's steps on a connection.
@@ -192,7 +195,7 @@ final class Runner {
     let second = try sendOnce(call)
     let words = [first, second].map { $0.elements?.first?.text }
     switch call.script?.name {
-    // Its second run finds another version, and the long script the first run's write.
+    // Its second run finds its nonce and refuses, and the long script reports the first run.
     case "write": return second
     // They tell the time, or what they have found to do.
     case "read", "erase", "move", nil: return second
@@ -336,6 +339,7 @@ extension Runner {
   /// All of the test's keys, but for the one that tells the layout.
   func allKeys() throws -> [[UInt8]] {
     var keys: [[UInt8]] = []
+    var seen: Set = [self.keys.layout]
     var cursor = bytes("0")
     repeat {
       let reply = try client.command([
@@ -346,13 +350,13 @@ extension Runner {
         let found = parts[1].elements
       else { throw LabError.failed("SCAN: \(reply)") }
       cursor = next
-      for case .bulk(let key) in found where !keys.contains(key) { keys.append(key) }
+      for case .bulk(let key) in found where seen.insert(key).inserted { keys.append(key) }
     } while cursor != bytes("0")
-    return keys.filter { $0 != self.keys.layout }
+    return keys
   }
 
-  func keysWithoutTTL() throws -> [String] {
-    try allKeys().filter { try redis(bytes("PTTL"), $0) == .integer(-1) }
+  func keysWithoutTTL(among keys: [[UInt8]]) throws -> [String] {
+    try keys.filter { try redis(bytes("PTTL"), $0) == .integer(-1) }
       .map { String(decoding: $0, as: UTF8.self) }
   }
 
