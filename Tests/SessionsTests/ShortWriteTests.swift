@@ -36,7 +36,7 @@ import Testing
       // Another host writes in between.
       let other = try rig.connect()
       #expect(try Self.set(other, id, "theirs").reply == .value(.integer(5)))
-      #expect(try set("f") == (.value(.integer(6)), ["write", "set"]))
+      #expect(try set("f") == (.value(.integer(6)), ["write"]))
       #expect(try set("g") == (.value(.integer(7)), ["write"]))
       try other.run([bytes("DESTROY"), id])
       #expect(try set("h").reply.word == "NOSESSION")

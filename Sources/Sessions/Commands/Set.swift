@@ -32,35 +32,6 @@ extension SessionContext {
   }
 }
 
-/// The `VERSION` and `TOKEN` preconditions of a write.
-struct WriteCondition {
-  /// Lua cannot represent every integer above 2^53.
-  static let versionMax: Int64 = 1 << 53
-
-  private(set) var version: Int64?
-  /// The token of the lock that must be held, or empty.
-  private(set) var token: [UInt8] = []
-
-  var isEmpty: Bool { version == nil && token.isEmpty }
-
-  /// Reads an option's value. Returns false if it is not one of these options.
-  mutating func read(
-    _ option: String, _ reader: inout ArgumentReader
-  ) throws(CommandError) -> Bool {
-    switch option {
-    case "VERSION":
-      version = try reader.number(of: option, in: 1...Self.versionMax, unit: "version number")
-    case "TOKEN":
-      token = try reader.value(of: option)
-      guard (1...256).contains(token.count) else {
-        throw reader.failure("TOKEN must be a token returned by SESSION.LOCK")
-      }
-    default: return false
-    }
-    return true
-  }
-}
-
 extension SessionReply {
   /// The session no longer has the expected version.
   static func conflict(_ version: Int64) -> SessionReply {
@@ -84,14 +55,16 @@ extension SessionReply {
 /// `SESSION.SET`. During a grace period, it applies to the session's successor.
 ///
 /// The session is usually cached here. Unchanged data is then only compared, and new data is
-/// written by a short script that checks the cached version. ``SessionScript/set`` handles every
-/// other case.
+/// written by the short script ``SessionScript/write``. ``SessionScript/set`` handles every other
+/// case.
 struct SessionSet: Procedure {
-  /// Eight characters, because a session stores the nonces of its last writes. None of them is
-  /// special in a Lua pattern.
+  /// Short, because a session stores the nonces of its last writes.
+  static let nonceLength = 8
+
+  /// No character of it is special in a Lua pattern.
   static func nonce(_ random: inout some RandomNumberGenerator) -> [UInt8] {
     let bits = UInt64.random(in: 0...UInt64.max, using: &random)
-    return (0..<8).map { letters[Int(bits >> (6 * $0) & 63)] }
+    return (0..<nonceLength).map { letters[Int(bits >> (6 * $0) & 63)] }
   }
 
   private static let letters = Array(
@@ -124,7 +97,9 @@ struct SessionSet: Procedure {
   private var baseVersion: Int64?
   /// An earlier attempt may have run. The script then writes only if its history rules that out.
   private var mayHaveWritten = false
-  /// The current call lacks that check, so it must be rebuilt instead of retried.
+  /// The short script's result, while the full script checks that the session was not revoked.
+  private var writtenVersion: Int64?
+  /// The current call does not check the history, so it must be rebuilt instead of retried.
   private(set) var isOutdated = false
 
   init(
@@ -200,14 +175,16 @@ struct SessionSet: Procedure {
     isOutdated = false
     if case .script = stage { return handle(error: word) }
     if case .writing = stage, word == .uncertain { mayHaveWritten = true }
-    return word?.wasExecuted == .yes ? nil : missedLead()
+    return word?.wasExecuted == .yes ? nil : startOver(beganMilliseconds)
   }
 
   mutating func writeReplyWasLost() {
     guard !mayHaveWritten, flow.outcome == nil else { return }
-    mayHaveWritten = true
-    if case .script = stage { isOutdated = true }
+    (mayHaveWritten, isOutdated) = (true, true)
   }
+
+  /// The new master may lack the short script's write.
+  mutating func masterChanged() { writtenVersion = nil }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
     if let outcome = flow.outcome { return .reply(outcome) }
@@ -215,12 +192,19 @@ struct SessionSet: Procedure {
   }
 
   mutating func missedLead() -> SessionStep? {
-    if case .script = stage { return nil }
-    flow.epochs.forget()
-    return runScript(beganMilliseconds)
+    switch stage {
+    case .comparing: return startOver(beganMilliseconds)
+    case .writing(let known, let content, _):
+      // The reply is still needed: it tells whether the short script has written.
+      flow.epochs.forget()
+      stage = .writing(known, content, awaitsEpochs: true)
+      return nil
+    case .script: return nil
+    }
   }
 
   mutating func received(_ answer: RESPValue, nowMilliseconds now: Int64) -> SessionStep {
+    if isOutdated { return startOver(now) }
     switch stage {
     case .comparing(var read):
       guard case .live(let record, let ttl) = read.receive(answer, nowMilliseconds: now),
@@ -235,45 +219,73 @@ struct SessionSet: Procedure {
         flow.epochs.global)
       return .reply(.value(.integer(record.version)))
     case .writing(var known, var content, let awaitsEpochs):
-      guard answer == .integer(1), !awaitsEpochs else {
-        if answer == .integer(1) { mayHaveWritten = true }
+      guard let written = Self.version(in: answer, cached: content.version) else {
         // The cached version was stale.
-        if !mayHaveWritten { baseVersion = version }
+        baseVersion = version
         return runScript(now)
       }
-      content.version += 1
+      guard !awaitsEpochs else {
+        (mayHaveWritten, writtenVersion, baseVersion) = (true, written, written - 1)
+        return runScript(now)
+      }
+      content.version = written
       content.digest = digest
       content.isCompressed = data.expandedBytes != nil
       known.content = content
       known.globalEpoch = flow.epochs.global
       hint = known
       return .reply(.value(.integer(content.version)))
-    case .script where isOutdated:
-      isOutdated = false
-      flow.epochs.forget()
-      return runScript(now)
     case .script: return handle(answer, nowMilliseconds: now)
     }
   }
 
+  // MARK: With the short script
+
   private func writing(_ content: SessionHint.Content) -> RedisCall {
+    let next = content.version + 1
     var names = [keys.session(followed.stored)]
-    var expected = [Self.text(of: content.version, isCompressed: content.isCompressed)]
+    var arguments = [
+      Self.text(of: content.version, isCompressed: content.isCompressed),
+      Self.nonceFields[Int(next & 7)], nonce + bytes(":\(next)"), data.bytes,
+      version == nil ? state(of: content) : [],
+    ]
     if !token.isEmpty {
       names.append(keys.lock(followed.stored))
-      expected.append(token)
+      arguments.append(token)
     }
-    let version = content.version + 1
-    let size = data.expandedBytes.map { [bytes("size"), bytes($0)] } ?? []
-    return RedisCall(
-      SessionScript.write, names,
-      expected + [
-        bytes("w\(version % 8)"), nonce + bytes(":\(version)"),
-        Self.text(of: version, isCompressed: !size.isEmpty), data.bytes,
-      ] + size)
+    if let size = data.expandedBytes { arguments.append(bytes(size)) }
+    return RedisCall(SessionScript.write, names, arguments)
+  }
+
+  private static let nonceFields = (0..<8).map { bytes("w\($0)") }
+
+  /// What must be unchanged for the short script to replace a later version than the cached one.
+  private func state(of content: SessionHint.Content) -> [UInt8] {
+    var state: [UInt8] = []
+    state.reserveCapacity(64)
+    state += String(content.idleMilliseconds).utf8
+    state.append(UInt8(ascii: " "))
+    state += content.epoch ?? []
+    state.append(UInt8(ascii: " "))
+    state += known?.globalEpoch.value ?? []
+    return state
+  }
+
+  /// The version that the short script has left, or nil if it has refused.
+  private static func version(in answer: RESPValue, cached: Int64) -> Int64? {
+    if answer == .integer(1) { return cached + 1 }
+    guard case .bulk = answer, let version = answer.integerValue else { return nil }
+    return version > cached && version <= WriteCondition.versionMax ? version : nil
   }
 
   // MARK: With the full script
+
+  /// Reads the epochs again first, because they may have come from another master.
+  private mutating func startOver(_ now: Int64) -> SessionStep {
+    isOutdated = false
+    flow.epochs.forget()
+    return runScript(now)
+  }
 
   private mutating func runScript(_ now: Int64) -> SessionStep {
     stage = .script
@@ -320,13 +332,13 @@ struct SessionSet: Procedure {
     case .none: return .reply(.noSession)
     case .moved:
       // The tombstone's history has ruled out an earlier write, and it has no version.
-      (mayHaveWritten, baseVersion) = (false, version)
+      (mayHaveWritten, writtenVersion, baseVersion) = (false, nil, version)
       return followed.follow(answer) ? begin() : followed.limitError ?? .reply(.noSession)
-    case .more: return .reply(.writeUncertain)
+    case .more: return .reply(writtenVersion.map { .value(.integer($0)) } ?? .writeUncertain)
     case .conflict:
       guard let merge, !merge.isExhausted else { return .reply(.conflict(answer.integer(0) ?? 0)) }
       // The script has ruled out that an earlier attempt was written.
-      mayHaveWritten = false
+      (mayHaveWritten, writtenVersion) = (false, nil)
       guard let backoff = merge.backoffMilliseconds(nonce: nonce) else { return readForMerge() }
       return pause(milliseconds: backoff) { $0.readForMerge() }
     case .lockLost where hasCheckedFormerLock: return .reply(.lockLost)

@@ -142,12 +142,21 @@ enum Fragment {
   /// others. Writes that change nothing share one field, as do all writes in a tombstone.
   static let written = """
     local function written()
-      local all = call('HMGET', key, 'writes', 'w0', 'w1', 'w2', 'w3', 'w4', 'w5', 'w6', 'w7')
+      local all = call('HMGET', key, \(nonceFields))
       for i = 1, 9 do all[i] = all[i] or '' end
       return table.concat(all, ' ')
     end
 
     """
+
+  /// The fields of ``written``, the shared one first.
+  static let nonceFields = "'writes', 'w0', 'w1', 'w2', 'w3', 'w4', 'w5', 'w6', 'w7'"
+
+  /// Appends the entry of a write that changed nothing to the shared field of ``written``. Such a
+  /// write must not fail while Redis rejects writes. Both parameters are Lua expressions.
+  static func recordUnchanged(_ entry: String, after entries: String) -> String {
+    "redis.pcall('HSET', key, 'writes', ((\(entries) or '') .. ' ' .. \(entry)):sub(-104))"
+  }
 
   /// Defines `bury`, which replaces a session with a tombstone.
   ///

@@ -111,25 +111,57 @@ enum SessionScript {
     return {'OK', 1}
     """)
 
-  /// Writes a session whose version is cached. The daemon checks the epochs, which it reads just
+  /// Writes a session whose state is cached. The daemon checks the epochs, which it reads just
   /// before.
   ///
-  /// `KEYS`: the session, and optionally its lock. `ARGV`: the expected version and token; the
-  /// field for the nonce and its value (see ``Fragment/written``); the new version; the data; and,
-  /// if that is compressed, `size` and its value.
+  /// `KEYS`: the session, and optionally its lock. `ARGV`: the cached version; the field for the
+  /// nonce and its value (see ``Fragment/written``); the data; the cached state; the token, if
+  /// there is a lock; and the uncompressed size, if the data is compressed.
   ///
-  /// Returns 0 on any mismatch. A stored version has one leading zero if the data is compressed,
-  /// and two if the idle timeout changed or the session was frozen since the last write. One
-  /// comparison therefore rejects a stale cache.
+  /// Returns 1 if it replaced the cached version. A stored version has one leading zero if the data
+  /// is compressed, and two if the idle timeout changed or the session was frozen since the last
+  /// write. One comparison therefore rejects a stale cache.
+  ///
+  /// A later version is replaced too if the cached state still holds: the idle timeout, the user's
+  /// epoch and the global epoch, separated by spaces. Only the data differs from the cache then,
+  /// and the script returns the resulting version as a string. An empty state never matches.
+  ///
+  /// Returns 0 without writing in any other case, and if it finds its own nonce.
   static let write = Script(
     "write",
     """
-    local call, key, n = redis.call, KEYS[1], #KEYS
-    if call('HGET', key, 'version') ~= ARGV[1] then return 0 end
-    if n == 2 and call('GET', KEYS[2]) ~= ARGV[2] then return 0 end
-    call('HSET', key, ARGV[n + 1], ARGV[n + 2], 'version', ARGV[n + 3], 'data', ARGV[n + 4],
-      unpack(ARGV, n + 5))
-    return 1
+    local call, ARGV, key, lock = redis.call, ARGV, KEYS[1], KEYS[2]
+    local found, size = call('HGET', key, 'version'), ARGV[lock and 7 or 6]
+    if lock and call('GET', lock) ~= ARGV[6] then return 0 end
+    local field, entry, data, result = ARGV[2], ARGV[3], ARGV[4], 1
+    local text, wasCompressed
+    if found == ARGV[1] then
+      text = entry:sub(\(SessionSet.nonceLength + 2))
+    else
+      text = found and ARGV[5] ~= '' and found:match('^0?([1-9]%d*)$')
+      local version = text and #text < 16 and tonumber(text)
+      if not version or version <= tonumber(ARGV[1]) then return 0 end
+      local was = call('HMGET', key, 'idle', 'epoch', 'all', 'data', 'size', \(Fragment.nonceFields))
+      if (was[1] or '') .. ' ' .. (was[2] or '') .. ' ' .. (was[3] or '') ~= ARGV[5] then return 0 end
+      local nonce, find = entry:sub(1, \(SessionSet.nonceLength + 1)), string.find
+      for i = 6, #was do
+        if was[i] and find(was[i], nonce, 1, true) then return 0 end
+      end
+      if was[4] == data and was[5] == (size or false) then
+        \(Fragment.recordUnchanged("nonce .. text", after: "was[6]"))
+        return text
+      end
+      text = string.format('%d', version + 1)
+      field, entry = string.format('w%d', (version + 1) % 8), nonce .. text
+      result, wasCompressed = text, was[5]
+    end
+    if size then
+      call('HSET', key, field, entry, 'version', '0' .. text, 'data', data, 'size', size)
+    else
+      call('HSET', key, field, entry, 'version', text, 'data', data)
+      if wasCompressed then call('HDEL', key, 'size') end
+    end
+    return result
     """)
 
   /// Writes an existing session. A retry finds its nonce even after other writes. Returns the
@@ -167,9 +199,7 @@ enum SessionScript {
           if size ~= '' then call('HSET', key, 'size', size, 'version', '0' .. version)
           elseif was[2] then call('HDEL', key, 'size') end
         else
-          -- Unchanged data must not fail while Redis rejects writes.
-          redis.pcall('HSET', key, 'writes',
-            ((was[3] or '') .. ' ' .. nonce .. ':' .. version):sub(-104))
+          \(Fragment.recordUnchanged("nonce .. ':' .. version", after: "was[3]"))
         end
         if keep == '0' then touch(s, tonumber(percent), '', isSame) end
         local unseen = slid == 0 and math.max(0, now - s.seen) or 0
