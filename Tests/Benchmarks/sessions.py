@@ -20,6 +20,8 @@ ROUNDS = 5
 CYCLES = 3000
 CLIENTS = 20
 COST_ROUNDS, COST_TURNS, COST_CLIENTS = 7, 300, 50
+if "--short" in sys.argv:
+    COST_TURNS = 60
 UNLOCK = "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end"
 WRITE = ("if redis.call('get',KEYS[1])~=ARGV[1] then return 0 end "
          "redis.call('set',KEYS[2],ARGV[2],'ex',7200) return 1")
@@ -166,9 +168,10 @@ def redis_cpu(port):
     return float(fields["used_cpu_sys_main_thread"]) + float(fields["used_cpu_user_main_thread"])
 
 
-def command_costs(path, process, port):
-    """What commands cost Redis and the daemon in each round, in CPU-microseconds: 50 clients, 300 B."""
-    connections = [resp.Connection(path, timeout=30) for _ in range(COST_CLIENTS)]
+def command_costs(hosts, port):
+    """What commands cost Redis and the daemons in each round, in CPU-microseconds: 50 clients, 300 B."""
+    connections, others = ([resp.Connection(path, timeout=30) for _ in range(COST_CLIENTS)] for path, _ in hosts)
+    processes = [process for _, process in hosts]
     sessions = [c.call("SESSION.CREATE", "x" * 300, "USER", f"user{i}")[0].decode()
                 for i, c in enumerate(connections)]
     for number, connection in enumerate(connections):
@@ -185,26 +188,39 @@ def command_costs(path, process, port):
         "SESSION.SET, changed": lambda i: ("SESSION.SET", sessions[i], data()),
         "SESSION.SET, unchanged": lambda i: ("SESSION.SET", sessions[i], "the same" * 37),
         "SESSION.CREATE": lambda i: ("SESSION.CREATE", data()),
+        "SESSION.SET, one session": lambda i: ("SESSION.SET", sessions[0], f"{i:02}" + data()[:-2]),
     }
+    # A load is the commands that each client sends in a turn, and the clients' connections in that turn.
+    loads = {name: ([command], lambda: connections) for name, command in commands.items()}
+    split = [pair[number % 2] for number, pair in enumerate(zip(connections, others))]
+    loads["SETEX, two hosts"] = [commands["SETEX"]], lambda: split
+    loads["SESSION.SET, one session, two hosts"] = [commands["SESSION.SET, one session"]], lambda: split
+    # Each page view of a session goes to the host that did not serve the previous one.
+    for name, steps in (("plain page view, two hosts", ("GET", "SETEX")),
+                        ("page view, two hosts", ("SESSION.GET", "SESSION.SET, changed"))):
+        loads[name] = [commands[step] for step in steps], lambda: others if turn % 2 else connections
 
-    def run(command, turns):
+    def run(load, turns):
         nonlocal turn
-        before = redis_cpu(port), cpu.process_seconds(process)
+        steps, clients = load
+        before = redis_cpu(port), cpu.process_seconds(*processes)
         for _ in range(turns):
             turn += 1
-            for number, connection in enumerate(connections):
-                connection.send(resp.encode(*command(number)))
-            for connection in connections:
-                connection.reply()
-        return redis_cpu(port) - before[0], cpu.process_seconds(process) - before[1]
+            for command in steps:
+                for number, connection in enumerate(clients()):
+                    connection.send(resp.encode(*command(number)))
+                for connection in clients():
+                    if isinstance(reply := connection.reply(), resp.ErrorReply):
+                        raise reply
+        return redis_cpu(port) - before[0], cpu.process_seconds(*processes) - before[1]
 
-    costs = {who: {name: [] for name in commands} for who in ("Redis", "holdfastd")}
+    costs = {who: {name: [] for name in loads} for who in ("Redis", "holdfastd")}
     for _ in range(COST_ROUNDS):
-        for name, command in commands.items():
-            run(command, 2)  # the first turns only make things known
-            for rounds, seconds in zip(costs.values(), run(command, COST_TURNS)):
+        for name, load in loads.items():
+            run(load, 2)  # the first turns only make things known
+            for rounds, seconds in zip(costs.values(), run(load, COST_TURNS)):
                 rounds[name].append(seconds / COST_TURNS / COST_CLIENTS * 1e6)
-    for connection in connections:
+    for connection in connections + others:
         connection.close()
     return costs
 
@@ -213,6 +229,8 @@ def print_costs(costs):
     for who, rounds in costs.items():
         for name, values in rounds.items():
             base = "GET" if name in ("GET", "SESSION.GET", "SESSION.SET, unchanged") else "SETEX"
+            if name.endswith("two hosts"):
+                base = "plain page view, two hosts" if "page view" in name else "SETEX, two hosts"
             ratios = sorted(value / other for value, other in zip(values, rounds[base]))
             print(f"CPU of {who} for {name}: {median(values):.2f} us, {median(ratios):.2f} times {base} "
                   f"({ratios[0]:.2f} to {ratios[-1]:.2f})")
@@ -299,11 +317,12 @@ def main():
     lab = Lab()
     try:
         path, process = lab.holdfast("native")
-        print_costs(command_costs(path, process, lab.port))
+        second = lab.holdfast("other")
+        print_costs(command_costs([(path, process), second], lab.port))
         if "--costs" in sys.argv:
             return
         site_cycles(path, process)
-        locks_between_hosts([path, lab.holdfast("other")[0]])
+        locks_between_hosts([path, second[0]])
         times = [handover(path) for _ in range(ROUNDS)]
         steps = [b - a for run in times for a, b in zip(run, run[1:])]
         print(f"killed holder: the first of ten waiters is served after {median([t[0] for t in times]):.2f} ms, "
