@@ -33,7 +33,8 @@ import Testing
       let options = user.map { ["USER", $0] } ?? []
       let id = text(try runner.run((["CREATE", "first"] + options).map { bytes($0) }).id)
       let hosts = try (0..<10).map { _ in try rig.connect() }
-      for host in hosts { try host.run("GET", id) }
+      // If there is a global epoch, a host's first read only learns that epoch.
+      for host in hosts + hosts { try host.run("GET", id) }
       for version in 2...31 {
         let host = hosts[version % hosts.count]
         #expect(try host.run("SET", id, "\(version)") == .value(.integer(Int64(version))))
