@@ -243,7 +243,7 @@ struct IPNetwork: Equatable {
   let bytes: [UInt8]
   let prefix: Int
 
-  /// `10.0.0.0/8`, `fd00::/8`, or a single address; nil: a name.
+  /// `10.0.0.0/8`, `fd00::/8`, or a single address; nil for a host name.
   init?(_ text: String) {
     let parts = text.split(separator: "/", maxSplits: 1)
     guard let first = parts.first, let bytes = Self.bytes(String(first)) else { return nil }

@@ -17,22 +17,22 @@ public struct DeploymentFacts: Sendable, Equatable {
     /// How far its clock is ahead of this host's, in milliseconds; nil where it does not tell the
     /// time.
     public var skewMilliseconds: Int64?
-    /// Commands that Holdfast needs, and that a node does not let the daemon's user run; nil: not
+    /// Commands that Holdfast needs, and that a node does not let the daemon's user run; nil if not
     /// known.
     public var missingPermissions: [String]?
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
-    /// sentinels; nil: not known.
+    /// sentinels; nil if unknown.
     public var mayPublishAsSentinel: Bool?
     /// Why a node could not be asked for its permissions; nil where it was asked, or did not answer
     /// at all.
     public var permissionsNotAsked: String?
     /// The error where it refused `CONFIG GET`, or a sentinel `SENTINEL MASTER`.
     public var settingsRefusal: String?
-    /// Whether it answers clients without a password; nil: not known.
+    /// Whether it answers clients without a password; nil if unknown.
     public var isOpen: Bool?
-    /// Whether it has a password for the master that it may have to follow; nil: not known.
+    /// Whether it has a password for the master that it may have to follow; nil if unknown.
     public var hasMasterPassword: Bool?
-    /// Which node refuses the password that it has for its master, and how; nil: none is known to.
+    /// Which node rejects its `masterauth` password, and how; nil if none is known to.
     public var masterPasswordRefusal: String?
     /// Commands that Holdfast or sentinels need, and that a node does not have.
     public var absentCommands: [String] = []
@@ -41,9 +41,9 @@ public struct DeploymentFacts: Sendable, Equatable {
     /// A sentinel's error to `SENTINEL CKQUORUM`: no failover could be authorized, or it may not be
     /// asked; nil where one could.
     public var quorumRefusal: String?
-    /// Whether a sentinel's events reach this host; nil: not known.
+    /// Whether a sentinel's events reach this host; nil if unknown.
     public var isHeard: Bool?
-    /// Until its certificate ends; nil: it speaks no TLS, or did not answer.
+    /// Time until its certificate expires; nil if it uses no TLS or did not answer.
     public var certificateDaysLeft: Int?
 
     /// A server that has not been asked yet.
@@ -144,19 +144,19 @@ public struct DeploymentFacts: Sendable, Equatable {
 
   /// The present outage; nil while a master is used.
   public var outage: Outage?
-  /// How many files the daemon may have open; nil: not known.
+  /// How many files the daemon may have open; nil if unknown.
   public var descriptorsMax: Int?
   /// How many files it has open when as many clients are connected as the settings allow.
   public var descriptorsNeeded = 0
-  /// How much memory the unit allows, in bytes; nil: no limit, or not known.
+  /// How much memory the unit allows, in bytes; nil if unlimited or unknown.
   public var memoryBytesMax: Int?
   /// How much memory it uses when clients take all that the settings allow, in bytes.
   public var memoryBytesNeeded = 0
-  /// How long the daemon's unit lets it take to stop, in milliseconds; nil: no limit, or not known.
+  /// The stop timeout of the daemon's unit, in milliseconds; nil if unlimited or unknown.
   public var stopMilliseconds: Int64?
   /// How long requests in flight may take at a stop, in milliseconds.
   public var drainMilliseconds: Int64 = 0
-  /// Connections that the kernel lets wait to be accepted; nil: not known.
+  /// Connections that the kernel lets wait to be accepted; nil if unknown.
   public var backlogMax: Int?
   /// How many waiting connections the settings ask for.
   public var backlogNeeded = 0
@@ -168,7 +168,7 @@ public struct DeploymentFacts: Sendable, Equatable {
   public var unseenClients = 0
   /// The sessions of the user who has the most, where they are very many.
   public var largestUserSessions: Int64 = 0
-  /// How sessions' keys are spelt, as `SESSION.STATS ACTIVE` tells it; nil: not known.
+  /// The key format that `SESSION.STATS ACTIVE` reports; nil if unknown.
   public var keyLayout: String?
   /// How many sessions a user may have.
   public var perUserMax: Int64 = 0
@@ -179,11 +179,11 @@ public struct DeploymentFacts: Sendable, Equatable {
   /// Settings that make TLS accept any certificate.
   public var unverifiedTLS: [String] = []
 
-  /// The master's name at the sentinels; nil: one fixed Redis without sentinels.
+  /// The master's name at the sentinels; nil for one fixed Redis without sentinels.
   public var masterName: String?
   /// All sentinels that count.
   public var sentinels: [Server] = []
-  /// Those of `sentinel.addresses` that are silent, and that the others list no more.
+  /// Entries of `sentinel.addresses` that do not answer, and that the others no longer list.
   public var forgottenSentinels: [Server] = []
   /// Those that watch another deployment's master of the same name. They are asked nothing.
   public var strangerSentinels: [Server] = []
@@ -205,7 +205,7 @@ public struct DeploymentFacts: Sendable, Equatable {
   public var isAuthenticated = false
   /// Databases that settings name and Redis refuses.
   public var refusedDatabases: [RefusedDatabase] = []
-  /// The networks that the daemon's unit lets it talk to (`IPAddressAllow=`); nil: all, or not
+  /// The networks that the daemon's unit lets it talk to (`IPAddressAllow=`); nil if all or not
   /// known.
   public var allowedNetworks: [String]?
   /// The daemon's own troubles.

@@ -156,7 +156,7 @@ extension Doctor {
     guard facts.masterName != nil, facts.master != nil else { return [] }
     // Sentinels list the replicas: if none is reachable, the number is unknown.
     guard !facts.reachableSentinels.isEmpty, facts.areReplicasKnown else { return [] }
-    // A replica that does not answer counts here: it has a finding of its own.
+    // A replica that does not answer counts here: it has a separate finding.
     let known = facts.nodes.count - 1
     guard known < 2 || facts.replicas.isEmpty else { return [] }
     return [

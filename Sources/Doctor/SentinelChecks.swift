@@ -195,7 +195,7 @@ extension Doctor {
   private static let sentinelPeers: Check = { facts in
     // Without a majority that answers, that is the reason.
     guard facts.isSentinelMajorityReachable else { return [] }
-    // A quorum above the number of sentinels has a finding of its own.
+    // A quorum above the number of sentinels has a separate finding.
     let alone = facts.reachableSentinels.filter {
       $0.quorumRefusal?.hasPrefix("NOQUORUM ") ?? false
         && $0.number("quorum") ?? 0 <= Int64(facts.sentinels.count)
@@ -242,7 +242,7 @@ extension Doctor {
     return byHost.sorted { $0.key < $1.key }.compactMap { host, sentinels in
       guard sentinels.count > 1, !isLoopback(host) else { return nil }
       let isFatal = facts.sentinels.count - sentinels.count < needed
-      // The master's host has a finding of its own.
+      // The master's host has a separate finding.
       guard !isFatal || host != facts.master?.host else { return nil }
       return Finding(
         isFatal ? .critical : .warning, "sentinels-share-host", host,

@@ -5,7 +5,7 @@ import RESPBlockingClient
 
 /// A small RESP client on a blocking socket, for load threads; not shared between threads.
 ///
-/// It never sends anything again and never reconnects: what happens on the wire is what a test
+/// It never retries and never reconnects: what happens on the wire is what a test
 /// sees.
 public final class BlockingClient {
   /// More than the 15 s for which a daemon waits for a master.

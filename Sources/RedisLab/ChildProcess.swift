@@ -10,7 +10,7 @@ public enum ExitStatus: Equatable, Sendable {
   case signalled(Int32)
 }
 
-/// One child of this process, in a process group of its own (Ctrl-C at a terminal does not reach
+/// One child of this process, in a separate process group (Ctrl-C at a terminal does not reach
 /// it).
 ///
 /// `posix_spawn` rather than a scoped subprocess API: these children outlive the call that starts
@@ -97,7 +97,7 @@ public final class ChildProcess: Sendable {
   public var isRunning: Bool { exitStatus == nil }
 
   /// Sends a signal; false where the process has ended. Its id cannot have been reused. After
-  /// SIGSTOP no thread of the process runs any more.
+  /// SIGSTOP every thread of the process has stopped.
   @discardableResult
   public func signal(_ signal: Int32) -> Bool {
     guard isRunning else { return false }

@@ -52,7 +52,7 @@ public final class Daemon: Sendable {
       arguments: ["--cluster", cluster.addressList] + arguments, executable: executable)
   }
 
-  /// Starts the daemon with these arguments; `--listen` with a socket of its own, and `--config`
+  /// Starts the daemon with these arguments; `--listen` with a private socket, and `--config`
   /// where `configuration` is given, are put before them.
   /// - Throws: `LabError.failed` with the end of its log where it exits, `LabError.timeout` where
   ///   its socket does not answer `PING` in time.
@@ -126,7 +126,7 @@ public final class Daemon: Sendable {
     try await process.wait(timeoutMilliseconds: timeoutMilliseconds)
   }
 
-  /// Ends it, by SIGTERM or at once by SIGKILL, and starts it as before; returns when it answers.
+  /// Stops it with SIGTERM or SIGKILL, and starts it as before; returns when it answers.
   /// - Throws: as
   ///   ``start(arguments:configuration:environment:executable:readyTimeoutMilliseconds:)``.
   public func restart(isGraceful: Bool = true) async throws {

@@ -109,7 +109,7 @@ public final class LabClient: Sendable {
   /// The connection ends with a reset once the last reference to this client is gone.
   public func resetOnClose() { Sockets.lingerZero(descriptor) }
 
-  /// Closes at once, also under a call that waits; later calls throw `LabError.closed`.
+  /// Closes immediately, even during a call; later calls throw `LabError.closed`.
   public func close() { shutdown(descriptor, Int32(SHUT_RDWR)) }
 
   private func run<T: Sendable>(

@@ -4,7 +4,7 @@ import Synchronization
 /// The logs of the processes that a test ran, for the case that it fails: their folder is gone by
 /// then.
 public final class LabLogs: Sendable {
-  /// The one of the test that runs; nil where nobody wants to know.
+  /// The running test's collector; nil if logs are not collected.
   @TaskLocal public static var current: LabLogs?
 
   private let kept = Mutex<[(name: String, text: String)]>([])

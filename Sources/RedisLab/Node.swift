@@ -87,7 +87,7 @@ public final class Node: Sendable, CustomStringConvertible {
   /// SIGTERM (Redis saves what it is configured to save); returns when the process is gone.
   public func terminate() async { await end(SIGTERM) }
 
-  /// SIGKILL at once, from any thread, without waiting.
+  /// Sends SIGKILL from any thread, without waiting.
   public func killNow() { _ = state.withLock { $0.process?.signal(SIGKILL) } }
 
   /// SIGSTOP: connections stay open, nothing is answered.
@@ -121,7 +121,7 @@ public final class Node: Sendable, CustomStringConvertible {
     try await start(isLoaded: isLoaded)
   }
 
-  /// One command on a connection of its own, as the configured user.
+  /// One command on a new connection, as the configured user.
   /// - Throws: `LabError`; an error reply is a value.
   @discardableResult
   public func query(
@@ -173,7 +173,7 @@ public final class Node: Sendable, CustomStringConvertible {
   }
 
   /// Restarts it with the configuration that an operator once wrote, and nothing that it learned
-  /// since: a sentinel begins with epoch 0, a new identity, the first master and nobody else.
+  /// since: a sentinel begins with epoch 0, a new identity, the first master and no peers.
   public func restartForgetful() async throws {
     await kill()
     let learned = ["sentinel myid ", "sentinel known-"]

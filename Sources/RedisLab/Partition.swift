@@ -41,7 +41,7 @@ extension Topology {
     }
   }
 
-  /// Mends the network; what got stuck arrives late.
+  /// Ends the partition. Data that was held back arrives late.
   public func heal() {
     for node in nodes + sentinels { node.relay?.cutSources = [] }
   }

@@ -3,7 +3,7 @@ import Glibc
 
 /// Programs that this package builds.
 public enum Program {
-  /// One of them: beside the running program, else in this package's `.build`.
+  /// Finds an executable next to the running one, or else in this package's `.build`.
   /// - Throws: `LabError.failed`, which says how to build it.
   public static func find(_ name: String) throws -> String {
     var candidates: [String] = []

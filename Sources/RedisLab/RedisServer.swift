@@ -15,7 +15,7 @@ public struct RedisServer: Equatable, Sendable {
   private static let nextVariable = "HOLDFAST_NEXT_REDIS_SERVER"
   static let variables = [variable, nextVariable]
 
-  /// The program that a rolling upgrade leads to: `HOLDFAST_NEXT_REDIS_SERVER`; nil: none is named.
+  /// The target of a rolling upgrade, from `HOLDFAST_NEXT_REDIS_SERVER`; nil if that is unset.
   public static var next: RedisServer? {
     environmentValue(nextVariable).map { RedisServer(executable: $0, name: name(of: $0)) }
   }

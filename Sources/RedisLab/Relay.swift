@@ -13,7 +13,7 @@ public final class Relay: Sendable {
     case drop
     /// New connections are refused; open ones go on (see ``Relay/cutAll()``).
     case refuse
-    /// Open connections are reset; new ones are accepted and reset at once.
+    /// Open connections are reset; new ones are accepted and immediately reset.
     case reset
     /// Each piece of data, in each direction, arrives this many milliseconds late.
     case delay(Int)

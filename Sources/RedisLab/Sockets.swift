@@ -64,7 +64,7 @@ enum Sockets {
 
   /// A socket with this port of 127.0.0.1, non-blocking, which does not listen; while it is open
   /// others can take the port all the same.
-  /// - Throws: where somebody listens there.
+  /// - Throws: If the address is in use.
   static func bind(port: Int) throws -> Int32 {
     let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
     let descriptor = socket(AF_INET, kind | Int32(SOCK_NONBLOCK.rawValue), 0)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Threads
 
-/// Runs a body on a thread of its own: blocking work never sits on the cooperative pool.
+/// Runs a body on a dedicated thread: blocking work never sits on the cooperative pool.
 public enum LabThread {
   /// Starts a detached thread; the body must end by itself.
   public static func start(_ body: @escaping @Sendable () -> Void) throws {
@@ -12,7 +12,7 @@ public enum LabThread {
     }
   }
 
-  /// Runs a blocking body on a thread of its own and waits for its result.
+  /// Runs a blocking body on a dedicated thread and waits for its result.
   public static func run<T: Sendable>(_ body: @escaping @Sendable () throws -> T) async throws -> T
   {
     try await withCheckedThrowingContinuation { continuation in

@@ -2,7 +2,7 @@
 import Glibc
 import RESP
 
-/// Redis nodes and Sentinels of their own, on 127.0.0.1 and ports that were free, in a temporary
+/// Redis nodes and their Sentinels, on 127.0.0.1 and ports that were free, in a temporary
 /// folder. All of it ends with ``stop()``, and with this process at the latest.
 public final class Topology: Sendable {
   /// What it was started with.
@@ -171,7 +171,7 @@ public final class Topology: Sendable {
     }
   }
 
-  /// The master once a majority names another node than `old` and that node says so itself.
+  /// The master once a majority names another node than `old` and that node confirms its role.
   @discardableResult
   public func waitForPromotion(
     insteadOf old: Node, timeoutMilliseconds: Int = 90_000

@@ -26,13 +26,13 @@ public struct TLSFiles: Sendable {
 
 /// The size and the settings of a topology.
 public struct TopologyOptions: Sendable {
-  /// Replicas beside the master.
+  /// The number of replicas.
   public var replicas = 2
   /// Sentinels; 0 for none.
   public var sentinels = 3
   /// How many sentinels must agree that the master is down.
   public var quorum = 2
-  /// After how long without an answer a sentinel takes a node for down. With less, a busy machine
+  /// Sentinel's `down-after-milliseconds`. With less, a busy machine
   /// makes sentinels replace masters that live.
   public var downAfterMilliseconds = 1000
   /// Sentinel's failover-timeout.

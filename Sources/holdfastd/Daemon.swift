@@ -36,7 +36,7 @@ struct Daemon {
       one.telling { [key = one.key] in events.tell($0, of: key, troubles) }
     }
     let controlLoops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    // TLS is spoken on a thread of its own: neither a storm of handshakes nor much traffic holds up
+    // TLS runs on a dedicated thread: neither a storm of handshakes nor much traffic holds up
     // the control plane. HTTP, which other hosts may speak, holds up neither.
     let relayLoops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let webLoops =
@@ -116,7 +116,7 @@ struct Daemon {
     }
   }
 
-  /// The server at `metrics.listen`, and what collects its slow figures; empty where it is not set.
+  /// The server at `metrics.listen`, and its sampling service; empty if that is unset.
   private func metricsServices(
     _ settings: Settings, _ daemon: RunningDaemon, _ secrets: SecretFiles,
     _ loops: (any EventLoopGroup)?

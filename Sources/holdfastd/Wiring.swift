@@ -23,7 +23,7 @@ struct Wiring {
   let leastPriority: Priority
   let secrets: SecretFiles
 
-  /// - Parameter secrets: The secrets that are in use already; nil: they are read from their files.
+  /// - Parameter secrets: The secrets in use, or nil to read them from their files.
   init(settings: Settings, secrets: SecretFiles? = nil) throws {
     let secrets = try secrets ?? SecretFiles(settings)
     self.secrets = secrets

@@ -33,7 +33,7 @@ struct Pinned {
     case broken
   }
 
-  /// What the connection carries besides replies.
+  /// What the connection carries in addition to replies.
   enum Stream: Equatable {
     /// Becomes `messages` or `monitor`.
     case none

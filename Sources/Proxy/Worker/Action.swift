@@ -14,7 +14,7 @@ public enum Action: Equatable, Sendable {
   case closeClient(ClientID)
   /// Close a client's connection immediately.
   case abortClient(ClientID)
-  /// Accept no more input from a client. Read what it has sent, then call
+  /// Stop accepting input from a client. Read what it has sent, then call
   /// ``Worker/clientInputEnded(_:nowMilliseconds:)``.
   case endInput(ClientID)
   /// Shut down the output of an idle client, and close its connection a moment later. Do nothing if

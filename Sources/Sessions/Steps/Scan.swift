@@ -81,7 +81,7 @@ struct Scan: Sendable {
 
   /// The step after a batch, or nil if the scan is finished.
   ///
-  /// - Parameter isEnough: Whether the command needs no more keys.
+  /// - Parameter isEnough: Whether the command has enough keys.
   mutating func nextStep(
     for command: String, isEnough: Bool = false, nowMilliseconds now: Int64
   ) -> SessionStep? {

@@ -54,7 +54,7 @@ struct Databases {
     return true
   }
 
-  /// Records a successful selection. Returns whether the host must be told that a refusal has
+  /// Records a successful selection. Returns whether to notify the host that a refusal has
   /// ended.
   mutating func recordSelection(_ key: LinkGroupKey) -> Bool {
     if selected.count < Self.selectedMax { selected.insert(key.database) }
@@ -68,7 +68,7 @@ struct Databases {
     return !isRefused && told.removeValue(forKey: key.database) != nil
   }
 
-  /// Notes that Redis refuses a database. Returns whether the host must be told.
+  /// Notes that Redis refuses a database. Returns whether to notify the host.
   mutating func recordRefusal(_ key: LinkGroupKey, _ text: String, now: Int64) -> Bool {
     if key.database != 0 { selected.remove(key.database) }
     let refusal = Refusal(text: text, retryMilliseconds: now + Self.retryMilliseconds)

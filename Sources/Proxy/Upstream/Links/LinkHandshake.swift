@@ -14,7 +14,7 @@ struct LinkFacts: Equatable {
 /// is the master and the expected process. It then kills stale connections, which may still hold
 /// commands.
 ///
-/// Many hosts connect at once after a failover, so it uses few commands. `HELLO` needs no
+/// Many hosts connect together after a failover, so it uses few commands. `HELLO` needs no
 /// permission (`acl.c`, `ACLCheckAllUserCommandPerm`), and returns the connection id and the role.
 ///
 /// `CLIENT KILL ID` follows the check of the run id, if Redis reveals it, because ids restart with

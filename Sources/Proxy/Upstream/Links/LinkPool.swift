@@ -120,7 +120,7 @@ struct LinkPool {
   // MARK: Leased
 
   /// After a failover, the pool grows by one connection per interval. All hosts reach the new
-  /// master at once, and each connection that it accepts delays requests.
+  /// master simultaneously, and each connection that it accepts delays requests.
   static let growthMilliseconds: Int64 = 2000
 
   /// Restarts the pool's growth for a new master. The old master's links are already closed.
