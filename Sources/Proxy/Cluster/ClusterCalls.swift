@@ -14,6 +14,9 @@ final class ClusterCalls: WorkerComponent {
   /// An outdated epoch cannot undo a completed `SESSION.LOGOUTALL *`, because that command replaces
   /// every session with a tombstone before it replies.
   private var globalEpoch: [UInt8]?
+  /// When the global epoch was last requested; nil until a session command has needed it.
+  private var epochRequestMilliseconds: Int64?
+  private static let epochRefreshMilliseconds: Int64 = 2_000
 
   init(_ cluster: ClusterRouter) { self.cluster = cluster }
 
@@ -83,10 +86,11 @@ final class ClusterCalls: WorkerComponent {
         return (parts, .values(positions: names.indices.map { [$0] }))
       }
       if let name = names.first { return ([plan(call, key: name, of: run, keys)], .first) }
-      // Evictions matter on every shard that the command has used.
-      if arguments.matches(0, "INFO"), !run.shards.isEmpty {
-        let targets = run.shards.keys.sorted().map(ClusterTarget.shard)
-        return (targets.map { plan(call, at: $0, of: run, keys) }, .text)
+      // `INFO` is about every shard that the command depends on.
+      if arguments.matches(0, "INFO") {
+        let shards = run.isWalk ? cluster.map.owners.map(\.shard) : run.shards.keys.sorted()
+        let parts = shards.map { plan(call, at: .shard($0), of: run, keys) }
+        if !parts.isEmpty { return (parts, .text) }
       }
       switch cluster.planner.decide(index, arguments, cluster.map, keysMax: 0) {
       case .plan(let plan):
@@ -122,6 +126,7 @@ final class ClusterCalls: WorkerComponent {
       planned.fallback = .error(ErrorReply.noMaster("the shard with the statistics is unavailable"))
     case .globalEpochRead:
       planned.readsGlobalEpoch = true
+      epochRequestMilliseconds = now
       // A scan revokes sessions by the epoch, so it needs the real one.
       if !run.isWalk { planned.fallback = globalEpoch }
     case .layoutRead(let layout):
@@ -132,6 +137,16 @@ final class ClusterCalls: WorkerComponent {
       planned.reply = reply
     }
     return planned
+  }
+
+  /// Returns a read of the global epoch if none was sent lately. Otherwise an idle worker could meet
+  /// an outage with an old epoch, and reject the sessions of the current one.
+  func epochRefresh(_ keys: SessionKeys) -> RedisCall? {
+    guard let last = epochRequestMilliseconds, now - last >= Self.epochRefreshMilliseconds else {
+      return nil
+    }
+    return RedisCall(
+      .command([Array("MGET".utf8), keys.globalEpoch]), replay: .read, isWrite: false)
   }
 
   /// Remembers the global epoch if this part has read it.

@@ -111,7 +111,9 @@ struct ClusterCommands: WorkerComponent {
     let state = client.joinCluster()
     let writers = state.lanes.map(\.client) + [client]
     for writer in writers { moveLastWrite(of: writer, toLaneOf: client) }
-    let written = state.lanes.map(\.client).filter { $0.writeGeneration > 0 }
+    let written = state.lanes.map(\.client).filter {
+      $0.writeGeneration > 0 && $0.upstream.ownsKeys
+    }
     let upstreams = written.isEmpty ? [cluster.homeUpstream(of: client)] : written.map(\.upstream)
     let command = Array(arguments.frame)
     let plan = CommandPlan(

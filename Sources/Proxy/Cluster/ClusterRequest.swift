@@ -23,6 +23,7 @@ final class ClusterRequest {
   /// The bytes that are charged to the owner until the request is answered.
   var keptBytes = 0
   private(set) var replies: [[UInt8]]
+  private(set) var replyBytes = 0
   private var missingCount: Int
 
   init(
@@ -47,6 +48,7 @@ final class ClusterRequest {
   /// Returns whether all parts have their replies now.
   func record(_ reply: [UInt8], at index: Int) -> Bool {
     replies[index] = reply
+    replyBytes += reply.count
     missingCount -= 1
     return missingCount == 0
   }

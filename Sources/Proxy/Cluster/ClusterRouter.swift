@@ -146,8 +146,8 @@ final class ClusterRouter: WorkerComponent {
         upstream: upstream, configuration: configuration, nowMilliseconds: now)
     }
     inner.hasOwnDurability = true
-    // A link is not ready until it has killed its stale connections. With the same choice of link,
-    // none of the client's lanes can overtake a command that such a connection still holds.
+    // A link is not ready until it has killed its stale connections. All lanes keep the same link,
+    // so none of the client's lanes can overtake a command that such a connection still holds.
     inner.linkChoice = client.linkChoice
     let lane = Lane(key, client: inner, owner: client.id, limits: configuration.replyLimits)
     inner.clusterRole = .lane(lane)
@@ -215,6 +215,8 @@ final class ClusterRouter: WorkerComponent {
     guard let lane else { return finish(part, reply, of: client, state) }
     if case .probe(let script) = part.request.receiver {
       state.finish(part)
+      // The script may have been answered already, so that the client waits only for this probe.
+      context.reconsider(client)
       return receiveProbeReply(reply, about: script, on: lane, of: client, state)
     }
     if let redirect = Redirect(reply),
@@ -230,9 +232,16 @@ final class ClusterRouter: WorkerComponent {
   func finish(_ part: ClusterPart, _ reply: [UInt8], of client: Client, _ state: ClusterClient) {
     state.finish(part)
     let request = part.request
-    guard request.record(part.mayHaveRun ? Self.doubting(reply) : reply, at: part.index) else {
-      return
+    var reply = part.mayHaveRun ? Self.doubting(reply) : reply
+    if request.replies.count > 1, part.isOrdered {
+      let bytesMax = configuration.outputBytesPerClientMax
+      if request.replyBytes + reply.count > bytesMax {
+        reply = .error(ErrorReply.replyTooLarge(bytesMax: bytesMax))
+      }
+      request.keptBytes += reply.count
+      keep(reply.count, for: client, state)
     }
+    guard request.record(reply, at: part.index) else { return }
     guard case .client(let merge, let isSilent, let isWrite) = request.receiver else {
       delegate?.sessionStepAnswered(request, of: client)
       return

@@ -23,7 +23,7 @@ enum ReplyMerge {
     // The scanner has already applied the limits.
     let limits = ProxyConfiguration().replyLimits
     let values = replies.map { reply in
-      reply.withUnsafeBytes { try? RESPValue.parse($0, from: 0, limits: limits)?.value } ?? .null
+      reply.withUnsafeBytes { RESPValue(reply: $0, limits: limits) } ?? .null
     }
     let merged = Self.error(in: values, isWrite: isWrite) ?? combine(values)
     var bytes: [UInt8] = []

@@ -64,6 +64,12 @@ final class SessionRun {
     if case .part(let part) = purpose { part.request.run ?? self } else { self }
   }
 
+  /// Its call, a write, may have been executed on a connection that was then lost.
+  func writeReplyWasLost() {
+    origin.operation?.writeReplyWasLost()
+    if case .part(let part) = purpose { part.mayHaveRun = true }
+  }
+
   /// Whether its call builds on steps that the current master may lack.
   var isOutdated: Bool { origin.operation?.isOutdated ?? false }
 

@@ -157,6 +157,9 @@ final class SessionRunner: WorkerComponent {
       forget(id)
     }
     runOwnWork()
+    if let read = clusterCalls?.epochRefresh(backlog.context.keys) {
+      begin(ownClient(for: .activations(linkChoice: 0)), nil, .call(read), .cleanup)
+    }
     for (id, position) in backlog.takeWaiters() {
       guard let client = clients[id], let run = client.sessionRuns[position] else { continue }
       switch run.wait {

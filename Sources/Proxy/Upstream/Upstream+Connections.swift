@@ -113,7 +113,7 @@ extension Upstream {
   /// The link for a client's commands. It never changes while replies to the client are due.
   func sharedLink(of client: Client) -> Link? {
     if let link = client.link {
-      guard client.order.isSettled, link.isBusy, client.sessionLink == nil,
+      guard client.order.isSettled, link.isBusy, client.sessionLink == nil, client.lane == nil,
         let other = pool.lessBusy(than: link, in: client.group)
       else { return link }
       client.link = other
@@ -144,7 +144,10 @@ extension Upstream {
   /// Whether a stale connection may still execute this client's commands. The client's shared link
   /// must kill it first.
   func mayStillExecute(_ client: Client) -> Bool {
-    client.link.map { !$0.staleConnections.isEmpty } ?? false
+    if client.link?.staleConnections.isEmpty == false { return true }
+    return client.cluster?.lanes.contains {
+      $0.client.upstream === self && mayStillExecute($0.client)
+    } ?? false
   }
 
   /// Calls `body` with the command as it is sent to Redis (``Repairs``).

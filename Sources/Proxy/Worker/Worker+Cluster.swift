@@ -9,6 +9,8 @@ extension Worker {
   package func clusterChanged(_ view: ClusterView, nowMilliseconds: Int64) {
     guard let cluster else { return }
     context.now = nowMilliseconds
+    // Replies that have arrived belong to the masters of the old view.
+    collectClusterReplies()
     router.addShards(upTo: view.shards.count, context: context, delegate: self)
     let before = cluster.map.view.shards
     let haveSlotsMoved = cluster.updateMap(view)
@@ -27,12 +29,16 @@ extension Worker {
     runResumeQueue()
   }
 
+  func collectClusterReplies() {
+    while cluster?.collectReplies() == true { runResumeQueue() }
+  }
+
   /// Dispatches waiting commands again, because they may belong on another shard now. The lists are
   /// reversed because the resume queue is a stack.
   private func rerouteWaiters() {
     for upstream in router.upstreams {
       for id in upstream.waiters.take(.master).reversed() {
-        guard let client = clients[id], client.block == .master else { continue }
+        guard let client = clients[id], client.isWaitingForUpstream else { continue }
         if upstream.view.isServing, !client.isInternal { context.noteWait(client) }
         context.waiting.end(client)
       }

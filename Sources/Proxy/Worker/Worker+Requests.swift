@@ -265,7 +265,8 @@ extension Worker {
     _ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind, to upstream: Upstream
   ) -> Disposition {
     guard context.hasRoom(client, frame.count) else { return .wait(.inFlight) }
-    guard context.budget.admits(frame.count, configuration) else {
+    // A lane's command was admitted for its owner.
+    guard context.budget.admits(frame.count, configuration) || client.origin == .commandLane else {
       return context.refuseOverload(client)
     }
     guard let link = upstream.sharedLink(of: client), link.isReady, upstream.view.isServing else {

@@ -94,7 +94,7 @@ public final class Worker: WorkerComponent {
   /// Passes each writable client's pending replies to `write`, which returns how many bytes the
   /// connection still holds. `write` may keep the buffer; otherwise it is reused.
   public func takeClientOutput(_ write: (ClientID, inout [UInt8]) -> Int) {
-    if let cluster { while cluster.collectReplies() { runResumeQueue() } }
+    if cluster != nil { collectClusterReplies() }
     var taken = context.outbox.takeClients()
     for id in taken {
       guard let client = clients[id] else { continue }

@@ -38,8 +38,18 @@ struct EverybodyLogout: ScanningProcedure {
   var pendingDenials: [PendingDenial] { isReplicated ? [] : denial.map { [$0] } ?? [] }
 
   /// Written after the scan. A master that has this key has all of the scan's deletions.
-  private var completionMarker: [UInt8] {
-    keys.once(nonce + bytes(":done"), beside: keys.globalEpoch)
+  ///
+  /// In a cluster, that holds only for the marker's own shard. Its name therefore identifies all
+  /// masters, so that a retry scans again after a failover of any of them.
+  private mutating func findCompletionMarker(then next: @escaping Then<[UInt8]>) -> SessionStep {
+    let name = nonce + bytes(":done")
+    guard keys.isCluster else { return next(&self, keys.once(name, beside: keys.globalEpoch)) }
+    return send([.command("INFO", [bytes("server")])]) { work, replies in
+      let lines = (replies[0].text ?? "").split(whereSeparator: \.isNewline)
+      let masters = bytes(lines.filter { $0.hasPrefix("run_id:") }.sorted().joined())
+      let digest = bytes(masters.withUnsafeBytes { Script.digest(of: $0) })
+      return next(&work, work.keys.once(name + digest, beside: work.keys.globalEpoch))
+    }
   }
 
   private var failureCounter: [UInt8] {
@@ -102,8 +112,10 @@ struct EverybodyLogout: ScanningProcedure {
     let call = RedisCall(
       UserScript.logoutAgain, [keys.globalEpoch],
       [epoch.former, epoch.current, bytes(SessionKeys.lifetimeMillisecondsMax)])
-    return send([.command("EXISTS", [completionMarker]).optional, call]) { work, replies in
-      replies[0] == .integer(1) ? work.answer(hasEvicted: false) : work.retryScan()
+    return findCompletionMarker { work, marker in
+      work.send([.command("EXISTS", [marker]).optional, call]) { work, replies in
+        replies[0] == .integer(1) ? work.answer(hasEvicted: false) : work.retryScan()
+      }
     }
   }
 
@@ -184,9 +196,10 @@ struct EverybodyLogout: ScanningProcedure {
     }
   }
 
-  mutating func finish() -> SessionStep {
-    let marking = RedisCall(
-      KeyScript.mark, [completionMarker], [[], Self.onceMilliseconds], .background)
+  mutating func finish() -> SessionStep { findCompletionMarker { $0.complete(marker: $1) } }
+
+  private mutating func complete(marker: [UInt8]) -> SessionStep {
+    let marking = RedisCall(KeyScript.mark, [marker], [[], Self.onceMilliseconds], .background)
     return send([marking.optional]) { work, _ in
       // A retry's reply only says whether a replica has the logout.
       guard work.retried == nil else { return work.answer(hasEvicted: false) }

@@ -118,6 +118,18 @@ import Testing
     #expect(cluster.value(of: "{a}") == (isRead ? "first" : "second"))
   }
 
+  @Test func aCommandAfterASupersededScriptIsAnswered() {
+    let client = rig.connect()
+    var isFirst = true
+    cluster.masters[2].fault = { _, _ in
+      defer { isFirst = false }
+      return isFirst ? .error("CLUSTERDOWN The cluster is down") : nil
+    }
+    #expect(
+      rig.send(client, "EVAL err 1 {a}", "SET {a} 1", "PUBLISH a b")
+        == ["-\(ErrorReply.uncertain)", "+OK", ":0"])
+  }
+
   @Test func aWriteThatMayHaveRunIsNeverReportedAsNotExecuted() {
     let client = rig.connect()
     cluster.masters[2].isHoldingReplies = true

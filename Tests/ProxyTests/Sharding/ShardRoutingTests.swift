@@ -44,6 +44,15 @@ import Testing
     #expect(rig.send(client, "MSET {b} 1 {b}x 2") == ["-OOM full"])
   }
 
+  @Test func theRepliesToASplitReadShareOneLimit() {
+    let cluster = FakeCluster { $0.outputBytesPerClientMax = 1_000 }
+    let (client, value) = (cluster.rig.connect(), String(repeating: "x", count: 600))
+    cluster.rig.send(client, "MSET {a} \(value) {b} \(value)")
+    #expect(
+      cluster.rig.send(client, "MGET {a} {b}") == ["-\(ErrorReply.replyTooLarge(bytesMax: 1_000))"])
+    cluster.rig.expectNothingHeld()
+  }
+
   @Test func scanAndKeysCoverAllShards() throws {
     let client = rig.connect()
     let keys = (0..<12).map { "key\($0)" }
@@ -138,7 +147,7 @@ import Testing
     rig.advance(200)
     #expect(client.replies().first?.hasPrefix("-UNREPLICATED") == true)
     let log = cluster.masters.flatMap(\.log)
-    #expect(log.contains { $0.hasPrefix("SET holdfast:barrier:{") })
+    #expect(log.contains { $0.contains(" 1 holdfast:barrier:{") })
     #expect(!log.contains { $0.hasPrefix("PUBLISH") } && cluster.redirectCounts == [:])
     #expect(rig.shard.miscounts == [])
   }

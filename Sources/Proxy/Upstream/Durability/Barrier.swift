@@ -67,10 +67,13 @@ struct Barrier {
   /// The command that advances the replication offset.
   private var mark: [String] {
     guard let keys else { return ["PUBLISH", Self.channel, ""] }
-    return [
-      "SET", keys.isEmpty ? Self.channel : keys[failureCount % keys.count], "", "PX", "10000",
-    ]
+    let key = keys.isEmpty ? Self.channel : keys[failureCount % keys.count]
+    return ["EVAL", Self.script, "1", key]
   }
+
+  /// At `maxmemory`, Redis allows a `SET` only in a script and after another write.
+  private static let script =
+    "redis.call('PEXPIRE',KEYS[1],10000);return(redis.call('SET',KEYS[1],'','PX',10000))"
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) {
     if reply.first == UInt8(ascii: "-") { isVoid = true }

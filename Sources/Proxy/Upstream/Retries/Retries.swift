@@ -21,7 +21,7 @@ struct Retries: UpstreamComponent {
     // The reads before the call may be stale by the time of the retry.
     if due.kind == .sessionCall, let run = client.sessionRuns[due.position] {
       run.origin.leadReplies = nil
-      if isUnknown, run.call?.isWrite == true { run.origin.operation?.writeReplyWasLost() }
+      if isUnknown, run.call?.isWrite == true { run.writeReplyWasLost() }
     }
     let facts = facts ?? upstream.retryFacts(bytes, of: due.client, due.position, due.kind)
     // The first attempt of an idempotent write may also have been on a leased connection.
