@@ -75,12 +75,11 @@ struct FastFailover {
     else { return }
     guard result == .failed(.refused) else { return state = .idle(last: lastRefusals) }
     let first = Refusals(generation: generation.number, since: input.now, lastAt: input.now)
-    guard case .refusing(var refusals, let readySince) = state else {
-      return state = .refusing(first, readySince: nil)
-    }
+    guard case .refusing(var refusals, let readySince) = state,
+      refusals.generation == generation.number
+    else { return state = .refusing(first, readySince: nil) }
     (refusals.lastAt, refusals.count) = (input.now, refusals.count + 1)
-    state = .refusing(
-      refusals.generation == generation.number ? refusals : first, readySince: readySince)
+    state = .refusing(refusals, readySince: readySince)
   }
 
   /// Whether a master that refused connections may be about to be replaced, even if it is back.

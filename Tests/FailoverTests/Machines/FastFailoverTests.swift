@@ -42,6 +42,24 @@ import Testing
     #expect(effects.notes == [.failoverNotHastened(nodeA, reason: reason)])
   }
 
+  /// The wait for an unreachable first sentinel gives other hosts time to ask that one.
+  @Test mutating func theWaitForTheFirstSentinelStartsAgainWithEachMaster() {
+    input.lose(0...0)
+    func requests(by test: inout Self, _ count: Int) -> Int {
+      (1...count).count { _ in
+        test.input.now += 160
+        test.machine.probed(nodeA, .failed(.refused), test.input)
+        test.input.poll(1...2, master: nodeA, flags: .disconnected)
+        test.input.probe(nodeB, .identified(.replicaB()))
+        return test.machine.update(test.input, &test.effects)
+      }
+    }
+    let first = requests(by: &self, 5)
+    input.generation = Generation(2, nodeA, .masterA(), at: input.now)
+    let (early, late) = (requests(by: &self, 5), requests(by: &self, 3))
+    #expect([first, early, late] == [0, 0, 1])
+  }
+
   @Test mutating func aFlappingMasterIsLeftToSentinel() {
     for _ in 0..<2 { machine.masterChanged(at: input.now) }
     let requests = fail(6)
