@@ -129,6 +129,20 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// Repointed replicas follow a promotion that can still be abandoned, along with their data.
+  @Test func replicasOfAProvisionalMasterConfirmNothing() {
+    let rig = rig(FakeMaster())
+    let client = rig.connect()
+    rig.announce(.serving(isProvisional: true))
+    rig.push(client, "SET a 1")
+    rig.advance(1_000)
+    #expect(client.replies().isEmpty)
+    rig.announce(.serving(isProvisional: false))
+    rig.advance(100)
+    #expect(client.replies() == ["+OK"])
+    rig.expectNothingHeld()
+  }
+
   /// Replicas that never follow are waited for as long as a master is; an app's own `WAIT` as long
   /// as it says.
   @Test(arguments: [

@@ -85,7 +85,7 @@ struct HeldReplies {
   /// or until a sentinel has confirmed the generation.
   private var isViewUncertain = false
   /// When the replicas began to follow the master; `notYet` while a planned failover reconfigures
-  /// them.
+  /// them, or the master is provisional.
   private(set) var replicatingMilliseconds: Int64 = .min
   private static let notYet = Int64.max / 2
 
@@ -99,7 +99,7 @@ struct HeldReplies {
 
   mutating func follow(_ view: MasterView, isStallSuspected: Bool, at now: Int64) {
     isFenced = view.isFenced
-    if view.areReplicasAwaited {
+    if view.areReplicasAwaited || view.isProvisional {
       replicatingMilliseconds = Self.notYet
     } else if replicatingMilliseconds == Self.notYet {
       replicatingMilliseconds = now
@@ -144,9 +144,10 @@ struct HeldReplies {
 
   /// Returns the replica count for the next round, or nil if none should start now.
   ///
-  /// A round covers only answered writes, because Redis keeps no order between connections.
+  /// A round covers only answered writes, because Redis keeps no order between connections. A
+  /// provisional master's replicas prove nothing: they lose its writes too if it is abandoned.
   func wantedReplicas(_ view: MasterView, at now: Int64) -> Int? {
-    guard !items.isEmpty, barrier.mayAsk(at: now) else { return nil }
+    guard !items.isEmpty, !view.isProvisional, barrier.mayAsk(at: now) else { return nil }
     func wanted(ofConfirmations: Bool) -> Int? {
       items.lazy.filter {
         $0.generation == view.generation && ($0.purpose == .confirmation) == ofConfirmations
