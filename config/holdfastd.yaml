@@ -39,6 +39,10 @@ failover:
   # Read guides/fast-failover.md in the manual first.
   #fastFailover: true
 
+  # Shorten fast failovers and switchovers by about a second if Redis has min-replicas-to-write, as
+  # in redis.conf.example. An ACL user needs +replicaof. The default is false.
+  #repointReplicas: true
+
 durability:
   # Acknowledge a write only when the replicas have it. The default is async.
   #mode: replicated

@@ -20,6 +20,8 @@ public struct DeploymentFacts: Sendable, Equatable {
     /// Commands that Holdfast needs, and that a node does not let the daemon's user run; nil if not
     /// known.
     public var missingPermissions: [String]?
+    /// Why the daemon's user cannot run `REPLICAOF`; nil if it can, or if that was not checked.
+    package var repointRefusal: String?
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
     /// sentinels; nil if unknown.
     public var mayPublishAsSentinel: Bool?
@@ -197,6 +199,8 @@ public struct DeploymentFacts: Sendable, Equatable {
   public var areReplicasKnown = true
   /// Whether `failover.fastFailover` is on: a master that is certainly dead is replaced early.
   public var isHastened = false
+  /// Whether `failover.repointReplicas` is on.
+  package var repointsReplicas = false
   /// Whether writes are acknowledged only once replicas have them.
   public var isDurabilityReplicated = false
   /// Whether connections to Redis, and to sentinels, are encrypted.

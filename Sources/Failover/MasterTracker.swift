@@ -18,9 +18,14 @@ public struct MasterTracker: Tracker {
   private var fence = WriteFence()
   private var earlyCutOver = EarlyCutOverMachine()
   private var fastFailover = FastFailover()
+  private var repointer = ReplicaRepointer()
   private var timeline = TimelineRecorder()
   private var publisher = ViewPublisher()
   private var scheduler = Scheduler()
+
+  /// What the caller must do after the last event, besides its actions. These are separate because
+  /// a new case in ``TrackerAction`` would break exhaustive switches.
+  package private(set) var repointings: [Repointing] = []
 
   private var startedAt: Int64?
   /// The time and the effects of the event that is being handled.
@@ -44,6 +49,12 @@ public struct MasterTracker: Tracker {
 
   /// Whether the process that last answered at this address is not the one the sentinels monitor.
   package func isForeign(_ address: NodeAddress) -> Bool { input().isForeign(address) }
+
+  /// Records that a sentinel accepted this host's `SENTINEL FAILOVER`, so that the other replicas
+  /// are repointed after the promotion. Takes effect with the next event.
+  package mutating func repointAfterFailover(ledBy sentinel: NodeAddress, sentAt: Int64) {
+    repointer.failoverAccepted(by: sentinel, sentAt: sentAt)
+  }
 
   /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
   public mutating func handle(
@@ -95,6 +106,7 @@ public struct MasterTracker: Tracker {
     }
     reviewPromotion(input(votes))
     if let aborted = fence.liftIfAborted(input(votes)) { earlyCutOver.aborted(aborted, input()) }
+    repointings = repointer.update(input(votes))
     formerMaster.update(input(votes), &effects)
     if fastFailover.update(input(votes), &effects) { timeline.fastFailover(input(), &effects) }
     if mayRecount || quorum.isShort { quorum.update(input(votes), &effects) }
@@ -206,6 +218,7 @@ public struct MasterTracker: Tracker {
     case .failoverAborted(let reason):
       publisher.failoverAborted(reason, by: sentinel, now)
       timeline.aborted(reason, by: sentinel.address)
+      repointer.failoverAborted(by: sentinel.address)
     case .tilt, .sentinelMoved, .sentinelsChanged, .replicaHealthChanged, .replicaAdded, .progress,
       .other:
       break

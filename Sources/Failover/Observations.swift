@@ -264,6 +264,8 @@ public struct NodeIdentity: Hashable, Sendable {
   public var replicaCount: Int
   /// For a master, its replicas, including those that are still synchronizing.
   package var replicas: [ConnectedReplica] = []
+  /// For a master, the offset of the first byte that it can still send in a partial resync.
+  package var backlogOffset: UInt64 = 0
   /// For a replica with `replica-announced no`, its priority.
   package var unannouncedPriority: Int?
   /// Its uptime when the probe's connection was opened, in milliseconds.

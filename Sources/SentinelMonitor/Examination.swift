@@ -48,6 +48,15 @@ extension DeploymentFacts.Server {
     mayPublishAsSentinel = forgery.text == "OK"
   }
 
+  /// Parses the `ACL DRYRUN` reply for `REPLICAOF`. Most errors say nothing about the command.
+  mutating func readRepointPermission(_ reply: RESPValue?) {
+    if case .error(let text) = reply {
+      if text.hasPrefix("ERR Command '") { repointRefusal = text }
+    } else if reply?.text != "OK" {
+      repointRefusal = reply?.text
+    }
+  }
+
   /// - Parameter end: The certificate's expiry in seconds since 1970; nil without TLS.
   mutating func readCertificate(end: Int?) {
     certificateDaysLeft = end.map {
@@ -178,9 +187,13 @@ extension SentinelMonitor {
       }
       defer { connection.close() }
       do throws(ConnectionError) {
+        let sentAt = Self.nowMilliseconds
         let replies = try await connection.ask(
           [["SENTINEL", "FAILOVER", name]], timeoutMilliseconds: Self.askMilliseconds)
-        guard case .error(let text)? = replies.first else { return .success(sentinel.address) }
+        guard case .error(let text)? = replies.first else {
+          inbox.post(.failoverAccepted(by: sentinel.address, sentAt: sentAt))
+          return .success(sentinel.address)
+        }
         reasons.append("\(sentinel.address): \(text)")
         if text.contains("INPROG") {
           reasons = ["\(sentinel.address) reports that a failover is already in progress"]
@@ -248,6 +261,11 @@ extension SentinelMonitor {
       report.completeSettingsFromInfo()
       report.isOpen = await isOpen(address)
       report.readPermissions(Array(replies.suffix(trials.count)))
+      if configuration.repointsReplicas {
+        let dialer = Dialer(node: address, .operators, configuration, group)
+        let answer = try? await ask(dialer, [["ACL", "DRYRUN", user] + Self.repointTrial])
+        report.readRepointPermission(answer?.replies.first)
+      }
       if report.permissionsNotAsked != nil {
         let dialer = Dialer(node: address, .operators, configuration, group)
         let answer = try? await ask(dialer, Self.neededCommands.map { ["COMMAND", "INFO", $0] })

@@ -11,6 +11,7 @@ struct FailoverCommand: Sendable {
 
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
+  let inbox: Inbox
 
   /// First checks the reported master, because another host's failover may already be complete.
   /// Also checks the sentinel's id, because two simultaneous leaders may promote two nodes.
@@ -33,10 +34,12 @@ struct FailoverCommand: Sendable {
         let fields = known[1].elements ?? []
         guard fields.count == 2, fields[0].text == master.host, fields[1].text == "\(master.port)"
         else { return nil }
+        let sentAt = SentinelMonitor.nowMilliseconds
         let replies = try await connection.ask(
           [["SENTINEL", "FAILOVER", name]], timeoutMilliseconds: timeout)
-        guard case .error(let text)? = replies.first, !text.contains("INPROG") else { return nil }
-        return text
+        if case .error(let text)? = replies.first { return text.contains("INPROG") ? nil : text }
+        inbox.post(.failoverAccepted(by: sentinel, sentAt: sentAt))
+        return nil
       }
       return "a different sentinel now has this address"
     } catch {

@@ -11,6 +11,8 @@ final class Inbox: Sendable {
   enum Item: Sendable {
     case event(TrackerEvent)
     case note(TrackerNote)
+    /// This sentinel accepted the `SENTINEL FAILOVER` that was sent at this time.
+    case failoverAccepted(by: NodeAddress, sentAt: Int64)
   }
 
   private struct State {
@@ -33,7 +35,7 @@ final class Inbox: Sendable {
   func post(_ item: Item) {
     state.withLock { state in
       switch item {
-      case .event(.announced), .note:
+      case .event(.announced), .note, .failoverAccepted:
         if state.items.count < Self.droppableMax { state.items.append(item) }
       case .event(.linkReported(let report)):
         guard state.items.count < Self.droppableMax, state.reports.insert(report).inserted else {

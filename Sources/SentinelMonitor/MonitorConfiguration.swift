@@ -84,6 +84,10 @@ public struct MonitorConfiguration: Sendable {
   public var haste: Haste
   /// What happens to requests while failover is impossible.
   public var whenHopeless: WhenHopeless
+  /// Whether to repoint the other replicas in a failover that this monitor requested.
+  package var repointsReplicas = false
+  /// Called on the monitor's loop after each attempt to repoint a replica. Must not block.
+  package var onRepointed: @Sendable (RepointingResult) -> Void = { _ in }
 
   /// Creates a configuration, by default without credentials or TLS.
   public init(

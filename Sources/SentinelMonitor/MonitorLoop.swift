@@ -122,11 +122,16 @@ struct MonitorLoop {
     let now = SentinelMonitor.nowMilliseconds
     switch item {
     case .note(let note): onNote(note)
+    case .failoverAccepted(let sentinel, let sentAt):
+      guard configuration.repointsReplicas, var master = tracker as? MasterTracker else { return }
+      master.repointAfterFailover(ledBy: sentinel, sentAt: sentAt)
+      tracker = master
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)
       }
       for action in tracker.handle(event, nowMilliseconds: now) { perform(action, now, &tasks) }
+      if configuration.repointsReplicas { repoint(&tasks) }
       if event == .tick { onTick(now) }
     }
   }
@@ -159,7 +164,7 @@ struct MonitorLoop {
       let withLists = withLists || sentinels[address]?.wanted?.withLists == true
       sentinels[address]?.wanted = SentinelWorker.Poll(withLists: withLists)
     case .failOver(let sentinel, let id, let master):
-      let command = FailoverCommand(configuration: configuration, group: group)
+      let command = FailoverCommand(configuration: configuration, group: group, inbox: inbox)
       let inbox = inbox
       tasks.addTask {
         guard let refusal = await command.send(to: sentinel, id: id, from: master) else { return }
@@ -223,6 +228,15 @@ struct MonitorLoop {
     }
     nodes[address]?.usedAt = now
     nodes[address]?.requests.yield()
+  }
+
+  private func repoint(_ tasks: inout DiscardingTaskGroup) {
+    for repointing in (tracker as? MasterTracker)?.repointings ?? [] {
+      let command = RepointCommand(configuration: configuration, group: group)
+      tasks.addTask { [onRepointed = configuration.onRepointed] in
+        onRepointed(RepointingResult(repointing, failure: await command.send(repointing)))
+      }
+    }
   }
 
   private mutating func onTick(_ now: Int64) {

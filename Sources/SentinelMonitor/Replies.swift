@@ -190,6 +190,7 @@ extension NodeIdentity {
 
   private mutating func readMaster(_ info: RESPValue) {
     offset = info.infoField("master_repl_offset").flatMap { UInt64($0) } ?? 0
+    backlogOffset = info.infoField("repl_backlog_first_byte_offset").flatMap { UInt64($0) } ?? 0
     // `slave0:ip=...,port=...,state=online,...`
     info.forEachInfoLine { name, value in
       if let replica = ConnectedReplica(name: name, value: value) { replicas.append(replica) }

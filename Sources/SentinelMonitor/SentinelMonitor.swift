@@ -13,7 +13,7 @@ public final class SentinelMonitor: Sendable {
   private let onView: @Sendable (MasterView) -> Void
   private let onNote: @Sendable (TrackerNote) -> Void
   private let onTimeline: @Sendable (FailoverTimeline) -> Void
-  private let inbox = Inbox()
+  let inbox = Inbox()
   /// Answers a worker that asks for an up-to-date view.
   private let barrier: ReadBarrier
   private let turnContinuation: AsyncStream<Void>.Continuation

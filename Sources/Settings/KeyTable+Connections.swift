@@ -247,6 +247,15 @@ extension KeyTable {
         + "purpose. See guides/fast-failover.md in the manual."
     ),
     Field(
+      "repointReplicas", \.repointsReplicas, .flag,
+      "In a fast failover or switchover that this daemon requested, send `REPLICAOF` to the other "
+        + "replicas before Sentinel does.",
+      details:
+        "This removes about a second in which `min-replicas-to-write` rejects writes. It needs an "
+        + "early cutover, and an ACL user on the nodes needs `+replicaof`. See "
+        + "guides/fast-failover.md in the manual."
+    ),
+    Field(
       "hopeless", \.whenHopeless, .choice,
       "When no failover is possible: fail immediately with `NOMASTER` and the reason, or wait as "
         + "usual.",

@@ -29,6 +29,8 @@ public struct Settings: Sendable {
   public var earlyCutOver = EarlyCutOver.always
   /// `failover.fastFailover`: whether to trigger a failover when the master is provably dead.
   public var haste = Haste.never
+  /// `failover.repointReplicas`: whether to repoint the replicas before Sentinel does.
+  package var repointsReplicas = false
   /// `failover.whenImpossible`: what happens to requests while no failover is possible.
   public var whenHopeless = WhenHopeless.fail
   /// When a write is acknowledged.

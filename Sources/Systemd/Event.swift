@@ -32,6 +32,10 @@ public enum Event: String, Sendable, CaseIterable {
   case failoverHastened = "19c146f6c3a64494bb6a9b2ee7c7fc67"
   /// The master's host refuses connections, but a fast failover is not safe.
   case failoverNotHastened = "1104ad6ff1264482936063afc638fc14"
+  /// A replica was told to follow another node, before Sentinel does that.
+  case replicaRepointed = "4bc99a3461814689ac948c0f7f80f566"
+  /// A replica could not be repointed safely, and is left to Sentinel.
+  case replicaNotRepointed = "20e758dbbc91444d91bb135b88b2672c"
   /// A failover was given up.
   case failoverAborted = "82cbb4160afc442692f41fe9921c3652"
   /// Writes wait, because a failover may be replacing the master.
@@ -142,12 +146,12 @@ extension Event {
       .nameUnresolved, .metricsUnavailable, .poolExhausted, .clientRefused, .passwordRefused,
       .accessRefused, .everybodyLoggedOut, .bindingMismatch, .stoodStill, .eventsDropped:
       .warning
-    case .configurationWarning: .warning
+    case .configurationWarning, .replicaNotRepointed: .warning
     case .masterSwitched, .masterReachable, .masterUp, .drillStarted, .failoverStarted,
       .failoverHastened, .writesFenced, .writesUnfenced, .cutOverComplete, .outageOver,
       .quorumRestored, .nameResolved, .secretsRead, .metricsAvailable, .poolRecovered,
       .masterAccepts, .databaseBack, .subscribersMoved, .denialsSaved, .socketBack,
-      .configurationReloaded, .started, .draining:
+      .configurationReloaded, .started, .draining, .replicaRepointed:
       .notice
     case .generationConfirmed, .sentinelBack, .sentinelSetChanged, .replicaChanged, .stopped: .info
     }

@@ -55,6 +55,8 @@ struct Daemon {
     wiring.secrets.redisPassword?.onChange { gateway.credentialsChanged() }
     var watched = wiring.monitor
     watched.names = names
+    watched.repointsReplicas = settings.repointsReplicas
+    watched.onRepointed = { events.post(JournalEvent($0)) }
     watched.connectionName = Surroundings.connectionName
     let monitor = SentinelMonitor(
       configuration: watched, group: controlLoops,

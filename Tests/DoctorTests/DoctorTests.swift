@@ -155,6 +155,8 @@ struct DoctorTests {
     ("priority-zero", .advice, { $0.nodes[1].settings["replica-priority"] = "0" }),
     ("replica-link-down", .warning, { $0.nodes[1].info["master_link_status"] = "down" }),
     ("replica-writable", .warning, { $0.nodes[1].settings["replica-read-only"] = "no" }),
+    ("repoint-off", .advice, { $0.repointsReplicas = false }),
+    ("repoint-denied", .warning, { $0.nodes[1].repointRefusal = "no permissions" }),
     ("min-replicas-zero", .advice, { $0.nodes[0].settings["min-replicas-to-write"] = "0" }),
     ("min-replicas-too-many", .critical, { $0.nodes[0].settings["min-replicas-to-write"] = "3" }),
     ("min-replicas-too-many", .critical, { $0.nodes[0].info["min_slaves_good_slaves"] = "0" }),

@@ -89,7 +89,7 @@ struct ReferenceTests {
     "pool.sparesPerShard": "7", "pool.leasedPerShard": "7", "pool.checkIdleMilliseconds": "777",
     "failover.waitMilliseconds": "7", "failover.earlyCutOver": "crash",
     "failover.provisionalMilliseconds": "777", "failover.hasten": "refused",
-    "failover.hopeless": "wait",
+    "failover.hopeless": "wait", "failover.repointReplicas": "true",
     "failover.lostPops": "uncertain",
     "durability.mode": "replicated",
     "durability.replicas": "7", "durability.timeoutMilliseconds": "77", "replay": "strict",

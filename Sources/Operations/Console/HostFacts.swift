@@ -20,6 +20,7 @@ extension DeploymentFacts {
     perUserMax = settings.gateway.proxy.sessions.perUserMax
     drainMilliseconds = settings.drainMilliseconds
     isHastened = settings.haste != .never
+    repointsReplicas = settings.repointsReplicas
     isDurabilityReplicated = settings.durability.mode == .replicated
     isRedisEncrypted = settings.redis.tls.enabled
     isAuthenticated = settings.redis.passwordFile != nil

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// A conditional `REPLICAOF` for one replica.
+///
+/// The caller reads the replica's identity, asks ``obstacle(at:nowMilliseconds:)``, and sends the
+/// command **on the same connection**, without ever reconnecting. Sentinel closes a node's
+/// connections in the transaction that changes its role or master (`sentinel.c`,
+/// `sentinelSendSlaveOf`). However late the command arrives, it therefore cannot demote a node that
+/// Sentinel has promoted since the check, or override any other of its decisions.
+package struct Repointing: Sendable, Equatable {
+  enum Purpose: Sendable, Equatable {
+    /// Follow the node that had this identity after its promotion. `rivals` are the other nodes
+    /// that a sentinel could have promoted.
+    case follow(NodeIdentity, rivals: Set<NodeAddress>)
+    /// Return to the old master, because the promotion of this node was abandoned.
+    case leave(NodeAddress)
+  }
+
+  package let replica: NodeAddress
+  /// The node to replicate, under the name that Sentinel itself would send.
+  package let master: NodeAddress
+  let purpose: Purpose
+  /// After this time, what the tracker knew about `master` is too old to act on.
+  let deadlineMilliseconds: Int64
+
+  /// Why the command must not be sent to a replica with this identity; nil if it is safe.
+  package func obstacle(at node: NodeIdentity, nowMilliseconds now: Int64) -> String? {
+    guard now <= deadlineMilliseconds else { return "the check took too long" }
+    guard node.role == "slave", let current = node.master else { return "it is not a replica" }
+    switch purpose {
+    case .leave(let abandoned):
+      return current == abandoned ? nil : "it replicates \(current)"
+    case .follow(let promoted, let rivals):
+      if current == master { return nil }
+      if rivals.contains(current) { return "it replicates \(current)" }
+      return Self.whyFullResync(of: node, from: promoted)
+    }
+  }
+
+  /// A partial resync only appends to the replica's data. A full one replaces that data, which may
+  /// be the best copy left (`replication.c`, `masterTryPartialResynchronization`).
+  private static func whyFullResync(of node: NodeIdentity, from master: NodeIdentity) -> String? {
+    guard let shared = master.sharedOffset(with: node) else {
+      return "the new master has a different replication history"
+    }
+    if node.offset > shared { return "it is \(node.offset - shared) bytes ahead of the new master" }
+    return node.offset + 1 < master.backlogOffset ? "it needs a full resync" : nil
+  }
+}
+
+/// The result of a ``Repointing``, for the log.
+package struct RepointingResult: Sendable, CustomStringConvertible {
+  package let repointing: Repointing
+  /// Why the command was not sent or failed; nil if the replica accepted it.
+  package let failure: String?
+
+  package init(_ repointing: Repointing, failure: String?) {
+    self.repointing = repointing
+    self.failure = failure
+  }
+
+  package var description: String {
+    let target =
+      switch repointing.purpose {
+      case .follow: "to the new master \(repointing.master)"
+      case .leave: "back to master \(repointing.master)"
+      }
+    guard let failure else { return "repointed replica \(repointing.replica) \(target)" }
+    return "leaving it to Sentinel to repoint replica \(repointing.replica) \(target): \(failure)"
+  }
+}
