@@ -151,6 +151,8 @@ public struct TrackerStatus: Sendable, Equatable {
   /// Whether maintenance mode suspends fast failover. Checked only if fast failover is enabled.
   public var isMaintained: Bool
 
+  /// The shards of a cluster; nil with Sentinel or a fixed node.
+  package var cluster: ClusterStatus?
   /// The accumulated downtime.
   public var availability = Availability()
   /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.

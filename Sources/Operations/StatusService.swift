@@ -94,6 +94,9 @@ package struct StatusService: Service {
   static func line(
     _ status: TrackerStatus, waiting: Int, refusedDatabases: [Int], isFixed: Bool
   ) -> String {
+    if let cluster = status.cluster {
+      return "\(cluster.summary(status.view)), \(counted(waiting, "request")) waiting"
+    }
     let master = status.view.address.map { "\($0)" } ?? "none"
     let sentinels =
       isFixed

@@ -13,11 +13,14 @@ final class Inbox: Sendable {
     case note(TrackerNote)
     /// This sentinel accepted the `SENTINEL FAILOVER` that was sent at this time.
     case failoverAccepted(by: NodeAddress, sentAt: Int64)
+    case cluster(ClusterEvent)
+    case clusterNote(ClusterNote)
   }
 
   private struct State {
     var items: [Item] = []
     var reports: Set<LinkReport> = []
+    var clusterReports: Set<ClusterReport> = []
     var hasTick = false
   }
 
@@ -35,19 +38,23 @@ final class Inbox: Sendable {
   func post(_ item: Item) {
     state.withLock { state in
       switch item {
-      case .event(.announced), .note, .failoverAccepted:
+      case .event(.announced), .note, .failoverAccepted, .clusterNote:
         if state.items.count < Self.droppableMax { state.items.append(item) }
       case .event(.linkReported(let report)):
         guard state.items.count < Self.droppableMax, state.reports.insert(report).inserted else {
           return
         }
         state.items.append(item)
+      case .cluster(.reported(let report)):
+        guard state.items.count < Self.droppableMax, state.clusterReports.insert(report).inserted
+        else { return }
+        state.items.append(item)
       case .event(.tick):
         if !state.hasTick { state.items.append(item) }
         state.hasTick = true
       case .event(.sentinelPolled), .event(.sentinelFailed), .event(.subscribed),
         .event(.subscriptionLost), .event(.nodeProbed), .event(.nodeFailed), .event(.nodeClosed),
-        .event(.waitChanged):
+        .event(.waitChanged), .cluster:
         state.items.append(item)
       }
     }

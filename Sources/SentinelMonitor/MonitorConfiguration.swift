@@ -64,6 +64,8 @@ public struct MonitorConfiguration: Sendable {
 
   /// Where the master comes from.
   public var mode: Mode
+  /// If set, this cluster is monitored and ``mode`` is ignored.
+  package var cluster: ClusterWatch?
   /// Called for each connection to a sentinel; returns nil to skip `AUTH`.
   public var sentinelCredentials: @Sendable () -> Credentials?
   /// Called for each connection to a Redis node; returns nil to skip `AUTH`.

@@ -4,7 +4,7 @@ import Failover
 import NIOCore
 
 /// Feeds events to the tracker and performs its actions. Only the monitor's task uses it.
-struct MonitorLoop {
+struct MonitorLoop: ControlLoop {
   /// A sentinel's worker: at most one request is pending.
   private struct Sentinel {
     let requests: AsyncStream<SentinelWorker.Poll>.Continuation
@@ -85,7 +85,7 @@ struct MonitorLoop {
   }
 
   /// A copy of the tracker. Building the status costs more than the copy, so it happens on demand.
-  struct Snapshot: Sendable {
+  struct Snapshot: StatusSource {
     fileprivate let tracker: any Tracker
     fileprivate let availability: Availability
 
@@ -126,6 +126,7 @@ struct MonitorLoop {
       guard configuration.repointsReplicas, var master = tracker as? MasterTracker else { return }
       master.repointAfterFailover(ledBy: sentinel, sentAt: sentAt)
       tracker = master
+    case .cluster, .clusterNote: break
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)

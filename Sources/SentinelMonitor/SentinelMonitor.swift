@@ -21,7 +21,7 @@ public final class SentinelMonitor: Sendable {
   /// second. Supports one reader.
   public let turns: AsyncStream<Void>
   private let livenessChecks = Mutex<[@Sendable () -> Void]>([])
-  private let lastSnapshot = Mutex<MonitorLoop.Snapshot?>(nil)
+  private let lastSnapshot = Mutex<(any StatusSource)?>(nil)
 
   /// Creates a monitor, which does nothing until ``run()``. `group` must have one loop. The
   /// callbacks are called on that loop, in order, and must not block.
@@ -53,12 +53,23 @@ public final class SentinelMonitor: Sendable {
   }
 
   private func watch(on eventLoop: any EventLoop) async {
+    if let cluster = configuration.cluster {
+      let loop = ClusterLoop(
+        watch: cluster, configuration: configuration, group: group, inbox: inbox)
+      await drive(loop, on: eventLoop)
+    } else {
+      let loop = MonitorLoop(
+        configuration: configuration, group: group, inbox: inbox, onView: onView, onNote: onNote,
+        onTimeline: onTimeline)
+      await drive(loop, on: eventLoop)
+    }
+  }
+
+  private func drive(_ initial: some ControlLoop, on eventLoop: any EventLoop) async {
     await withDiscardingTaskGroup { tasks in
       var clock = TickClock(loop: eventLoop, inbox: inbox)
       clock.arm(milliseconds: 0)
-      var loop = MonitorLoop(
-        configuration: configuration, group: group, inbox: inbox, onView: onView, onNote: onNote,
-        onTimeline: onTimeline)
+      var loop = initial
       var notifiedAt = Int64.min / 2
       for await _ in inbox.signals {
         if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stalled(&tasks) }
@@ -90,6 +101,16 @@ public final class SentinelMonitor: Sendable {
     guard report.event != .ready else { return }
     guard report.event == .wasQuiet else { return inbox.post(.linkReported(report)) }
     barrier.raise()
+  }
+
+  /// Reports what a worker observed in a cluster. Callable from any thread; never blocks.
+  package func report(_ report: ClusterReport) {
+    guard case .link(_, let link) = report else { return inbox.post(.cluster(.reported(report))) }
+    switch link.event {
+    // These do not depend on the shard, so the reports for all shards are merged.
+    case .ready, .wasQuiet, .stoodStill: self.report(LinkReport(generation: 0, event: link.event))
+    default: inbox.post(.cluster(.reported(report)))
+    }
   }
 
   /// Applies a new `failover.waitMilliseconds`, which affects when failover counts as impossible.

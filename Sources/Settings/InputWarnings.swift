@@ -85,6 +85,7 @@ extension Reader {
     }
     let flags = [
       "SENTINELS": "SENTINEL_ADDRESSES", "REDIS": "REDIS_ADDRESS", "LISTEN": "LISTEN_PATH",
+      "CLUSTER": "CLUSTER_ADDRESSES",
     ]
     let older = KeyTable.renamed.map(\.variable)
     let endings = known.filter { $0.hasSuffix("_" + name) && !older.contains("HOLDFAST_" + $0) }

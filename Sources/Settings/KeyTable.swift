@@ -14,6 +14,7 @@ enum KeyTable {
     section("sentinel", \.sentinel, sentinel, needsRestart: true),
     section("sentinel", \.timings, sentinelTimings, needsRestart: true),
     section("sentinel.tls", \.sentinel.tls, tls, needsRestart: true),
+    section("cluster", \.cluster, cluster, needsRestart: true),
     section("redis", \.redis, redis, needsRestart: true),
     section("redis", \.gateway, redisConnections, needsRestart: true),
     section("redis.tls", \.redis.tls, tls, needsRestart: true),
@@ -51,6 +52,7 @@ enum KeyTable {
   /// Command-line options that set a key.
   static let shortFlags = [
     "listen.path": "--listen", "sentinel.addresses": "--sentinels", "sentinel.master": "--master",
+    "cluster.addresses": "--cluster",
   ]
 
   static let kibibyte = 1 << 10

@@ -19,6 +19,8 @@ public struct Settings: Sendable {
   public var tcp = TCP()
   /// Redis Sentinel, which names the master.
   public var sentinel = Sentinel()
+  /// A cluster, used instead of Sentinel.
+  package var cluster = Cluster()
   /// Redis itself.
   public var redis = Redis()
   /// The data path. Limits apply to the whole host.

@@ -60,9 +60,12 @@ extension Reader {
   private mutating func checkTarget(_ wrong: Set<String>) {
     // So may a misspelled key, or a section that was given a value.
     let isMisspelt = wrong.contains { key in
-      KeyTable.byPath[key] == nil && ["sentinel", "redis"].contains { key.hasPrefix($0) }
+      KeyTable.byPath[key] == nil
+        && ["sentinel", "redis", "cluster"].contains { key.hasPrefix($0) }
     }
-    guard !isMisspelt else { return }
+    guard !isMisspelt, !wrong.contains("cluster.addresses") else { return }
+    guard !settings.cluster.isEnabled else { return checkCluster(wrong) }
+    checkUnused(["databases"], of: "cluster", without: "addresses")
     let isSentinel = !settings.sentinel.addresses.isEmpty
     if wrong.isDisjoint(with: ["sentinel.addresses", "redis.address"]) {
       if isSentinel, settings.redis.address != nil {
@@ -75,8 +78,8 @@ extension Reader {
         problems.append(
           .init(
             "sentinel.addresses: nothing to connect to; set sentinel.addresses and "
-              + "sentinel.master (--sentinels, --master), or redis.address (--redis), or run "
-              + "`holdfast init`",
+              + "sentinel.master (--sentinels, --master), cluster.addresses (--cluster) or "
+              + "redis.address (--redis), or run `holdfast init`",
             key: "sentinel.addresses"))
       }
     }
@@ -86,6 +89,24 @@ extension Reader {
           "sentinel.master: missing; set it (or --master) to the NAME in Sentinel's `sentinel "
             + "monitor NAME` line",
           key: "sentinel.master"))
+    }
+  }
+
+  private mutating func checkCluster(_ wrong: Set<String>) {
+    let origin = "cluster.addresses (\(source(of: "cluster.addresses")))"
+    // Credentials also set `sentinel.*` keys, without the user asking for Sentinel.
+    for path in KeyTable.all.map(\.path)
+    where (path.hasPrefix("sentinel.") || path == "redis.address") && !hasDefault(path) {
+      if case .credential = source(of: path) { continue }
+      complain(about: path, "conflicts with \(origin); remove one of them")
+    }
+    guard settings.cluster.databases == .reject, !wrong.contains("cluster.databases") else {
+      return
+    }
+    for (path, database) in zip(["redis.database", "sessions.database"], settings.databases)
+    where database != 0 {
+      complain(
+        about: path, "a cluster has only database 0; set it to 0, or set cluster.databases to fold")
     }
   }
 

@@ -46,9 +46,14 @@ struct Daemon {
 
     let reports = AsyncStream.makeStream(
       of: LinkReport.self, bufferingPolicy: .bufferingNewest(1024))
-    let gateway = try await Gateway(
-      configuration: complete(wiring.gateway, events, console, names, store), group: relayLoops
-    ) {
+    let clusterReports = AsyncStream.makeStream(
+      of: ClusterReport.self, bufferingPolicy: .bufferingNewest(1024))
+    let completed: @Sendable (GatewayConfiguration) -> GatewayConfiguration = {
+      var configuration = complete($0, events, console, names, store)
+      configuration.clusterReport = { clusterReports.continuation.yield($0) }
+      return configuration
+    }
+    let gateway = try await Gateway(configuration: completed(wiring.gateway), group: relayLoops) {
       reports.continuation.yield($0)
     }
     events.pushing { gateway.push($0) }
@@ -58,6 +63,11 @@ struct Daemon {
     watched.repointsReplicas = settings.repointsReplicas
     watched.onRepointed = { events.post(JournalEvent($0)) }
     watched.connectionName = Surroundings.connectionName
+    if settings.cluster.isEnabled {
+      watched.cluster = ClusterWatch(
+        seeds: settings.cluster.addresses, onView: { gateway.publish($0) },
+        onNote: { events.post(JournalEvent($0)) })
+    }
     let monitor = SentinelMonitor(
       configuration: watched, group: controlLoops,
       onView: { gateway.publish($0) },
@@ -69,7 +79,7 @@ struct Daemon {
       settings in
       let wiring = try Wiring(settings: settings, secrets: secrets)
       Task { await listeners.renew() }
-      gateway.reconfigure(complete(wiring.gateway, events, console, names, store))
+      gateway.reconfigure(completed(wiring.gateway))
       monitor.reconfigure(waitMilliseconds: wiring.gateway.proxy.waitMilliseconds)
       events.journal.setLeastPriority(wiring.leastPriority)
       Self.logWarnings(of: settings, events)
@@ -84,7 +94,9 @@ struct Daemon {
     let services = ServiceGroup(
       configuration: ServiceGroupConfiguration(
         services: metricsServices(settings, daemon, secrets, webLoops) + [
-          .init(service: MonitorService(monitor: monitor, reports: reports.stream)),
+          .init(
+            service: MonitorService(
+              monitor: monitor, reports: reports.stream, clusterReports: clusterReports.stream)),
           .init(service: StatusService(daemon: daemon, files: secrets.all)),
           .init(service: WatchdogService(gateway: gateway, monitor: monitor)),
           .init(service: HangupService(reloader: reloader)),
@@ -167,8 +179,10 @@ struct Daemon {
   ) {
     let sentinels = counted(settings.sentinel.addresses.count, "sentinel")
     let source =
-      settings.redis.address.map { "Redis \($0)" }
-      ?? "master \(settings.sentinel.master) through \(sentinels)"
+      settings.cluster.isEnabled
+      ? "a cluster through \(counted(settings.cluster.addresses.count, "node"))"
+      : settings.redis.address.map { "Redis \($0)" }
+        ?? "master \(settings.sentinel.master) through \(sentinels)"
     events.post(
       JournalEvent(
         .started,
@@ -185,11 +199,13 @@ struct Daemon {
 private struct MonitorService: Service {
   let monitor: SentinelMonitor
   let reports: AsyncStream<LinkReport>
+  let clusterReports: AsyncStream<ClusterReport>
 
   func run() async {
     await withTaskGroup(of: Void.self) { tasks in
       tasks.addTask { await monitor.run() }
       tasks.addTask { for await report in reports { monitor.report(report) } }
+      tasks.addTask { for await report in clusterReports { monitor.report(report) } }
       try? await gracefulShutdown()
       tasks.cancelAll()
     }

@@ -43,6 +43,12 @@ struct Holdfastd: AsyncParsableCommand {
 
   @Option(
     help: ArgumentHelp(
+      "Comma-separated cluster nodes to use instead of Sentinel (cluster.addresses).",
+      valueName: "host:port,..."))
+  var cluster: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
       "Fixed Redis address to use instead of Sentinel (redis.address).", valueName: "host:port"))
   var redis: String?
 
@@ -82,6 +88,7 @@ struct Holdfastd: AsyncParsableCommand {
 
   private func flags() throws -> [(key: String, value: String)] {
     var flags: [(key: String, value: String)] = sentinels.map { ("sentinel.addresses", $0) }
+    flags += cluster.map { ("cluster.addresses", $0) }
     for (key, value) in [
       ("listen.path", listen), ("sentinel.master", master),
       ("redis.address", redis),

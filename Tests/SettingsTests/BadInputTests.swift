@@ -202,7 +202,8 @@ struct BadInputTests {
     Case(
       "",
       "sentinel.addresses: nothing to connect to; set sentinel.addresses and sentinel.master "
-        + "(--sentinels, --master), or redis.address (--redis), or run `holdfast init`"
+        + "(--sentinels, --master), cluster.addresses (--cluster) or redis.address (--redis), or "
+        + "run `holdfast init`"
     ),
     Case(
       "sentinel:\n  addresses: [a:1]\n",

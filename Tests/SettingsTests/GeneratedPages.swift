@@ -99,7 +99,7 @@ enum ManPage {
     .I /etc/holdfast/INSTANCE.yaml
     .SH DESCRIPTION
     The file is YAML, with keys nested in sections: sentinel.master is the key master in the section sentinel.
-    Only sentinel.addresses and sentinel.master are required, or redis.address instead.
+    Only sentinel.addresses and sentinel.master are required, or else cluster.addresses or redis.address.
     The defaults under ADVANCED rarely need changing.
     .PP
     Command-line options override environment variables, which override this file.

@@ -80,6 +80,7 @@ struct ReferenceTests {
   /// A value that differs from the default, for every key.
   private static let others = [
     "listen.path": "/x/y", "listen.mode": "0600", "listen.group": "g", "listen.backlog": "7",
+    "cluster.addresses": "[a:1, b:2]", "cluster.databases": "fold",
     "sentinel.addresses": "[a:1, b:2]", "sentinel.master": "other", "sentinel.username": "u",
     "sentinel.passwordFile": "/p", "sentinel.connectTimeoutMilliseconds": "77",
     "sentinel.queryTimeoutMilliseconds": "77", "sentinel.pollMilliseconds": "777",

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// A cluster node's answer to a probe.
+package struct ClusterReply: Sendable, Equatable {
+  /// The node's view of the cluster.
+  package struct Topology: Sendable, Equatable {
+    package var table: ClusterNodeTable
+    /// `cluster_current_epoch`, read before everything else in the reply.
+    package var currentEpoch: UInt64
+    /// Whether the node answers `CLUSTERDOWN`.
+    package var isDown: Bool
+
+    package init(table: ClusterNodeTable, currentEpoch: UInt64, isDown: Bool) {
+      self.table = table
+      self.currentEpoch = currentEpoch
+      self.isDown = isDown
+    }
+  }
+
+  /// `CLUSTER MYID`.
+  package var nodeID: String
+  package var identity: NodeIdentity
+  /// Nil unless the probe asked for it.
+  package var topology: Topology?
+  /// Nil unless the probe asked for it and the node serves the maintenance key's slot.
+  package var maintenance: Maintenance?
+
+  package init(nodeID: String, identity: NodeIdentity) {
+    self.nodeID = nodeID
+    self.identity = identity
+  }
+}
+
+/// An input to a ``ClusterTracker``.
+package enum ClusterEvent: Sendable, Equatable {
+  case answered(NodeAddress, ClusterReply)
+  case failed(NodeAddress, ProbeFailure)
+  /// A node closed the idle connection on which it is probed.
+  case closed(NodeAddress)
+  case reported(ClusterReport)
+  /// Time has passed. Due after ``ClusterTracker/tickMilliseconds``.
+  case tick
+}
+
+/// What a probe asks for in addition to the node's id and replication state.
+package struct ClusterProbe: Sendable, Equatable {
+  package var withTopology = false
+  package var withMaintenance = false
+}
+
+/// `CLUSTER FAILOVER FORCE`, to be executed only if the replica is still in the state that
+/// justified it.
+package struct ForcedFailover: Sendable, Equatable {
+  package var replica: NodeAddress
+  package var master: NodeAddress
+  package var masterID: String
+  package var currentEpoch: UInt64
+  /// The replica's replication offset in bytes.
+  package var offset: UInt64
+}
+
+/// An output of a ``ClusterTracker``, for its caller to perform.
+package enum ClusterAction: Sendable, Equatable {
+  /// Exactly one `answered` or `failed` must follow, bounded by the probe timeout.
+  case probe(NodeAddress, ClusterProbe)
+  case forceFailover(ForcedFailover)
+  case publish(ClusterView)
+  case note(ClusterNote)
+}
+
+/// A log event of a ``ClusterTracker``.
+package enum ClusterNote: Sendable, Equatable, CustomStringConvertible {
+  /// An event that means the same as with Sentinel.
+  case common(TrackerNote)
+  /// An address does not lead to a node of the cluster.
+  case addressIgnored(NodeAddress, reason: String)
+  /// A node other than a shard's master does not answer.
+  case nodeUnreachable(NodeAddress, reason: String)
+  case failoverForced(NodeAddress, replica: NodeAddress)
+  case failoverNotForced(NodeAddress, reason: String)
+
+  package var description: String {
+    switch self {
+    case .common(let note): note.description
+    case .addressIgnored(let node, let reason): "cannot use \(node) as a cluster node: \(reason)"
+    case .nodeUnreachable(let node, let reason): "cluster node \(node) is unreachable: \(reason)"
+    case .failoverForced(let master, let replica):
+      "master \(master) refuses connections; asked replica \(replica) for a fast failover"
+    case .failoverNotForced(let master, let reason):
+      "master \(master) refuses connections; skipping fast failover and waiting for the cluster: "
+        + reason
+    }
+  }
+}

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Starts an election before `cluster-node-timeout` when a master is provably dead.
+///
+/// `CLUSTER FAILOVER FORCE` skips all of the cluster's own checks: it deposes a live master, and it
+/// promotes a replica that lacks data. So these checks are made here, and the replica repeats those
+/// that can change atomically with the command (see ``ForcedFailover``).
+struct ClusterFastFailover {
+  /// A run of refused connections to one master.
+  private struct Incident {
+    let since: Int64
+    /// The replicas' current epoch, and when it was seen to change.
+    var epoch: UInt64?
+    var epochChangedAt = Int64.min / 2
+    var requestCount = 0
+    var requestedAt = Int64.min / 2
+    var isExplained = false
+  }
+
+  private struct Obstacle: Error {
+    let reason: String
+    init(_ reason: String) { self.reason = reason }
+  }
+
+  /// A master counts as dead after refusing connections for this long.
+  private static let refusedMilliseconds: Int64 = 150
+  /// An older refusal proves nothing, because the service may be back.
+  private static let refusalAgeMillisecondsMax: Int64 = 60
+  /// The maximum age of the master's last reply at the first refusal.
+  private static let masterAgeMillisecondsMax: Int64 = 2500
+  /// The maximum age of the replies of replicas and voters.
+  private static let evidenceAgeMillisecondsMax: Int64 = 1000
+  /// Elections share the cluster's epoch and each master votes once per epoch, so one election gets
+  /// this long to finish before the next is requested.
+  private static let electionMilliseconds: Int64 = 300
+  /// The request is repeated in case a voter was away.
+  private static let retryMilliseconds: Int64 = 1000
+  private static let requestsMax = 5
+  /// If no failover was requested by this time, the reason is logged and checks slow down.
+  private static let explainMilliseconds: Int64 = 1500
+  private static let giveUpMilliseconds: Int64 = 60_000
+
+  /// The number of failovers that this host has requested.
+  private(set) var count = 0
+  /// The maintenance key as its master last reported it.
+  var maintenance = Maintenance.none
+  private var incidents: [String: Incident] = [:]
+  private var requestedAt = Int64.min / 2
+
+  mutating func update(
+    _ input: ClusterInput, _ probes: inout ClusterProbes, _ actions: inout [ClusterAction]
+  ) {
+    let voters = input.table.shards.compactMap { $0 }.filter { !$0.slots.isEmpty }
+    let refusing = voters.filter {
+      probes.result(at: input.members[$0.masterID]?.address) == .failed(.refused)
+    }
+    incidents = incidents.filter { id, _ in refusing.contains { $0.masterID == id } }
+    // All hosts use the same order.
+    for shard in refusing.sorted(by: { $0.masterID < $1.masterID }) {
+      guard let address = input.members[shard.masterID]?.address else { continue }
+      var incident = incidents[shard.masterID] ?? Incident(since: input.now)
+      defer { incidents[shard.masterID] = incident }
+      let age = input.now - incident.since
+      guard age < Self.giveUpMilliseconds, incident.requestCount < Self.requestsMax else {
+        continue
+      }
+      gatherEvidence(shard, voters, incident, input, &probes)
+      do throws(Obstacle) {
+        try checkMajority(voters, incident, input, probes)
+        let request = try plan(shard, at: address, &incident, input, probes)
+        guard isDue(incident, refusedAt: probes[address]?.resultAt ?? .min / 2, input.now) else {
+          continue
+        }
+        actions.append(.forceFailover(request))
+        if incident.requestCount == 0 {
+          count += 1
+          actions.append(.note(.failoverForced(address, replica: request.replica)))
+        }
+        incident.requestCount += 1
+        (incident.requestedAt, requestedAt) = (input.now, input.now)
+      } catch {
+        guard age >= Self.explainMilliseconds, incident.requestCount == 0, !incident.isExplained
+        else { continue }
+        incident.isExplained = true
+        actions.append(.note(.failoverNotForced(address, reason: error.reason)))
+      }
+    }
+  }
+
+  private func isDue(_ incident: Incident, refusedAt: Int64, _ now: Int64) -> Bool {
+    refusedAt - incident.since >= Self.refusedMilliseconds
+      && now - refusedAt <= Self.refusalAgeMillisecondsMax
+      && now - max(requestedAt, incident.epochChangedAt) >= Self.electionMilliseconds
+      && now - incident.requestedAt >= Self.retryMilliseconds
+  }
+
+  private func gatherEvidence(
+    _ shard: ShardTable.Shard, _ voters: [ShardTable.Shard], _ incident: Incident,
+    _ input: ClusterInput, _ probes: inout ClusterProbes
+  ) {
+    let slowSpacing = Self.evidenceAgeMillisecondsMax / 2
+    let isEarly = input.now - incident.since < Self.explainMilliseconds
+    for replica in input.replicas(of: shard) {
+      probes.requestTopology(
+        replica.address, spacing: isEarly ? ClusterProbes.promptSpacingMilliseconds : slowSpacing)
+    }
+    for voter in voters {
+      guard let address = input.members[voter.masterID]?.address, let endpoint = probes[address],
+        !endpoint.isInFlight, endpoint.resultAt < max(incident.since, input.now - slowSpacing)
+      else { continue }
+      probes.request(address)
+    }
+  }
+
+  private func isFresh(_ time: Int64?, _ incident: Incident, _ now: Int64) -> Bool {
+    time ?? .min >= max(incident.since, now - Self.evidenceAgeMillisecondsMax)
+  }
+
+  /// An election without a majority fails, and delays the cluster's own election.
+  private func checkMajority(
+    _ voters: [ShardTable.Shard], _ incident: Incident, _ input: ClusterInput,
+    _ probes: ClusterProbes
+  ) throws(Obstacle) {
+    let answering = voters.count { voter in
+      guard let master = input.members[voter.masterID] else { return false }
+      return probes.identity(of: master)?.isMaster == true
+        && isFresh(probes[master.address]?.resultAt, incident, input.now)
+    }
+    guard answering * 2 > voters.count else {
+      throw Obstacle("only \(answering) of \(voters.count) masters answer, which is no majority")
+    }
+  }
+
+  /// Chooses the replica with the highest offset. Ties go to the lowest id, so all hosts agree.
+  private func plan(
+    _ shard: ShardTable.Shard, at address: NodeAddress, _ incident: inout Incident,
+    _ input: ClusterInput, _ probes: ClusterProbes
+  ) throws(Obstacle) -> ForcedFailover {
+    let key = MasterTracker.maintenanceKey
+    switch maintenance {
+    case .none: break
+    case .marked: throw Obstacle("maintenance mode is on (\(key) is set)")
+    case .unreadable(let text): throw Obstacle("cannot read \(key): \(text)")
+    }
+    guard let last = probes[address]?.lastAnswer, last.reply.nodeID == shard.masterID,
+      last.reply.identity.isMaster, incident.since - last.at <= Self.masterAgeMillisecondsMax
+    else { throw Obstacle("its last replication offset is unknown") }
+    let master = last.reply.identity
+
+    var best: ForcedFailover?
+    var epoch: UInt64 = 0
+    for replica in input.replicas(of: shard) {
+      // A dead replica cannot win. One that is only silent may have the most data.
+      let isDead = replica.isFailed || probes.result(at: replica.address) == .failed(.refused)
+      if isDead, probes.identity(of: replica) == nil { continue }
+      let (target, identity, topology) = try evidence(from: replica, shard, incident, input, probes)
+      epoch = max(epoch, topology.currentEpoch)
+      guard replica.allowsFailover, identity.replicationID == master.replicationID,
+        identity.offset >= master.offset, best.map({ identity.offset > $0.offset }) ?? true
+      else { continue }
+      best = ForcedFailover(
+        replica: target, master: address, masterID: shard.masterID,
+        currentEpoch: topology.currentEpoch, offset: identity.offset)
+    }
+    if let known = incident.epoch, known != epoch { incident.epochChangedAt = input.now }
+    incident.epoch = epoch
+    guard let best else { throw Obstacle("no replica that may be promoted has all of its data") }
+    guard best.currentEpoch == epoch else { throw Obstacle("an election is in progress") }
+    return best
+  }
+
+  /// A replica's recent report that it has lost this master.
+  private func evidence(
+    from replica: ClusterMember, _ shard: ShardTable.Shard, _ incident: Incident,
+    _ input: ClusterInput, _ probes: ClusterProbes
+  ) throws(Obstacle) -> (NodeAddress, NodeIdentity, ClusterReply.Topology) {
+    guard let address = replica.address, let latest = probes.identity(of: replica),
+      let report = probes[address]?.lastTopology, let topology = report.reply.topology,
+      isFresh(report.at, incident, input.now)
+    else {
+      throw Obstacle("replica \(replica.address?.description ?? replica.id) does not answer")
+    }
+    guard !latest.isMaster, topology.table.myself?.masterID == shard.masterID else {
+      throw Obstacle("replica \(address) no longer follows it")
+    }
+    let isOnBus = topology.table.nodes.contains { $0.id == shard.masterID && $0.isConnected }
+    guard !latest.isLinkedToMaster, !report.reply.identity.isLinkedToMaster, !isOnBus else {
+      throw Obstacle("replica \(address) is still connected to it")
+    }
+    return (address, report.reply.identity, topology)
+  }
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The best knowledge about one node.
+struct ClusterMember {
+  let id: String
+  var address: NodeAddress?
+  private(set) var isMaster = false
+  /// For a replica, its master. A promoted replica keeps it, which identifies its shard.
+  private(set) var masterID: String?
+  private(set) var epoch: UInt64 = 0
+  /// The slots that it claims. A claim with a higher epoch may override them.
+  var slots = SlotSet()
+  private(set) var allowsFailover = true
+  /// The highest epoch ever seen on its line. Reports up to this epoch may be outdated.
+  private(set) var highestEpoch: UInt64 = 0
+  /// The process that confirmed this role itself; nil if only other nodes have reported it.
+  var verifiedRunID: String?
+  /// The node that replaced it in a failover. Its claim is void until it has noticed.
+  var deposedBy: String?
+  /// The flags `fail` and `fail?` in the last report of another node.
+  var isFailed = false
+  var isSuspected = false
+  /// Whether its own last report said that the cluster is down.
+  var isClusterDown = false
+  /// Since when the masters have not listed it.
+  var unlistedSince: Int64?
+
+  init(_ node: ClusterNode) {
+    (id, address) = (node.id, node.address)
+    adopt(node)
+  }
+
+  /// Whether it is a master that has not been replaced.
+  var isActingMaster: Bool { isMaster && deposedBy == nil }
+
+  mutating func adopt(_ node: ClusterNode) {
+    if node.slots.isEmpty || node.epoch > epoch { deposedBy = nil }
+    if node.slots.isEmpty { masterID = node.masterID }
+    if node.isMaster != isMaster { verifiedRunID = nil }
+    (isMaster, epoch, slots) = (node.isMaster, node.epoch, node.slots)
+    allowsFailover = node.allowsFailover
+    highestEpoch = max(highestEpoch, epoch)
+  }
+
+  func matches(_ node: ClusterNode) -> Bool {
+    guard isMaster == node.isMaster else { return false }
+    return isMaster ? slots == node.slots : masterID == node.masterID
+  }
+
+  /// Whether a probe's answer agrees with this record, so that no topology query is needed.
+  func isConfirmed(by identity: NodeIdentity) -> Bool {
+    identity.isMaster == isMaster && (!isMaster || identity.runID == verifiedRunID)
+  }
+}
+
+/// The nodes of the cluster, merged from the topologies that they report.
+///
+/// A node is the authority on itself. What other nodes say about it may be outdated, so it counts
+/// only if it has a higher config epoch or fills a gap. Any other difference causes a query.
+struct ClusterMembers {
+  /// A new node takes a moment to become known, so a node must be unlisted this long to be dropped.
+  private static let forgetMilliseconds: Int64 = 10_000
+
+  private var members: [String: ClusterMember] = [:]
+  /// Sorted, so that decisions do not depend on hashing.
+  private(set) var ids: [String] = []
+
+  var isEmpty: Bool { members.isEmpty }
+  var all: [ClusterMember] { ids.compactMap { members[$0] } }
+
+  subscript(id: String?) -> ClusterMember? { id.flatMap { members[$0] } }
+
+  /// Whether a topology describes this cluster. A node's own id is not enough, because it survives
+  /// `CLUSTER RESET SOFT` and a move to another cluster.
+  func recognizes(_ table: ClusterNodeTable) -> Bool {
+    let needsPeer = members.count > 1 && table.nodes.count > 1
+    return table.nodes.contains { members[$0.id] != nil && !(needsPeer && $0.isMyself) }
+  }
+
+  mutating func depose(_ id: String, by successor: String) { members[id]?.deposedBy = successor }
+
+  /// The master that a node replicates, or will replicate once it has noticed a failover.
+  func actingMaster(of member: ClusterMember) -> String? {
+    var current = member
+    // The limit ends cycles, which outdated reports can form.
+    for _ in 0..<4 {
+      if current.isActingMaster { return current.id }
+      guard let next = self[current.deposedBy ?? current.masterID] else { return nil }
+      current = next
+    }
+    return nil
+  }
+
+  /// Merges the topology in a reply from `origin`, and requests queries to resolve differences.
+  mutating func merge(
+    _ reply: ClusterReply, from origin: NodeAddress, _ probes: inout ClusterProbes, now: Int64
+  ) {
+    guard let topology = reply.topology else { return }
+    for node in topology.table.nodes {
+      guard members[node.id] != nil || members.count < ClusterNodeTable.nodesMax else { continue }
+      var member = members[node.id] ?? ClusterMember(node)
+      // A seed may be another name for the node. Only replies from one address are ordered.
+      if node.isMyself, member.address == origin {
+        member.adopt(node)
+        (member.verifiedRunID, member.isClusterDown) = (reply.identity.runID, topology.isDown)
+        // `cluster-preferred-endpoint-type` or the announced name has changed.
+        if let name = node.hostname, [origin.host, node.address?.host].contains(name) {
+          member.address = node.address ?? origin
+        }
+      } else {
+        Self.merge(secondhand: node, into: &member, &probes)
+      }
+      members[node.id] = member
+    }
+    assignUnclaimedSlots(as: topology.table)
+    forgetUnlisted(in: topology.table, probes, now: now)
+    ids = members.keys.sorted()
+  }
+
+  private static func merge(
+    secondhand node: ClusterNode, into member: inout ClusterMember, _ probes: inout ClusterProbes
+  ) {
+    let isUnreachable = probes.failure(of: member) != nil
+    if !node.isMyself {
+      (member.isFailed, member.isSuspected) = (node.isFailed, node.isSuspected)
+      member.unlistedSince = nil
+    }
+    if isUnreachable, let address = node.address { member.address = address }
+    if !member.matches(node), !isUnreachable {
+      probes.requestTopology(member.address, spacing: ClusterProbes.relaxedSpacingMilliseconds)
+    }
+    let isNewerClaim = !node.slots.isEmpty && node.epoch > member.highestEpoch
+    let ownsNothing = member.slots.isEmpty || member.deposedBy != nil
+    if isNewerClaim || isUnreachable && ownsNothing && !node.isMaster { member.adopt(node) }
+  }
+
+  /// Follows the table for slots that no member claims. The source of a migration names the target
+  /// this way, whose epoch does not always increase.
+  private mutating func assignUnclaimedSlots(as table: ClusterNodeTable) {
+    var unclaimed = SlotSet.allSlots
+    for member in members.values where member.isActingMaster { unclaimed.subtract(member.slots) }
+    guard !unclaimed.isEmpty else { return }
+    for node in table.nodes where members[node.id]?.isActingMaster == true {
+      members[node.id]?.slots.formUnion(node.slots.intersection(unclaimed))
+    }
+  }
+
+  /// Drops nodes after `CLUSTER FORGET`. Only a master with slots counts as a witness, because a
+  /// node that was reset lists no other node.
+  private mutating func forgetUnlisted(
+    in table: ClusterNodeTable, _ probes: ClusterProbes, now: Int64
+  ) {
+    guard table.myself?.slots.isEmpty == false else { return }
+    let listed = Set(table.nodes.map(\.id))
+    for (id, member) in members where !listed.contains(id) {
+      let since = member.unlistedSince ?? now
+      members[id]?.unlistedSince = since
+      let isInUse =
+        member.isActingMaster && !member.slots.isEmpty && probes.failure(of: member) == nil
+      guard now - since >= Self.forgetMilliseconds, !isInUse else { continue }
+      members[id] = nil
+      for other in members.values where other.deposedBy == id { members[other.id]?.deposedBy = nil }
+    }
+  }
+}

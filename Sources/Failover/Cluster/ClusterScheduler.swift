@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Decides when nodes are probed and asked for the topology.
+///
+/// A cluster announces nothing, so everything is polled. Probes are cheap. Topology queries are not,
+/// and many hosts share the nodes, so a healthy cluster gets one per host every few seconds.
+struct ClusterScheduler {
+  /// The `staleView` reports about one shard.
+  private struct Refresh {
+    var isWanted = false
+    var startedAt = Int64.min / 2
+    /// Consecutive refreshes that changed nothing, as during `CLUSTERDOWN`.
+    var fruitlessCount = 0
+  }
+
+  /// The probe interval for a troubled shard, which bounds the delay after a promotion.
+  private static let incidentProbeMilliseconds: Int64 = 50
+  private static let incidentTickMilliseconds: Int64 = 25
+  /// No failover takes this long, so a shard that is still troubled is probed less often.
+  private static let incidentMilliseconds: Int64 = 60_000
+  private static let outageProbeMilliseconds: Int64 = 500
+  private static let seedMilliseconds: Int64 = 250
+  /// Healthy replicas are probed, and one node is asked for the topology, every this many ticks.
+  private static let ticksPerPoll: Int64 = 5
+  private static let fruitlessCountMax = 5
+
+  private let configuration: ClusterTracker.Configuration
+  private(set) var tickMilliseconds = Self.incidentTickMilliseconds
+  private var troubledSince: [Int: Int64] = [:]
+  private var refreshes: [Int: Refresh] = [:]
+  private var rotation: Int
+  private var rotatedAt: Int64?
+
+  init(_ configuration: ClusterTracker.Configuration) {
+    self.configuration = configuration
+    rotation = Int(configuration.rotationOffset)
+  }
+
+  mutating func viewIsStale(shard: Int) { refreshes[shard, default: Refresh()].isWanted = true }
+
+  mutating func routingChanged() {
+    for index in refreshes.keys { refreshes[index]?.fruitlessCount = 0 }
+  }
+
+  /// Starts the probes that are due.
+  ///
+  /// - Parameter needsSeeds: Whether no member of the cluster answers.
+  mutating func schedule(
+    _ input: ClusterInput, _ view: ClusterView, needsSeeds: Bool, _ probes: inout ClusterProbes
+  ) -> [(address: NodeAddress, probe: ClusterProbe)] {
+    let tick = configuration.tickMilliseconds
+    // Slightly less than whole ticks, so that an idle daemon wakes only once for all probes.
+    let (everyTick, everyPoll) = (tick * 7 / 10, tick * Self.ticksPerPoll - tick * 3 / 10)
+    var intervals: [(address: NodeAddress?, milliseconds: Int64)] = []
+    for (index, shard) in input.table.shards.enumerated() {
+      guard let shard, let master = input.members[shard.masterID] else {
+        (troubledSince[index], refreshes[index]) = (nil, nil)
+        continue
+      }
+      let followers = input.followers(of: shard)
+      refreshIfDue(index, master, followers, input.now, &probes)
+      let isSilent = !view.shards[index].isServing || probes.identity(of: master) == nil
+      // A master that is cut off from the other nodes still answers this host.
+      guard isSilent || master.isClusterDown || master.isFailed || master.isSuspected else {
+        troubledSince[index] = nil
+        continue
+      }
+      let since = troubledSince[index] ?? input.now
+      troubledSince[index] = since
+      let interval =
+        input.now - since < Self.incidentMilliseconds
+        ? Self.incidentProbeMilliseconds : Self.outageProbeMilliseconds
+      intervals += (followers + (isSilent ? [master] : [])).map { ($0.address, interval) }
+    }
+    rotate(input, interval: troubledSince.isEmpty ? everyPoll : everyTick, &probes)
+    for member in input.members.all {
+      let identity = probes.identity(of: member)
+      Self.requestTopologyIfNeeded(member, identity, &probes)
+      let isSettled = !member.isMaster && identity?.isLinkedToMaster == true
+      intervals.append((member.address, isSettled ? everyPoll : everyTick))
+    }
+    for seed in configuration.seeds {
+      if needsSeeds {
+        let spacing = input.members.isEmpty ? Self.seedMilliseconds : everyTick
+        probes.requestTopology(seed, spacing: spacing)
+      }
+      intervals.append((seed, .max))
+    }
+
+    var started: [(address: NodeAddress, probe: ClusterProbe)] = []
+    for case (let address?, let interval) in intervals {
+      guard let probe = probes.startIfDue(address, interval: interval, now: input.now) else {
+        continue
+      }
+      started.append((address, probe))
+    }
+    let shortest = intervals.map(\.milliseconds).min() ?? tick
+    let isUrgent =
+      shortest == Self.incidentProbeMilliseconds || probes.hasPromptRequests
+      || refreshes.values.contains(where: \.isWanted)
+    tickMilliseconds =
+      isUrgent
+      ? Self.incidentTickMilliseconds
+      : troubledSince.isEmpty && !needsSeeds ? tick : min(tick, Self.seedMilliseconds)
+    return started
+  }
+
+  /// Asks a master that has redirected a request where the slot went.
+  private mutating func refreshIfDue(
+    _ index: Int, _ master: ClusterMember, _ followers: [ClusterMember], _ now: Int64,
+    _ probes: inout ClusterProbes
+  ) {
+    guard var refresh = refreshes[index], refresh.isWanted else { return }
+    let (elapsed, relaxed) = (now - refresh.startedAt, ClusterProbes.relaxedSpacingMilliseconds)
+    if elapsed > 2 * relaxed { refresh.fruitlessCount = 0 }
+    let isFruitless = refresh.fruitlessCount >= Self.fruitlessCountMax
+    guard elapsed >= (isFruitless ? relaxed : ClusterProbes.promptSpacingMilliseconds) else {
+      return
+    }
+    refreshes[index] = Refresh(startedAt: now, fruitlessCount: refresh.fruitlessCount + 1)
+    probes.requestTopology(master.address, spacing: 0)
+    for follower in followers { probes.request(follower.address) }
+  }
+
+  /// Asks the reachable nodes in turn, so that no outdated node can hide a change.
+  private mutating func rotate(
+    _ input: ClusterInput, interval: Int64, _ probes: inout ClusterProbes
+  ) {
+    guard let rotatedAt else { return self.rotatedAt = input.now }
+    guard input.now - rotatedAt >= interval else { return }
+    let reachable = input.members.all.filter { probes.identity(of: $0) != nil }
+    guard !reachable.isEmpty else { return }
+    (self.rotatedAt, rotation) = (input.now, rotation + 1)
+    probes.requestTopology(reachable[rotation % reachable.count].address, spacing: 0)
+  }
+
+  private static func requestTopologyIfNeeded(
+    _ member: ClusterMember, _ identity: NodeIdentity?, _ probes: inout ClusterProbes
+  ) {
+    guard let endpoint = probes[member.address] else {
+      if member.isMaster { probes.requestTopology(member.address, spacing: 0) }
+      return
+    }
+    guard case .answered(let reply) = endpoint.result, !endpoint.isInFlight else { return }
+    if let identity, !member.isConfirmed(by: identity) {
+      // A probe has revealed a promotion or a restart. The spacing applies only if the topology
+      // did not settle the question.
+      let spacing = reply.topology == nil ? 0 : ClusterProbes.promptSpacingMilliseconds
+      probes.requestTopology(member.address, spacing: spacing)
+    } else if identity == nil || member.isClusterDown {
+      probes.requestTopology(member.address, spacing: ClusterProbes.relaxedSpacingMilliseconds)
+    }
+  }
+}

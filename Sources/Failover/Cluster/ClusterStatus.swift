@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// A snapshot of a cluster for operators.
+package struct ClusterStatus: Sendable, Equatable {
+  package struct Replica: Sendable, Equatable {
+    package var address: NodeAddress
+    /// Why its last probe failed; nil if it answers.
+    package var failure: String?
+    package var isLinked: Bool
+    package var isPromotable: Bool
+  }
+
+  package struct Shard: Sendable, Equatable {
+    package var index: Int
+    package var view: MasterView
+    package var epoch: UInt64
+    package var slots: SlotSet
+    /// Includes a former master that has not become a replica yet.
+    package var replicas: [Replica]
+    /// Since when it has been served or not, in milliseconds of the monotonic clock.
+    package var sinceMilliseconds: Int64?
+  }
+
+  package var shards: [Shard]
+  package var nodesReachable: Int
+  package var nodesKnown: Int
+
+  /// The shards that own slots.
+  package var owners: [Shard] { shards.filter { !$0.slots.isEmpty } }
+  package var assignedSlotCount: Int { shards.reduce(0) { $0 + $1.slots.slotCount } }
+}
+
+extension ClusterTracker {
+  /// One view for the whole cluster, which is serving if every shard with slots is. It has no
+  /// address, and its generation is the sum of the shards' generations.
+  package var overallView: MasterView {
+    let owners = view.shards.indices.filter { table[$0]?.slots.isEmpty == false }
+    let waiting = owners.filter { !view.shards[$0].isServing }
+    var overall = MasterView.initial
+    overall.generation = view.shards.reduce(0) { $0 + $1.generation }
+    overall.replicaCount = owners.map { view.shards[$0].replicaCount }.min() ?? 0
+    if let first = waiting.first {
+      let others = waiting.count > 1 ? " (\(waiting.count) of \(owners.count) shards wait)" : ""
+      overall.state = .waiting(
+        reason: "shard \(first): \(view.shards[first].unavailableReason ?? "")\(others)")
+    } else if owners.isEmpty {
+      overall.state = .waiting(reason: view.shards[0].unavailableReason ?? "no slot is assigned")
+    } else {
+      overall.state = .serving(isProvisional: false)
+    }
+    return overall
+  }
+
+  package var status: TrackerStatus {
+    let shards = table.shards.indices.compactMap(status(ofShard:))
+    let cluster = ClusterStatus(
+      shards: shards, nodesReachable: members.all.count { probes.identity(of: $0) != nil },
+      nodesKnown: members.ids.count)
+    var status = TrackerStatus(
+      view: overallView, configEpoch: shards.map(\.epoch).max() ?? 0,
+      failoversHastened: fastFailover.count, isMaintained: fastFailover.maintenance == .marked)
+    status.cluster = cluster
+    let exposed = cluster.owners.first { shard in
+      !shard.replicas.contains { $0.isPromotable && (shard.view.isServing ? $0.isLinked : true) }
+    }
+    status.risk = exposed.map { "shard \($0.index) has no replica that could be promoted" }
+    return status
+  }
+
+  private func status(ofShard index: Int) -> ClusterStatus.Shard? {
+    guard let shard = table[index] else { return nil }
+    let replicas: [ClusterStatus.Replica] = shard.followerIDs.compactMap { id in
+      guard let member = members[id], let address = member.address else { return nil }
+      let failure = probes.failure(of: member)
+      return ClusterStatus.Replica(
+        address: address, failure: failure,
+        isLinked: probes.identity(of: member)?.isLinkedToMaster == true,
+        isPromotable: failure == nil && !member.isMaster && member.allowsFailover)
+    }
+    return ClusterStatus.Shard(
+      index: index, view: view.shards[index], epoch: shard.epoch, slots: shard.slots,
+      replicas: replicas, sinceMilliseconds: publishers[index].sinceMilliseconds)
+  }
+}

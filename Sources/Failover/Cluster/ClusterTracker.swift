@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Tracks the shards and slots of a Redis Cluster or Valkey Cluster. Pure: reads no clock, does no
+/// I/O.
+///
+/// Replies go to ``ClusterProbes`` and ``ClusterMembers``, from which ``ShardTable`` derives the
+/// shards. A ``ShardPublisher`` decides whether each one is served.
+package struct ClusterTracker: Sendable {
+  package struct Configuration: Sendable {
+    /// The first nodes to ask; never dropped.
+    package let seeds: [NodeAddress]
+    /// The tick interval while everything is healthy. Each master is probed at every tick.
+    package var tickMilliseconds: Int64 = 1000
+    /// Where this host starts its round of topology queries, so that hosts ask different nodes.
+    package var rotationOffset: UInt16 = 0
+    /// Whether to trigger a failover when a master is provably dead.
+    package var isFastFailoverEnabled = false
+    /// The hash slot of ``MasterTracker/maintenanceKey``.
+    package var maintenanceSlot = 0
+
+    package init(seeds: [NodeAddress]) {
+      self.seeds = seeds.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
+    }
+  }
+
+  /// How long all members must be gone before the seeds may lead to a different cluster.
+  private static let rejoinMilliseconds: Int64 = 3000
+
+  /// The last published view.
+  package private(set) var view = ClusterView.initial
+  private let configuration: Configuration
+  private(set) var probes = ClusterProbes()
+  private(set) var members = ClusterMembers()
+  private(set) var table = ShardTable()
+  private(set) var publishers = [ShardPublisher()]
+  private(set) var fastFailover = ClusterFastFailover()
+  private var scheduler: ClusterScheduler
+  private var heardMilliseconds = Int64.min
+  /// Since when every member has been unreachable.
+  private var lostSince: Int64?
+  /// The last logged reason for ignoring each address that answers.
+  private var ignored: [NodeAddress: String] = [:]
+
+  package init(configuration: Configuration) {
+    self.configuration = configuration
+    scheduler = ClusterScheduler(configuration)
+  }
+
+  /// The time within which the next tick is due.
+  package var tickMilliseconds: Int64 { scheduler.tickMilliseconds }
+
+  /// Handles an event and returns the actions to perform, in order. The clock is monotonic.
+  package mutating func handle(_ event: ClusterEvent, nowMilliseconds now: Int64) -> [ClusterAction]
+  {
+    var notes: [ClusterNote] = []
+    switch event {
+    case .answered(let address, let reply): answered(address, reply, now, &notes)
+    case .failed(let address, let failure): failed(address, failure, &notes)
+    case .closed(let address): if probes[address] != nil { probes.request(address) }
+    case .reported(let report): reported(report, now, &notes)
+    case .tick: break
+    }
+    let isLost = members.all.allSatisfy { probes.failure(of: $0) != nil }
+    lostSince = isLost ? lostSince ?? now : nil
+    let vacancy = isLost ? joinIfPossible(now, &notes) : nil
+
+    // The view goes first: workers must not wait for the log.
+    let input = ClusterInput(members: members, table: table, now: now)
+    var actions = publish(input, vacancy: vacancy, &notes)
+    if configuration.isFastFailoverEnabled { fastFailover.update(input, &probes, &actions) }
+    let keeper = configuration.isFastFailoverEnabled ? maintenanceKeeper : nil
+    let needsSeeds = vacancy != nil
+    for (address, var probe) in scheduler.schedule(input, view, needsSeeds: needsSeeds, &probes) {
+      probe.withMaintenance = address == keeper
+      actions.append(.probe(address, probe))
+    }
+    return actions + notes.map { .note($0) }
+  }
+
+  /// The master that stores the maintenance key.
+  private var maintenanceKeeper: NodeAddress? {
+    view.slots[configuration.maintenanceSlot].flatMap { view.shards[$0].address }
+  }
+
+  // MARK: Replies
+
+  private mutating func answered(
+    _ address: NodeAddress, _ reply: ClusterReply, _ now: Int64, _ notes: inout [ClusterNote]
+  ) {
+    let previous = probes.result(at: address)
+    guard probes.finish(address, .answered(reply)) else { return }
+    if let maintenance = reply.maintenance { fastFailover.maintenance = maintenance }
+    if case .failed = previous, let index = shardIndex(at: address), let shard = table[index],
+      !view.shards[index].isServing
+    {
+      // What the replicas said before the master came back does not rule out a failover.
+      for id in shard.followerIDs { probes.invalidate(members[id]?.address) }
+    }
+    guard let nodes = reply.topology?.table else { return }
+    guard !members.isEmpty else {
+      if nodes.nodes.allSatisfy(\.slots.isEmpty) { ignore(address, SeedElection.noSlots, &notes) }
+      return
+    }
+    if checkCluster(of: nodes, at: address, &notes) { merge(reply, from: address, now) }
+  }
+
+  /// Returns whether a topology describes the cluster in use.
+  private mutating func checkCluster(
+    of nodes: ClusterNodeTable, at address: NodeAddress, _ notes: inout [ClusterNote]
+  ) -> Bool {
+    let isOwn = members.recognizes(nodes)
+    probes.setForeign(address, !isOwn)
+    if isOwn {
+      ignored[address] = nil
+    } else {
+      ignore(address, "it belongs to a different cluster; check cluster.addresses", &notes)
+    }
+    return isOwn
+  }
+
+  private mutating func merge(_ reply: ClusterReply, from address: NodeAddress, _ now: Int64) {
+    members.merge(reply, from: address, &probes, now: now)
+    table.update(&members, probes)
+    let known = Set(members.all.compactMap(\.address) + configuration.seeds)
+    probes.keep(only: known)
+    ignored = ignored.filter { known.contains($0.key) }
+  }
+
+  private mutating func failed(
+    _ address: NodeAddress, _ failure: ProbeFailure, _ notes: inout [ClusterNote]
+  ) {
+    guard probes.finish(address, .failed(failure)) else { return }
+    let index = shardIndex(at: address)
+    if case .busy = failure, let index, view.shards[index].isServing { return }
+    guard let note = probes.note(for: failure, at: address) else { return }
+    guard index == nil, case .masterUnreachableFromHere = note else {
+      return notes.append(.common(note))
+    }
+    notes.append(
+      members.all.contains { $0.address == address }
+        ? .nodeUnreachable(address, reason: failure.reason)
+        : .addressIgnored(address, reason: failure.reason))
+  }
+
+  private func shardIndex(at address: NodeAddress) -> Int? {
+    view.shards.firstIndex { $0.address == address }
+  }
+
+  private mutating func ignore(
+    _ address: NodeAddress, _ reason: String, _ notes: inout [ClusterNote]
+  ) {
+    guard ignored.updateValue(reason, forKey: address) != reason else { return }
+    notes.append(.addressIgnored(address, reason: reason))
+  }
+
+  /// Adopts the seeds' cluster at startup, or after the cluster was replaced. Returns nil if it did,
+  /// and otherwise the reason.
+  private mutating func joinIfPossible(_ now: Int64, _ notes: inout [ClusterNote]) -> String? {
+    let election = SeedElection(seeds: configuration.seeds, probes)
+    if let conflict = election.conflict { ignore(conflict.seed, conflict.reason, &notes) }
+    // An outage must not hand the traffic to a cluster that one wrong seed leads to.
+    let mayRejoin = now - (lostSince ?? now) >= Self.rejoinMilliseconds
+    guard let winner = members.isEmpty ? election.winner : mayRejoin ? election.majority : nil,
+      let nodes = winner.reply.topology?.table, !members.recognizes(nodes)
+    else { return election.obstacle }
+    members = ClusterMembers()
+    table.removeAll()
+    fastFailover.maintenance = .none
+    for address in nodes.nodes.compactMap(\.address) { probes.setForeign(address, false) }
+    merge(winner.reply, from: winner.origin, now)
+    for seed in configuration.seeds {
+      guard let reply = probes.topologyReply(at: seed), let nodes = reply.topology?.table,
+        checkCluster(of: nodes, at: seed, &notes)
+      else { continue }
+      merge(reply, from: seed, now)
+    }
+    lostSince = nil
+    return nil
+  }
+
+  // MARK: Workers
+
+  private mutating func reported(
+    _ report: ClusterReport, _ now: Int64, _ notes: inout [ClusterNote]
+  ) {
+    switch report {
+    case .staleView(let index):
+      if table[index] != nil { scheduler.viewIsStale(shard: index) }
+    case .link(let index, let link):
+      if case .stoodStill = link.event {
+        stalled(&notes)
+      } else if link.event != .wasQuiet {
+        guard link.event != .ready, table[index] != nil,
+          view.shards[index].generation == link.generation
+        else { return }
+        return probes.request(view.shards[index].address)
+      }
+      heardMilliseconds = MasterView.acknowledgement(at: now, after: heardMilliseconds)
+    }
+  }
+
+  /// Any shard may have failed over during a stall, so all nodes are verified again.
+  private mutating func stalled(_ notes: inout [ClusterNote]) {
+    if view.shards.contains(where: \.isServing) { notes.append(.common(.stoodStill)) }
+    for member in members.all { probes.invalidate(member.address) }
+    for index in publishers.indices { publishers[index].stalled() }
+  }
+
+  private mutating func publish(
+    _ input: ClusterInput, vacancy: String?, _ notes: inout [ClusterNote]
+  ) -> [ClusterAction] {
+    while publishers.count < table.shards.count { publishers.append(ShardPublisher()) }
+    var shards: [MasterView] = []
+    for index in publishers.indices {
+      if let shard = table[index], let master = members[shard.masterID] {
+        publishers[index].update(shard, master: master, input, probes, &notes)
+      } else {
+        publishers[index].vacate(reason: vacancy ?? "the shard has left the cluster")
+      }
+      shards.append(publishers[index].view)
+      shards[index].heardMilliseconds = heardMilliseconds
+    }
+    let isRerouted =
+      table.map.version != view.slots.version
+      || !shards.elementsEqual(view.shards) { $0.generation == $1.generation }
+    if isRerouted { scheduler.routingChanged() }
+    guard isRerouted || shards != view.shards else { return [] }
+    view = ClusterView(shards: shards, slots: table.map)
+    return [.publish(view)]
+  }
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Decides which cluster the seeds name. The first reply is not enough: with one wrong address in
+/// `cluster.addresses`, hosts would use different clusters.
+struct SeedElection {
+  /// The seeds that belong to one cluster.
+  private struct Group {
+    let origin: NodeAddress
+    let reply: ClusterReply
+    let nodeIDs: Set<String>
+    var seeds: Set<NodeAddress>
+  }
+
+  private let seeds: [NodeAddress]
+  private let probes: ClusterProbes
+  /// The largest group comes first.
+  private var groups: [Group] = []
+
+  init(seeds: [NodeAddress], _ probes: ClusterProbes) {
+    (self.seeds, self.probes) = (seeds, probes)
+    for seed in seeds {
+      guard let reply = probes.topologyReply(at: seed),
+        let nodes = reply.topology?.table.nodes, nodes.contains(where: { !$0.slots.isEmpty })
+      else { continue }
+      let ids = Set(nodes.map(\.id))
+      // A seed that is down still counts for the cluster that lists it.
+      let listed = Set(nodes.compactMap(\.address)).intersection(seeds).filter {
+        if case .answered = probes.result(at: $0) { false } else { true }
+      }
+      if let index = groups.firstIndex(where: { !$0.nodeIDs.isDisjoint(with: ids) }) {
+        groups[index].seeds.formUnion(listed.union([seed]))
+      } else {
+        groups.append(Group(origin: seed, reply: reply, nodeIDs: ids, seeds: listed.union([seed])))
+      }
+    }
+    groups.sort { $0.seeds.count > $1.seeds.count }
+  }
+
+  /// A reply from the cluster that more than half of the seeds belong to.
+  var majority: (origin: NodeAddress, reply: ClusterReply)? {
+    guard let first = groups.first, first.seeds.count * 2 > seeds.count else { return nil }
+    return (first.origin, first.reply)
+  }
+
+  /// The majority, or else the cluster with the most seeds once every seed has answered or failed.
+  var winner: (origin: NodeAddress, reply: ClusterReply)? {
+    if let majority { return majority }
+    guard let first = groups.first, !isTied,
+      seeds.allSatisfy({ probes.result(at: $0) != .unknown })
+    else { return nil }
+    return (first.origin, first.reply)
+  }
+
+  private var isTied: Bool { groups.count > 1 && groups[0].seeds.count == groups[1].seeds.count }
+
+  /// The seeds that disagree, if that prevents a decision.
+  var conflict: (seed: NodeAddress, reason: String)? {
+    guard isTied, seeds.allSatisfy({ probes.result(at: $0) != .unknown }) else { return nil }
+    let reason =
+      "it belongs to a different cluster than \(groups[0].origin); correct cluster.addresses"
+    return (groups[1].origin, reason)
+  }
+
+  /// Why there is no winner.
+  var obstacle: String {
+    if let conflict { return "\(conflict.seed): \(conflict.reason)" }
+    let reasons: [String] = seeds.compactMap { seed in
+      switch probes.result(at: seed) {
+      case .unknown: nil
+      case .failed(let failure): "\(seed): \(failure.reason)"
+      case .answered where groups.contains { $0.seeds.contains(seed) }: nil
+      case .answered: "\(seed): \(Self.noSlots)"
+      }
+    }
+    return reasons.isEmpty
+      ? "waiting for the nodes in cluster.addresses" : reasons.prefix(3).joined(separator: "; ")
+  }
+
+  static let noSlots = "its cluster has no slots assigned; run redis-cli --cluster create"
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Decides whether one shard is served, and numbers the generations of its index.
+struct ShardPublisher {
+  private(set) var view = MasterView.initial
+  /// Since when the shard has been served, or not served.
+  private(set) var sinceMilliseconds: Int64?
+  private var masterID: String?
+  /// The generation that was last served.
+  private var served: (generation: UInt64, address: NodeAddress, masterID: String)?
+  /// Whether the master has just won an election, so that no replica can have replaced it yet.
+  private var isNewlyPromoted = false
+  /// Whether the current gap was caused by a stall, which is logged once for all shards.
+  private var isStalled = false
+
+  mutating func stalled() { (isStalled, isNewlyPromoted) = (isStalled || view.isServing, false) }
+
+  /// Marks the index as unused.
+  mutating func vacate(reason: String) {
+    if masterID != nil { view.generation += 1 }
+    (masterID, served, sinceMilliseconds) = (nil, nil, nil)
+    (view.address, view.runID, view.replicaCount) = (nil, nil, 0)
+    view.state = .waiting(reason: reason)
+  }
+
+  mutating func update(
+    _ shard: ShardTable.Shard, master: ClusterMember, _ input: ClusterInput,
+    _ probes: ClusterProbes, _ notes: inout [ClusterNote]
+  ) {
+    let wasServing = view.isServing
+    let runID = probes.identity(of: master)?.runID
+    let isRestarted = runID != nil && view.runID != nil && runID != view.runID
+    let isNewGeneration = master.id != masterID || master.address != view.address || isRestarted
+    if isNewGeneration {
+      isNewlyPromoted = masterID != nil && master.id != masterID
+      (masterID, view.address, view.runID) = (master.id, master.address, nil)
+      view.generation += 1
+    }
+    view.runID = view.runID ?? runID
+    if probes.failure(of: master) != nil { isNewlyPromoted = false }
+
+    let followers = input.followers(of: shard)
+    // Without other replicas the former master counts, as with Sentinel.
+    view.replicaCount = max(
+      followers.count { !$0.isMaster && $0.allowsFailover },
+      followers.contains(where: \.isMaster) ? 1 : 0)
+    let isContinuing = wasServing && !isNewGeneration
+    if let reason = obstacle(master, followers, probes, isContinuing: isContinuing) {
+      view.state = .waiting(reason: reason)
+    } else {
+      view.state = .serving(isProvisional: false)
+      if !isContinuing { resumed(shard, &notes) }
+    }
+    if sinceMilliseconds == nil || view.isServing != wasServing { sinceMilliseconds = input.now }
+  }
+
+  /// Why the master cannot be used; nil if it can.
+  private func obstacle(
+    _ master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes,
+    isContinuing: Bool
+  ) -> String? {
+    // A busy node may still be the master, so its last reply stays valid.
+    if isContinuing, case .failed(.busy) = probes.result(at: master.address) { return nil }
+    var name: String { master.address?.description ?? "node \(master.id)" }
+    if let failure = probes.failure(of: master) { return "\(name): \(failure)" }
+    guard let identity = probes.identity(of: master) else { return "verifying \(name)" }
+    guard identity.isMaster else { return "\(name) reports the role \(identity.role), not master" }
+    guard master.isActingMaster, master.isConfirmed(by: identity) else {
+      return "verifying the slots of \(name)"
+    }
+    if isContinuing || isNewlyPromoted { return nil }
+    // A master that was replaced during the gap may not know it yet, but its successor does.
+    let isUnsettled = followers.contains { follower in
+      guard probes.failure(of: follower) == nil else { return false }
+      return probes.identity(of: follower).map(follower.isConfirmed) != true
+    }
+    return isUnsettled ? "confirming \(name) with its replicas" : nil
+  }
+
+  private mutating func resumed(_ shard: ShardTable.Shard, _ notes: inout [ClusterNote]) {
+    guard let address = view.address else { return }
+    defer {
+      served = (view.generation, address, shard.masterID)
+      (isNewlyPromoted, isStalled) = (false, false)
+    }
+    guard served?.generation != view.generation else {
+      if !isStalled {
+        notes.append(.common(.masterReachable(address, generation: view.generation)))
+      }
+      return
+    }
+    let evidence =
+      served?.masterID == shard.masterID && served?.address == address
+      ? "restarted (new run_id)" : "owns \(shard.slots.slotCount) slots of the cluster"
+    notes.append(
+      .common(
+        .masterSwitched(
+          old: served?.address, new: address, epoch: shard.epoch, isEarly: false,
+          generation: view.generation, evidence: evidence)))
+  }
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Assigns slots to shards by config epoch, and keeps each shard's index across failovers.
+struct ShardTable {
+  struct Shard {
+    var masterID: String
+    /// The highest config epoch of its master.
+    var epoch: UInt64
+    var slots = SlotSet()
+    /// Its replicas, and former masters that are expected to become replicas.
+    var followerIDs: [String] = []
+  }
+
+  /// Nil for an index that is not in use.
+  private(set) var shards: [Shard?] = [nil]
+  private(set) var map = SlotMap()
+  /// The slots of each index as ``map`` has them.
+  private var mapped: [SlotSet] = []
+
+  subscript(index: Int) -> Shard? { shards.indices.contains(index) ? shards[index] : nil }
+
+  private func index(ofMaster id: String) -> Int? { shards.firstIndex { $0?.masterID == id } }
+
+  func isMaster(_ id: String) -> Bool { index(ofMaster: id) != nil }
+
+  mutating func removeAll() { shards = shards.map { _ in nil } }
+
+  mutating func update(_ members: inout ClusterMembers, _ probes: ClusterProbes) {
+    var owned = resolveClaims(members)
+    if followFailovers(owned, &members) { owned = resolveClaims(members) }
+    addShards(owned, members, probes)
+    let claimed = owned.values.reduce(into: SlotSet()) { $0.formUnion($1) }
+    let followers = Dictionary(grouping: members.all.filter { !$0.isActingMaster }) {
+      members.actingMaster(of: $0)
+    }
+    for index in shards.indices {
+      guard var shard = shards[index] else { continue }
+      shards[index] = nil
+      guard let master = members[shard.masterID] else { continue }
+      // A slot stays until another master claims it, so it is never unassigned while it moves.
+      shard.slots = shard.slots.subtracting(claimed).union(owned[master.id] ?? SlotSet())
+      shard.followerIDs = followers[master.id]?.map(\.id) ?? []
+      if master.isActingMaster { shard.epoch = max(shard.epoch, master.epoch) }
+      let isUsable = master.isActingMaster && probes.failure(of: master) == nil
+      if isUsable || !shard.slots.isEmpty { shards[index] = shard }
+    }
+    updateMap()
+  }
+
+  /// The slots that each master owns. Of two claims, the higher config epoch wins.
+  private func resolveClaims(_ members: ClusterMembers) -> [String: SlotSet] {
+    let claimants = members.all.filter { $0.isActingMaster && !$0.slots.isEmpty }
+      .sorted { ($0.epoch, isMaster($0.id) ? 1 : 0) > ($1.epoch, isMaster($1.id) ? 1 : 0) }
+    var (owned, taken) = ([String: SlotSet](), SlotSet())
+    for member in claimants {
+      let slots = member.slots.subtracting(taken)
+      guard !slots.isEmpty else { continue }
+      owned[member.id] = slots
+      taken.formUnion(slots)
+    }
+    return owned
+  }
+
+  /// Hands a shard to a new owner of its slots that was its replica or has taken all of them. Redis
+  /// 7.0 has no shard ids that would say so. Returns whether any shard changed hands.
+  private mutating func followFailovers(
+    _ owned: [String: SlotSet], _ members: inout ClusterMembers
+  ) -> Bool {
+    var hasChanged = false
+    for member in members.all where !isMaster(member.id) {
+      guard let slots = owned[member.id] else { continue }
+      let index = shards.firstIndex { shard in
+        guard let shard, member.epoch > shard.epoch, !shard.slots.intersection(slots).isEmpty
+        else { return false }
+        return member.masterID == shard.masterID || owned[shard.masterID] == nil
+      }
+      guard let index, let former = shards[index]?.masterID else { continue }
+      if members[former]?.slots.isEmpty == false { members.depose(former, by: member.id) }
+      shards[index]?.masterID = member.id
+      hasChanged = true
+    }
+    return hasChanged
+  }
+
+  /// A master without slots must answer first, because a dead former master looks the same.
+  private mutating func addShards(
+    _ owned: [String: SlotSet], _ members: ClusterMembers, _ probes: ClusterProbes
+  ) {
+    func firstSlot(_ member: ClusterMember) -> Int {
+      owned[member.id]?.ranges.first?.lowerBound ?? .max
+    }
+    let added = members.all.filter { member in
+      guard member.isActingMaster, !isMaster(member.id) else { return false }
+      return owned[member.id] != nil
+        || member.slots.isEmpty && probes.identity(of: member).map(member.isConfirmed) == true
+    }
+    for member in added.sorted(by: { firstSlot($0) < firstSlot($1) }) {
+      let shard = Shard(masterID: member.id, epoch: member.epoch)
+      if let vacant = shards.firstIndex(where: { $0 == nil }) {
+        shards[vacant] = shard
+      } else if shards.count < ClusterView.shardsMax {
+        shards.append(shard)
+      }
+    }
+  }
+
+  private mutating func updateMap() {
+    let next = shards.map { $0?.slots ?? SlotSet() }
+    mapped += Array(repeating: SlotSet(), count: next.count - mapped.count)
+    guard next != mapped else { return }
+    for (old, new) in zip(mapped, next) {
+      for slot in old.subtracting(new).ranges.joined() { map[slot] = nil }
+    }
+    for (index, new) in next.enumerated() {
+      for slot in new.subtracting(mapped[index]).ranges.joined() { map[slot] = index }
+    }
+    mapped = next
+    map.version += 1
+  }
+}
+
+/// What the cluster's state machines read: a copy of each other's results.
+struct ClusterInput {
+  let members: ClusterMembers
+  let table: ShardTable
+  let now: Int64
+
+  func followers(of shard: ShardTable.Shard) -> [ClusterMember] {
+    shard.followerIDs.compactMap { members[$0] }
+  }
+
+  func replicas(of shard: ShardTable.Shard) -> [ClusterMember] {
+    followers(of: shard).filter { !$0.isMaster }
+  }
+}

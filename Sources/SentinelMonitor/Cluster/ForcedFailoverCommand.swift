@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Failover
+import NIOCore
+import RESP
+
+/// Sends `CLUSTER FAILOVER FORCE` to a replica, inside a script that first checks the request.
+///
+/// Every host sends one, and any of them may arrive late. Starting an election raises the current
+/// epoch, so all requests together start one election.
+package struct ForcedFailoverCommand: Sendable {
+  /// The arguments are the current epoch, the master's id and the replica's offset. The result is
+  /// `OK`, or the check that failed.
+  package static let script = """
+    local function field(text, name)
+      return string.match(text, '\\n' .. name .. ':([^\\r\\n]*)')
+    end
+    if field(redis.call('CLUSTER', 'INFO'), 'cluster_current_epoch') ~= ARGV[1] then
+      return 'epoch'
+    end
+    if string.match(redis.call('CLUSTER', 'NODES'), ' myself,%S+ (%S+)') ~= ARGV[2] then
+      return 'master'
+    end
+    local replication = redis.call('INFO', 'replication')
+    if field(replication, 'master_link_status') ~= 'down' then return 'link' end
+    if field(replication, 'slave_repl_offset') ~= ARGV[3] then return 'offset' end
+    return redis.call('CLUSTER', 'FAILOVER', 'FORCE')
+    """
+
+  let configuration: MonitorConfiguration
+  let group: any EventLoopGroup
+
+  /// - Returns: Why the script could not be run. A failed check is not an error: it usually means
+  ///   that another host was faster.
+  func send(_ request: ForcedFailover) async -> String? {
+    var dialer = Dialer(node: request.replica, .monitor, configuration, group)
+    do throws(ConnectionError) {
+      let connection = try await dialer.open()
+      defer { connection.close() }
+      let arguments = ["\(request.currentEpoch)", request.masterID, "\(request.offset)"]
+      let replies = try await connection.ask(
+        [["EVAL", Self.script, "0"] + arguments],
+        timeoutMilliseconds: configuration.timings.queryTimeoutMilliseconds)
+      guard case .error(let text)? = replies.first else { return nil }
+      return text
+    } catch {
+      return error.failure.reason
+    }
+  }
+}

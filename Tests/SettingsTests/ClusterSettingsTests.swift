@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Failover
+import Settings
+import Testing
+
+struct ClusterSettingsTests {
+  private let cluster = "cluster:\n  addresses: [a:7000, b]\n"
+
+  @Test func addressesAreEnough() throws {
+    let settings = try load(cluster)
+    #expect(settings.cluster.addresses.map(\.description) == ["a:7000", "b:6379"])
+    #expect(settings.cluster.databases == .reject)
+    #expect(try load("", flags: [("cluster.addresses", "a:7000,b")]) == settings)
+  }
+
+  @Test(arguments: [
+    ("sentinel.addresses", "s:26379"), ("sentinel.master", "m"), ("redis.address", "r:6379"),
+  ])
+  func otherTargetsConflict(key: String, value: String) throws {
+    let found = try problems(cluster, flags: [(key, value)])
+    #expect(found.count == 1)
+    #expect(found.first?.contains("\(key): conflicts with cluster.addresses (f.yaml:2)") == true)
+  }
+
+  @Test(arguments: ["redis.database", "sessions.database"])
+  func anotherDatabaseNeedsFolding(key: String) throws {
+    let found = try problems(cluster, flags: [(key, "2")])
+    #expect(found.count == 1)
+    #expect(found.first?.contains("\(key): a cluster has only database 0") == true)
+    #expect(try problems(cluster + "  databases: fold\n", flags: [(key, "2")]) == [])
+  }
+
+  @Test func foldingNeedsACluster() throws {
+    let found = try problems(minimum + "cluster:\n  databases: fold\n")
+    #expect(
+      found.first?.contains("cluster.databases: has no effect; set cluster.addresses") == true)
+  }
+
+  @Test func changesNeedARestart() throws {
+    let other = try load("cluster:\n  addresses: [c]\n  databases: fold\n")
+    #expect(
+      try load(cluster).difference(to: other).restart == ["cluster.addresses", "cluster.databases"])
+  }
+}
