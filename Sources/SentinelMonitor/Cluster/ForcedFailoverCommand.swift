@@ -8,10 +8,10 @@ import RESP
 ///
 /// Every host sends one, and any of them may arrive late. Starting an election raises the current
 /// epoch, so all requests together start one election.
-package struct ForcedFailoverCommand: Sendable {
+struct ForcedFailoverCommand: Sendable {
   /// The arguments are the current epoch, the master's id and the replica's offset. The result is
   /// `OK`, or the check that failed.
-  package static let script = """
+  private static let script = """
     local function field(text, name)
       return string.match(text, '\\n' .. name .. ':([^\\r\\n]*)')
     end

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Testing
+
+@testable import Failover
+
+/// Nodes 0, 1 and 2 are masters, and nodes 3, 4 and 5 their replicas. Node 0 owns slot 0.
+struct ClusterTrackerTests {
+  private let cluster = SimulatedCluster()
+
+  private func startedHost(seeds: [NodeAddress]? = nil) -> SimulatedHost {
+    let host = SimulatedHost(cluster, seeds: seeds)
+    cluster.run(for: 100)
+    return host
+  }
+
+  // MARK: Startup
+
+  @Test func oneSeedRevealsAllShards() {
+    let host = startedHost(seeds: [cluster.address(4)])
+    #expect([0, 6000, 16_383].map(host.route) == [0, 1, 2])
+    #expect(host.view.shards.map(\.runID) == (0..<3).map(cluster.runID))
+    #expect(host.view.shards.allSatisfy { $0.allowsLocks && $0.replicaCount == 1 })
+    #expect(host.tracker.status.cluster?.shards.first?.slots.slotList == "0-5460")
+  }
+
+  @Test func startsWhileNodesAreDown() {
+    cluster.set(0, .dead)
+    cluster.set(1, .frozen)
+    let host = startedHost()
+    #expect([0, 6000, 16_383].map(host.route) == [nil, nil, 2])
+    #expect(host.reason == "a0:7000: connection refused")
+    #expect(!host.isServing)
+  }
+
+  @Test func aSeedOutsideAnyClusterIsExplainedAndKept() {
+    let failure = ProbeFailure.unreachable("this server is not a cluster node")
+    cluster.nodes[0].hostFailure = failure
+    let host = startedHost(seeds: [cluster.address(0)])
+    cluster.run(for: 1000)
+    #expect(host.reason == "a0:7000: \(failure.reason)")
+    #expect(host.notes == [.addressIgnored(cluster.address(0), reason: failure.reason)])
+    cluster.nodes[0].hostFailure = nil
+    cluster.run(for: 400)
+    #expect(host.isServing)
+  }
+
+  @Test func seedsOfTwoClustersNeedAMajority() {
+    let other = SimulatedCluster(name: "b")
+    let tied = SimulatedHost(cluster, seeds: [cluster.address(0), other.address(0)])
+    let outvoted = SimulatedHost(
+      cluster, seeds: [other.address(0), cluster.address(0), cluster.address(1)])
+    for host in [tied, outvoted] { host.outside = other.answer }
+    cluster.run(for: 100)
+    #expect(tied.served == [] && tied.reason.contains("b0:7000: it belongs to a different cluster"))
+    #expect(outvoted.route(0) == 0)
+    for host in [tied, outvoted] { #expect(host.log.contains("b0:7000 as a cluster node")) }
+
+    // The foreign seed is the only node left.
+    for node in 0..<6 { cluster.nodes[node].hostFailure = .timedOut }
+    cluster.run(for: 10_000)
+    #expect(!outvoted.served.contains(other.address(0)))
+  }
+
+  @Test func theSeedsLeadToARebuiltCluster() {
+    let rebuilt = SimulatedCluster(name: "b")
+    let seed = NodeAddress(host: "service", port: 7000)
+    let host = SimulatedHost(cluster, seeds: [seed])
+    func serve(_ target: SimulatedCluster) {
+      host.outside = { probe, address in
+        let node = address == seed ? target.address(0) : address
+        guard case .answered(_, let reply)? = target.answer(probe, at: node) else {
+          return .failed(address, .refused)
+        }
+        return .answered(address, reply)
+      }
+    }
+    serve(cluster)
+    cluster.run(for: 100)
+    #expect(host.route(0) == 0)
+    host.expectsNewCluster = true
+    serve(rebuilt)
+    cluster.run(for: 9000)
+    #expect(host.isServing && host.view.shards.map(\.address) == (0..<3).map(rebuilt.address))
+  }
+
+  @Test func anOutdatedSeedIsNotServed() {
+    cluster.nodes[0].isStale = true
+    cluster.promote(3)
+    let host = startedHost(seeds: [cluster.address(0)])
+    #expect(host.route(0) == 3 && !host.served.contains(cluster.address(0)))
+  }
+
+  // MARK: Failovers
+
+  /// No worker reports anything, because a dead or frozen master sends no `MOVED`.
+  @Test(arguments: [SimulatedCluster.Condition.dead, .frozen])
+  func aPromotionIsFollowedWithin100Milliseconds(condition: SimulatedCluster.Condition) {
+    let host = startedHost()
+    let before = host.view
+    cluster.set(0, condition)
+    cluster.run(for: cluster.nodeTimeoutMilliseconds - 1)
+    #expect([0, 6000].map(host.route) == [nil, 1])
+    cluster.run(for: 100)
+    #expect(host.route(0) == 3 && host.view.slots == before.slots)
+    #expect(host.view.shards[0].generation > before.shards[0].generation)
+    #expect(host.view.shards[0].replicaCount == 1)
+    #expect(host.view.shards[1...] == before.shards[1...])
+
+    // The old master comes back and still claims its slots.
+    cluster.nodes[0].condition = .running
+    cluster.run(for: 2000)
+    #expect(host.served.last == cluster.address(3) && host.view.shards.count == 3)
+  }
+
+  @Test func aDeposedMasterIsDroppedEvenIfItsSuccessorIsUnreachable() {
+    let host = startedHost()
+    let generation = host.view.shards[0].generation
+    cluster.nodes[0].isStale = true
+    cluster.nodes[3].hostFailure = .timedOut
+    cluster.promote(3)
+    cluster.run(for: 11_000)
+    #expect(host.route(0) == nil && host.view.shards[0].generation > generation)
+    #expect(host.view.shards[0].address == cluster.address(3))
+  }
+
+  @Test func aPlannedFailoverIsFollowedAfterOneRedirect() {
+    let host = startedHost()
+    for (replica, old) in [(3, 0), (0, 3)] {
+      cluster.promote(replica)
+      cluster.run(for: 10)
+      #expect(host.route(0) == old)
+      host.request(0)
+      cluster.run(for: 200)
+      #expect(host.route(0) == replica && host.view.slots.version == 1)
+    }
+  }
+
+  @Test func aRestartStartsAGeneration() {
+    let host = startedHost()
+    let generation = host.view.shards[0].generation
+    cluster.nodes[0].startCount += 1
+    host.send(.closed(cluster.address(0)))
+    cluster.run(for: 100)
+    #expect(host.route(0) == 0 && host.view.shards[0].generation == generation + 1)
+    #expect(host.view.shards[0].runID == cluster.runID(0))
+  }
+
+  @Test func aStallHoldsAllShardsUntilTheirReplicasHaveAnswered() {
+    let host = startedHost()
+    cluster.nodes[0].isStale = true
+    cluster.promote(3)
+    host.report(.stoodStill(isRepeated: false), shard: 1)
+    #expect(host.view.shards.allSatisfy { !$0.isServing && $0.heardMilliseconds == cluster.now })
+    cluster.run(for: 100)
+    #expect(host.isServing && host.route(0) == 3)
+    #expect(host.served.count { $0 == cluster.address(0) } == 1)
+  }
+
+  @Test func aQuietWorkerGetsANewViewOfEveryShard() {
+    let host = startedHost()
+    for expected in [cluster.now, cluster.now + 1] {
+      host.report(.wasQuiet, shard: 2)
+      #expect(host.view.shards.allSatisfy { $0.isServing && $0.heardMilliseconds == expected })
+    }
+  }
+
+  // MARK: Resharding
+
+  @Test(arguments: [true, false])
+  func movedSlotsAreFollowedAfterOneRedirect(raisesEpoch: Bool) {
+    let host = startedHost()
+    let generations = host.view.shards.map(\.generation)
+    for slot in 16_380..<16_384 {
+      cluster.move(slot..<slot + 1, from: 2, to: 0, raisesEpoch: raisesEpoch)
+      host.request(slot)
+      cluster.run(for: 160)
+      #expect(host.route(slot) == 0)
+    }
+    #expect(host.view.shards.map(\.generation) == generations)
+  }
+
+  @Test func aMasterWithoutSlotsIsAShardUntilItIsGone() {
+    let host = startedHost()
+    let added = cluster.addNode()
+    host.send(.reported(.staleView(shard: 0)))
+    cluster.run(for: 100)
+    #expect(host.view.shards.last?.address == cluster.address(added))
+    #expect(host.view.shards.last?.isServing == true && host.view.slots.version == 1)
+    cluster.set(added, .dead)
+    cluster.run(for: 3000)
+    #expect(host.isServing && host.view.shards.count == 4 && host.view.shards[3].address == nil)
+  }
+
+  // MARK: Load on the nodes
+
+  @Test func aHealthyClusterIsRarelyAsked() {
+    let host = startedHost()
+    let (probes, queries) = (host.probeCount, host.topologyQueryCount)
+    cluster.run(for: 30_000)
+    #expect(host.probeCount - probes <= 125)
+    #expect((5...7).contains(host.topologyQueryCount - queries))
+  }
+
+  @Test func aFloodOfReportsCausesFewQueries() {
+    let host = startedHost()
+    let queries = host.topologyQueryCount
+    for _ in 0..<500 {
+      host.send(.reported(.staleView(shard: 0)))
+      cluster.run(for: 10)
+    }
+    #expect((5...12).contains(host.topologyQueryCount - queries))
+  }
+
+  @Test func reportsAboutUnknownShardsAreIgnored() {
+    let host = startedHost()
+    let probes = host.probeCount
+    for shard in [-1, 3, .max] {
+      host.send(.reported(.staleView(shard: shard)))
+      host.send(.reported(.link(shard: shard, LinkReport(generation: 1, event: .closed))))
+    }
+    #expect(host.probeCount == probes)
+  }
+}

@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import TestSupport
+
+@testable import Failover
+
+/// Cluster nodes that gossip with a delay, elect replicas and move slots. Node `i` starts as a
+/// replica of node `i % shardCount`, or is that master.
+final class SimulatedCluster {
+  enum Condition { case running, dead, frozen }
+
+  struct Node {
+    var condition = Condition.running
+    var changedAt: Int64 = 0
+    var startCount = 0
+    var offset: UInt64 = 1000
+    var currentEpoch: UInt64
+    /// What it believes about every node, including itself.
+    var lines: [ClusterNode]
+    /// The failure that hosts see although the node is running.
+    var hostFailure: ProbeFailure?
+    /// Whether it receives no gossip.
+    var isStale = false
+  }
+
+  private(set) var now: Int64 = 0
+  var nodes: [Node]
+  var random: SeededGenerator
+  var gossipMilliseconds = 1..<5
+  var nodeTimeoutMilliseconds: Int64 = 2000
+  var maintenance = Maintenance.none
+  /// Promotions that the old master did not agree to.
+  private(set) var failoverCount = 0
+  private var timers: [Int64: [() -> Void]] = [:]
+
+  init(shardCount: Int = 3, replicasEach: Int = 1, name: Character = "a", seed: UInt64 = 1) {
+    random = SeededGenerator(seed: seed)
+    let lines = (0..<shardCount * (1 + replicasEach)).map { index in
+      let shard = index % shardCount
+      func id(_ index: Int) -> String { String(repeating: name, count: 37) + "\(100 + index)" }
+      var line = ClusterNode(
+        id: id(index), address: NodeAddress(host: "\(name)\(index)", port: 7000))
+      (line.isMaster, line.epoch) = (index == shard, UInt64(shard + 1))
+      if line.isMaster {
+        let count = SlotMap.slotCount
+        line.slots = SlotSet(shard * count / shardCount..<(shard + 1) * count / shardCount)
+      } else {
+        line.masterID = id(shard)
+      }
+      return line
+    }
+    nodes = lines.map { _ in Node(currentEpoch: UInt64(shardCount), lines: lines) }
+  }
+
+  /// What a node says about itself.
+  subscript(index: Int) -> ClusterNode {
+    get { nodes[index].lines[index] }
+    set { nodes[index].lines[index] = newValue }
+  }
+
+  func address(_ index: Int) -> NodeAddress {
+    self[index].address ?? NodeAddress(host: "", port: 1)
+  }
+  func index(of address: NodeAddress?) -> Int? {
+    nodes.indices.first { self[$0].address == address }
+  }
+  func runID(_ index: Int) -> String { "\(self[index].id)-\(nodes[index].startCount)" }
+  func master(of index: Int) -> Int? { nodes.indices.first { self[$0].id == self[index].masterID } }
+  func replicas(of master: Int) -> [Int] { nodes.indices.filter { self.master(of: $0) == master } }
+
+  /// The claimant with the highest epoch.
+  func owner(of slot: Int) -> Int? {
+    nodes.indices.filter { self[$0].slots.contains(slot) }.max { self[$0].epoch < self[$1].epoch }
+  }
+
+  // MARK: Time
+
+  func after(_ milliseconds: Int64, _ body: @escaping () -> Void) {
+    timers[now + max(1, milliseconds), default: []].append(body)
+  }
+
+  func run(for milliseconds: Int64) {
+    let end = now + milliseconds
+    while let next = timers.keys.min(), next <= end {
+      now = next
+      for body in timers.removeValue(forKey: next) ?? [] { body() }
+    }
+    now = end
+  }
+
+  // MARK: Faults and operations
+
+  func set(_ index: Int, _ condition: Condition) {
+    if nodes[index].condition == .dead { nodes[index].startCount += 1 }
+    (nodes[index].condition, nodes[index].changedAt) = (condition, now)
+    guard condition != .running else { return catchUp(index) }
+    let since = now
+    after(nodeTimeoutMilliseconds) { [unowned self] in
+      guard nodes[index].changedAt == since, let slot = self[index].slots.ranges.first?.lowerBound,
+        owner(of: slot) == index, hasMajority,
+        let best = replicas(of: index).first(where: {
+          nodes[$0].condition == .running && self[$0].allowsFailover
+        })
+      else { return }
+      failoverCount += 1
+      promote(best)
+    }
+  }
+
+  /// Lets a node hear from all others.
+  func catchUp(_ index: Int) {
+    nodes[index].isStale = false
+    for other in nodes.indices { gossip(from: other, to: index) }
+  }
+
+  /// `CLUSTER FAILOVER`, or the end of an election.
+  func promote(_ index: Int) {
+    guard let master = master(of: index) else { return }
+    let slots = self[master].slots
+    nodes[index].lines[master].slots = SlotSet()
+    (self[index].isMaster, self[index].masterID, self[index].slots) = (true, nil, slots)
+    raiseEpoch(index)
+    broadcast(index)
+  }
+
+  /// `CLUSTER SETSLOT NODE` on the target and then on the source.
+  func move(_ slots: Range<Int>, from source: Int, to target: Int, raisesEpoch: Bool = true) {
+    for observer in [target, source] {
+      nodes[observer].lines[source].slots.remove(contentsOf: slots)
+      nodes[observer].lines[target].slots.insert(contentsOf: slots)
+    }
+    if raisesEpoch { raiseEpoch(target) }
+    broadcast(target)
+    broadcast(source)
+  }
+
+  /// Adds a master without slots.
+  func addNode() -> Int {
+    let index = nodes.count
+    let line = ClusterNode(
+      id: String(repeating: "f", count: 37) + "\(100 + index)",
+      address: NodeAddress(host: "new\(index)", port: 7000))
+    for other in nodes.indices {
+      nodes[other].lines.append(line)
+      nodes[other].lines[index].isMaster = true
+    }
+    nodes.append(Node(currentEpoch: nodes[0].currentEpoch, lines: nodes[0].lines))
+    return index
+  }
+
+  /// The guard script. Returns whether it started an election.
+  func force(_ request: ForcedFailover) -> Bool {
+    guard let index = index(of: request.replica), nodes[index].condition == .running,
+      nodes[index].currentEpoch == request.currentEpoch, self[index].masterID == request.masterID,
+      !isLinked(index), nodes[index].offset == request.offset
+    else { return false }
+    nodes[index].currentEpoch += 1
+    after(40) { [unowned self] in
+      guard hasMajority, self[index].masterID == request.masterID else { return }
+      failoverCount += 1
+      promote(index)
+    }
+    return true
+  }
+
+  private var hasMajority: Bool {
+    let voters = Set(
+      nodes.indices.compactMap { self[$0].slots.ranges.first.flatMap { owner(of: $0.lowerBound) } })
+    return voters.count { nodes[$0].condition == .running } * 2 > voters.count
+  }
+
+  private func raiseEpoch(_ index: Int) {
+    nodes[index].currentEpoch = (nodes.map(\.currentEpoch).max() ?? 0) + 1
+    self[index].epoch = nodes[index].currentEpoch
+  }
+
+  // MARK: Gossip
+
+  private func broadcast(_ index: Int) {
+    for other in nodes.indices { gossip(from: index, to: other) }
+  }
+
+  private func gossip(from sender: Int, to receiver: Int) {
+    guard sender != receiver else { return }
+    after(Int64(random.number(in: gossipMilliseconds))) { [unowned self] in
+      guard nodes[receiver].condition == .running, !nodes[receiver].isStale else { return }
+      learn(self[sender], of: sender, at: receiver)
+    }
+  }
+
+  private func learn(_ news: ClusterNode, of sender: Int, at receiver: Int) {
+    var (line, lines) = (news, nodes[receiver].lines)
+    let (own, ownMaster) = (lines[receiver], master(of: receiver) ?? receiver)
+    let hadSlots = !lines[ownMaster].slots.isEmpty
+    // A slot that its owner no longer claims stays with it until another node does.
+    if line.isMaster { line.slots.formUnion(lines[sender].slots) }
+    for other in lines.indices where other != sender {
+      if lines[other].epoch < line.epoch {
+        lines[other].slots.subtract(news.slots)
+      } else {
+        line.slots.subtract(lines[other].slots)
+      }
+    }
+    lines[sender] = line
+    if hadSlots, lines[ownMaster].slots.isEmpty {
+      (lines[receiver].isMaster, lines[receiver].masterID) = (false, line.masterID ?? line.id)
+    }
+    nodes[receiver].lines = lines
+    nodes[receiver].currentEpoch = max(nodes[receiver].currentEpoch, nodes[sender].currentEpoch)
+    if lines[receiver] != own { broadcast(receiver) }
+  }
+
+  // MARK: Probes
+
+  private func isLinked(_ index: Int) -> Bool {
+    master(of: index).map { nodes[$0].condition != .dead } ?? false
+  }
+
+  func answer(_ probe: ClusterProbe, at address: NodeAddress) -> ClusterEvent? {
+    guard let index = index(of: address) else { return nil }
+    let node = nodes[index]
+    if node.condition != .running {
+      return .failed(address, node.condition == .dead ? .refused : .timedOut)
+    }
+    if let failure = node.hostFailure { return .failed(address, failure) }
+    var reply = ClusterReply(
+      nodeID: self[index].id,
+      identity: NodeIdentity(
+        role: self[index].isMaster ? "master" : "slave", runID: runID(index), offset: node.offset,
+        replicationID: "history", isLinkedToMaster: isLinked(index)))
+    if probe.withMaintenance { reply.maintenance = maintenance }
+    guard probe.withTopology else { return .answered(address, reply) }
+    var lines = node.lines
+    for (other, line) in node.lines.enumerated() {
+      lines[other].isMyself = other == index
+      lines[other].isConnected = nodes[other].condition != .dead
+      lines[other].epoch = node.lines.first { $0.id == line.masterID }?.epoch ?? line.epoch
+    }
+    reply.topology = .init(
+      table: ClusterNodeTable(nodes: lines), currentEpoch: node.currentEpoch, isDown: false)
+    return .answered(address, reply)
+  }
+}
