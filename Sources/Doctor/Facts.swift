@@ -183,6 +183,8 @@ public struct DeploymentFacts: Sendable, Equatable {
 
   /// The master's name at the sentinels; nil for one fixed Redis without sentinels.
   public var masterName: String?
+  /// Set if the deployment is a cluster.
+  package var cluster: ClusterFacts?
   /// All sentinels that count.
   public var sentinels: [Server] = []
   /// Entries of `sentinel.addresses` that do not answer, and that the others no longer list.

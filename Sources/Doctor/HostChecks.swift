@@ -14,7 +14,7 @@ extension Doctor {
       Finding(
         .critical, "not-serving", "this host",
         "no usable master for \(outage.seconds) s: \(outage.reason)",
-        facts.masterName == nil
+        facts.masterName == nil && facts.cluster == nil
           ? "Requests are waiting or failing. Check that Redis is up, then check redis.address, "
             + "redis.username, "
             + "redis.passwordFile and redis.tls."

@@ -8,6 +8,10 @@ extension Doctor {
     mode,
   ]
 
+  /// The checks that also apply to all nodes of a cluster, and to each of its shards.
+  static let nodeChecks: [Check] = [reach, masterPasswords, saving, drift, versions, clocks]
+  static let shardChecks: [Check] = [replicaHosts, replicaLinks, minReplicas, backlog]
+
   private static let reach: Check = { facts in
     facts.nodes.compactMap { node in
       guard let failure = node.failure else { return nil }
@@ -344,7 +348,7 @@ extension Doctor {
       guard node.mode == "cluster" else { return nil }
       return Finding(
         .critical, "cluster-mode", node.address, "Redis runs in cluster mode",
-        "Holdfast does not support Redis Cluster. Use a Redis with cluster-enabled no."
+        "List the cluster's nodes in cluster.addresses, or use a Redis with cluster-enabled no."
       )
     }
   }

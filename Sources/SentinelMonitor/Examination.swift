@@ -103,6 +103,7 @@ extension SentinelMonitor {
 
   /// Queries all known sentinels and nodes concurrently. The other facts keep their defaults.
   public func examine() async -> DeploymentFacts {
+    guard configuration.cluster == nil else { return await examineCluster() }
     let status = status
     // Our password must not reach another deployment's nodes, and its sentinels do not count.
     let ownSentinels = status.sentinels.filter { !$0.isStranger }
@@ -140,7 +141,7 @@ extension SentinelMonitor {
   }
 
   /// Runs `ask` for all items concurrently, and returns the results in the items' order.
-  private func inOrder<Item: Sendable>(
+  func inOrder<Item: Sendable>(
     _ items: [Item], _ ask: @escaping @Sendable (Item) async -> DeploymentFacts.Server
   ) async -> [DeploymentFacts.Server] {
     await withTaskGroup(of: (Int, DeploymentFacts.Server).self) { tasks in
@@ -233,7 +234,7 @@ extension SentinelMonitor {
     return report
   }
 
-  private func ask(
+  func ask(
     node address: NodeAddress, besides others: [NodeAddress]
   ) async -> DeploymentFacts.Server {
     var report = DeploymentFacts.Server(address)
@@ -308,7 +309,7 @@ extension SentinelMonitor {
     return true
   }
 
-  private func ask(
+  func ask(
     _ dialer: Dialer, _ commands: [[String]]
   ) async throws(ConnectionError) -> (replies: [RESPValue], certificateEnd: Int?) {
     var dialer = dialer

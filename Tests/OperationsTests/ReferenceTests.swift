@@ -21,6 +21,7 @@ struct ReferenceTests {
     snapshot.monitor.sentinels = [
       .init(address: node, id: nil, isReachable: true, master: node, configEpoch: 1)
     ]
+    snapshot.monitor.cluster = .sample
     snapshot.traffic = Traffic(commandCount: 0)
     snapshot.links = [
       UpstreamView(

@@ -93,7 +93,7 @@ groups:
           runbook: "troubleshooting.md in the manual, section HoldfastQuorumLost"
 
       - alert: HoldfastNoReplica
-        expr: holdfast_sentinels_known > 0 and holdfast_replicas_promotable == 0
+        expr: (holdfast_sentinels_known > 0 or holdfast_cluster_nodes_known > 0) and holdfast_replicas_promotable == 0
         for: 5m
         labels: {severity: critical}
         annotations:

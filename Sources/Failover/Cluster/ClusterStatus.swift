@@ -19,6 +19,10 @@ package struct ClusterStatus: Sendable, Equatable {
     package var replicas: [Replica]
     /// Since when it has been served or not, in milliseconds of the monotonic clock.
     package var sinceMilliseconds: Int64?
+
+    /// Why it is not served; nil if it is.
+    package var reason: String? { view.unavailableReason }
+    package var promotableCount: Int { replicas.count(where: \.isPromotable) }
   }
 
   package var shards: [Shard]

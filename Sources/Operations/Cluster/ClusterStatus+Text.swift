@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import RESP
 import Wording
 
 extension ClusterStatus {
@@ -11,5 +12,34 @@ extension ClusterStatus {
       case .waiting(let reason), .hopeless(let reason): "waiting for a master (\(reason))"
       }
     return "\(head), \(nodesReachable) of \(nodesKnown) cluster nodes reachable"
+  }
+
+  /// The cluster's fields in `HOLDFAST.STATUS` and `HOLDFAST.TOP`.
+  func fields(nowMilliseconds now: Int64) -> [(String, RESPValue)] {
+    [
+      ("nodes-reachable", .count(nodesReachable)), ("nodes-known", .count(nodesKnown)),
+      ("slots-assigned", .count(assignedSlotCount)),
+      ("shards", .array(shards.map { Self.row($0, now) })),
+    ]
+  }
+
+  private static func row(_ shard: Shard, _ now: Int64) -> RESPValue {
+    let replicas: [RESPValue] = shard.replicas.map { replica in
+      .fields([
+        ("address", .text("\(replica.address)")), ("promotable", .boolean(replica.isPromotable)),
+        ("linked", .boolean(replica.isLinked)),
+        ("failure", replica.failure.map { .text($0) } ?? .null),
+      ])
+    }
+    let master: RESPValue = shard.view.address.map { .text("\($0)") } ?? .null
+    let age: RESPValue = shard.sinceMilliseconds.map { .integer(max(0, now - $0)) } ?? .null
+    return .fields([
+      ("shard", .count(shard.index)), ("master", master),
+      ("state", .text(shard.view.isServing ? "serving" : "waiting")),
+      ("reason", .text(shard.reason ?? "")), ("state-ms", age),
+      ("generation", .integer(Int64(clamping: shard.view.generation))),
+      ("epoch", .integer(Int64(clamping: shard.epoch))), ("slots", .text(shard.slots.slotList)),
+      ("slot-count", .count(shard.slots.slotCount)), ("replicas", .array(replicas)),
+    ])
   }
 }

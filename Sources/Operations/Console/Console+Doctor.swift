@@ -80,6 +80,9 @@ extension Console {
     guard words.map({ $0.uppercased() }) == ["PLANNED"] else {
       return .error("ERR syntax: HOLDFAST.DRILL PLANNED")
     }
+    guard !daemon.live.current.cluster.isEnabled else {
+      return .error("ERR a switchover needs Sentinel; run CLUSTER FAILOVER on the shard's replica")
+    }
     switch await daemon.monitor.commandFailover() {
     case .success(let sentinel):
       daemon.events.post(

@@ -14,7 +14,8 @@ extension DeploymentFacts {
 
   /// Adds the facts from this host's settings, files and limits.
   mutating func look(at settings: Settings) {
-    masterName = settings.redis.address == nil ? settings.sentinel.master : nil
+    let usesSentinel = settings.redis.address == nil && !settings.cluster.isEnabled
+    masterName = usesSentinel ? settings.sentinel.master : nil
     seedCount = Set(settings.sentinel.addresses).count
     waitMilliseconds = settings.gateway.proxy.waitMilliseconds
     perUserMax = settings.gateway.proxy.sessions.perUserMax

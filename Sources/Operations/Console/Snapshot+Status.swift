@@ -44,7 +44,7 @@ extension Snapshot {
       }
     let facts: [(String, RESPValue)] = [
       ("state", .text(state)), ("reason", .text(reason)),
-      ("mode", .text(settings.redis.address == nil ? "sentinel" : "fixed")),
+      ("mode", .text(mode)),
       ("master-name", .text(settings.sentinel.master)),
       ("master", view.address.map { .text("\($0)") } ?? .null),
       ("run-id", view.runID.map { .text($0) } ?? .null),
@@ -58,7 +58,11 @@ extension Snapshot {
       ("awaited", monitor.awaited.map { .text($0) } ?? .null),
       ("risk", monitor.risk.map { .text($0) } ?? .null),
     ]
-    return facts + waits
+    return facts + waits + (monitor.cluster?.fields(nowMilliseconds: nowMilliseconds) ?? [])
+  }
+
+  private var mode: String {
+    settings.cluster.isEnabled ? "cluster" : settings.redis.address == nil ? "sentinel" : "fixed"
   }
 
   /// Milliseconds elapsed since the given time.

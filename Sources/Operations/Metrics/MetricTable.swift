@@ -21,7 +21,8 @@ extension Metric {
   static let groups: [(title: String, metrics: [Metric])] = [
     ("Daemon", daemon), ("Process", process), ("Requests", requests),
     ("Connections and limits", clients), ("Retries, errors and waits", failures),
-    ("Master, sentinels and replicas", master), ("Failovers", failovers),
+    ("Master, sentinels and replicas", master), ("Cluster", cluster),
+    ("Failovers", failovers),
     ("Sessions and locks", sessions),
   ]
 
@@ -255,8 +256,12 @@ extension Metric {
       $0.monitor.sentinelsReachable
     },
     Metric(
-      name: "holdfast_replicas_promotable", kind: .gauge, help: "Replicas eligible for promotion."
+      name: "holdfast_replicas_promotable", kind: .gauge,
+      help: "Replicas eligible for promotion; in a cluster, the lowest number of any shard."
     ) {
+      if let cluster = $0.monitor.cluster {
+        return cluster.owners.map(\.promotableCount).min().map { [Sample($0)] }
+      }
       guard $0.settings.redis.address == nil else { return [Sample($0.monitor.view.replicaCount)] }
       guard $0.monitor.areReplicasKnown else { return nil }
       return [Sample($0.monitor.replicas.count { $0.isPromotable })]

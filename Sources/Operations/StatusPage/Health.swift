@@ -33,11 +33,13 @@ struct Health {
     let status = Fields(.fields(snapshot.master))
     let view = snapshot.monitor.view
     let address = view.address.map { "\($0)" }
+    let isCluster = snapshot.monitor.cluster != nil
     var details: [String] = []
     switch view.state {
     case .serving(let isProvisional):
       let age = status.isNull("master-ms") ? "" : ", in use for \(status.duration("master-ms"))"
-      details.append("Master: \(address ?? "unknown")\(age).")
+      details.append(
+        isCluster ? "Every shard has a master." : "Master: \(address ?? "unknown")\(age).")
       if let trouble = snapshot.trouble {
         (headline, tone, master) = ("Redis is rejecting commands", .bad, "Rejecting commands")
         details.append("Redis replies: \(trouble.text)")
@@ -58,7 +60,10 @@ struct Health {
       (headline, tone) = isFailing ? ("No master", .bad) : ("Waiting for a master", .warning)
       master = "Unavailable"
       let age = status.isNull("state-ms") ? "" : " for \(status.duration("state-ms"))"
-      details.append("Unavailable\(age). Last master: \(address ?? "none").")
+      details.append(
+        isCluster
+          ? "Some or all slots have been unavailable\(age)."
+          : "Unavailable\(age). Last master: \(address ?? "none").")
       details.append("Cause: \(reason).")
       if let awaited = snapshot.monitor.awaited { details.append("Waiting for \(awaited).") }
     }

@@ -39,6 +39,8 @@ struct StatusPage {
     let source: HTML =
       if let address = snapshot.settings.redis.address {
         "Fixed address <b>\(String(describing: address))</b>"
+      } else if let cluster = snapshot.monitor.cluster {
+        "Cluster of <b>\(counted(cluster.owners.count, "shard"))</b>"
       } else {
         "Master name <b>\(snapshot.settings.sentinel.master)</b>"
       }
@@ -82,6 +84,8 @@ struct StatusPage {
   }
 
   private var failovers: HTML {
+    // A cluster's failovers are only logged.
+    guard snapshot.monitor.cluster == nil else { return "" }
     let cards = snapshot.failovers.values(last: Self.failoversMax).map {
       FailoverCard(report: Fields($0), wallMilliseconds: snapshot.wallMilliseconds).html
     }
@@ -91,7 +95,9 @@ struct StatusPage {
   }
 
   private var nodes: HTML {
-    let rows = (snapshot.replicaNodes + snapshot.sentinelNodes).map { node -> HTML in
+    let shards = snapshot.monitor.cluster?.nodes
+    let title: String = shards == nil ? "Replicas and sentinels" : "Shards"
+    let rows = (shards ?? snapshot.replicaNodes + snapshot.sentinelNodes).map { node -> HTML in
       """
       <tr><td>\(node.role)</td><th scope="row">\(node.name)</th>\
       <td class="state \(node.tone.rawValue)">\(node.tone.symbol) \(node.state)</td>\
@@ -100,7 +106,7 @@ struct StatusPage {
     }
     guard !rows.isEmpty else { return "" }
     return """
-      <section><h2>Replicas and sentinels</h2><div class="card"><table><thead><tr><th>Role</th>\
+      <section><h2>\(title)</h2><div class="card"><table><thead><tr><th>Role</th>\
       <th>Address</th><th>State</th><th>Details</th></tr></thead><tbody>\(rows)</tbody></table>\
       </div></section>
       """

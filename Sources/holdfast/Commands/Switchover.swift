@@ -71,6 +71,11 @@ struct PlannedFailover {
   /// The master's address. Throws if a switchover is not possible now.
   func settledMaster() throws -> String {
     let status = Fields(try connection.ask(["HOLDFAST.STATUS"]))
+    guard status.text("mode") != "cluster" else {
+      throw Failure(
+        "A switchover needs Sentinel, but this daemon uses a cluster. Run CLUSTER FAILOVER on the "
+          + "replica that should become its shard's master.")
+    }
     guard status.text("state") == "serving" else {
       let reason = status.text("reason")
       throw Failure(

@@ -7,8 +7,10 @@ struct StatusScreen {
   var drawing = Drawing()
 
   func text(_ status: Fields) -> String {
-    [head(status), sentinels(status), replicas(status), traffic(status), failovers(status)]
-      .filter { !$0.isEmpty }.joined(separator: "\n")
+    let parts =
+      ShardScreen(status, drawing).map { [head(status), $0.table, traffic(status)] }
+      ?? [head(status), sentinels(status), replicas(status), traffic(status), failovers(status)]
+    return parts.filter { !$0.isEmpty }.joined(separator: "\n")
   }
 
   /// The one-line summary: state, master, waiting requests and reachable sentinels.
@@ -16,6 +18,10 @@ struct StatusScreen {
     let (word, tone) = state(status)
     let isServing = Self.isServing(status)
     let risk = isServing && !status.isNull("risk") ? ", AT RISK: \(status.text("risk"))" : ""
+    if let cluster = ShardScreen(status, drawing) {
+      return drawing.paint(word + risk, risk.isEmpty ? tone : .bad)
+        + "; \(cluster.shardSummary), \(status.text("waiting")) waiting, \(cluster.nodeSummary)\n"
+    }
     let master =
       status.isNull("master")
       ? "no master yet" : "\(isServing ? "" : "last ")master \(status.text("master"))"
@@ -92,7 +98,7 @@ struct StatusScreen {
     var text = drawing.paint(word, tone) + "\n"
     if let waits = waits(status) { text += drawing.field(isServing ? "Writes" : "Requests", waits) }
     if !status.isNull("awaited") { text += drawing.field("Waiting for", status.text("awaited")) }
-    text += master(status)
+    text += ShardScreen(status, drawing)?.head ?? master(status)
     if isServing, !status.isNull("risk") {
       text += drawing.field(
         "AT RISK", "automatic failover may not be possible: \(status.text("risk"))", .bad)

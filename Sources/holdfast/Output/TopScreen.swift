@@ -24,7 +24,8 @@ struct TopScreen {
     if let waits = status.waits(now) {
       text += drawing.line("\(isServing ? "Writes" : "Requests"): \(waits)", indent: 2)
     }
-    text += "\(isServing ? "Master" : "Last master") \(now.text("master")), "
+    let master = "\(isServing ? "Master" : "Last master") \(now.text("master"))"
+    text += "\(ShardScreen(now, drawing)?.shardSummary ?? master), "
     text += "\(now.counted("clients", "client")), \(now.text("in-flight")) in flight, "
     return text + drawing.paint("\(waiting) waiting", waiting > 0 ? .warning : nil) + "\n\n"
   }

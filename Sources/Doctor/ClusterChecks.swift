@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// What is known about a cluster, in addition to its nodes.
+package struct ClusterFacts: Sendable, Equatable {
+  /// A master that owns slots, and its replicas. The addresses are those of ``DeploymentFacts/nodes``.
+  package struct Shard: Sendable, Equatable {
+    let master: String
+    let replicas: [String]
+
+    package init(master: String, replicas: [String]) {
+      self.master = master
+      self.replicas = replicas
+    }
+  }
+
+  /// The settings that the checks read from each node.
+  package static let parameters = [
+    "cluster-node-timeout", "cluster-require-full-coverage", "cluster-replica-no-failover",
+  ]
+  /// The entry of a node's `info` that lists its migrating and importing slots.
+  package static let openSlotsField = "open-slots"
+
+  package var shards: [Shard] = []
+
+  package init() {}
+}
+
+extension Doctor {
+  static let clusterChecks: [Check] =
+    [coverage, openSlots, voters, shardReplicas, nodeTimeout, fullCoverage, emptyRestarts]
+    + nodeChecks + shardChecks.map(forEachShard)
+
+  private static let slotCount: Int64 = 16_384
+
+  /// Applies a check for one master and its replicas to each shard.
+  private static func forEachShard(_ check: @escaping Check) -> Check {
+    { facts in
+      (facts.cluster?.shards ?? []).flatMap { shard in
+        var part = facts
+        part.nodes = facts.nodes.filter {
+          $0.address == shard.master || shard.replicas.contains($0.address)
+        }
+        return check(part)
+      }
+    }
+  }
+
+  private static let coverage: Check = { facts in
+    facts.reachableNodes.compactMap { node in
+      guard let assigned = node.infoNumber("cluster_slots_assigned"), assigned < slotCount else {
+        return nil
+      }
+      return Finding(
+        .critical, "slots-unassigned", node.address,
+        "only \(assigned) of \(slotCount) hash slots are assigned",
+        "Requests for the other slots fail. Run redis-cli --cluster fix.")
+    }
+  }
+
+  private static let openSlots: Check = { facts in
+    facts.reachableNodes.compactMap { node in
+      guard let slots = node.info[ClusterFacts.openSlotsField], !slots.isEmpty else { return nil }
+      return Finding(
+        .warning, "slots-open", node.address, "slots are being migrated: \(slots.prefix(80))",
+        "This is normal during resharding. Otherwise run redis-cli --cluster fix, because "
+          + "multi-key commands in these slots can wait until they time out.")
+    }
+  }
+
+  private static let voters: Check = { facts in
+    guard let count = facts.cluster?.shards.count, (1...2).contains(count) else { return [] }
+    return [
+      Finding(
+        .critical, "masters-too-few", deployment, "fewer than three masters own slots",
+        "A failover needs the votes of a majority of the masters. Run at least three shards.")
+    ]
+  }
+
+  private static let shardReplicas: Check = { facts in
+    (facts.cluster?.shards ?? []).compactMap { shard in
+      let isCovered = facts.replicas.contains {
+        shard.replicas.contains($0.address) && $0.settings["cluster-replica-no-failover"] != "yes"
+      }
+      guard !isCovered else { return nil }
+      return Finding(
+        .critical, "shard-without-replica", shard.master, "no replica can replace this master",
+        "If it fails, its slots are unavailable. Start its replica, or add one with redis-cli "
+          + "--cluster add-node --cluster-slave, and leave cluster-replica-no-failover off.")
+    }
+  }
+
+  /// Failure detection takes up to 1.5 times the node timeout, and the election about a second.
+  private static let nodeTimeout: Check = { facts in
+    guard let timeout = facts.reachableNodes.compactMap({ $0.number("cluster-node-timeout") }).max()
+    else { return [] }
+    let needed = timeout * 3 / 2 + 2000
+    guard needed > facts.waitMilliseconds else { return [] }
+    return [
+      Finding(
+        .warning, "node-timeout-long", deployment,
+        "with cluster-node-timeout \(timeout), a failover can take \(needed) ms, but requests wait "
+          + "only \(facts.waitMilliseconds) ms",
+        "Requests will fail with NOMASTER"
+          + (facts.isHastened ? " if a master freezes or its host fails" : "")
+          + ". Lower cluster-node-timeout on every node (5000 suits most networks), or raise "
+          + "failover.waitMilliseconds.")
+    ]
+  }
+
+  private static let fullCoverage: Check = { facts in
+    facts.reachableNodes.filter { $0.settings["cluster-require-full-coverage"] == "yes" }.map {
+      Finding(
+        .warning, "full-coverage-required", $0.address, "cluster-require-full-coverage is on",
+        "An outage of one shard stops all others. Run CONFIG SET cluster-require-full-coverage no "
+          + "on every node, then CONFIG REWRITE.")
+    }
+  }
+
+  private static let emptyRestarts: Check = { facts in
+    facts.reachableNodes.filter { $0.settings["save"] == "" && $0.settings["appendonly"] == "no" }
+      .map {
+        Finding(
+          .warning, "persistence-off", $0.address, "save and appendonly are off",
+          "A master that restarts before it is replaced comes back empty and wipes its replicas. "
+            + "Run CONFIG SET appendonly yes, or disable automatic restarts.")
+      }
+  }
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import Wording
+
+/// Formats the cluster's part of the reply to `HOLDFAST.STATUS`.
+struct ShardScreen {
+  private static let slotCount: Int64 = 16_384
+  /// After resharding, a shard may own thousands of ranges. The JSON output has them all.
+  private static let rangesMax = 3
+
+  private let status: Fields
+  private let drawing: Drawing
+
+  /// Nil unless the daemon uses a cluster.
+  init?(_ status: Fields, _ drawing: Drawing) {
+    guard status.text("mode") == "cluster" else { return nil }
+    self.status = status
+    self.drawing = drawing
+  }
+
+  /// How many of the shards with slots are served.
+  var shardSummary: String {
+    let owners = status.list("shards").filter { $0.number("slot-count") > 0 }
+    let serving = owners.count { $0.text("state") == "serving" }
+    return "\(serving) of \(counted(owners.count, "shard")) serving"
+  }
+
+  var nodeSummary: String {
+    "\(status.number("nodes-reachable")) of \(status.number("nodes-known")) nodes reachable"
+  }
+
+  var head: String {
+    let text = drawing.field("Cluster", "\(shardSummary), \(nodeSummary)")
+    let missing = Self.slotCount - status.number("slots-assigned")
+    guard missing > 0, missing < Self.slotCount else { return text }
+    return text + drawing.field("PROBLEM", "hash slots without a shard: \(missing)", .bad)
+  }
+
+  var table: String {
+    let rows = status.list("shards").map { shard -> [String] in
+      let ranges = shard.text("slots").split(separator: " ")
+      let slots =
+        ranges.isEmpty
+        ? "none"
+        : ranges.count > Self.rangesMax
+          ? "\(shard.number("slot-count")) in \(ranges.count) ranges" : shard.text("slots")
+      let replicas = shard.list("replicas").map(Self.describe).joined(separator: ", ")
+      return [
+        shard.text("shard"), shard.text("master"), shard.text("state"), slots,
+        replicas.isEmpty ? "none" : replicas,
+      ]
+    }
+    guard !rows.isEmpty else { return "" }
+    let heading = ["#", "MASTER", "STATE", "SLOTS", "REPLICAS"]
+    return "Shards:\n" + drawing.table([heading] + rows, indent: "  ")
+  }
+
+  private static func describe(_ replica: Fields) -> String {
+    let address = replica.text("address")
+    if !replica.isNull("failure") { return "\(address) (unreachable)" }
+    if !replica.isTrue("linked") { return "\(address) (not replicating)" }
+    return replica.isTrue("promotable") ? address : "\(address) (nofailover)"
+  }
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+import Testing
+
+@testable import Doctor
+
+struct ClusterCheckTests {
+  /// Nodes 0 to 2 are masters, and nodes 3 to 5 their replicas.
+  private func findings(_ change: (inout DeploymentFacts) -> Void) -> [String] {
+    var facts = DeploymentFacts.healthy
+    let (master, replica) = (facts.nodes[0], facts.nodes[1])
+    (facts.masterName, facts.sentinels, facts.cluster) = (nil, [], ClusterFacts())
+    facts.nodes = (0..<6).map { index in
+      var node = index < 3 ? master : replica
+      (node.host, node.port) = ("10.0.1.\(index)", 7000 + index)
+      node.info["redis_mode"] = "cluster"
+      node.info["cluster_slots_assigned"] = "16384"
+      node.settings["cluster-node-timeout"] = "5000"
+      node.settings["min-replicas-to-write"] = "0"
+      return node
+    }
+    let addresses = facts.nodes.map(\.address)
+    facts.cluster?.shards = (0..<3).map {
+      .init(master: addresses[$0], replicas: [addresses[$0 + 3]])
+    }
+    change(&facts)
+    return Doctor.examine(facts).map { "\($0.code) \($0.subject)" }
+  }
+
+  @Test func aHealthyClusterHasNoFindings() { #expect(findings { _ in } == []) }
+
+  @Test func slotsAreChecked() {
+    let unassigned = findings { $0.nodes[1].info["cluster_slots_assigned"] = "16000" }
+    #expect(unassigned == ["slots-unassigned 10.0.1.1:7001"])
+    let open = findings { $0.nodes[2].info[ClusterFacts.openSlotsField] = "7" }
+    #expect(open == ["slots-open 10.0.1.2:7002"])
+  }
+
+  @Test func shardsAreCheckedSeparately() {
+    let excluded = findings { $0.nodes[4].settings["cluster-replica-no-failover"] = "yes" }
+    #expect(excluded == ["shard-without-replica 10.0.1.1:7001"])
+    for (host, expected) in [("10.0.1.2", ["replica-with-master 10.0.1.2:7005"]), ("10.0.1.0", [])]
+    {
+      let found = findings {
+        $0.nodes[5].host = host
+        $0.cluster?.shards[2] = .init(master: "10.0.1.2:7002", replicas: ["\(host):7005"])
+      }
+      #expect(found == expected)
+    }
+    #expect(findings { $0.cluster?.shards.removeLast() } == ["masters-too-few deployment"])
+  }
+
+  @Test func settingsAreChecked() {
+    let slow = findings { $0.nodes[3].settings["cluster-node-timeout"] = "15000" }
+    #expect(slow == ["node-timeout-long deployment"])
+    let strict = findings { $0.nodes[0].settings["cluster-require-full-coverage"] = "yes" }
+    #expect(strict == ["full-coverage-required 10.0.1.0:7000"])
+    let volatile = findings {
+      $0.nodes[0].settings.merge(["save": "", "appendonly": "no"]) { $1 }
+    }
+    #expect(volatile.contains("persistence-off 10.0.1.0:7000"))
+  }
+}

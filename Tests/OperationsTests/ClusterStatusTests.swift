@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import Settings
+import Testing
+import Wording
+
+@testable import Failover
+@testable import Operations
+
+extension ClusterStatus {
+  /// Shard 0 is healthy. Shard 1 has lost its master and has no replica.
+  static var sample: ClusterStatus {
+    func view(_ host: String, _ state: MasterView.State) -> MasterView {
+      MasterView(generation: 1, address: NodeAddress(host: host, port: 1), runID: "r", state: state)
+    }
+    let replica = Replica(address: .init(host: "c", port: 1), isLinked: true, isPromotable: true)
+    let shards = [
+      Shard(
+        index: 0, view: view("a", .serving(isProvisional: false)), epoch: 1,
+        slots: SlotSet(0..<100), replicas: [replica]),
+      Shard(
+        index: 1, view: view("b", .waiting(reason: "b:1: timed out")), epoch: 2,
+        slots: SlotSet(100..<16_384), replicas: []),
+    ]
+    return ClusterStatus(shards: shards, nodesReachable: 2, nodesKnown: 3)
+  }
+}
+
+struct ClusterStatusTests {
+  private var snapshot: Snapshot {
+    var snapshot = Snapshot()
+    snapshot.settings.cluster.addresses = [NodeAddress(host: "a", port: 1)]
+    snapshot.monitor.cluster = .sample
+    return snapshot
+  }
+
+  @Test func theStatusListsShards() {
+    let status = Fields(snapshot.status)
+    let shards = status.list("shards")
+    #expect(status.text("mode") == "cluster" && status.number("slots-assigned") == 16_384)
+    #expect(shards.map { $0.text("slots") } == ["0-99", "100-16383"])
+    #expect(shards.map { $0.text("state") } == ["serving", "waiting"])
+    #expect(shards.map { $0.list("replicas").map { $0.text("address") } } == [["c:1"], []])
+  }
+
+  @Test func metricsArePerShardAndOnlyForClusters() {
+    let lines = snapshot.metrics.split(separator: "\n")
+    #expect(lines.contains(#"holdfast_shard_serving{shard="1"} 0"#))
+    #expect(lines.contains(#"holdfast_shard_slots{shard="0"} 100"#))
+    #expect(lines.contains("holdfast_replicas_promotable 0"))
+    #expect(!Snapshot().metrics.contains("holdfast_shard_"))
+  }
+
+  @Test func thePageAndTheStatusLineDoNotMentionSentinels() {
+    let page = StatusPage(snapshot, isPaused: false).html.markup
+    let body = page.split(separator: "<body>").last ?? ""
+    let line = StatusService.line(
+      snapshot.monitor, waiting: 0, refusedDatabases: [], isFixed: false)
+    #expect(body.contains("1 of 2 shards serving") && body.contains("b:1: timed out"))
+    #expect(line.contains("2 of 3 cluster nodes reachable"))
+    #expect(!(body + line).lowercased().contains("sentinel"))
+  }
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import Testing
+import Wording
+
+@testable import holdfast
+
+struct ShardScreenTests {
+  private var status: Fields {
+    func shard(_ index: Int, _ state: String, _ slots: String, _ replicas: [RESPValue]) -> RESPValue
+    {
+      .fields([
+        ("shard", .count(index)), ("master", .text("m\(index):1")), ("state", .text(state)),
+        ("slots", .text(slots)), ("slot-count", .count(slots.isEmpty ? 0 : 8000)),
+        ("replicas", .array(replicas)),
+      ])
+    }
+    let replica = RESPValue.fields([("address", .text("r:1")), ("failure", .text("timed out"))])
+    let shards = [
+      shard(0, "serving", "0-7999", [replica]), shard(1, "waiting", "1 3 5 7-8003", []),
+      shard(2, "serving", "", []),
+    ]
+    return Fields(
+      .fields([
+        ("mode", .text("cluster")), ("state", .text("waiting")), ("reason", .text("shard 1")),
+        ("waiting", .count(0)), ("nodes-reachable", .count(2)), ("nodes-known", .count(4)),
+        ("slots-assigned", .count(16_000)), ("shards", .array(shards)),
+      ]))
+  }
+
+  @Test func shardsReplaceSentinelsAndReplicas() {
+    let text = StatusScreen().text(status)
+    let lines = text.split(separator: "\n").map { $0.split(separator: " ").joined(separator: " ") }
+    #expect(lines.contains("0 m0:1 serving 0-7999 r:1 (unreachable)"))
+    #expect(lines.contains("1 m1:1 waiting 8000 in 4 ranges none"))
+    #expect(lines.contains("2 m2:1 serving none none"))
+    #expect(text.contains("hash slots without a shard: 384"))
+    #expect(!text.lowercased().contains("sentinel"))
+  }
+
+  @Test func theSummaryCountsShardsWithSlots() {
+    #expect(
+      StatusScreen().line(status)
+        .hasSuffix("; 1 of 2 shards serving, 0 waiting, 2 of 4 nodes reachable\n"))
+  }
+}
