@@ -66,7 +66,7 @@ struct ClusterLoop: ControlLoop {
       case .event(.tick):
         handle(.tick, &tasks)
         endIdleNodes()
-      case .event, .note: break
+      case .event, .note, .failoverAccepted: break
       }
     }
   }
