@@ -197,7 +197,8 @@ def command_costs(hosts, port):
     loads["SESSION.SET, one session, two hosts"] = [commands["SESSION.SET, one session"]], lambda: split
     # Each page view of a session goes to the host that did not serve the previous one.
     for name, steps in (("plain page view, two hosts", ("GET", "SETEX")),
-                        ("page view, two hosts", ("SESSION.GET", "SESSION.SET, changed"))):
+                        ("page view, unchanged, two hosts", ("SESSION.GET", "SESSION.SET, unchanged")),
+                        ("page view, changed, two hosts", ("SESSION.GET", "SESSION.SET, changed"))):
         loads[name] = [commands[step] for step in steps], lambda: others if turn % 2 else connections
 
     def run(load, turns):
