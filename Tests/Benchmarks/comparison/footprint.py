@@ -24,7 +24,7 @@ CLIENTS = 5000
 # A new daemon polls the sentinels more often at first.
 STARTUP_SECONDS = 8
 # Just below a power of two, like a million, so that Redis' hash tables are about as full as with a million sessions.
-SESSIONS = 16_000
+SESSIONS = 4000
 BATCH = 100
 MEBIBYTE = 1 << 20
 SESSION_KINDS: dict[str, Callable[[bytes], tuple[object, ...]]] = {
