@@ -212,6 +212,29 @@ import Testing
     #expect(driver.view.isWaiting)
   }
 
+  /// A sentinel that has just switched lists every replica as `disconnected`, without a run id.
+  @Test(
+    arguments: [
+      (true, .disconnected, false), (false, .disconnected, true),
+      (true, [.disconnected, .subjectivelyDown], true),
+    ] as [(Bool, InstanceFlags, Bool)])
+  func aFormerMasterThatSentinelsHaveNotContactedYet(
+    isAlive: Bool, flags: InstanceFlags, isHopeless: Bool
+  ) {
+    var driver = Driver.planned(selecting: true)
+    driver.promoteB()
+    if !isAlive { driver.change(Driver.a, to: .dead) }
+    let replicas = [ReplicaRecord(address: Driver.a, flags: flags, isLinkedToMaster: false)]
+    for number in 1...3 { driver.poll(number, names: Driver.b, epoch: 2, replicas: replicas) }
+    driver.pass(600)
+    #expect(driver.isServing && driver.view.address == Driver.b)
+    #expect((driver.tracker.status.risk != nil) == isHopeless)
+    driver.change(Driver.b, to: .dead)
+    driver.report(.closed)
+    driver.pass(2000)
+    #expect(driver.view.isHopeless == isHopeless && !driver.isServing)
+  }
+
   @Test func unknownMasterNameIsHopelessAndSaidOncePerSentinel() {
     var driver = Driver()
     for number in 1...3 {

@@ -90,10 +90,7 @@ struct FailoverReportTests {
   /// that is left.
   @Test("The new master dies before the old one follows it: all that it took is told as lost")
   func staleSuccessor() async throws {
-    // Right after a switch, the sentinels list the old master as `disconnected`. Until the daemon
-    // reads those lists again, it would consider a second failover impossible and fail requests.
-    let arguments = setting("failover.whenImpossible=wait")
-    try await withLab(TopologyOptions { $0.replicas = 1 }, arguments: arguments) { lab, daemon in
+    try await withLab(TopologyOptions { $0.replicas = 1 }) { lab, daemon in
       let (old, new) = (lab.nodes[0], lab.nodes[1])
       let (left, back) = (Moment(), Moment())
       let history = try await Load.on(daemon) { load in

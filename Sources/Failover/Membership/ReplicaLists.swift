@@ -69,9 +69,19 @@ struct ReplicaLists {
   /// Why the replicas rule out a failover; nil if they do not.
   var shortage: String? {
     let isAnyPromotable = reachable.contains {
-      $0.unidentifiedCount > 0 || $0.replicas.contains(where: \.isPromotable)
+      $0.unidentifiedCount > 0 || $0.replicas.contains { $0.isPromotable || isBeingContacted($0) }
     }
     return !reachable.isEmpty && !isAnyPromotable ? "no replica can be promoted" : nil
+  }
+
+  /// After a switch, a sentinel lists every replica as `disconnected` until its next tick
+  /// (`sentinel.c`, `sentinelResetMasterAndChangeAddress`). The lists are read at that moment, and
+  /// no event reports that the flag is cleared, so it does not rule out a failover.
+  private func isBeingContacted(_ replica: ReplicaRecord) -> Bool {
+    guard let former = generation?.previous, replica.runID == nil, replica.priority > 0,
+      !replica.flags.contains(.subjectivelyDown)
+    else { return false }
+    return replica.address != former || isFormerMasterAwaited
   }
 
   /// How many replicas Sentinel may promote, including those that are down. A former master that is
