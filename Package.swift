@@ -70,7 +70,7 @@ let package = Package(
     .target(
       name: "Proxy",
       dependencies: [
-        "Clocks", "Failover", "RESP", "Sessions", "Wording",
+        "Failover", "Platform", "RESP", "Sessions", "Wording",
         .product(name: "DequeModule", package: "swift-collections"),
         .product(name: "Histogram", package: "hdrhistogram-swift"),
       ],
@@ -80,8 +80,7 @@ let package = Package(
     .target(name: "Wording", dependencies: ["RESP"], swiftSettings: strict),
 
     // Input and output.
-    .target(name: "Clocks", swiftSettings: strict),
-    .target(name: "Threads", swiftSettings: strict),
+    .target(name: "Platform", swiftSettings: strict),
     // Two small clients: a blocking one, which needs no NIO, and a pipelined one.
     .target(name: "RESPBlockingClient", dependencies: ["RESP"], swiftSettings: strict),
     .target(
@@ -90,14 +89,14 @@ let package = Package(
     .target(name: "Resolver", dependencies: nio, swiftSettings: strict),
     .target(
       name: "SentinelMonitor",
-      dependencies: ["Clocks", "Doctor", "Failover", "RESP", "RESPClient", "Resolver", nioTLS]
+      dependencies: ["Doctor", "Failover", "Platform", "RESP", "RESPClient", "Resolver", nioTLS]
         + nio,
       swiftSettings: strict),
     .systemLibrary(name: "CLinux"),
     .target(
       name: "Gateway",
       dependencies: [
-        "CLinux", "Clocks", "Failover", "Proxy", "RESP", "Resolver", "Sessions", "Threads", nioTLS,
+        "CLinux", "Failover", "Platform", "Proxy", "RESP", "Resolver", "Sessions", nioTLS,
         .product(name: "NIOTLS", package: "swift-nio"),
       ] + nio,
       swiftSettings: strict),
@@ -105,7 +104,7 @@ let package = Package(
       name: "CSystemd", pkgConfig: "libsystemd", providers: [.apt(["libsystemd-dev"])]),
     .target(
       name: "Systemd",
-      dependencies: ["CLinux", "CSystemd", "Clocks", "RESP", "Threads", "Wording"],
+      dependencies: ["CLinux", "CSystemd", "Platform", "RESP", "Wording"],
       swiftSettings: strict),
     .systemLibrary(name: "CYAML", providers: [.apt(["libyaml-dev"])]),
     .target(
@@ -119,7 +118,7 @@ let package = Package(
     .target(
       name: "Operations",
       dependencies: [
-        "Clocks", "Doctor", "Failover", "Gateway", "Proxy", "RESP", "Resolver", "SentinelMonitor",
+        "Doctor", "Failover", "Gateway", "Platform", "Proxy", "RESP", "Resolver", "SentinelMonitor",
         "Sessions", "Settings", "Systemd", "Wording", nioTLS,
         .product(name: "Histogram", package: "hdrhistogram-swift"),
         .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -148,7 +147,7 @@ let package = Package(
     .executableTarget(
       name: "holdfast",
       dependencies: [
-        "Clocks", "Failover", "RESP", "RESPBlockingClient", "Setup", "Wording",
+        "Failover", "Platform", "RESP", "RESPBlockingClient", "Setup", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),
@@ -188,7 +187,7 @@ let package = Package(
     // Real Redis and Sentinel processes, for the demo, the tests and the benchmarks.
     .target(
       name: "RedisLab",
-      dependencies: ["RESP", "RESPBlockingClient", "Threads"],
+      dependencies: ["Platform", "RESP", "RESPBlockingClient"],
       swiftSettings: strict),
     .executableTarget(
       name: "holdfast-lab",

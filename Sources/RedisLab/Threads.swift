@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Threads
+import Platform
 
 /// Runs a body on a dedicated thread: blocking work never sits on the cooperative pool.
 public enum LabThread {

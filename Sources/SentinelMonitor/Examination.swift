@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import Clocks
+import Platform
 public import Doctor
 public import Failover
 import Glibc

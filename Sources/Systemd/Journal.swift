@@ -3,7 +3,7 @@
 import CSystemd
 import Glibc
 import Synchronization
-import Threads
+import Platform
 
 /// The event log: ``post(_:)`` never blocks, one thread writes.
 ///

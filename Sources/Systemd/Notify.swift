@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import CSystemd
-import Clocks
+import Platform
 import Glibc
 import Wording
 

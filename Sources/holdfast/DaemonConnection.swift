@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Clocks
+import Platform
 import Glibc
 import RESP
 import RESPBlockingClient

@@ -4,7 +4,7 @@ import Dispatch
 import Glibc
 import NIOConcurrencyHelpers
 import NIOCore
-import Threads
+import Platform
 
 /// A worker's event loop: one thread that waits for descriptors, timers and tasks from other
 /// threads.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Clocks
+import Platform
 
 #if canImport(Glibc)
   import Glibc

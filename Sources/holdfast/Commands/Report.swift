@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
-import Clocks
+import Platform
 import Glibc
 import RESP
 import Wording

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Clocks
+import Platform
 import Glibc
 
 /// Shows on standard error what a long operation is doing, and how long it has been running.
