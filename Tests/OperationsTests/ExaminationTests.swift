@@ -37,7 +37,9 @@ struct ExaminationTests {
   }
 
   @Test func onlyADenialOrAMissingCommandPreventsRepointing() {
-    let replies = [Self.denied, Self.absent, .text("OK"), .error("ERR Unknown subcommand"), nil]
+    let replies: [RESPValue?] = [
+      Self.denied, Self.absent, .text("OK"), .error("ERR Unknown subcommand"), nil,
+    ]
     let isRefused = replies.map { reply in
       var node = DeploymentFacts.Server(host: "10.0.0.1", port: 6379)
       node.readRepointPermission(reply)
