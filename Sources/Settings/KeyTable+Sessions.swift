@@ -8,7 +8,7 @@ extension KeyTable {
     Field(
       "database", \.database, .integer(0...1_000_000),
       "Database for native sessions, regardless of `SELECT`.",
-      details: "It must exist in Redis."),
+      details: "It must exist in Redis. On a cluster, sessions are in database 0."),
     Field(
       "prefix", \.prefix, .word("a prefix", bytesMax: 64),
       "Prefix for all keys of native sessions."),

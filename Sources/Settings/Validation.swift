@@ -103,8 +103,9 @@ extension Reader {
     guard settings.cluster.databases == .reject, !wrong.contains("cluster.databases") else {
       return
     }
+    // The default of `sessions.database` is not 0, and does not apply to a cluster.
     for (path, database) in zip(["redis.database", "sessions.database"], settings.databases)
-    where database != 0 {
+    where database != 0 && !hasDefault(path) {
       complain(
         about: path, "a cluster has only database 0; set it to 0, or set cluster.databases to fold")
     }

@@ -81,8 +81,6 @@ struct Wiring {
     proxy.durability = durability(settings.durability)
     if settings.cluster.isEnabled {
       proxy.cluster = ClusterOptions(foldsDatabases: settings.cluster.databases == .fold)
-      // Validation allows other databases only if they are folded.
-      (proxy.database, proxy.sessions.database) = (0, 0)
     }
     if !settings.locks.prefixes.isEmpty { proxy.driverLocks = settings.locks }
     if !settings.repairs.ttlPrefixes.isEmpty || !settings.repairs.tombstonePrefixes.isEmpty {
