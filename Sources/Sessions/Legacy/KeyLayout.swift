@@ -21,10 +21,10 @@ extension SessionKeys {
   func stored(ofLegacyLock key: [UInt8]) -> [UInt8]? { name(in: key, "lock:session:") }
 
   /// A user's session index in key format 1. Returns nil for a name in braces, because that key
-  /// is another user's index in key format 2.
+  /// is another user's index in key format 2, and in a cluster.
   func legacyIndex(ofUser user: [UInt8]) -> [UInt8]? {
     let index = key("user:", user, ":sessions")
-    return braced(index) == nil ? nil : index
+    return isCluster || braced(index) == nil ? nil : index
   }
 
   /// Converts a key name from format 1 to format 2. Returns nil for any other key.

@@ -60,9 +60,12 @@ public struct SessionKeys: Sendable, Equatable {
   public func epoch(ofUser user: [UInt8]) -> [UInt8] { userEpochs.key(user) }
   /// A user's attached keys: a sorted set of ``IndexMember`` by attachment time. No script needs
   /// another key in its hash slot, so it has one name in both key formats.
-  public func attached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":keys") }
+  public func attached(toUser user: [UInt8]) -> [UInt8] { key(userHead, user, userTail + "keys") }
   /// The address and `META` of each attached key.
-  func aboutAttached(toUser user: [UInt8]) -> [UInt8] { key("user:", user, ":about") }
+  func aboutAttached(toUser user: [UInt8]) -> [UInt8] { key(userHead, user, userTail + "about") }
+  /// In a cluster those two have a hash tag, so that a user depends on only one shard.
+  private var userHead: String { isCluster ? "user:{" : "user:" }
+  private var userTail: String { isCluster ? "}:" : ":" }
   /// The global epoch, which the first `SESSION.LOGOUTALL *` creates.
   public var globalEpoch: [UInt8] { key("sessions:epoch", []) }
   /// Exists for 30 days after a `SESSION.LOGOUTALL` of this user, or of all users if `user` is
@@ -111,7 +114,7 @@ public struct SessionKeys: Sendable, Equatable {
   func isSessionIndex(_ key: [UInt8]) -> Bool { name(in: key, "user:", ":sessions") != nil }
 
   /// The user in an ``attached(toUser:)`` key, or nil for any other key.
-  func user(ofAttached key: [UInt8]) -> [UInt8]? { name(in: key, "user:", ":keys") }
+  func user(ofAttached key: [UInt8]) -> [UInt8]? { name(in: key, userHead, userTail + "keys") }
 
   /// Escapes text for use in a glob pattern.
   static func literal(_ text: [UInt8]) -> [UInt8] {
