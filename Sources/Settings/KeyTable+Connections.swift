@@ -240,7 +240,7 @@ extension KeyTable {
     Field(
       "hasten", \.haste, .choice,
       "Send `SENTINEL FAILOVER` as soon as the master refuses connections and the sentinels have "
-        + "lost it too.",
+        + "lost it too. On a cluster, send `CLUSTER FAILOVER FORCE` to the best replica.",
       details:
         "It helps if `down-after-milliseconds` is 3000 or more. An ACL user on the sentinels "
         + "needs `+sentinel|failover`. Run `holdfast maintenance 10m` before you stop Redis on "
