@@ -58,9 +58,9 @@ struct Budget {
     client.usage.inFlightBytes += byteCount
   }
 
-  /// Reverses a charge. `client` is nil if it has disconnected.
-  mutating func refund(_ client: Client?, _ byteCount: Int) {
-    commands -= 1
+  /// Reverses the charges for `count` commands. `client` is nil if it has disconnected.
+  mutating func refund(_ client: Client?, _ byteCount: Int, count: Int = 1) {
+    commands -= count
     commandBytes -= byteCount
     client?.usage.inFlightBytes -= byteCount
     assert(commands >= 0 && commandBytes >= 0)

@@ -28,14 +28,18 @@ struct ReplyOrder {
     issued -= 1
   }
 
-  /// Answers the command at `position`, and appends every reply that is now in order to `output`.
+  /// Answers `count` commands from `position` on, and appends every reply that is now in order to
+  /// `output`. Several commands can be answered together only if all earlier ones are answered.
   mutating func answer(
-    _ position: UInt64, with reply: UnsafeRawBufferPointer, into output: inout [UInt8]
+    _ position: UInt64, with reply: UnsafeRawBufferPointer, count: UInt32 = 1,
+    into output: inout [UInt8]
   ) {
-    precondition(position >= answered && position < issued, "a command is answered once")
+    precondition(
+      position >= answered && position + UInt64(count) <= issued, "a command is answered once")
+    assert(count == 1 || position == answered)
     guard position == answered else { return hold(position, Array(reply)) }
     output.append(contentsOf: reply)
-    answered += 1
+    answered += UInt64(count)
     if !messages.isEmpty { releaseMessages(into: &output) }
     var due = 0
     while due < held.count, held[due].position == answered {

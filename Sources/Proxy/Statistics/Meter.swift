@@ -45,10 +45,10 @@ struct Meter {
     traffic.untake(index)
   }
 
-  mutating func answered(_ due: DueReply, isError: Bool) {
+  mutating func answered(_ due: DueReply, isError: Bool, count: UInt32 = 1) {
     guard let kind = due.traffic else { return }
     let microseconds = nowMicroseconds - due.sentMicroseconds
-    traffic.answered(kind, microseconds: microseconds, isError: isError)
+    traffic.answered(kind, microseconds: microseconds, isError: isError, count: count)
   }
 
   mutating func answered(session command: SessionCommand.Kind, _ answer: SessionReply) {

@@ -79,6 +79,14 @@ public struct Traffic: Sendable {
       }
     }
 
+    fileprivate mutating func record(_ microseconds: UInt64, _ isError: Bool, _ times: UInt32) {
+      count += UInt64(times)
+      if isError { errors += UInt64(times) }
+      let (sum, isOverflow) = microseconds.multipliedReportingOverflow(by: UInt64(times))
+      sumMicroseconds = sumMicroseconds.addingClamped(isOverflow ? .max : sum)
+      window.record(min(microseconds, 60_000_000), count: times)
+    }
+
     fileprivate mutating func rotate() {
       guard window.totalCount > 0 || former.totalCount > 0 else { return }
       Self.add(window, to: &buckets)
@@ -120,13 +128,11 @@ public struct Traffic: Sendable {
     if commands[place] > 0 { commands[place] -= 1 }
   }
 
-  mutating func answered(_ kind: TrafficClass, microseconds: Int64, isError: Bool) {
-    let place = Int(kind.rawValue)
-    classes[place].count += 1
-    if isError { classes[place].errors += 1 }
-    let value = UInt64(clamping: microseconds)
-    classes[place].sumMicroseconds = classes[place].sumMicroseconds.addingClamped(value)
-    _ = classes[place].window.record(min(value, 60_000_000))
+  /// Records `count` commands with the same latency.
+  mutating func answered(
+    _ kind: TrafficClass, microseconds: Int64, isError: Bool, count: UInt32 = 1
+  ) {
+    classes[Int(kind.rawValue)].record(UInt64(clamping: microseconds), isError, count)
   }
 
   mutating func rotate(nowMilliseconds now: Int64) {

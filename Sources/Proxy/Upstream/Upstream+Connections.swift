@@ -184,9 +184,11 @@ extension Upstream {
     }
   }
 
+  /// - Parameter count: How many commands `frame` contains. A large command is always alone.
   func enqueue(
     _ frame: UnsafeRawBufferPointer, _ client: ClientID, _ position: UInt64, _ kind: EntryKind,
-    on link: Link, isSilent: Bool = false, isSingle: Bool = false, traffic: TrafficClass? = nil
+    on link: Link, isSilent: Bool = false, isSingle: Bool = false, traffic: TrafficClass? = nil,
+    count: UInt32 = 1
   ) {
     if link.queue.isEmpty { link.progressMilliseconds = now }
     if frame.count > [UInt8].keptBytesMax, let command = context.outbox.part(frame) {
@@ -199,7 +201,7 @@ extension Upstream {
       link.queue.append(
         frame, client: client, position: position, kind: kind, isSilent: isSilent,
         isSingle: isSingle || held.isInspecting, traffic: traffic,
-        nowMicroseconds: context.meter.nowMicroseconds)
+        nowMicroseconds: context.meter.nowMicroseconds, count: count)
     }
     context.outbox.queue(link)
   }

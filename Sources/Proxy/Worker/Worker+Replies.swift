@@ -16,6 +16,10 @@ extension Worker {
     while link.id == id {
       do throws(ProtocolError) {
         guard let frame = try link.scanner.next(in: bytes, from: offset) else { return offset }
+        if let byteCount = deliverBatch(link, upstream, frame, bytes, from: offset) {
+          offset += byteCount
+          continue
+        }
         let reply = UnsafeRawBufferPointer(rebasing: bytes[offset..<offset + frame.byteCount])
         offset += frame.byteCount
         receive(link, upstream, frame, reply)

@@ -78,6 +78,10 @@ extension Worker {
     {
       do throws(ProtocolError) {
         guard let request = try client.scanner.next(in: bytes, from: offset) else { break reading }
+        if let byteCount = forwardBatch(client, request, bytes, from: offset) {
+          offset += byteCount
+          continue
+        }
         if !request.isEmpty {
           switch dispatch(client, request, bytes, offset) {
           case .done, .rejected:
@@ -106,6 +110,7 @@ extension Worker {
     return client.block == .closing ? bytes.count : offset
   }
 
+  /// The general path. Its rules must also hold in ``forwardBatch(_:_:_:from:)``.
   private func dispatch(
     _ client: Client, _ request: Request, _ bytes: UnsafeRawBufferPointer, _ offset: Int
   ) -> Disposition {

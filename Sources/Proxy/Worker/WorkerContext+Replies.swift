@@ -38,12 +38,15 @@ extension WorkerContext {
     return reject(client, .noMaster, ErrorReply.noMaster(reason))
   }
 
-  func answer(_ client: Client, _ position: UInt64, _ reply: UnsafeRawBufferPointer) {
+  /// - Parameter count: How many replies `reply` contains.
+  func answer(
+    _ client: Client, _ position: UInt64, _ reply: UnsafeRawBufferPointer, count: UInt32 = 1
+  ) {
     client.activeMilliseconds = now
     outbox.provideBuffer(to: client)
     let isLargeAndDue = reply.count >= [UInt8].largeBytes && position == client.order.answered
     let rest = isLargeAndDue ? outbox.place(large: reply, at: client) : reply
-    client.order.answer(position, with: rest, into: &client.output)
+    client.order.answer(position, with: rest, count: count, into: &client.output)
     budget.outputChanged(client)
     outbox.queue(client)
     limitOutput(client)

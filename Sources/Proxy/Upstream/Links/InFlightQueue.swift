@@ -65,6 +65,8 @@ enum EntryKind: UInt8, Sendable {
 
 /// Adjacent commands of one client whose replies are due.
 struct InFlightEntry {
+  static let countMax: UInt32 = 512
+
   var client: SlotID<Client>
   var position: UInt64
   var byteCount: Int
@@ -121,6 +123,11 @@ struct InFlightQueue {
 
   var isEmpty: Bool { entries.isEmpty }
   var firstKind: EntryKind? { entries.isEmpty ? nil : entries[entries.startIndex].kind }
+  /// The first entry, if all of its bytes were sent.
+  var firstIfSent: InFlightEntry? {
+    guard let first = entries.first, firstOffset + first.byteCount <= sentOffset else { return nil }
+    return first
+  }
   var retainedBytes: Int { bytesOffset + bytes.count - firstOffset }
   var unsentBytes: Int { bytesOffset + bytes.count - sentOffset }
   var hasLargeCommand: Bool { bytesOffset > 0 }
@@ -132,29 +139,30 @@ struct InFlightQueue {
     entries[last].tries = tries
   }
 
-  /// Adds a command. Consecutive commands of one client and kind share an entry, unless each must
-  /// be inspected with its reply (`isSingle`).
+  /// Adds `count` commands. Consecutive commands of one client and kind share an entry, unless each
+  /// must be inspected with its reply (`isSingle`).
   mutating func append(
     _ command: UnsafeRawBufferPointer, client: SlotID<Client>, position: UInt64, kind: EntryKind,
     isSilent: Bool = false, isSingle: Bool = false, traffic: TrafficClass? = nil,
-    nowMicroseconds: Int64 = 0
+    nowMicroseconds: Int64 = 0, count: UInt32 = 1
   ) {
     let isBehindOthers = !bytes.isEmpty
     bytes.append(contentsOf: command)
-    replyCount += 1
+    replyCount += Int(count)
     if kind == .client, !isSingle, isBehindOthers, let last = entries.indices.last,
-      entries[last].client == client, entries[last].kind == .client, entries[last].count < 512,
+      entries[last].client == client, entries[last].kind == .client,
+      entries[last].count + count <= InFlightEntry.countMax,
       entries[last].isSilent == isSilent, entries[last].traffic == traffic,
       entries[last].sentMicroseconds == nowMicroseconds,
       entries[last].position + UInt64(entries[last].count) == position
     {
-      entries[last].count += 1
+      entries[last].count += count
       entries[last].byteCount += command.count
       return
     }
     entries.append(
       InFlightEntry(
-        client: client, position: position, byteCount: command.count, count: 1, answered: 0,
+        client: client, position: position, byteCount: command.count, count: count, answered: 0,
         kind: kind, isSilent: isSilent, traffic: traffic, sentMicroseconds: nowMicroseconds))
   }
 
@@ -197,19 +205,22 @@ struct InFlightQueue {
   }
 
   /// Removes the command that the next reply answers. Returns nil if no command was sent.
-  mutating func takeReply() -> DueReply? {
+  ///
+  /// - Parameter count: How many commands of the first entry to remove. The first is returned.
+  mutating func takeReply(count: UInt32 = 1) -> DueReply? {
     guard let first = entries.first else { return nil }
-    let isLast = first.answered + 1 == first.count
+    precondition(first.answered + count <= first.count)
+    let isLast = first.answered + count == first.count
     guard isLast ? firstOffset + first.byteCount <= sentOffset : firstOffset < sentOffset
     else { return nil }
-    replyCount -= 1
-    answeredCount += 1
+    replyCount -= Int(count)
+    answeredCount += UInt64(count)
     if isLast {
       entries.removeFirst()
       firstOffset += first.byteCount
       releaseAnswered()
     } else {
-      entries[entries.startIndex].answered += 1
+      entries[entries.startIndex].answered += count
     }
     return DueReply(
       client: first.client, position: first.position + UInt64(first.answered), kind: first.kind,
