@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import TestSupport
+import Testing
+
+/// Random faults on a cluster, with two daemons under load. One daemon is also restarted or
+/// stalled during the faults. A seed fixes the faults, but not their timing.
+@Suite("Random faults on a cluster", .faultTest)
+struct ClusterNemesisTests {
+  private static let explorationTime = TestRun.explorationTime("HOLDFAST_NEMESIS_SECONDS")
+
+  @Test(
+    "No write is duplicated, and only unreplicated writes are lost",
+    .enabled(if: explorationTime != nil || TestRun.seed != nil))
+  func mixtures() async throws {
+    let end = ContinuousClock.now + (TestRun.seed == nil ? Self.explorationTime ?? .zero : .zero)
+    var seed = TestRun.seed ?? TestRun.newSeed()
+    repeat {
+      try await TestRun.naming(seed) { [seed] in try await ClusterNemesis(seed: seed).run() }
+      seed &+= 1
+    } while ContinuousClock.now < end
+  }
+}
+
+private struct ClusterNemesis: Sendable {
+  enum ShardFault: CaseIterable { case kill, freeze, plannedFailover, killReplica, reshard }
+  enum DaemonFault: CaseIterable { case none, restart, kill, stall }
+
+  struct Step: Sendable {
+    let shard: Int
+    let fault: ShardFault
+    let daemonFault: DaemonFault
+    let daemonDelayMilliseconds: Int
+  }
+
+  private let isFastFailover: Bool
+  /// One step per shard, because Redis limits how often a node may start an election.
+  private let steps: [Step]
+
+  init(seed: UInt64) {
+    var random = SeededGenerator(seed: seed)
+    isFastFailover = Bool.random(using: &random)
+    steps = [0, 1, 2].shuffled(using: &random).map { shard in
+      Step(
+        shard: shard, fault: ShardFault.allCases.randomElement(using: &random) ?? .kill,
+        daemonFault: DaemonFault.allCases.randomElement(using: &random) ?? .restart,
+        daemonDelayMilliseconds: Int.random(in: 0...500, using: &random))
+    }
+  }
+
+  func run() async throws {
+    let arguments = setting("failover.fastFailover=\(isFastFailover)")
+    try await ClusterRig.with(RedisCluster.Options(), arguments: arguments) { steady in
+      try await steady.withAnotherDaemon(arguments: arguments) { disturbed in
+        try await run(steady: steady.daemon, disturbed: disturbed.daemon, on: steady.cluster)
+      }
+    }
+  }
+
+  private func run(steady: Daemon, disturbed: Daemon, on cluster: RedisCluster) async throws {
+    let loads = [
+      try Load(steady, name: "steady"), try Load(disturbed, name: "disturbed", mayDaemonEnd: true),
+    ]
+    var excused: [TimeSpan] = []
+    var failure: (any Error)?
+    do {
+      for step in steps {
+        for load in loads { try await load.waitForProgress() }
+        async let disturbance: Void = disturb(disturbed, step)
+        excused += try await inject(step, into: cluster)
+        try await disturbance
+        try await cluster.waitUntilConverged()
+      }
+      for load in loads { try await load.waitForProgress() }
+    } catch {
+      failure = error
+    }
+    let histories = [try await loads[0].stop(), try await loads[1].stop()]
+    if let failure { throw LabError.failed("\(steps): \(failure)") }
+
+    let owner = try await cluster.keyOwner()
+    for history in histories { history.expectWork() }
+    try await histories[0].verify(owner: owner, excused: excused)
+    try await histories[1].verify(owner: owner, excused: excused, mayRefuse: true)
+  }
+
+  /// Injects the fault and repairs it. Returns when acknowledged writes may have been lost.
+  private func inject(_ step: Step, into cluster: RedisCluster) async throws -> [TimeSpan] {
+    let shards = try await cluster.shards()
+    try #require(shards.count == 3)
+    let (shard, began) = (shards[step.shard], Moment())
+    switch step.fault {
+    case .kill:
+      await shard.master.kill()
+      try await cluster.waitForPromotion(in: shard)
+      try await shard.master.restart()
+      return [began.lag]
+    case .freeze:
+      shard.master.freeze()
+      try await cluster.waitForPromotion(in: shard)
+      shard.master.thaw()
+      try await eventually("demotion of \(shard.master)") {
+        try await shard.master.info("replication")["role"] == "slave"
+      }
+      return [began.lag]
+    case .plannedFailover:
+      try await cluster.failOver(to: shard.replica)
+    case .killReplica:
+      try await shard.replica.kill()
+      try await shard.replica.restart()
+    case .reshard:
+      let slots = try (0..<200).map { try shard.slot($0) }
+      try await cluster.moveSlots(slots, to: shards[(step.shard + 1) % shards.count].master)
+    }
+    return []
+  }
+
+  private func disturb(_ daemon: Daemon, _ step: Step) async throws {
+    try await Task.sleep(for: .milliseconds(step.daemonDelayMilliseconds))
+    switch step.daemonFault {
+    case .none: break
+    case .restart: try await daemon.restart()
+    case .kill: try await daemon.restart(isGraceful: false)
+    case .stall:
+      daemon.freeze()
+      defer { daemon.thaw() }
+      try await Task.sleep(for: .seconds(2))
+    }
+  }
+}
