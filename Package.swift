@@ -221,7 +221,10 @@ let package = Package(
       swiftSettings: strict),
     .testTarget(
       name: "ProxyTests",
-      dependencies: ["Failover", "Proxy", "ProxyTestKit", "RESP", "Sessions", "TestSupport"],
+      dependencies: [
+        "Failover", "Proxy", "ProxyTestKit", "RESP", "Sessions", "TestSupport",
+        .product(name: "Histogram", package: "hdrhistogram-swift"),
+      ],
       exclude: ["Fixtures"],
       swiftSettings: strict),
     .testTarget(name: "ResolverTests", dependencies: ["Resolver"] + nio, swiftSettings: strict),
