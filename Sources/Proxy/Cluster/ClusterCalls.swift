@@ -139,8 +139,8 @@ final class ClusterCalls: WorkerComponent {
     return planned
   }
 
-  /// Returns a read of the global epoch if none was sent lately. Otherwise an idle worker could meet
-  /// an outage with an old epoch, and reject the sessions of the current one.
+  /// Returns a read of the global epoch if none was sent lately. Otherwise an idle worker could
+  /// meet an outage with an old epoch, and reject the sessions of the current one.
   func epochRefresh(_ keys: SessionKeys) -> RedisCall? {
     guard let last = epochRequestMilliseconds, now - last >= Self.epochRefreshMilliseconds else {
       return nil

@@ -11,7 +11,7 @@ extension ClusterRouter {
     case replaced([UInt8])
   }
 
-  /// A command that was in flight for longer has been blocked, and has not been waiting for a shard.
+  /// A command that was in flight for longer was blocked, not waiting for a shard.
   private static let blockedMicroseconds: Int64 = 1_000_000
   private static let retryMilliseconds: Int64 = 50
 

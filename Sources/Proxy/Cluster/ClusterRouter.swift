@@ -8,7 +8,8 @@ import Sessions
 protocol ClusterRouterDelegate: AnyObject {
   /// Dispatches commands as if a lane had sent them.
   func dispatch(_ commands: UnsafeRawBufferPointer, on lane: Client)
-  /// Starts one step of a session command on a lane. It ends with ``ClusterRouter/answer(_:_:on:)``.
+  /// Starts one step of a session command on a lane. It ends with
+  /// ``ClusterRouter/answer(_:_:on:)``.
   func start(_ step: SessionStep, of part: ClusterPart, on lane: Client)
   /// Every part of a session command's step has its reply.
   func sessionStepAnswered(_ request: ClusterRequest, of client: Client)

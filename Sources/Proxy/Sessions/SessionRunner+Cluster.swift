@@ -2,7 +2,7 @@
 import RESP
 import Sessions
 
-// In a cluster, each step of a command becomes runs of its own on the lanes of the command's client.
+// In a cluster, each step of a command becomes separate runs on the client's lanes.
 extension SessionRunner {
   /// Continues a command whose step every shard has answered.
   func advance(_ client: Client, with request: ClusterRequest) {

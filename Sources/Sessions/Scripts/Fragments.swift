@@ -160,7 +160,7 @@ enum Fragment {
 
   /// Defines `bury`, which replaces a session with a tombstone.
   ///
-  /// It never deletes the key: while a cluster migrates a slot, a script cannot write a missing key.
+  /// It never deletes the key: during a slot migration, a script cannot write a missing key.
   static let tombstone =
     written + """
       -- Ends a session; the tombstone outlives every retry and every slow write. It keeps what a

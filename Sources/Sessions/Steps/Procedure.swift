@@ -86,8 +86,8 @@ extension Procedure {
     return .confirm(timeoutMilliseconds: context.configuration.confirmationMilliseconds)
   }
 
-  /// In a cluster, waits for replicas first, so that a failover cannot keep the next step's write and
-  /// lose an earlier one on another shard. A replica that is down only causes a delay.
+  /// In a cluster, waits for replicas first, so that a failover cannot keep the next step's write
+  /// and lose an earlier one on another shard. A replica that is down only causes a delay.
   mutating func afterReplication(then next: @escaping Next) -> SessionStep {
     keys.isCluster ? confirm { work, _ in next(&work) } : next(&self)
   }

@@ -145,7 +145,7 @@ import Testing
 
   // MARK: Races
 
-  /// A leader that no host hears promotes node 2 before it is read, or while the command is delayed.
+  /// An unobserved leader promotes node 2 before it is read, or while the command is delayed.
   @Test(arguments: [false, true]) func aReplicaThatWasPromotedIsNotDemoted(isAfterCheck: Bool) {
     let world = RepointingSimulation()
     world.delays.command = 500
