@@ -88,6 +88,10 @@ release_build=(
   -Xswiftc -file-prefix-map -Xswiftc "$project=." -Xcc "-ffile-prefix-map=$project=." -Xlinker --no-export-dynamic
 )
 
+# CI attaches no debugger and no editor, so it skips their data, which takes time to generate.
+debug_build=(swift build)
+[ "${CI:-}" != true ] || debug_build+=(-debug-info-format none --disable-index-store)
+
 # Runs the Swift tests that `swift build --build-tests` has built, with the --filter and --skip options of `swift test`.
 # `swift test` itself locks the build directory, so two of them cannot run at once. Where permitted, the tests get a
 # network namespace with only a loopback interface, so that no fault test can reach another host.
