@@ -16,7 +16,8 @@ struct RepointCommand: Sendable {
   /// Returns why the command was not sent or failed; nil if the replica accepted it.
   func send(_ repointing: Repointing) async -> String? {
     var dialer = Dialer(node: repointing.replica, .monitor, configuration, group)
-    let timeout = configuration.timings.probeTimeoutMilliseconds
+    // There is no second attempt, so it waits longer than a probe.
+    let timeout = 4 * configuration.timings.probeTimeoutMilliseconds
     do throws(ConnectionError) {
       let connection = try await dialer.open()
       defer { connection.close() }

@@ -4,7 +4,7 @@ import RedisLab
 import Testing
 
 /// `failover.repointReplicas` with `min-replicas-to-write 1`. The leader is kept from seeing its
-/// promotion, so the order of events does not depend on the machine's speed.
+/// promotion, so it cannot reconfigure the replica first on a slow machine.
 @Suite("Replicas are repointed before Sentinel reconfigures them", .faultTest)
 struct RepointTests {
   private static let options = TopologyOptions {
