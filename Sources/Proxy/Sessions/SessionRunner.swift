@@ -133,10 +133,12 @@ final class SessionRunner: WorkerComponent {
     let due = DueReply(
       client: client.id, position: position, kind: .sessionCall, isSilent: false, releasedBytes: 0)
     context.budget.charge(client, 0)
+    // A cluster has no roster to tell replicas apart, and may promote any of them.
+    let replicas: Durability.Replicas = clusterCalls == nil ? .count(1) : .all
     upstream.held.append(
       HeldReply(
         due: due, purpose: .confirmation, command: [], reply: [],
-        generation: upstream.view.generation, arrivedMilliseconds: now, replicas: .count(1),
+        generation: upstream.view.generation, arrivedMilliseconds: now, replicas: replicas,
         deadlineMilliseconds: now + timeoutMilliseconds, isWait: true))
     upstream.askReplicas()
   }

@@ -30,6 +30,7 @@ struct ClusterFailoverTests {
     options.replicasPerMaster = 2
     try await ClusterRig.with(options, arguments: Self.fastFailover) { rig in
       try await Self.withDaemons(5, including: [rig], Self.oneCrashCausesOneFailover)
+      try await Self.logoutNeedsBothReplicas(rig, rig.shards[1])
     }
   }
 
@@ -133,6 +134,15 @@ struct ClusterFailoverTests {
       try await app.expect("GET \(key)", .text("after"))
     }
     #expect(cluster.failoverCount == 1)
+  }
+
+  private static func logoutNeedsBothReplicas(
+    _ rig: ClusterRig, _ shard: RedisCluster.Shard
+  ) async throws {
+    let (app, user) = try await (rig.connect(), shard.name("user"))
+    try shard.replica.freeze()
+    #expect(try await app.elements("SESSION.LOGOUTALL \(user)").last?.text == "pending")
+    try shard.replica.thaw()
   }
 
   private static func otherShardsAnswer(_ rig: ClusterRig) async throws {
