@@ -1,6 +1,7 @@
 # Configuration for holdfastd, a Sentinel-aware high-availability proxy for Redis.
 #
 # Only sentinel.addresses and sentinel.master are required. Commented lines are examples.
+# For Redis Cluster, set cluster.addresses instead; see guides/cluster.md in the manual.
 #
 #   All settings:       man holdfastd.yaml
 #   Check this file:    holdfast config check

@@ -154,7 +154,9 @@ struct Discovery {
     switch answer.hello["mode"]?.text {
     case "sentinel": throw SetupError("\(address) is a sentinel, not a Redis. Use --sentinels.")
     case "cluster":
-      throw SetupError("\(address) is part of a Redis Cluster, which Holdfast does not support.")
+      throw SetupError(
+        "\(address) is part of a Redis Cluster, which 'holdfast init' cannot set up. "
+          + "Set cluster.addresses in the configuration file instead.")
     default: break
     }
     guard answer.hello["role"]?.text == "master" else {

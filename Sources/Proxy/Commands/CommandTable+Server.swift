@@ -239,7 +239,7 @@ extension CommandTable {
       ]),
   ]
 
-  /// The socket never leads to a cluster, and clients recognize Redis' error for that.
+  /// The socket always looks like a standalone Redis, and clients recognize this error.
   private static func cluster(_ name: String, _ arity: Int16) -> CommandRow {
     .local(name, arity, .noCluster)
   }
