@@ -2,7 +2,8 @@
 
 /// What is known about a cluster, in addition to its nodes.
 package struct ClusterFacts: Sendable, Equatable {
-  /// A master that owns slots, and its replicas. The addresses are those of ``DeploymentFacts/nodes``.
+  /// A master that owns slots, and its replicas. The addresses are those of
+  /// ``DeploymentFacts/nodes``.
   package struct Shard: Sendable, Equatable {
     let master: String
     let replicas: [String]

@@ -2,8 +2,8 @@
 
 /// Decides when nodes are probed and asked for the topology.
 ///
-/// A cluster announces nothing, so everything is polled. Probes are cheap. Topology queries are not,
-/// and many hosts share the nodes, so a healthy cluster gets one per host every few seconds.
+/// A cluster announces nothing, so everything is polled. Probes are cheap. Topology queries are
+/// not, and many hosts share the nodes, so a healthy cluster gets one per host every few seconds.
 struct ClusterScheduler {
   /// The `staleView` reports about one shard.
   private struct Refresh {

@@ -153,8 +153,8 @@ package struct ClusterTracker: Sendable {
     notes.append(.addressIgnored(address, reason: reason))
   }
 
-  /// Adopts the seeds' cluster at startup, or after the cluster was replaced. Returns nil if it did,
-  /// and otherwise the reason.
+  /// Adopts the seeds' cluster at startup, or after the cluster was replaced. Returns nil if it
+  /// did, and otherwise the reason.
   private mutating func joinIfPossible(_ now: Int64, _ notes: inout [ClusterNote]) -> String? {
     let election = SeedElection(seeds: configuration.seeds, probes)
     if let conflict = election.conflict { ignore(conflict.seed, conflict.reason, &notes) }
