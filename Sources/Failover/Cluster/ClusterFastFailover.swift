@@ -26,7 +26,7 @@ struct ClusterFastFailover {
   private static let refusedMilliseconds: Int64 = 150
   /// An older refusal proves nothing, because the service may be back.
   private static let refusalAgeMillisecondsMax: Int64 = 60
-  /// The maximum age of the master's last reply at the first refusal.
+  /// The maximum age of the master's last reply and of the maintenance flag at the first refusal.
   private static let masterAgeMillisecondsMax: Int64 = 2500
   /// The maximum age of the replies of replicas and voters.
   private static let evidenceAgeMillisecondsMax: Int64 = 1000
@@ -42,10 +42,22 @@ struct ClusterFastFailover {
 
   /// The number of failovers that this host has requested.
   private(set) var count = 0
-  /// The maintenance key as its master last reported it.
-  var maintenance = Maintenance.none
+  /// The maintenance key as its master last reported it, and when that was asked for.
+  private(set) var maintenance = Maintenance.none
+  private var maintenanceReadAt = Int64.min / 2
   private var incidents: [String: Incident] = [:]
   private var requestedAt = Int64.min / 2
+
+  mutating func readMaintenance(_ value: Maintenance, at time: Int64) {
+    guard time >= maintenanceReadAt else { return }
+    maintenance = value
+    maintenanceReadAt = time
+  }
+
+  mutating func forgetMaintenance() {
+    maintenance = Maintenance.none
+    maintenanceReadAt = Int64.min / 2
+  }
 
   mutating func update(
     _ input: ClusterInput, _ probes: inout ClusterProbes, _ actions: inout [ClusterAction]
@@ -145,6 +157,9 @@ struct ClusterFastFailover {
     guard let last = probes[address]?.lastAnswer, last.reply.nodeID == shard.masterID,
       last.reply.identity.isMaster, incident.since - last.at <= Self.masterAgeMillisecondsMax
     else { throw Obstacle("its last replication offset is unknown") }
+    guard incident.since - maintenanceReadAt <= Self.masterAgeMillisecondsMax else {
+      throw Obstacle("\(key) could not be read recently, so maintenance mode may be on")
+    }
     let master = last.reply.identity
 
     var best: ForcedFailover?

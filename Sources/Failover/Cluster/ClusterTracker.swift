@@ -67,19 +67,32 @@ package struct ClusterTracker: Sendable {
     // The view goes first: workers must not wait for the log.
     let input = ClusterInput(members: members, table: table, now: now)
     var actions = publish(input, vacancy: vacancy, &notes)
-    if configuration.isFastFailoverEnabled { fastFailover.update(input, &probes, &actions) }
-    let keeper = configuration.isFastFailoverEnabled ? maintenanceKeeper : nil
+    let keeper = maintenanceKeeper
+    if configuration.isFastFailoverEnabled {
+      if let keeper { readMaintenance(from: keeper) }
+      fastFailover.update(input, &probes, &actions)
+    }
     let needsSeeds = vacancy != nil
     for (address, var probe) in scheduler.schedule(input, view, needsSeeds: needsSeeds, &probes) {
-      probe.withMaintenance = address == keeper
+      // Until the slots are known, any node may store the key.
+      let mayStoreKey = keeper == nil || keeper?.address == address
+      probe.withMaintenance = configuration.isFastFailoverEnabled && mayStoreKey
       actions.append(.probe(address, probe))
     }
     return actions + notes.map { .note($0) }
   }
 
   /// The master that stores the maintenance key.
-  private var maintenanceKeeper: NodeAddress? {
-    view.slots[configuration.maintenanceSlot].flatMap { view.shards[$0].address }
+  private var maintenanceKeeper: ClusterMember? {
+    guard let index = view.slots[configuration.maintenanceSlot] else { return nil }
+    return members[table[index]?.masterID]
+  }
+
+  private mutating func readMaintenance(from keeper: ClusterMember) {
+    guard let last = probes[keeper.address]?.lastAnswer, last.reply.nodeID == keeper.id,
+      let maintenance = last.reply.maintenance
+    else { return }
+    fastFailover.readMaintenance(maintenance, at: last.at)
   }
 
   // MARK: Replies
@@ -89,7 +102,6 @@ package struct ClusterTracker: Sendable {
   ) {
     let previous = probes.result(at: address)
     guard probes.finish(address, .answered(reply)) else { return }
-    if let maintenance = reply.maintenance { fastFailover.maintenance = maintenance }
     if case .failed = previous, let index = shardIndex(at: address), let shard = table[index],
       !view.shards[index].isServing
     {
@@ -165,7 +177,7 @@ package struct ClusterTracker: Sendable {
     else { return election.obstacle }
     members = ClusterMembers()
     table.removeAll()
-    fastFailover.maintenance = .none
+    fastFailover.forgetMaintenance()
     for address in nodes.nodes.compactMap(\.address) { probes.setForeign(address, false) }
     merge(winner.reply, from: winner.origin, now)
     for seed in configuration.seeds {

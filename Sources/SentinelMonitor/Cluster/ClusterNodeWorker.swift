@@ -115,7 +115,7 @@ extension ClusterReply {
       table: table, currentEpoch: epoch, isDown: replies[1].infoField("cluster_state") != "ok")
   }
 
-  /// Nil if the node cannot tell at the moment, so that the last answer stays valid.
+  /// Nil if the node cannot tell at the moment, so that the last answer is kept.
   private static func maintenance(_ reply: RESPValue) -> Maintenance? {
     guard case .error(let text) = reply else {
       return reply.clampedInteger == 0 ? Maintenance.none : .marked

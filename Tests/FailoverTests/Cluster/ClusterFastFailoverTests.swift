@@ -86,10 +86,27 @@ struct ClusterFastFailoverTests {
   }
 
   @Test func maintenanceModeOutlivesTheMasterThatStoresIt() {
-    cluster.maintenance = .marked
+    cluster.maintenance = Maintenance.marked
     cluster.run(for: 2200)
     kill(andRun: 1700)
     expectRefusal("maintenance mode is on (holdfast:maintenance is set)")
+  }
+
+  @Test func anOutdatedMaintenanceFlagPreventsTheRequest() {
+    cluster.maintenance = nil
+    cluster.run(for: 4000)
+    kill(andRun: 1700)
+    expectRefusal("holdfast:maintenance could not be read recently, so maintenance mode may be on")
+  }
+
+  @Test func aMaintenanceFlagThatWasNeverReadPreventsTheRequest() {
+    cluster.maintenance = nil
+    let late = SimulatedHost(cluster, fastFailover: true)
+    cluster.run(for: 100)
+    cluster.set(0, .dead)
+    late.request(0)
+    cluster.run(for: 400)
+    #expect(late.forced == [] && late.route(0) == nil)
   }
 
   @Test func theRequestWaitsForAMissingVoter() {

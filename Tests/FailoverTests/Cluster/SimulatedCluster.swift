@@ -28,7 +28,8 @@ final class SimulatedCluster {
   var random: SeededGenerator
   var gossipMilliseconds = 1..<5
   var nodeTimeoutMilliseconds: Int64 = 2000
-  var maintenance = Maintenance.none
+  /// Nil if the maintenance key's master cannot tell, as while its slot migrates.
+  var maintenance: Maintenance? = Maintenance.none
   /// Promotions that the old master did not agree to.
   private(set) var failoverCount = 0
   private var timers: [Int64: [() -> Void]] = [:]
