@@ -164,12 +164,18 @@ struct ClusterFastFailover {
 
     var best: ForcedFailover?
     var epoch: UInt64 = 0
+    var refusing: [ClusterMember] = []
+    var connectedIDs: Set<String> = []
     for replica in input.replicas(of: shard) {
       // A dead replica cannot win. One that is only silent may have the most data.
       let isDead = replica.isFailed || probes.result(at: replica.address) == .failed(.refused)
-      if isDead, probes.identity(of: replica) == nil { continue }
+      if isDead, probes.identity(of: replica) == nil {
+        if !replica.isFailed { refusing.append(replica) }
+        continue
+      }
       let (target, identity, topology) = try evidence(from: replica, shard, incident, input, probes)
       epoch = max(epoch, topology.currentEpoch)
+      for node in topology.table.nodes where node.isConnected { connectedIDs.insert(node.id) }
       guard replica.allowsFailover, identity.replicationID == master.replicationID,
         identity.offset >= master.offset, best.map({ identity.offset > $0.offset }) ?? true
       else { continue }
@@ -179,6 +185,11 @@ struct ClusterFastFailover {
     }
     if let known = incident.epoch, known != epoch { incident.epochChangedAt = input.now }
     incident.epoch = epoch
+    // A replica that its siblings still reach is alive, and may have the most data.
+    if let replica = refusing.first(where: { connectedIDs.contains($0.id) }) {
+      let name = replica.address?.description ?? replica.id
+      throw Obstacle("replica \(name) refuses connections only from this host")
+    }
     guard let best else { throw Obstacle("no replica that may be promoted has all of its data") }
     guard best.currentEpoch == epoch else { throw Obstacle("an election is in progress") }
     return best

@@ -69,6 +69,19 @@ struct ClusterFastFailoverTests {
     expectRefusal("replica a6:7000 does not answer")
   }
 
+  @Test func aReplicaThatRefusesOnlyThisHostMayHaveTheMostData() {
+    cluster.nodes[3].offset += 1
+    cluster.nodes[3].hostFailure = .refused
+    kill(andRun: 1700)
+    expectRefusal("replica a3:7000 refuses connections only from this host")
+  }
+
+  @Test func aDeadReplicaIsSkipped() {
+    cluster.set(3, .dead)
+    kill(andRun: 500)
+    #expect(host.route(0) == 6)
+  }
+
   @Test func aMasterThatRefusesOnlyThisHostIsKept() {
     cluster.nodes[0].hostFailure = .refused
     host.report(.closed, shard: 0)
