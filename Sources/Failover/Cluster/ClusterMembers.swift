@@ -22,6 +22,8 @@ struct ClusterMember {
   var isSuspected = false
   /// Whether its own last report said that the cluster is down.
   var isClusterDown = false
+  /// Whether its own last report listed no other node, as after `redis-cli --cluster del-node`.
+  var isAlone = false
   /// Since when the masters have not listed it.
   var unlistedSince: Int64?
 
@@ -103,6 +105,7 @@ struct ClusterMembers {
       if node.isMyself, member.address == origin {
         member.adopt(node)
         (member.verifiedRunID, member.isClusterDown) = (reply.identity.runID, topology.isDown)
+        member.isAlone = topology.table.nodes.count == 1
         // `cluster-preferred-endpoint-type` or the announced name has changed.
         if let name = node.hostname, [origin.host, node.address?.host].contains(name) {
           member.address = node.address ?? origin
@@ -126,7 +129,8 @@ struct ClusterMembers {
       member.unlistedSince = nil
     }
     if isUnreachable, let address = node.address { member.address = address }
-    if !member.matches(node), !isUnreachable {
+    // A node that was alone may have been in the middle of joining.
+    if member.isAlone || !member.matches(node), !isUnreachable {
       probes.requestTopology(member.address, spacing: ClusterProbes.relaxedSpacingMilliseconds)
     }
     let isNewerClaim = !node.slots.isEmpty && node.epoch > member.highestEpoch

@@ -41,7 +41,7 @@ struct ShardTable {
       shard.slots = shard.slots.subtracting(claimed).union(owned[master.id] ?? SlotSet())
       shard.followerIDs = followers[master.id]?.map(\.id) ?? []
       if master.isActingMaster { shard.epoch = max(shard.epoch, master.epoch) }
-      let isUsable = master.isActingMaster && probes.failure(of: master) == nil
+      let isUsable = master.isActingMaster && !master.isAlone && probes.failure(of: master) == nil
       if isUsable || !shard.slots.isEmpty { shards[index] = shard }
     }
     updateMap()
@@ -91,8 +91,9 @@ struct ShardTable {
     }
     let added = members.all.filter { member in
       guard member.isActingMaster, !isMaster(member.id) else { return false }
-      return owned[member.id] != nil
-        || member.slots.isEmpty && probes.identity(of: member).map(member.isConfirmed) == true
+      if owned[member.id] != nil { return true }
+      guard member.slots.isEmpty, !member.isAlone else { return false }
+      return probes.identity(of: member).map(member.isConfirmed) == true
     }
     for member in added.sorted(by: { firstSlot($0) < firstSlot($1) }) {
       let shard = Shard(masterID: member.id, epoch: member.epoch)

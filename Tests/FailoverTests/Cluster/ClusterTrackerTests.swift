@@ -192,6 +192,24 @@ struct ClusterTrackerTests {
     #expect(host.isServing && host.view.shards.count == 4 && host.view.shards[3].address == nil)
   }
 
+  /// `redis-cli --cluster del-node` resets the node, which leaves a master that knows only itself.
+  @Test func aRemovedNodeDoesNotBecomeAShard() {
+    let host = startedHost()
+    let removed = cluster.address(3)
+    cluster[3].isMaster = true
+    cluster[3].masterID = nil
+    host.outside = { [cluster] probe, address in
+      guard case .answered(_, var reply)? = cluster.answer(probe, at: address) else { return nil }
+      reply.topology?.table.nodes.removeAll { node in
+        address == removed ? !node.isMyself : node.address == removed
+      }
+      return .answered(address, reply)
+    }
+    cluster.run(for: 8000)
+    #expect(host.isServing && host.view.shards.count == 3)
+    #expect(host.view.shards[0].replicaCount == 0)
+  }
+
   // MARK: Load on the nodes
 
   @Test func aHealthyClusterIsRarelyAsked() {
