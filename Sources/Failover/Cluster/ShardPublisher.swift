@@ -40,10 +40,11 @@ struct ShardPublisher {
     if probes.failure(of: master) != nil { isNewlyPromoted = false }
 
     let followers = input.followers(of: shard)
-    // Without other replicas the former master counts, as with Sentinel.
+    // Without other replicas the former master counts, as with Sentinel. A node whose shard is
+    // unknown may be that former master.
+    let hasFormerMaster = followers.contains(where: \.isMaster) || input.table.hasUnplacedNode
     view.replicaCount = max(
-      followers.count { !$0.isMaster && $0.allowsFailover },
-      followers.contains(where: \.isMaster) ? 1 : 0)
+      followers.count { !$0.isMaster && $0.allowsFailover }, hasFormerMaster ? 1 : 0)
     let isContinuing = wasServing && !isNewGeneration
     if let reason = obstacle(master, followers, probes, isContinuing: isContinuing) {
       view.state = .waiting(reason: reason)

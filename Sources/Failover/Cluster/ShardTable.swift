@@ -14,6 +14,9 @@ struct ShardTable {
   /// Nil for an index that is not in use.
   private(set) var shards: [Shard?] = [nil]
   private(set) var map = SlotMap()
+  /// Whether a node of the cluster belongs to no known shard. A former master that is still down
+  /// looks like this to a host that did not see the failover.
+  private(set) var hasUnplacedNode = false
   /// The slots of each index as ``map`` has them.
   private var mapped: [SlotSet] = []
 
@@ -43,6 +46,14 @@ struct ShardTable {
       if master.isActingMaster { shard.epoch = max(shard.epoch, master.epoch) }
       let isUsable = master.isActingMaster && !master.isAlone && probes.failure(of: master) == nil
       if isUsable || !shard.slots.isEmpty { shards[index] = shard }
+    }
+    var placed: Set<String> = []
+    for case let shard? in shards {
+      placed.insert(shard.masterID)
+      placed.formUnion(shard.followerIDs)
+    }
+    hasUnplacedNode = members.all.contains { member in
+      !placed.contains(member.id) && !member.isAlone && member.unlistedSince == nil
     }
     updateMap()
   }

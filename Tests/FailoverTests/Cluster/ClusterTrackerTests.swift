@@ -84,6 +84,22 @@ struct ClusterTrackerTests {
     #expect(host.isServing && host.view.shards.map(\.address) == (0..<3).map(rebuilt.address))
   }
 
+  /// With a count of 0, a logout would be confirmed although no replica has it.
+  @Test func aFormerMasterThatIsDownAtStartupCountsAsAReplica() {
+    cluster.set(0, .dead)
+    cluster.run(for: cluster.nodeTimeoutMilliseconds + 100)
+    let host = startedHost()
+    #expect(host.route(0) == 3)
+    #expect(host.view.shards.map(\.replicaCount) == [1, 1, 1])
+  }
+
+  @Test func aClusterWithoutReplicasCountsNone() {
+    let bare = SimulatedCluster(replicasEach: 0)
+    let host = SimulatedHost(bare)
+    bare.run(for: 100)
+    #expect(host.view.shards.map(\.replicaCount) == [0, 0, 0])
+  }
+
   @Test func anOutdatedSeedIsNotServed() {
     cluster.nodes[0].isStale = true
     cluster.promote(3)
