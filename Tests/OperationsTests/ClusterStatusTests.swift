@@ -51,6 +51,13 @@ struct ClusterStatusTests {
     #expect(!Snapshot().metrics.contains("holdfast_shard_"))
   }
 
+  @Test func theFailoverCounterCoversAllShards() {
+    var changed = snapshot
+    changed.monitor.cluster?.failoverCount = 2
+    let lines = changed.metrics.split(separator: "\n")
+    #expect(lines.contains("holdfast_failovers_total 2"))
+  }
+
   @Test func thePageAndTheStatusLineDoNotMentionSentinels() {
     let page = StatusPage(snapshot, isPaused: false).html.markup
     let body = page.split(separator: "<body>").last ?? ""

@@ -162,6 +162,19 @@ struct ClusterTrackerTests {
     #expect(host.view.shards[0].runID == cluster.runID(0))
   }
 
+  @Test func failoversAndRestartsAreCounted() {
+    let host = startedHost()
+    host.report(.stoodStill(isRepeated: false), shard: 0)
+    cluster.run(for: 100)
+    #expect(host.tracker.status.cluster?.failoverCount == 0)
+    cluster.promote(3)
+    cluster.run(for: 2000)
+    #expect(host.tracker.status.cluster?.failoverCount == 1)
+    cluster.nodes[1].startCount += 1
+    cluster.run(for: 2000)
+    #expect(host.tracker.status.cluster?.failoverCount == 2)
+  }
+
   @Test func aStallHoldsAllShardsUntilTheirReplicasHaveAnswered() {
     let host = startedHost()
     cluster.nodes[0].isStale = true
