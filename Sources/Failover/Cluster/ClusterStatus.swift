@@ -71,6 +71,12 @@ extension ClusterTracker {
       !shard.replicas.contains { $0.isPromotable && (shard.view.isServing ? $0.isLinked : true) }
     }
     status.risk = exposed.map { "shard \($0.index) has no replica that could be promoted" }
+    let unassigned = SlotMap.slotCount - cluster.assignedSlotCount
+    if unassigned > 0, !cluster.owners.isEmpty {
+      status.risk =
+        "no shard owns \(unassigned) of the hash slots, so requests for them fail; "
+        + "run redis-cli --cluster fix"
+    }
     return status
   }
 

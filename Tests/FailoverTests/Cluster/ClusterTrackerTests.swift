@@ -24,6 +24,15 @@ struct ClusterTrackerTests {
     #expect(host.tracker.status.cluster?.shards.first?.slots.slotList == "0-5460")
   }
 
+  @Test func unassignedSlotsAreARisk() {
+    #expect(startedHost().tracker.status.risk == nil)
+    for node in cluster.nodes.indices {
+      cluster.nodes[node].lines[2].slots.remove(contentsOf: 16_380..<16_384)
+    }
+    let risk = startedHost().tracker.status.risk ?? ""
+    #expect(risk.hasPrefix("no shard owns 4 of the hash slots"))
+  }
+
   @Test func startsWhileNodesAreDown() {
     cluster.set(0, .dead)
     cluster.set(1, .frozen)
