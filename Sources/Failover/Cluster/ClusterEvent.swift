@@ -38,6 +38,8 @@ package enum ClusterEvent: Sendable, Equatable {
   /// A node closed the idle connection on which it is probed.
   case closed(NodeAddress)
   case reported(ClusterReport)
+  /// The replica's checks passed, and it started an election.
+  case forceAccepted(ForcedFailover)
   /// Time has passed. Due after ``ClusterTracker/tickMilliseconds``.
   case tick
 }

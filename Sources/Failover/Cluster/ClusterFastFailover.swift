@@ -15,6 +15,7 @@ struct ClusterFastFailover {
     var requestCount = 0
     var requestedAt = Int64.min / 2
     var isExplained = false
+    var isAccepted = false
   }
 
   private struct Obstacle: Error {
@@ -40,7 +41,7 @@ struct ClusterFastFailover {
   private static let explainMilliseconds: Int64 = 1500
   private static let giveUpMilliseconds: Int64 = 60_000
 
-  /// The number of failovers that this host has requested.
+  /// The number of failovers that a replica started at the request of this host.
   private(set) var count = 0
   /// The maintenance key as its master last reported it, and when that was asked for.
   private(set) var maintenance = Maintenance.none
@@ -57,6 +58,13 @@ struct ClusterFastFailover {
   mutating func forgetMaintenance() {
     maintenance = Maintenance.none
     maintenanceReadAt = Int64.min / 2
+  }
+
+  /// Counts an accepted request, unless it repeats one for the same crash.
+  mutating func accepted(_ request: ForcedFailover) {
+    guard incidents[request.masterID]?.isAccepted != true else { return }
+    incidents[request.masterID]?.isAccepted = true
+    count += 1
   }
 
   mutating func update(
@@ -85,7 +93,6 @@ struct ClusterFastFailover {
         }
         actions.append(.forceFailover(request))
         if incident.requestCount == 0 {
-          count += 1
           actions.append(.note(.failoverForced(address, replica: request.replica)))
         }
         incident.requestCount += 1

@@ -58,6 +58,9 @@ package struct ClusterTracker: Sendable {
     case .failed(let address, let failure): failed(address, failure, &notes)
     case .closed(let address): if probes[address] != nil { probes.request(address) }
     case .reported(let report): reported(report, now, &notes)
+    case .forceAccepted(let request):
+      fastFailover.accepted(request)
+      return []
     case .tick: break
     }
     let isLost = members.all.allSatisfy { probes.failure(of: $0) != nil }

@@ -89,9 +89,14 @@ struct ClusterLoop: ControlLoop {
       case .forceFailover(let request):
         let command = ForcedFailoverCommand(configuration: configuration, group: group)
         tasks.addTask { [inbox] in
-          guard let failure = await command.send(request) else { return }
-          let reason = "\(request.replica): \(failure)"
-          inbox.post(.clusterNote(.failoverNotForced(request.master, reason: reason)))
+          let outcome = await command.send(request)
+          switch outcome {
+          case .accepted: inbox.post(.cluster(.forceAccepted(request)))
+          case .declined: break
+          case .failed(let failure):
+            let reason = "\(request.replica): \(failure)"
+            inbox.post(.clusterNote(.failoverNotForced(request.master, reason: reason)))
+          }
         }
       case .publish(let view):
         watch.onView(view)

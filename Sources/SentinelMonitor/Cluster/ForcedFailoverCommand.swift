@@ -9,6 +9,14 @@ import RESP
 /// Every host sends one, and any of them may arrive late. Starting an election raises the current
 /// epoch, so all requests together start one election.
 struct ForcedFailoverCommand: Sendable {
+  enum Outcome: Sendable {
+    case accepted
+    /// A check failed. This is not an error: it usually means that another host was faster.
+    case declined
+    /// The script could not be run, for this reason.
+    case failed(String)
+  }
+
   /// The arguments are the current epoch, the master's id and the replica's offset. The result is
   /// `OK`, or the check that failed.
   private static let script = """
@@ -30,9 +38,7 @@ struct ForcedFailoverCommand: Sendable {
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
 
-  /// - Returns: Why the script could not be run. A failed check is not an error: it usually means
-  ///   that another host was faster.
-  func send(_ request: ForcedFailover) async -> String? {
+  func send(_ request: ForcedFailover) async -> Outcome {
     var dialer = Dialer(node: request.replica, .monitor, configuration, group)
     do throws(ConnectionError) {
       let connection = try await dialer.open()
@@ -41,10 +47,10 @@ struct ForcedFailoverCommand: Sendable {
       let replies = try await connection.ask(
         [["EVAL", Self.script, "0"] + arguments],
         timeoutMilliseconds: configuration.timings.queryTimeoutMilliseconds)
-      guard case .error(let text)? = replies.first else { return nil }
-      return text
+      if case .error(let text)? = replies.first { return .failed(text) }
+      return replies.first?.text == "OK" ? .accepted : .declined
     } catch {
-      return error.failure.reason
+      return .failed(error.failure.reason)
     }
   }
 }

@@ -70,7 +70,9 @@ final class SimulatedHost {
       case .forceFailover(let request):
         forced.append(request)
         cluster.after(2) { [weak self] in
-          if self?.cluster.force(request) == true { self?.electionCount += 1 }
+          guard self?.cluster.force(request) == true else { return }
+          self?.electionCount += 1
+          self?.send(.forceAccepted(request))
         }
       }
     }
