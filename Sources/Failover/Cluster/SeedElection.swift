@@ -45,13 +45,27 @@ struct SeedElection {
   /// The majority, or else the cluster with the most seeds once every seed has answered or failed.
   var winner: (origin: NodeAddress, reply: ClusterReply)? {
     if let majority { return majority }
-    guard let first = groups.first, !isTied,
+    guard let first = groups.first, !isTied, !mayBeOutvoted,
       seeds.allSatisfy({ probes.result(at: $0) != .unknown })
     else { return nil }
     return (first.origin, first.reply)
   }
 
   private var isTied: Bool { groups.count > 1 && groups[0].seeds.count == groups[1].seeds.count }
+
+  /// Whether the largest group would lose if the unreachable seeds that it does not list belonged
+  /// to another cluster.
+  private var mayBeOutvoted: Bool {
+    guard let first = groups.first else { return false }
+    // If the seeds are aliases, such as DNS names, the cluster's list says nothing about them.
+    let nodes = first.reply.topology?.table.nodes ?? []
+    guard nodes.contains(where: { $0.address == first.origin }) else { return false }
+    var rivals: Set<NodeAddress> = groups.count > 1 ? groups[1].seeds : []
+    for seed in seeds where !first.seeds.contains(seed) {
+      if case .failed = probes.result(at: seed) { rivals.insert(seed) }
+    }
+    return rivals.count > first.seeds.count
+  }
 
   /// The seeds that disagree, if that prevents a decision.
   var conflict: (seed: NodeAddress, reason: String)? {
@@ -64,6 +78,10 @@ struct SeedElection {
   /// Why there is no winner.
   var obstacle: String {
     if let conflict { return "\(conflict.seed): \(conflict.reason)" }
+    if mayBeOutvoted, let first = groups.first {
+      return "the cluster of \(first.origin) does not include most of cluster.addresses; "
+        + "start the other nodes, or correct cluster.addresses"
+    }
     let reasons: [String] = seeds.compactMap { seed in
       switch probes.result(at: seed) {
       case .unknown: nil

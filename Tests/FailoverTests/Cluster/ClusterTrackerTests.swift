@@ -71,6 +71,20 @@ struct ClusterTrackerTests {
     #expect(!outvoted.served.contains(other.address(0)))
   }
 
+  @Test func aWrongSeedDoesNotWinWhileTheOthersAreUnreachable() {
+    let other = SimulatedCluster(name: "b")
+    let host = SimulatedHost(
+      cluster, seeds: [other.address(0), cluster.address(0), cluster.address(1)])
+    host.outside = other.answer
+    for node in 0..<2 { cluster.nodes[node].hostFailure = .refused }
+    cluster.run(for: 2000)
+    #expect(host.served == [])
+    #expect(host.reason.hasPrefix("the cluster of b0:7000 does not include"))
+    for node in 0..<2 { cluster.nodes[node].hostFailure = nil }
+    cluster.run(for: 1000)
+    #expect(host.route(0) == 0)
+  }
+
   @Test func theSeedsLeadToARebuiltCluster() {
     let rebuilt = SimulatedCluster(name: "b")
     let seed = NodeAddress(host: "service", port: 7000)
