@@ -172,7 +172,8 @@ extension Doctor {
     facts.reachableNodes.compactMap { node in
       guard let missing = node.missingPermissions, !missing.isEmpty else { return nil }
       let added = missing.map { "+" + $0.lowercased().replacing(" ", with: "|") }
-      let rules = isDefaultUser(at: node) ? "\(added.joined(separator: " ")) &*" : userRules
+      let rules =
+        isDefaultUser(at: node) ? "\(added.joined(separator: " ")) &*" : advisedRules(for: facts)
       return Finding(
         .critical, "acl-too-narrow", node.address,
         "Holdfast's user is not allowed to run \(missing.joined(separator: ", "))",

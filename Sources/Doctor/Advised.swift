@@ -10,6 +10,13 @@ extension Doctor {
     + "+sort +config|get +client|id +client|setname +client|kill +client|unblock +acl|whoami "
     + "+acl|dryrun"
 
+  /// ``userRules``, with the additional rules that a cluster needs.
+  static func advisedRules(for facts: DeploymentFacts) -> String {
+    guard facts.cluster != nil else { return userRules }
+    let rules = "\(userRules) +asking +cluster|info +cluster|myid +cluster|nodes +cluster|slots"
+    return facts.isHastened ? "\(rules) +cluster|failover" : rules
+  }
+
   static let createUser =
     "Create the user `holdfast` on every node (see guides/security.md in the manual), and set "
     + "redis.username"

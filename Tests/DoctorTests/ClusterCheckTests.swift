@@ -49,6 +49,16 @@ struct ClusterCheckTests {
     #expect(findings { $0.cluster?.shards.removeLast() } == ["masters-too-few deployment"])
   }
 
+  @Test func theAdvisedRulesIncludeThoseForACluster() {
+    var facts = DeploymentFacts.healthy
+    facts.cluster = ClusterFacts()
+    facts.isHastened = true
+    facts.nodes[0].info["acl-user"] = "holdfast"
+    facts.nodes[0].missingPermissions = ["CLUSTER SLOTS"]
+    let advice = Doctor.examine(facts).first { $0.code == "acl-too-narrow" }?.advice ?? ""
+    #expect(advice.hasSuffix("+cluster|nodes +cluster|slots +cluster|failover."))
+  }
+
   @Test func settingsAreChecked() {
     let slow = findings { $0.nodes[3].settings["cluster-node-timeout"] = "15000" }
     #expect(slow == ["node-timeout-long deployment"])

@@ -4,7 +4,23 @@ import Doctor
 import Failover
 import RESP
 
+extension DeploymentFacts.Server {
+  /// Parses the `ACL DRYRUN` replies for these commands. An error says nothing about a permission.
+  mutating func readClusterPermissions(_ replies: [RESPValue], for commands: [String]) {
+    for (command, reply) in zip(commands, replies) {
+      if case .error = reply { continue }
+      if reply.text != "OK" { missingPermissions?.append(command) }
+    }
+  }
+}
+
 extension SentinelMonitor {
+  /// The commands that Holdfast sends only to a cluster.
+  static func clusterNeeds(withFastFailover: Bool) -> [String] {
+    let needs = ["ASKING", "CLUSTER INFO", "CLUSTER MYID", "CLUSTER NODES", "CLUSTER SLOTS"]
+    return withFastFailover ? needs + ["CLUSTER FAILOVER"] : needs
+  }
+
   /// Queries all nodes of the cluster concurrently.
   func examineCluster() async -> DeploymentFacts {
     let status = status.cluster
@@ -14,7 +30,15 @@ extension SentinelMonitor {
       return all.map { node in (address: node, peers: all.filter { $0 != node }) }
     }
     var facts = DeploymentFacts()
-    facts.nodes = await inOrder(nodes) { await self.ask(clusterNode: $0.address, peers: $0.peers) }
+    if nodes.isEmpty {
+      // A missing permission may be the reason why no shard is known.
+      let seeds: [NodeAddress] = configuration.cluster?.seeds ?? []
+      facts.nodes = await inOrder(seeds) { await self.ask(clusterNode: $0, peers: []) }
+    } else {
+      facts.nodes = await inOrder(nodes) { node in
+        await self.ask(clusterNode: node.address, peers: node.peers)
+      }
+    }
     facts.cluster = ClusterFacts()
     facts.cluster?.shards = (status?.owners ?? []).map { shard in
       ClusterFacts.Shard(
@@ -34,6 +58,16 @@ extension SentinelMonitor {
       [["CLUSTER", "INFO"], ["CLUSTER", "NODES"]]
       + ClusterFacts.parameters.map { ["CONFIG", "GET", $0] }
     let dialer = Dialer(node: address, .operators, configuration, group)
+    if report.missingPermissions != nil {
+      let user = configuration.redisCredentials()?.username ?? "default"
+      let needs = Self.clusterNeeds(withFastFailover: configuration.haste == .refused)
+      let trials: [[String]] = needs.map { need in
+        let arguments: [String] = need.split(separator: " ").map { String($0) }
+        return ["ACL", "DRYRUN", user] + arguments
+      }
+      let answer = try? await ask(dialer, trials)
+      report.readClusterPermissions(answer?.replies ?? [], for: needs)
+    }
     guard report.failure == nil, let replies = try? await ask(dialer, commands).replies else {
       return report
     }
