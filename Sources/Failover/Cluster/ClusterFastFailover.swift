@@ -15,6 +15,7 @@ struct ClusterFastFailover {
     var requestCount = 0
     var requestedAt = Int64.min / 2
     var isExplained = false
+    var isAccepted = false
   }
 
   private struct Obstacle: Error {
@@ -26,7 +27,7 @@ struct ClusterFastFailover {
   private static let refusedMilliseconds: Int64 = 150
   /// An older refusal proves nothing, because the service may be back.
   private static let refusalAgeMillisecondsMax: Int64 = 60
-  /// The maximum age of the master's last reply at the first refusal.
+  /// The maximum age of the master's last reply and of the maintenance flag at the first refusal.
   private static let masterAgeMillisecondsMax: Int64 = 2500
   /// The maximum age of the replies of replicas and voters.
   private static let evidenceAgeMillisecondsMax: Int64 = 1000
@@ -40,12 +41,31 @@ struct ClusterFastFailover {
   private static let explainMilliseconds: Int64 = 1500
   private static let giveUpMilliseconds: Int64 = 60_000
 
-  /// The number of failovers that this host has requested.
+  /// The number of failovers that a replica started at the request of this host.
   private(set) var count = 0
-  /// The maintenance key as its master last reported it.
-  var maintenance = Maintenance.none
+  /// The maintenance key as its master last reported it, and when that was asked for.
+  private(set) var maintenance = Maintenance.none
+  private var maintenanceReadAt = Int64.min / 2
   private var incidents: [String: Incident] = [:]
   private var requestedAt = Int64.min / 2
+
+  mutating func readMaintenance(_ value: Maintenance, at time: Int64) {
+    guard time >= maintenanceReadAt else { return }
+    maintenance = value
+    maintenanceReadAt = time
+  }
+
+  mutating func forgetMaintenance() {
+    maintenance = Maintenance.none
+    maintenanceReadAt = Int64.min / 2
+  }
+
+  /// Counts an accepted request, unless it repeats one for the same crash.
+  mutating func accepted(_ request: ForcedFailover) {
+    guard incidents[request.masterID]?.isAccepted != true else { return }
+    incidents[request.masterID]?.isAccepted = true
+    count += 1
+  }
 
   mutating func update(
     _ input: ClusterInput, _ probes: inout ClusterProbes, _ actions: inout [ClusterAction]
@@ -73,7 +93,6 @@ struct ClusterFastFailover {
         }
         actions.append(.forceFailover(request))
         if incident.requestCount == 0 {
-          count += 1
           actions.append(.note(.failoverForced(address, replica: request.replica)))
         }
         incident.requestCount += 1
@@ -145,16 +164,25 @@ struct ClusterFastFailover {
     guard let last = probes[address]?.lastAnswer, last.reply.nodeID == shard.masterID,
       last.reply.identity.isMaster, incident.since - last.at <= Self.masterAgeMillisecondsMax
     else { throw Obstacle("its last replication offset is unknown") }
+    guard incident.since - maintenanceReadAt <= Self.masterAgeMillisecondsMax else {
+      throw Obstacle("\(key) could not be read recently, so maintenance mode may be on")
+    }
     let master = last.reply.identity
 
     var best: ForcedFailover?
     var epoch: UInt64 = 0
+    var refusing: [ClusterMember] = []
+    var connectedIDs: Set<String> = []
     for replica in input.replicas(of: shard) {
       // A dead replica cannot win. One that is only silent may have the most data.
       let isDead = replica.isFailed || probes.result(at: replica.address) == .failed(.refused)
-      if isDead, probes.identity(of: replica) == nil { continue }
+      if isDead, probes.identity(of: replica) == nil {
+        if !replica.isFailed { refusing.append(replica) }
+        continue
+      }
       let (target, identity, topology) = try evidence(from: replica, shard, incident, input, probes)
       epoch = max(epoch, topology.currentEpoch)
+      for node in topology.table.nodes where node.isConnected { connectedIDs.insert(node.id) }
       guard replica.allowsFailover, identity.replicationID == master.replicationID,
         identity.offset >= master.offset, best.map({ identity.offset > $0.offset }) ?? true
       else { continue }
@@ -164,6 +192,11 @@ struct ClusterFastFailover {
     }
     if let known = incident.epoch, known != epoch { incident.epochChangedAt = input.now }
     incident.epoch = epoch
+    // A replica that its siblings still reach is alive, and may have the most data.
+    if let replica = refusing.first(where: { connectedIDs.contains($0.id) }) {
+      let name = replica.address?.description ?? replica.id
+      throw Obstacle("replica \(name) refuses connections only from this host")
+    }
     guard let best else { throw Obstacle("no replica that may be promoted has all of its data") }
     guard best.currentEpoch == epoch else { throw Obstacle("an election is in progress") }
     return best

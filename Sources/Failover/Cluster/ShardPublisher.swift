@@ -5,6 +5,8 @@ struct ShardPublisher {
   private(set) var view = MasterView.initial
   /// Since when the shard has been served, or not served.
   private(set) var sinceMilliseconds: Int64?
+  /// How often a served master was replaced or restarted.
+  private(set) var failoverCount = 0
   private var masterID: String?
   /// The generation that was last served.
   private var served: (generation: UInt64, address: NodeAddress, masterID: String)?
@@ -40,10 +42,11 @@ struct ShardPublisher {
     if probes.failure(of: master) != nil { isNewlyPromoted = false }
 
     let followers = input.followers(of: shard)
-    // Without other replicas the former master counts, as with Sentinel.
+    // Without other replicas the former master counts, as with Sentinel. A node whose shard is
+    // unknown may be that former master.
+    let hasFormerMaster = followers.contains(where: \.isMaster) || input.table.hasUnplacedNode
     view.replicaCount = max(
-      followers.count { !$0.isMaster && $0.allowsFailover },
-      followers.contains(where: \.isMaster) ? 1 : 0)
+      followers.count { !$0.isMaster && $0.allowsFailover }, hasFormerMaster ? 1 : 0)
     let isContinuing = wasServing && !isNewGeneration
     if let reason = obstacle(master, followers, probes, isContinuing: isContinuing) {
       view.state = .waiting(reason: reason)
@@ -89,6 +92,7 @@ struct ShardPublisher {
       }
       return
     }
+    if served != nil { failoverCount += 1 }
     let evidence =
       served?.masterID == shard.masterID && served?.address == address
       ? "restarted (new run_id)" : "owns \(shard.slots.slotCount) slots of the cluster"

@@ -14,6 +14,9 @@ struct ShardTable {
   /// Nil for an index that is not in use.
   private(set) var shards: [Shard?] = [nil]
   private(set) var map = SlotMap()
+  /// Whether a node of the cluster belongs to no known shard. A former master that is still down
+  /// looks like this to a host that did not see the failover.
+  private(set) var hasUnplacedNode = false
   /// The slots of each index as ``map`` has them.
   private var mapped: [SlotSet] = []
 
@@ -41,8 +44,16 @@ struct ShardTable {
       shard.slots = shard.slots.subtracting(claimed).union(owned[master.id] ?? SlotSet())
       shard.followerIDs = followers[master.id]?.map(\.id) ?? []
       if master.isActingMaster { shard.epoch = max(shard.epoch, master.epoch) }
-      let isUsable = master.isActingMaster && probes.failure(of: master) == nil
+      let isUsable = master.isActingMaster && !master.isAlone && probes.failure(of: master) == nil
       if isUsable || !shard.slots.isEmpty { shards[index] = shard }
+    }
+    var placed: Set<String> = []
+    for case let shard? in shards {
+      placed.insert(shard.masterID)
+      placed.formUnion(shard.followerIDs)
+    }
+    hasUnplacedNode = members.all.contains { member in
+      !placed.contains(member.id) && !member.isAlone && member.unlistedSince == nil
     }
     updateMap()
   }
@@ -91,8 +102,9 @@ struct ShardTable {
     }
     let added = members.all.filter { member in
       guard member.isActingMaster, !isMaster(member.id) else { return false }
-      return owned[member.id] != nil
-        || member.slots.isEmpty && probes.identity(of: member).map(member.isConfirmed) == true
+      if owned[member.id] != nil { return true }
+      guard member.slots.isEmpty, !member.isAlone else { return false }
+      return probes.identity(of: member).map(member.isConfirmed) == true
     }
     for member in added.sorted(by: { firstSlot($0) < firstSlot($1) }) {
       let shard = Shard(masterID: member.id, epoch: member.epoch)

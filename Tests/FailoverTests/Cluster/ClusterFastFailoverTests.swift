@@ -69,6 +69,19 @@ struct ClusterFastFailoverTests {
     expectRefusal("replica a6:7000 does not answer")
   }
 
+  @Test func aReplicaThatRefusesOnlyThisHostMayHaveTheMostData() {
+    cluster.nodes[3].offset += 1
+    cluster.nodes[3].hostFailure = .refused
+    kill(andRun: 1700)
+    expectRefusal("replica a3:7000 refuses connections only from this host")
+  }
+
+  @Test func aDeadReplicaIsSkipped() {
+    cluster.set(3, .dead)
+    kill(andRun: 500)
+    #expect(host.route(0) == 6)
+  }
+
   @Test func aMasterThatRefusesOnlyThisHostIsKept() {
     cluster.nodes[0].hostFailure = .refused
     host.report(.closed, shard: 0)
@@ -86,10 +99,27 @@ struct ClusterFastFailoverTests {
   }
 
   @Test func maintenanceModeOutlivesTheMasterThatStoresIt() {
-    cluster.maintenance = .marked
+    cluster.maintenance = Maintenance.marked
     cluster.run(for: 2200)
     kill(andRun: 1700)
     expectRefusal("maintenance mode is on (holdfast:maintenance is set)")
+  }
+
+  @Test func anOutdatedMaintenanceFlagPreventsTheRequest() {
+    cluster.maintenance = nil
+    cluster.run(for: 4000)
+    kill(andRun: 1700)
+    expectRefusal("holdfast:maintenance could not be read recently, so maintenance mode may be on")
+  }
+
+  @Test func aMaintenanceFlagThatWasNeverReadPreventsTheRequest() {
+    cluster.maintenance = nil
+    let late = SimulatedHost(cluster, fastFailover: true)
+    cluster.run(for: 100)
+    cluster.set(0, .dead)
+    late.request(0)
+    cluster.run(for: 400)
+    #expect(late.forced == [] && late.route(0) == nil)
   }
 
   @Test func theRequestWaitsForAMissingVoter() {
@@ -110,6 +140,17 @@ struct ClusterFastFailoverTests {
     #expect(host.electionCount == 1 && cluster.failoverCount == 0)
     cluster.run(for: 500)
     #expect(host.electionCount == 2 && host.route(0) == 3)
+    #expect(host.tracker.status.failoversHastened == 1)
+  }
+
+  @Test func aDeclinedRequestIsNotCounted() {
+    kill(andRun: 100)
+    for _ in 0..<300 where host.forced.isEmpty { cluster.run(for: 1) }
+    for node in cluster.nodes.indices { cluster.nodes[node].currentEpoch += 1 }
+    cluster.run(for: 100)
+    #expect(host.forced.count == 1 && host.tracker.status.failoversHastened == 0)
+    cluster.run(for: 1400)
+    #expect(host.route(0) == 3 && host.tracker.status.failoversHastened == 1)
   }
 
   @Test func anotherShardsElectionOnlyDelaysTheRequest() {

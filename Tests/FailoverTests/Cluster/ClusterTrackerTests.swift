@@ -24,6 +24,15 @@ struct ClusterTrackerTests {
     #expect(host.tracker.status.cluster?.shards.first?.slots.slotList == "0-5460")
   }
 
+  @Test func unassignedSlotsAreARisk() {
+    #expect(startedHost().tracker.status.risk == nil)
+    for node in cluster.nodes.indices {
+      cluster.nodes[node].lines[2].slots.remove(contentsOf: 16_380..<16_384)
+    }
+    let risk = startedHost().tracker.status.risk ?? ""
+    #expect(risk.hasPrefix("no shard owns 4 of the hash slots"))
+  }
+
   @Test func startsWhileNodesAreDown() {
     cluster.set(0, .dead)
     cluster.set(1, .frozen)
@@ -62,6 +71,20 @@ struct ClusterTrackerTests {
     #expect(!outvoted.served.contains(other.address(0)))
   }
 
+  @Test func aWrongSeedDoesNotWinWhileTheOthersAreUnreachable() {
+    let other = SimulatedCluster(name: "b")
+    let host = SimulatedHost(
+      cluster, seeds: [other.address(0), cluster.address(0), cluster.address(1)])
+    host.outside = other.answer
+    for node in 0..<2 { cluster.nodes[node].hostFailure = .refused }
+    cluster.run(for: 2000)
+    #expect(host.served == [])
+    #expect(host.reason.hasPrefix("the cluster of b0:7000 does not include"))
+    for node in 0..<2 { cluster.nodes[node].hostFailure = nil }
+    cluster.run(for: 1000)
+    #expect(host.route(0) == 0)
+  }
+
   @Test func theSeedsLeadToARebuiltCluster() {
     let rebuilt = SimulatedCluster(name: "b")
     let seed = NodeAddress(host: "service", port: 7000)
@@ -82,6 +105,22 @@ struct ClusterTrackerTests {
     serve(rebuilt)
     cluster.run(for: 9000)
     #expect(host.isServing && host.view.shards.map(\.address) == (0..<3).map(rebuilt.address))
+  }
+
+  /// With a count of 0, a logout would be confirmed although no replica has it.
+  @Test func aFormerMasterThatIsDownAtStartupCountsAsAReplica() {
+    cluster.set(0, .dead)
+    cluster.run(for: cluster.nodeTimeoutMilliseconds + 100)
+    let host = startedHost()
+    #expect(host.route(0) == 3)
+    #expect(host.view.shards.map(\.replicaCount) == [1, 1, 1])
+  }
+
+  @Test func aClusterWithoutReplicasCountsNone() {
+    let bare = SimulatedCluster(replicasEach: 0)
+    let host = SimulatedHost(bare)
+    bare.run(for: 100)
+    #expect(host.view.shards.map(\.replicaCount) == [0, 0, 0])
   }
 
   @Test func anOutdatedSeedIsNotServed() {
@@ -146,6 +185,19 @@ struct ClusterTrackerTests {
     #expect(host.view.shards[0].runID == cluster.runID(0))
   }
 
+  @Test func failoversAndRestartsAreCounted() {
+    let host = startedHost()
+    host.report(.stoodStill(isRepeated: false), shard: 0)
+    cluster.run(for: 100)
+    #expect(host.tracker.status.cluster?.failoverCount == 0)
+    cluster.promote(3)
+    cluster.run(for: 2000)
+    #expect(host.tracker.status.cluster?.failoverCount == 1)
+    cluster.nodes[1].startCount += 1
+    cluster.run(for: 2000)
+    #expect(host.tracker.status.cluster?.failoverCount == 2)
+  }
+
   @Test func aStallHoldsAllShardsUntilTheirReplicasHaveAnswered() {
     let host = startedHost()
     cluster.nodes[0].isStale = true
@@ -190,6 +242,24 @@ struct ClusterTrackerTests {
     cluster.set(added, .dead)
     cluster.run(for: 3000)
     #expect(host.isServing && host.view.shards.count == 4 && host.view.shards[3].address == nil)
+  }
+
+  /// `redis-cli --cluster del-node` resets the node, which leaves a master that knows only itself.
+  @Test func aRemovedNodeDoesNotBecomeAShard() {
+    let host = startedHost()
+    let removed = cluster.address(3)
+    cluster[3].isMaster = true
+    cluster[3].masterID = nil
+    host.outside = { [cluster] probe, address in
+      guard case .answered(_, var reply)? = cluster.answer(probe, at: address) else { return nil }
+      reply.topology?.table.nodes.removeAll { node in
+        address == removed ? !node.isMyself : node.address == removed
+      }
+      return .answered(address, reply)
+    }
+    cluster.run(for: 8000)
+    #expect(host.isServing && host.view.shards.count == 3)
+    #expect(host.view.shards[0].replicaCount == 0)
   }
 
   // MARK: Load on the nodes
