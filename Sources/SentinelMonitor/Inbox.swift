@@ -15,6 +15,8 @@ final class Inbox: Sendable {
     case failoverAccepted(by: NodeAddress, sentAt: Int64)
     case cluster(ClusterEvent)
     case clusterNote(ClusterNote)
+    /// `CLUSTER FAILOVER` is about to be sent to this replica.
+    case switchoverRequested(replica: NodeAddress)
   }
 
   private struct State {
@@ -38,7 +40,7 @@ final class Inbox: Sendable {
   func post(_ item: Item) {
     state.withLock { state in
       switch item {
-      case .event(.announced), .note, .failoverAccepted, .clusterNote:
+      case .event(.announced), .note, .failoverAccepted, .clusterNote, .switchoverRequested:
         if state.items.count < Self.droppableMax { state.items.append(item) }
       case .event(.linkReported(let report)):
         guard state.items.count < Self.droppableMax, state.reports.insert(report).inserted else {

@@ -126,7 +126,7 @@ struct MonitorLoop: ControlLoop {
       guard configuration.repointsReplicas, var master = tracker as? MasterTracker else { return }
       master.repointAfterFailover(ledBy: sentinel, sentAt: sentAt)
       tracker = master
-    case .cluster, .clusterNote: break
+    case .cluster, .clusterNote, .switchoverRequested: break
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)

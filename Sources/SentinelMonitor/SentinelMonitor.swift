@@ -55,7 +55,8 @@ public final class SentinelMonitor: Sendable {
   private func watch(on eventLoop: any EventLoop) async {
     if let cluster = configuration.cluster {
       let loop = ClusterLoop(
-        watch: cluster, configuration: configuration, group: group, inbox: inbox)
+        watch: cluster, configuration: configuration, group: group, inbox: inbox,
+        onTimeline: onTimeline)
       await drive(loop, on: eventLoop)
     } else {
       let loop = MonitorLoop(

@@ -24,7 +24,7 @@ public enum Event: String, Sendable, CaseIterable {
   case masterObjectivelyDown = "ebe338c9b53c4b2ba62a6440f22ca9dd"
   /// The sentinels reach the master again.
   case masterUp = "fca0a6b161b94806a837aebf20862e88"
-  /// An operator asked a sentinel for a switchover.
+  /// An operator requested a switchover.
   case drillStarted = "70ea9fad203a490cb4aa8a495985e5cc"
   /// A sentinel began a failover.
   case failoverStarted = "bf361d17b9334ba3b9e49989a15ff87f"

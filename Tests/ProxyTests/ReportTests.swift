@@ -19,6 +19,18 @@ import Testing
     return timeline
   }
 
+  @Test func onlyAClustersReportNamesAShard() {
+    var reports = FailoverReports()
+    var sharded = timeline(2)
+    sharded.shard = 7
+    reports.record(timeline(1))
+    reports.record(sharded)
+    let restored = FailoverReports(earlier: reports.valuesToKeep).values()
+    let shards: [Int64?] = restored.map { $0.dictionary?["shard"]?.integerValue }
+    #expect(shards == [7, nil])
+    #expect(reports.all[1].summary.contains("10.0.0.1:6379 (shard 7)"))
+  }
+
   @Test func waitsAreAddedUpOverShards() {
     var reports = FailoverReports()
     var figures = FailoverFigures()

@@ -521,11 +521,17 @@ _holdfast_switchover() {
     repeating_flags=()
     non_repeating_flags=(--force --yes --json --version -h --help)
     repeating_options=()
-    non_repeating_options=(--socket --password-file)
+    non_repeating_options=(--master --slot --socket --password-file)
     __holdfast_offer_flags_options 0
 
     # Offer option value completions
     case "${prev}" in
+    '--master')
+        return
+        ;;
+    '--slot')
+        return
+        ;;
     '--socket')
         __holdfast_add_completions -f
         return

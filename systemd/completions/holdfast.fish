@@ -54,7 +54,7 @@ function __holdfast_parse_tokens -S
         case 'report'
             __holdfast_parse_subcommand 0 'socket=' 'password-file=' 'version' 'h/help'
         case 'switchover'
-            __holdfast_parse_subcommand 0 'force' 'yes' 'json' 'socket=' 'password-file=' 'version' 'h/help'
+            __holdfast_parse_subcommand 0 'force' 'yes' 'master=' 'slot=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
         case 'drill'
             __holdfast_parse_subcommand 0 'planned' 'report' 'yes' 'json' 'socket=' 'password-file=' 'version' 'h/help'
         case 'maintenance'
@@ -246,6 +246,8 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast report" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" force' -l 'force' -d 'Switch even if a replica is lagging, which can lose writes.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" yes' -l 'yes' -d 'Do not ask for confirmation.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" master' -l 'master' -d 'On a cluster, switch the shard that has this master.' -rfka ''
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" slot' -l 'slot' -d 'On a cluster, switch the shard that owns this hash slot.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF

@@ -322,6 +322,8 @@ _holdfast_switchover() {
     local -ar arg_specs=(
         '--force[Switch even if a replica is lagging, which can lose writes.]'
         '--yes[Do not ask for confirmation.]'
+        '--master[On a cluster, switch the shard that has this master.]:address:'
+        '--slot[On a cluster, switch the shard that owns this hash slot.]:slot:'
         '--json[Print JSON instead of text.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'

@@ -57,6 +57,8 @@ public struct FailoverTimeline: Sendable, Equatable {
   public var kind: Kind
   /// Whether `redis.address` now points to a different node. If so, ``kind`` is `unknown`.
   package var isMove = false
+  /// The index of the cluster's shard that failed over; nil without a cluster.
+  package var shard: Int?
   /// The kind as reports show it.
   package var kindName: String { isMove ? "move" : kind.rawValue }
   /// The old master; nil if the daemon started during the outage.

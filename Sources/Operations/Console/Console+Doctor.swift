@@ -77,11 +77,9 @@ extension Console {
 
   /// `HOLDFAST.DRILL PLANNED`: starts a switchover.
   func drill(_ words: [String], askedBy asker: String) async -> RESPValue {
+    if daemon.live.current.cluster.isEnabled { return await switchShard(words, askedBy: asker) }
     guard words.map({ $0.uppercased() }) == ["PLANNED"] else {
       return .error("ERR syntax: HOLDFAST.DRILL PLANNED")
-    }
-    guard !daemon.live.current.cluster.isEnabled else {
-      return .error("ERR a switchover needs Sentinel; run CLUSTER FAILOVER on the shard's replica")
     }
     switch await daemon.monitor.commandFailover() {
     case .success(let sentinel):

@@ -56,7 +56,7 @@ package struct Console: Sendable {
     "HOLDFAST.CONFIG -- Return every setting with its value and source.",
     "HOLDFAST.RELOAD -- Reload the configuration.",
     "HOLDFAST.METRICS -- Return the metrics in the Prometheus text format.",
-    "HOLDFAST.DRILL PLANNED -- Start a real switchover.",
+    "HOLDFAST.DRILL PLANNED [master [LAGGING]] -- Start a real switchover. A cluster needs master.",
     "HOLDFAST.DURABILITY [mode] -- Get or set the durability of this connection's writes.",
     "HOLDFAST.HELP -- Print this help.",
   ]

@@ -65,6 +65,7 @@ struct FailoverCard {
     let old = report["old"].text ?? "none since startup"
     let new = report["new"].text.flatMap { $0 == old ? nil : " → \($0)" } ?? ""
     var facts = [("Master", old + new), ("Requests", requests)]
+    if !report.isNull("shard") { facts.insert(("Shard", report.text("shard")), at: 0) }
     if kind == "outage" || report.text("outcome") == "aborted" {
       facts.append(("Cause", report.text("evidence")))
     }

@@ -31,6 +31,9 @@ public struct FailoverReport: Sendable, Equatable {
   /// Whether another node, or another process, has become the master.
   var hasSwitched: Bool { timeline.kind != .outage && timeline.cutOverMilliseconds != nil }
 
+  /// Whether it is part of ``FailoverReports/failoverCount``.
+  var isCounted: Bool { hasSwitched && timeline.shard == nil }
+
   /// Whether the new master lacks writes, or may. A master that only restarted has whatever its
   /// persistence settings saved.
   var isLossy: Bool {
@@ -58,7 +61,8 @@ public struct FailoverReport: Sendable, Equatable {
   }
 
   private var head: String {
-    let old = timeline.oldAddress.map { "\($0)" } ?? "an unknown master"
+    var old: String = timeline.oldAddress.map { "\($0)" } ?? "an unknown master"
+    if let shard = timeline.shard { old += " (shard \(shard))" }
     if timeline.kind == .outage {
       return "outage \(number) of \(old), without a failover: \(timeline.evidence); "
         + "\(timeline.outcome.rawValue) after \(durationMilliseconds ?? 0) ms"
@@ -94,6 +98,8 @@ public struct FailoverReport: Sendable, Equatable {
       "this host learned of the failover late: writes acknowledged in the last second may be lost"
     case .broken:
       "the new master started empty or with different data: all writes to the old master may be lost"
+    case .unknown where timeline.shard != nil:
+      "data loss is unknown because the new master has a different replication history"
     case .unknown: "data loss is unknown because this host missed intermediate failovers"
     case .restarted: "Redis reloaded its saved data; any unsaved writes are lost"
     }
@@ -111,6 +117,7 @@ public struct FailoverReport: Sendable, Equatable {
       ("epoch", timeline.epoch.map { .integer(Int64($0)) } ?? .null),
       ("evidence", .text(timeline.evidence)),
     ]
+    if let shard = timeline.shard { fields.append(("shard", .count(shard))) }
     fields += steps.map { ("\($0.name)-ms", .integer($0.milliseconds)) }
     fields += [
       ("waited", .count(figures.waited)),
@@ -144,9 +151,9 @@ public struct FailoverReports: Sendable {
   /// The totals of the reports that are no longer kept.
   private var forgotten = (failovers: 0, outages: 0, lostWrites: 0, lossy: 0)
 
-  /// How many times the master has changed since this process started. Aborted failovers do not
-  /// count.
-  public var failoverCount: Int { forgotten.failovers + all.count(where: \.hasSwitched) }
+  /// How many times the master has changed since this process started. Aborted failovers and
+  /// those of a cluster's shards do not count.
+  public var failoverCount: Int { forgotten.failovers + all.count(where: \.isCounted) }
   /// Outages without a failover since this process started.
   public var outageCount: Int {
     // An ongoing outage may still become a failover.
@@ -240,7 +247,7 @@ public struct FailoverReports: Sendable {
   private mutating func forget(_ report: FailoverReport) {
     figures[report.timeline.number] = nil
     if report.timeline.kind == .outage { forgotten.outages += 1 }
-    if report.hasSwitched { forgotten.failovers += 1 }
+    if report.isCounted { forgotten.failovers += 1 }
     forgotten.lostWrites += report.figures.possiblyLost.count
     if report.isLossy { forgotten.lossy += 1 }
   }

@@ -30,18 +30,21 @@ struct ClusterLoop: ControlLoop {
   private let configuration: MonitorConfiguration
   private let group: any EventLoopGroup
   private let inbox: Inbox
+  private let onTimeline: @Sendable (FailoverTimeline) -> Void
+  private var timelines = ShardTimelines()
   private var tracker: ClusterTracker
   private var availability = Availability()
   private var nodes: [NodeAddress: Node] = [:]
 
   init(
     watch: ClusterWatch, configuration: MonitorConfiguration, group: any EventLoopGroup,
-    inbox: Inbox
+    inbox: Inbox, onTimeline: @escaping @Sendable (FailoverTimeline) -> Void
   ) {
     self.watch = watch
     self.configuration = configuration
     self.group = group
     self.inbox = inbox
+    self.onTimeline = onTimeline
     var settings = ClusterTracker.Configuration(seeds: watch.seeds)
     // Hosts that saw the same failover must not poll in lockstep.
     settings.tickMilliseconds = Backoff.jittered(Self.stableTickMilliseconds)
@@ -61,6 +64,8 @@ struct ClusterLoop: ControlLoop {
       switch item {
       case .cluster(let event): handle(event, &tasks)
       case .clusterNote(let note): watch.onNote(note)
+      case .switchoverRequested(let replica):
+        timelines.switchoverRequested(at: replica, nowMilliseconds: SentinelMonitor.nowMilliseconds)
       // Only reports that concern all shards arrive this way.
       case .event(.linkReported(let report)): handle(.reported(.link(shard: 0, report)), &tasks)
       case .event(.tick):
@@ -83,7 +88,10 @@ struct ClusterLoop: ControlLoop {
 
   private mutating func handle(_ event: ClusterEvent, _ tasks: inout DiscardingTaskGroup) {
     let now = SentinelMonitor.nowMilliseconds
-    for action in tracker.handle(event, nowMilliseconds: now) {
+    let actions = tracker.handle(event, nowMilliseconds: now)
+    let ended = timelines.update(tracker, actions: actions, nowMilliseconds: now)
+    defer { for timeline in ended { onTimeline(timeline) } }
+    for action in actions {
       switch action {
       case .probe(let address, let probe): send(probe, to: address, now, &tasks)
       case .forceFailover(let request):
@@ -94,7 +102,7 @@ struct ClusterLoop: ControlLoop {
           inbox.post(.clusterNote(.failoverNotForced(request.master, reason: reason)))
         }
       case .publish(let view):
-        watch.onView(view)
+        watch.onView(timelines.numbered(view))
         availability.update(tracker.overallView, nowMilliseconds: now)
       case .note(let note): watch.onNote(note)
       }

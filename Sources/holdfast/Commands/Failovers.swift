@@ -9,6 +9,9 @@ struct Failovers: ParsableCommand {
     discussion: """
       The daemon keeps the last 32 reports. Under systemd they survive restarts. Times and request \
       counts are this host's; other hosts keep their own reports.
+
+      On a cluster, a report names its shard and appears once the new master is in use. Outages \
+      without a failover are only in 'holdfast events'.
       """)
 
   @Argument(help: "The number of reports to show, newest first.") var count = 3

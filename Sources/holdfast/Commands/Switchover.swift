@@ -14,28 +14,63 @@ struct Switchover: ParsableCommand {
       lagging, asks for confirmation, and starts a Sentinel failover. Requests on every host wait \
       briefly. To measure the impact, use 'holdfast drill' instead.
 
+      On a cluster, name the shard with --master or --slot. Its most up-to-date replica receives a \
+      plain CLUSTER FAILOVER, which loses no writes, even with --force.
+
       Exits with 1 if the master did not change or writes may be lost.
       """, aliases: ["failover"])
 
   @Flag(help: "Switch even if a replica is lagging, which can lose writes.") var force = false
   @Flag(help: "Do not ask for confirmation.") var yes = false
+  @Option(
+    help: ArgumentHelp("On a cluster, switch the shard that has this master.", valueName: "address")
+  )
+  var master: String?
+  @Option(help: "On a cluster, switch the shard that owns this hash slot.") var slot: Int?
   @OptionGroup var format: JSONFlag
   @OptionGroup var common: Common
 
-  func validate() throws { try format.rejectPrompt(isNeeded: !yes) }
+  func validate() throws {
+    try format.rejectPrompt(isNeeded: !yes)
+    guard master == nil || slot == nil else {
+      throw ValidationError("Specify either --master or --slot.")
+    }
+    if let master, NodeAddress.parse(master) == nil {
+      throw ValidationError("--master must be an address such as 10.0.0.1:6379.")
+    }
+    if let slot, slot < 0 || slot >= SlotMap.slotCount {
+      throw ValidationError("--slot must be between 0 and \(SlotMap.slotCount - 1).")
+    }
+  }
 
   func run() throws {
-    let failover = PlannedFailover(try common.connect(timeoutSeconds: 60))
-    let master = try failover.settledMaster()
-    if let lag = try PlannedFailover.replicaLag(common, format), !force {
-      throw Failure("\(lag) Nothing was changed. Use --force to switch anyway.")
-    }
-    if !yes { try PlannedFailover.confirm(master) }
-    let last = try format.withProgress("Starting the switchover") { progress in
-      try failover.start(progress) { usleep(20_000) }
+    let connection = try common.connect(timeoutSeconds: 60)
+    let status = Fields(try connection.ask(["HOLDFAST.STATUS"]))
+    let last: RESPValue
+    if status.text("mode") == "cluster" {
+      last = try switchShard(status, connection)
+    } else {
+      last = try switchWithSentinel(status, connection)
     }
     format.print(failover: last)
     if !PlannedFailover.isDone(last) { throw ExitCode.failure }
+  }
+
+  private func switchWithSentinel(
+    _ status: Fields, _ connection: DaemonConnection
+  ) throws -> RESPValue {
+    guard master == nil, slot == nil else {
+      throw Failure("This daemon does not use a cluster. Omit --master and --slot.")
+    }
+    let failover = PlannedFailover(connection)
+    let old = try failover.settledMaster(status)
+    if let lag = try PlannedFailover.replicaLag(common, format), !force {
+      throw Failure("\(lag) Nothing was changed. Use --force to switch anyway.")
+    }
+    if !yes { try PlannedFailover.confirm(old) }
+    return try format.withProgress("Starting the switchover") { progress in
+      try failover.start(progress) { usleep(20_000) }
+    }
   }
 }
 
@@ -70,11 +105,13 @@ struct PlannedFailover {
 
   /// The master's address. Throws if a switchover is not possible now.
   func settledMaster() throws -> String {
-    let status = Fields(try connection.ask(["HOLDFAST.STATUS"]))
+    try settledMaster(Fields(try connection.ask(["HOLDFAST.STATUS"])))
+  }
+
+  func settledMaster(_ status: Fields) throws -> String {
     guard status.text("mode") != "cluster" else {
       throw Failure(
-        "A switchover needs Sentinel, but this daemon uses a cluster. Run CLUSTER FAILOVER on the "
-          + "replica that should become its shard's master.")
+        "A drill needs Sentinel, but this daemon uses a cluster. Use 'holdfast switchover'.")
     }
     guard status.text("state") == "serving" else {
       let reason = status.text("reason")

@@ -24,7 +24,9 @@ struct Timeline {
   func text(_ report: Fields) -> String {
     let isFailover = !["outage", "restart"].contains(report.text("kind"))
     let tone: Tone = isFailover && report.text("outcome") == "switched" ? .strong : .warning
-    return drawing.paint(title(report), tone) + "\n"
+    let shard: String = report.isNull("shard") ? "" : drawing.field("  Shard", report.text("shard"))
+    let head: String = drawing.paint(title(report), tone) + "\n" + shard
+    return head
       + drawing.field("  Started", timestamp(report.number("time-ms"), isPrecise: true))
       + drawing.field("  Evidence", report.text("evidence"))
       + (isFailover ? bars(report) : "") + impact(report)

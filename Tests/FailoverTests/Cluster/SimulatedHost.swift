@@ -10,6 +10,8 @@ final class SimulatedHost {
   private(set) var tracker: ClusterTracker
   private(set) var notes: [ClusterNote] = []
   private(set) var forced: [ForcedFailover] = []
+  var recorder = ShardTimelines()
+  private(set) var timelines: [FailoverTimeline] = []
   private(set) var electionCount = 0
   private(set) var probeCount = 0
   private(set) var topologyQueryCount = 0
@@ -62,7 +64,9 @@ final class SimulatedHost {
   }
 
   func send(_ event: ClusterEvent) {
-    for action in tracker.handle(event, nowMilliseconds: cluster.now) {
+    let actions = tracker.handle(event, nowMilliseconds: cluster.now)
+    timelines += recorder.update(tracker, actions: actions, nowMilliseconds: cluster.now)
+    for action in actions {
       switch action {
       case .probe(let address, let probe): start(probe, at: address)
       case .publish(let view): check(view)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @Suite("A cluster's master dies, freezes or steps down", .faultTest)
@@ -80,7 +81,10 @@ struct ClusterFailoverTests {
 
   private static func plannedFailover(_ rig: ClusterRig, _ shard: RedisCluster.Shard) async throws {
     try await rig.underLoad("planned", slot: shard.slot()) { progress in
-      try await rig.cluster.failOver(to: shard.replica)
+      let slot = try shard.slot().index
+      let words = ["switchover", "--yes", "--slot", "\(slot)", "--socket", rig.daemon.socketPath]
+      let run = try await runProgram(try Program.find("holdfast"), words, in: TestFolder())
+      try #require(run.status == .exited(0) && run.output.contains("Shard"), "\(run)")
       try await progress()
       try await rig.cluster.waitUntilConverged()
     }

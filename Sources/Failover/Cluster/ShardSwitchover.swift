@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Decides whether a shard can switch over, and to which replica. Pure.
+package struct ShardSwitchover: Sendable {
+  /// The replicas that may be promoted.
+  package let candidates: [NodeAddress]
+  /// Why the switchover cannot start; nil if it can.
+  package let obstacle: String?
+
+  package init(master: NodeAddress, in status: ClusterStatus) {
+    let owners = status.owners
+    let shard = owners.first { $0.view.address == master }
+    let replicas: [ClusterStatus.Replica] = shard?.replicas ?? []
+    let promotable: [NodeAddress] = replicas.filter { $0.isPromotable }.map { $0.address }
+    let serving = owners.filter { $0.view.isServing }.count
+    candidates = promotable
+    if shard == nil {
+      obstacle = "\(master) is not the master of a shard with slots"
+    } else if let reason = shard?.reason {
+      obstacle = "the shard has no confirmed master (\(reason))"
+    } else if 2 * serving <= owners.count {
+      // The master would pause writes for an election that cannot be won.
+      obstacle = "only \(serving) of \(owners.count) masters are available, which is no majority"
+    } else if promotable.isEmpty {
+      obstacle = "\(master) has no reachable replica that may be promoted"
+    } else {
+      obstacle = nil
+    }
+  }
+
+  /// The connected replica with the highest offset; nil if there is none or it lags.
+  ///
+  /// - Parameter master: The master's report, read before those of the replicas.
+  package static func choose(
+    among replicas: [(address: NodeAddress, identity: NodeIdentity)], master: NodeIdentity,
+    allowsLag: Bool
+  ) -> NodeAddress? {
+    let connected = replicas.filter { replica in
+      !replica.identity.isMaster && replica.identity.isLinkedToMaster
+        && replica.identity.replicationID == master.replicationID
+    }
+    guard let best = connected.max(by: { $0.identity.offset < $1.identity.offset }),
+      allowsLag || best.identity.offset >= master.offset
+    else { return nil }
+    return best.address
+  }
+}

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Derives the timelines of shard failovers and master restarts from a ``ClusterTracker``. Pure.
+///
+/// A timeline is produced once, when the new master is served. Outages without a failover get none,
+/// because one network problem would fill the retained reports with an entry for every shard.
+package struct ShardTimelines: Sendable {
+  /// The master that was last served, and what has happened to it since.
+  private struct Master {
+    let id: String
+    let address: NodeAddress
+    let generation: UInt64
+    /// Its last report as a master.
+    var identity: NodeIdentity
+    var troubledSince: Int64?
+    var hasFailed = false
+    var forcedAt: Int64?
+  }
+
+  /// A replica gives up a manual failover after 5 s. The rest is time for this host to notice.
+  private static let switchoverMilliseconds: Int64 = 10_000
+
+  private var masters: [Int: Master] = [:]
+  /// The number of each shard's last timeline.
+  private var numbers: [Int: UInt64] = [:]
+  private var lastNumber: UInt64 = 0
+  /// When this host asked each replica for a switchover.
+  private var requests: [NodeAddress: Int64] = [:]
+
+  package init() {}
+
+  package mutating func switchoverRequested(at replica: NodeAddress, nowMilliseconds now: Int64) {
+    requests = requests.filter { now - $0.value <= Self.switchoverMilliseconds }
+    requests[replica] = now
+  }
+
+  /// Adds the failover numbers, under which workers report the effects on requests.
+  package func numbered(_ view: ClusterView) -> ClusterView {
+    var view = view
+    for index in view.shards.indices { view.shards[index].failoverNumber = numbers[index] ?? 0 }
+    return view
+  }
+
+  /// Returns the timelines that have just ended. Call after each event, with the tracker's actions.
+  package mutating func update(
+    _ tracker: ClusterTracker, actions: [ClusterAction], nowMilliseconds now: Int64
+  ) -> [FailoverTimeline] {
+    for case .forceFailover(let request) in actions {
+      for (index, master) in masters where master.id == request.masterID && master.forcedAt == nil {
+        masters[index]?.forcedAt = now
+      }
+    }
+    var ended: [FailoverTimeline] = []
+    for index in tracker.view.shards.indices {
+      if let timeline = update(shard: index, tracker, now) { ended.append(timeline) }
+    }
+    return ended
+  }
+
+  private mutating func update(
+    shard index: Int, _ tracker: ClusterTracker, _ now: Int64
+  ) -> FailoverTimeline? {
+    guard let shard = tracker.table[index], let member = tracker.members[shard.masterID] else {
+      masters[index] = nil
+      return nil
+    }
+    let view = tracker.view.shards[index]
+    if let last = masters[index] { masters[index] = Self.observe(last, view, tracker, now) }
+    guard view.isServing, let address = view.address,
+      let identity = tracker.probes.identity(of: member),
+      masters[index]?.generation != view.generation
+    else { return nil }
+
+    let new = Master(
+      id: member.id, address: address, generation: view.generation, identity: identity)
+    // A process that only changed its address is still the same master.
+    guard let old = masters.updateValue(new, forKey: index), old.identity.runID != identity.runID
+    else { return nil }
+    lastNumber += 1
+    numbers[index] = lastNumber
+    var timeline = describe(from: old, to: new, now)
+    timeline.shard = index
+    timeline.epoch = shard.epoch
+    requests[address] = nil
+    return timeline
+  }
+
+  private static func observe(
+    _ last: Master, _ view: MasterView, _ tracker: ClusterTracker, _ now: Int64
+  ) -> Master {
+    var master = last
+    var isFailing = false
+    if let member = tracker.members[last.id] {
+      isFailing = tracker.probes.failure(of: member) != nil || member.isFailed || member.isSuspected
+      if let identity = tracker.probes.identity(of: member), identity.isMaster,
+        identity.runID == last.identity.runID
+      {
+        master.identity = identity
+      }
+    }
+    if view.isServing, view.generation == last.generation, !isFailing {
+      master.troubledSince = nil
+      master.hasFailed = false
+      master.forcedAt = nil
+    } else {
+      master.troubledSince = last.troubledSince ?? now
+      master.hasFailed = last.hasFailed || isFailing
+    }
+    return master
+  }
+
+  private func describe(from old: Master, to new: Master, _ now: Int64) -> FailoverTimeline {
+    var timeline = FailoverTimeline(
+      number: lastNumber, kind: .unknown, oldAddress: old.address, oldGeneration: old.generation)
+    timeline.newAddress = new.address
+    timeline.newGeneration = new.generation
+    timeline.firstSignMilliseconds = old.troubledSince ?? now
+    timeline.hastenedMilliseconds = old.forcedAt
+    timeline.cutOverMilliseconds = now
+    timeline.endedMilliseconds = now
+    timeline.outcome = .switched
+    guard old.id != new.id else {
+      timeline.kind = .restart
+      timeline.evidence = "restarted (new run_id)"
+      timeline.history = new.identity.history(afterRestartOf: old.identity)
+      return timeline
+    }
+    timeline.evidence = "\(new.address) owns the shard's slots with a higher config epoch"
+    if old.hasFailed {
+      timeline.kind = .crash
+    } else if let asked = requests[new.address], now - asked <= Self.switchoverMilliseconds {
+      timeline.kind = .planned
+      timeline.firstSignMilliseconds = min(asked, old.troubledSince ?? now)
+    }
+    timeline.possiblyLostBytes = new.identity.lostBytes(since: old.identity)
+    if new.identity.isUnrelated(to: old.identity) {
+      timeline.history = .unknown
+    } else if let lost = timeline.possiblyLostBytes, lost > 0 {
+      timeline.history = .behind
+    }
+    return timeline
+  }
+}
