@@ -230,7 +230,7 @@ def never_reads(path):
         setup.call("SETEX", "large", 60, "x" * 1_048_576)
     with Connection(path, timeout=1.0) as connection:
         connection.socket.setblocking(False)
-        request, deadline = encode("GET", "large"), time.monotonic() + 10.0
+        request, deadline = encode("GET", "large"), time.monotonic() + (10.0 if plain else 30.0)
         unsent, cut, peak = memoryview(request * 4000), False, 0
         while time.monotonic() < deadline and not cut:
             poll = select.poll()

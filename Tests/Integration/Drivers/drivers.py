@@ -353,10 +353,15 @@ def report(driver):
     return result
 
 
-def start_topology(plain):
+def start_topology(plain, tolerates_stalls=False):
     """One whose restart closes connections, as in a container: drivers must find their way back by themselves."""
     lab = topology.Topology(plain)
     lab.keeps_connections = False
+    if tolerates_stalls:
+        # A client that never reads makes Redis allocate 1 GiB of replies, which can block it for seconds. A failover
+        # or a timeout would then fail other clients' commands, correctly.
+        lab.down_after_milliseconds = 30_000
+        lab.settings += ["redis.commandTimeoutMilliseconds=30000", "failover.waitMilliseconds=40000"]
     lab.start()
     return lab
 
@@ -366,7 +371,7 @@ def through(names, plain, quick):
     drivers = [d for d in (quick_drivers() if quick else all_drivers()) if not (plain and d.needs_holdfastd)
                and (not names or any(n in d.name for n in names))]
     print(f"== {'Plain Redis' if plain else 'holdfastd'}")
-    lab = start_topology(plain)
+    lab = start_topology(plain, tolerates_stalls=True)
     began = time.monotonic()
     loops = [d for d in drivers if d.loops]
     with ThreadPoolExecutor(4) as pool:
@@ -381,9 +386,8 @@ def through(names, plain, quick):
     groups = -(-len(loops) // LOOPS_AT_ONCE)
     for number in range(groups if not ended else 0):
         began = time.monotonic()
-        if number > 0:
-            lab.stop()
-            lab = start_topology(plain)
+        lab.stop()
+        lab = start_topology(plain)
         kill_phase(loops[number::groups], lab)
         print(f"   group {number + 1} of {groups} under load done in {time.monotonic() - began:.1f} s", flush=True)
         ended = ended or lab.ended()

@@ -159,6 +159,7 @@ class Topology:
         self.keeps_connections = True  # False: a restart closes them, as in a container
         self.command = []  # how holdfastd is started
         self.settings = []  # key=value, for holdfastd
+        self.down_after_milliseconds = 1000
         self.tls = None  # where TLS is spoken: its port and files, or None
         atexit.register(self.stop)
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
@@ -279,7 +280,7 @@ class Topology:
             with open(path, "w", encoding="ascii") as file:
                 file.write(f"bind {HOST}\nport {port}\ndir {self.folder}\n"
                            f"sentinel monitor {MASTER_NAME} {HOST} {self.master_port} 2\n"
-                           f"sentinel down-after-milliseconds {MASTER_NAME} 1000\n"
+                           f"sentinel down-after-milliseconds {MASTER_NAME} {self.down_after_milliseconds}\n"
                            f"sentinel failover-timeout {MASTER_NAME} 5000\n"
                            f"sentinel parallel-syncs {MASTER_NAME} 1\n")
             return ["redis-sentinel", path, "--sentinel"]
