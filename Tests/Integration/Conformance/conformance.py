@@ -106,15 +106,17 @@ def main():
     parser.add_argument("--scenario", default="", metavar="TEXT", help="run the scenarios whose name contains TEXT")
     parser.add_argument("--tries", type=int, default=20, help="attempts in the race between rotation and logout")
     parser.add_argument("--directory", help="install the apps here and keep them")
+    parser.add_argument("--cluster", action="store_true",
+                        help="run against a three-shard Redis Cluster, and add a resharding to the failover scenario")
     options = parser.parse_args()
     if unknown := set(options.frameworks) - set(names):
         parser.error(f"unknown framework {min(unknown)!r}; choose from {', '.join(names)}")
     if not any(options.scenario in name for name in (PACKAGE_TESTS, failover.NAME, *(s.name for s in SCENARIOS))):
         parser.error(f"no scenario's name contains {options.scenario!r}")
 
-    # The Sentinel topology needs no TLS listener.
+    # The failover scenario needs no TLS listener.
     os.environ["HOLDFAST_DRIVERS_TCP"] = "0"
-    lab, results = Lab(), Results()
+    lab, results = Lab(options.cluster), Results()
     frameworks = install(lab, [each for each in known if each.name in (options.frameworks or names)], options, results)
     for framework in frameworks:
         run_scenarios(lab, framework, options, results)

@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Kills the master and restarts the daemon while one logged-in user of every app keeps writing."""
+"""Kills the master and restarts the daemon while one logged-in user of every app keeps writing.
+
+On a cluster, it also migrates slots before and after the crash.
+"""
 import contextlib
 import functools
 import threading
 
 from browser import Failure, expect
+from cluster_topology import ClusterTopology
 from lab import Site, topology
 
 NAME = "a killed master and a daemon restart cost nothing"
@@ -35,25 +39,33 @@ def wait_for_progress(visitors):
         visitor.failure or visitor.written >= target for visitor, target in zip(visitors, targets, strict=True)), 120.0)
 
 
+def faults(deployment, progress):
+    """The steps between the visitors' first requests and the restart of the daemon."""
+    crash = [deployment.kill_master, deployment.wait_for_new_master, progress]
+    if not isinstance(deployment, ClusterTopology):
+        return crash
+    return [deployment.gather_sessions, progress, *crash, deployment.restart_killed_master, progress,
+            deployment.reshard, progress]
+
+
 def run(lab, frameworks):
     """Returns each framework's failure, or None."""
-    cluster = topology.Topology()
+    deployment = ClusterTopology() if lab.is_cluster else topology.Topology()
     # Asynchronous replication could lose the last write, which is not the driver's fault.
-    cluster.settings = ["durability.mode=replicated"]
-    cluster.keeps_connections = False
+    deployment.settings = ["durability.mode=replicated"]
+    deployment.keeps_connections = False
     with contextlib.ExitStack() as stack:
-        stack.callback(cluster.stop)
-        sites = [stack.enter_context(Site(lab, framework, cluster.socket, 0)) for framework in frameworks]
+        stack.callback(deployment.stop)
+        sites = [stack.enter_context(Site(lab, framework, deployment.socket, 0)) for framework in frameworks]
         # Starting the apps takes all the CPU time, so the sentinels come afterward.
         for site in sites:
             site.app()
-        cluster.start()
+        deployment.start()
         visitors = [Visitor(site) for site in sites]
         for visitor in visitors:
             visitor.start()
         progress = functools.partial(wait_for_progress, visitors)
-        for action in (progress, cluster.kill_master, cluster.wait_for_new_master, progress,
-                       cluster.restart_holdfastd, progress):
+        for action in (progress, *faults(deployment, progress), deployment.restart_holdfastd, progress):
             action()
         for visitor in visitors:
             visitor.stopping.set()

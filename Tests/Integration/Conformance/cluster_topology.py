@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A Redis Cluster on loopback, with three shards of one master and one replica, and a holdfastd in front of it."""
+import binascii
+import itertools
+import os
+import socket
+import sys
+import time
+from dataclasses import dataclass
+from typing import Any
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../Drivers"))
+import resp
+import topology
+from topology import HOST
+
+SHARD_COUNT = 3
+SLOT_COUNT = 16384
+# The value in config/redis-cluster.conf.example. A failover then ends within the daemon's default request deadline.
+NODE_TIMEOUT_MILLISECONDS = 5000
+# How long each stage of a slot migration lasts. Waiting for the apps instead would deadlock, because Redis rejects
+# some multi-key commands until the migration ends.
+MIGRATION_STAGE_SECONDS = 1.0
+
+
+def ask(port: int, *command: object) -> Any:
+    with resp.Connection((HOST, port), timeout=30.0) as connection:
+        return connection.call(*command)
+
+
+@dataclass
+class Shard:
+    """The ports of a master and its replica, and the slots that they should have."""
+    master: int
+    replica: int
+    slots: set[int]
+
+    def slots_of(self, pattern: str) -> set[int]:
+        """The slots of this shard's keys that match the pattern."""
+        return {ask(self.master, "CLUSTER", "KEYSLOT", key) for key in ask(self.master, "KEYS", pattern)}
+
+    def is_replicated(self) -> bool:
+        """A replica reports a working link before its master streams to it, so only a confirmed write is proof."""
+        keys = (b"replicated:%d" % number for number in itertools.count())
+        key = next(key for key in keys if binascii.crc_hqx(key, 0) % SLOT_COUNT in self.slots)
+        with resp.Connection((HOST, self.master), timeout=30.0) as connection:
+            return connection.pipeline([("SET", key, ""), ("DEL", key), ("WAIT", 1, 500)]) == [b"OK", 1, 1]
+
+
+class ClusterTopology(topology.Topology):
+    """Replaces the Sentinel deployment of the base class. `kill_master` crashes the master of the first shard."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.shards: list[Shard] = []
+        self.node_ids: dict[int, str] = {}
+
+    @property
+    def seeds(self) -> str:
+        """The value of holdfastd's --cluster. It names only the masters, so the daemon must discover the replicas."""
+        return ",".join(f"{HOST}:{shard.master}" for shard in self.shards)
+
+    def start_replicated(self) -> None:
+        """Starts the nodes and forms the cluster."""
+        bus_ports: dict[int, int] = {}
+        for number in range(1, 2 * SHARD_COUNT + 1):
+            # The default bus port, 10000 above the node's own, could belong to another process.
+            bus_port = self.free_port()
+            _, port = self._redis(f"node{number}", [
+                "--cluster-enabled", "yes", "--cluster-port", str(bus_port),
+                "--cluster-config-file", f"node{number}.conf", "--cluster-require-full-coverage", "no",
+                "--cluster-node-timeout", str(NODE_TIMEOUT_MILLISECONDS)])
+            # Distinct epochs spare the nodes from resolving collisions.
+            ask(port, "CLUSTER", "SET-CONFIG-EPOCH", number)
+            self.node_ids[port], bus_ports[port] = ask(port, "CLUSTER", "MYID").decode(), bus_port
+        ports = list(bus_ports)
+        for index in range(SHARD_COUNT):
+            slots = range(SLOT_COUNT * index // SHARD_COUNT, SLOT_COUNT * (index + 1) // SHARD_COUNT)
+            ask(ports[index], "CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
+            self.shards.append(Shard(ports[index], ports[SHARD_COUNT + index], set(slots)))
+        for port, other in itertools.combinations(ports, 2):
+            ask(port, "CLUSTER", "MEET", HOST, other, bus_ports[other])
+        for shard in self.shards:
+            topology.wait_until("a replica that knows its master", lambda shard=shard: ask(
+                shard.replica, "CLUSTER", "REPLICATE", self.node_ids[shard.master]))
+        self.wait_until_replicated()
+
+    def wait_until_replicated(self, seconds: float = 60.0) -> None:
+        """Waits until every node has the expected view of the cluster and every replica has all earlier writes."""
+        for port in self.node_ids:
+            topology.wait_until(f"the expected roles and slots on port {port}",
+                                lambda port=port: self._has_expected_view(port), seconds)
+        for shard in self.shards:
+            topology.wait_until(f"replication from port {shard.master}", shard.is_replicated, seconds)
+
+    def _has_expected_view(self, port: int) -> bool:
+        view = {}
+        for line in ask(port, "CLUSTER", "NODES").decode().splitlines():
+            node_id, _, flags, master_id, _, _, _, link, *ranges = line.split()
+            if "fail" in flags or link != "connected":
+                return False
+            bounds = [text.split("-") for text in ranges]
+            view[node_id] = master_id, {slot for each in bounds for slot in range(int(each[0]), int(each[-1]) + 1)}
+        expected = {}
+        for shard in self.shards:
+            expected[self.node_ids[shard.master]] = "-", shard.slots
+            expected[self.node_ids[shard.replica]] = self.node_ids[shard.master], set()
+        return view == expected and b"cluster_state:ok" in ask(port, "CLUSTER", "INFO")
+
+    def _start_holdfastd(self) -> None:
+        self.command = [topology.holdfastd_program(), "--listen", self.socket, "--cluster", self.seeds,
+                        *(word for setting in self.settings for word in ("--set", setting))]
+        self.listener = socket.socket(socket.AF_UNIX)
+        self.listener.bind(self.socket)
+        self.listener.listen(4096)
+        self._serve()
+
+    def kill_master(self) -> None:
+        self.ports[self.shards[0].master].kill()
+
+    def wait_for_new_master(self) -> tuple[str, int]:
+        shard = self.shards[0]
+        topology.wait_until("a new master", lambda: ask(shard.replica, "ROLE")[0] == b"master", 60.0)
+        shard.master, shard.replica = shard.replica, shard.master
+        return HOST, shard.master
+
+    def restart_killed_master(self) -> None:
+        """Waits until the node has rejoined its shard as the replica."""
+        port = self.shards[0].replica
+        self.ports[port].wait()
+        self.ports[port] = self.run(f"redis{port}", topology.server_program(), self.ports[port].args)
+        self.wait_until_replicated()
+
+    def gather_sessions(self) -> None:
+        """Moves all sessions to the first shard. Their ids are random, so a crash could otherwise miss them all."""
+        first, *others = self.shards
+        for shard in others:
+            self._move_slots(shard.slots_of("session:*"), shard, first)
+        if not first.slots_of("session:*"):
+            raise RuntimeError("no key matches session:*; update gather_sessions to the daemon's key format")
+
+    def reshard(self) -> None:
+        """Moves every slot that has a key to the next shard."""
+        occupied = [shard.slots_of("*") for shard in self.shards]
+        for index, slots in enumerate(occupied):
+            self._move_slots(slots, self.shards[index], self.shards[(index + 1) % SHARD_COUNT])
+
+    def _move_slots(self, slots: set[int], source: Shard, target: Shard) -> None:
+        """Migrates key by key, as `redis-cli --cluster reshard` does, and pauses before and after the keys move."""
+        if not slots:
+            return
+        source_id, target_id = self.node_ids[source.master], self.node_ids[target.master]
+        for slot in slots:
+            ask(target.master, "CLUSTER", "SETSLOT", slot, "IMPORTING", source_id)
+            ask(source.master, "CLUSTER", "SETSLOT", slot, "MIGRATING", target_id)
+        time.sleep(MIGRATION_STAGE_SECONDS)
+        for slot in slots:
+            # This ends because a migrating slot gets no new keys at its source.
+            while keys := ask(source.master, "CLUSTER", "GETKEYSINSLOT", slot, 100):
+                ask(source.master, "MIGRATE", HOST, target.master, "", 0, 20_000, "KEYS", *keys)
+        time.sleep(MIGRATION_STAGE_SECONDS)
+        # The target comes first. Otherwise the two nodes would redirect to each other.
+        for shard in (target, source, *(each for each in self.shards if each not in (target, source))):
+            for slot in slots:
+                ask(shard.master, "CLUSTER", "SETSLOT", slot, "NODE", target_id)
+        source.slots -= slots
+        target.slots |= slots
+        self.wait_until_replicated()
