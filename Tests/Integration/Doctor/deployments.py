@@ -23,7 +23,7 @@ FINDING = re.compile(r"^(CRITICAL|WARNING) +(.+) \[([a-z-]+)\]$", re.M)
 # A deployment mostly waits for its sentinels.
 JOBS = min(3 * len(os.sched_getaffinity(0)), 12)
 CASE_SECONDS = 300
-CASES = {fault.name: fault for fault in (Fault("a good deployment", (), "No problems found"), *FAULTS)}
+CASES = {fault.name: fault for fault in FAULTS}
 # For --quick: one fault each in security, Sentinel's settings, Redis' settings, replication and liveness.
 QUICK = ("a good deployment", "no password, open to the network", "quorum 1", "Redis that evicts sessions",
          "a wrong masterauth on a replica", "a dead sentinel")

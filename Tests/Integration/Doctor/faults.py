@@ -80,6 +80,12 @@ def no_replica(deployment):
     deployment.master.set("min-replicas-to-write", 0)
 
 
+def repoint_replicas(deployment):
+    deployment.settings["failover.repointReplicas"] = "true"
+    for node in deployment.nodes:
+        node.lines = [f"{line} +replicaof" if line.startswith("user holdfast ") else line for line in node.lines]
+
+
 def no_passwords(deployment):
     """As Redis is installed, but for the network that it listens on."""
     for name in ("user default", "masteruser", "masterauth"):
@@ -209,6 +215,8 @@ def own_errors_in_top(deployment, _doctor):
 
 
 FAULTS = (
+    Fault("a good deployment", (), "No problems found", repoint_replicas),
+    Fault("the examples without repointing", (), "[repoint-off]"),
     Fault("denied commands, which top must count", (), "3 of 3 sentinels", harm=own_errors_in_top),
     Fault("the examples on loopback, without passwords", (), "3 of 3 sentinels", on_loopback_without_passwords),
     Fault("sentinels with two addresses each", (), "3 of 3 sentinels", sentinels_named_twice),
