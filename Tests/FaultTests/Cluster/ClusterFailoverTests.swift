@@ -29,6 +29,8 @@ struct ClusterFailoverTests {
     var options = RedisCluster.Options.slowToFailOver
     // A late request to the second replica would depose the first.
     options.replicasPerMaster = 2
+    // Redis would move another shard's spare replica to the new master while that has none.
+    options.extraConfiguration = ["cluster-migration-barrier 9"]
     try await ClusterRig.with(options, arguments: Self.fastFailover) { rig in
       try await Self.withDaemons(5, including: [rig], Self.oneCrashCausesOneFailover)
       try await Self.logoutNeedsBothReplicas(rig, rig.shards[1])
