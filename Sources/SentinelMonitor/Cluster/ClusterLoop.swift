@@ -4,7 +4,7 @@ import Failover
 import NIOCore
 import RESP
 
-/// Feeds events to a ``ClusterTracker`` and performs its actions.
+/// Feeds events to a `ClusterTracker` and performs its actions.
 struct ClusterLoop: ControlLoop {
   struct Snapshot: StatusSource {
     fileprivate let tracker: ClusterTracker
