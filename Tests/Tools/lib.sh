@@ -88,9 +88,9 @@ release_build=(
   -Xswiftc -file-prefix-map -Xswiftc "$project=." -Xcc "-ffile-prefix-map=$project=." -Xlinker --no-export-dynamic
 )
 
-# CI attaches no debugger and no editor, so it skips their data, which takes time to generate.
+# CI attaches no debugger, so it skips the debug information. The index must stay: SwiftPM discovers tests with it.
 debug_build=(swift build)
-[ "${CI:-}" != true ] || debug_build+=(-debug-info-format none --disable-index-store)
+[ "${CI:-}" != true ] || debug_build+=(-debug-info-format none)
 
 # Runs the Swift tests that `swift build --build-tests` has built, with the --filter and --skip options of `swift test`.
 # `swift test` itself locks the build directory, so two of them cannot run at once. Where permitted, the tests get a
