@@ -47,6 +47,8 @@ final class ClusterClient {
   var transaction: QueuedTransaction?
   /// The slot of the watched keys; meaningless unless the client is watching any.
   var watchedSlot: HashSlot?
+  /// The last subscription command that was redirected, by its ``Client/commandCount``.
+  var redirectedSubscription: (number: UInt64, deadlineMilliseconds: Int64)?
 
   /// Whether a command can be sent now without overtaking an earlier one for the same keys.
   func mayFollow(_ plan: CommandPlan, isWrite: Bool, revision: UInt64) -> Bool {

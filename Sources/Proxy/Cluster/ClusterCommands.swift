@@ -27,7 +27,14 @@ struct ClusterCommands: WorkerComponent {
       guard client.pinned.transaction == .none else {
         return checkWatchedSlot(client, index, route, arguments)
       }
+      // A lane could overtake a subscription command, which may also have to be repeated.
+      if awaitsConfirmation(client) { return .wait(.marker) }
       if let result = dedicated.handleAfterRejection(client, index, arguments) { return result }
+      if route == .pinnedOnly(.unsubscribe), let index,
+        let result = unsubscribeOnOtherShard(client, index, arguments)
+      {
+        return result
+      }
       // Such a connection accepts only subscription commands.
       if client.pinned.stream != .none, client.version == .two, route != .pinned(.subscription) {
         return nil
@@ -110,7 +117,7 @@ struct ClusterCommands: WorkerComponent {
     guard client.order.isSettled else { return .wait(.settle) }
     let state = client.joinCluster()
     let writers = state.lanes.map(\.client) + [client]
-    for writer in writers { moveLastWrite(of: writer, toLaneOf: client) }
+    for writer in writers { cluster.moveLastWrite(of: writer, toLaneOf: client) }
     let written = state.lanes.map(\.client).filter {
       $0.writeGeneration > 0 && $0.upstream.ownsKeys
     }
@@ -126,16 +133,6 @@ struct ClusterCommands: WorkerComponent {
       lane.writeGeneration = 0
     }
     return .doneBefore(.settle)
-  }
-
-  /// Records a write on the lane that answers `WAIT` for the writer's shard.
-  private func moveLastWrite(of writer: Client, toLaneOf client: Client) {
-    let generation = writer.writeGeneration
-    guard generation > 0 else { return }
-    writer.writeGeneration = 0
-    let key = Lane.Key(destination: .init(shard: writer.upstream.id.index), isForCalls: false)
-    let lane = cluster.lane(key, of: client, client.joinCluster()).client
-    lane.writeGeneration = max(lane.writeGeneration, generation)
   }
 
   // MARK: Binding a client to a shard
@@ -162,12 +159,7 @@ struct ClusterCommands: WorkerComponent {
   private func bind(_ client: Client, to upstream: Upstream) -> Disposition? {
     guard client.upstream !== upstream else { return nil }
     guard client.order.isSettled else { return .wait(.settle) }
-    moveLastWrite(of: client, toLaneOf: client)
-    let durability = client.durability
-    client.upstream.held.setDurability(client, .async)
-    client.upstream = upstream
-    client.link = nil
-    upstream.setDurability(client, durability)
+    cluster.bind(client, to: upstream)
     return nil
   }
 
@@ -185,6 +177,8 @@ struct ClusterCommands: WorkerComponent {
       let isKeyspace = (1..<arguments.count).contains { arguments[$0].starts(with: "__key".utf8) }
       guard isKeyspace else { return bindToHome(client) }
       return refuse(client, ErrorReply.notOnCluster("A subscription to keyspace notifications"))
+    case .subscription where table[index].name == "SSUBSCRIBE":
+      return bindToKeys(client, isWatch: false, index, arguments)
     case .subscription, .tracking, .interrupt:
       return refuse(client, ErrorReply.notOnCluster(reader.displayName(index)))
     }

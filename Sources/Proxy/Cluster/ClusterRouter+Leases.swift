@@ -2,7 +2,8 @@
 import DequeModule
 import RESP
 
-// Redirects on a client's own dedicated connection, which carries a blocking command or a watch.
+// Redirects on a client's own dedicated connection, which carries a blocking command, a watch or
+// subscriptions.
 extension ClusterRouter {
   enum LeasedError {
     /// The command is dispatched again.
@@ -21,9 +22,19 @@ extension ClusterRouter {
   /// and the app repeats its transaction.
   func intercept(_ reply: UnsafeRawBufferPointer, on link: Link) -> LeasedError? {
     guard case .leased(let id) = link.purpose, let client = clients[id], client.lane == nil,
-      let entry = link.queue.entries.first, entry.kind.hasPosition
+      let entry = link.queue.entries.first
     else { return nil }
     let redirect = Redirect(reply)
+    if entry.kind == .marker || entry.kind == .move, let redirect {
+      learn(from: redirect, at: link.upstream.id.index)
+      if entry.kind == .move {
+        followShardChannels(of: client)
+      } else {
+        repeatSubscription(of: client, on: link, after: redirect)
+      }
+      return .requeued
+    }
+    guard entry.kind.hasPosition else { return nil }
     if let redirect { learn(from: redirect, at: link.upstream.id.index) }
     if entry.kind == .transactionEnd {
       guard redirect != nil || client.pinned.rejected.watch != nil else { return nil }
@@ -48,5 +59,44 @@ extension ClusterRouter {
     }
     client.pinned.rejected.watch = RejectedState.Failure(cause: .noMaster, milliseconds: now)
     return .replaced(Array((isQueued ? "+QUEUED\r\n" : "+OK\r\n").utf8))
+  }
+
+  /// Dispatches a redirected `SSUBSCRIBE` or `SUNSUBSCRIBE` again after a pause. The client's later
+  /// commands have waited for its marker, so they stay in order.
+  private func repeatSubscription(of client: Client, on link: Link, after redirect: Redirect) {
+    let state = client.joinCluster()
+    var deadline = now + configuration.waitMilliseconds
+    if let earlier = state.redirectedSubscription, earlier.number == client.commandCount {
+      deadline = earlier.deadlineMilliseconds
+    }
+    state.redirectedSubscription = (number: client.commandCount, deadlineMilliseconds: deadline)
+    guard now < deadline, let command = reader.first(of: link) else {
+      link.upstream.meter.noMaster()
+      let error = [UInt8].error(ErrorReply.noMaster(redirect.reason))
+      error.withUnsafeBytes { context.passPush(client, $0) }
+      // An app that only reads messages could overlook the error.
+      return context.finish(client)
+    }
+    let index = reader.index(of: command)
+    client.commandCount &-= 1
+    context.meter.withdrew(index)
+    client.unread(command)
+    context.budget.inputChanged(client)
+    context.retry(client, atMilliseconds: now + Self.retryMilliseconds)
+  }
+
+  /// Restarts a subscriber's move to a new connection, at the shard that owns its channels now. If
+  /// several shards own them, the client is closed, so that the app subscribes again.
+  private func followShardChannels(of client: Client) {
+    var shards: Set<Int> = []
+    for channel in client.pinned.subscriptions.shardChannels {
+      if let shard = map.shard(of: .slot(HashSlot(key: channel))) { shards.insert(shard) }
+    }
+    client.upstream.leases.abandonLease(of: client)
+    guard shards.count <= 1, client.order.isSettled else { return context.close(client) }
+    if let shard = shards.first, shard != client.upstream.id.index {
+      bind(client, to: upstream(shard))
+    }
+    client.upstream.leases.awaitMove(client)
   }
 }

@@ -49,6 +49,26 @@ final class ClusterRouter: WorkerComponent {
     return router.upstreams.first(where: \.isUsable) ?? client.upstream
   }
 
+  /// Binds a client that has no lease and no unanswered command to another shard.
+  func bind(_ client: Client, to upstream: Upstream) {
+    moveLastWrite(of: client, toLaneOf: client)
+    let durability = client.durability
+    client.upstream.held.setDurability(client, .async)
+    client.upstream = upstream
+    client.link = nil
+    upstream.setDurability(client, durability)
+  }
+
+  /// Records a write on the lane that answers `WAIT` for the writer's shard.
+  func moveLastWrite(of writer: Client, toLaneOf client: Client) {
+    let generation = writer.writeGeneration
+    guard generation > 0 else { return }
+    writer.writeGeneration = 0
+    let key = Lane.Key(destination: .init(shard: writer.upstream.id.index), isForCalls: false)
+    let lane = self.lane(key, of: client, client.joinCluster()).client
+    lane.writeGeneration = max(lane.writeGeneration, generation)
+  }
+
   // MARK: The view
 
   /// Adopts a view, for which the router already has upstreams. Returns whether slots have moved.

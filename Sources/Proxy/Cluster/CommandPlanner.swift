@@ -39,7 +39,8 @@ struct CommandPlanner {
     case split(ReplyMerge, valuesPerKey: Int)
     case multiGet
     case everyShard(ReplyMerge)
-    /// A shard that is down is skipped, because its next master is given the known scripts.
+    /// A shard that is down is skipped, because its next master is given the known scripts and
+    /// subscriptions.
     case servingShards(ReplyMerge)
     case keys
     case scan
@@ -51,6 +52,8 @@ struct CommandPlanner {
       "KEYS": .keys, "SCAN": .scan, "SCRIPT|LOAD": .servingShards(.first),
       "SCRIPT|EXISTS": .servingShards(.existing),
     ]
+    rules["PUBSUB|SHARDCHANNELS"] = .servingShards(.keys(countMax: Int.max))
+    for name in ["PUBSUB|NUMSUB", "PUBSUB|SHARDNUMSUB"] { rules[name] = .servingShards(.counts) }
     for name in ["DEL", "UNLINK", "EXISTS", "TOUCH"] { rules[name] = .split(.sum, valuesPerKey: 0) }
     for name in [
       "FLUSHALL", "FLUSHDB", "SCRIPT|FLUSH", "FUNCTION|LOAD", "FUNCTION|DELETE", "FUNCTION|FLUSH",

@@ -9,10 +9,12 @@ enum ReplyMerge {
   case minimum
   /// `MGET`: for each part, the positions of its keys in the original command.
   case values(positions: [[Int]])
-  /// `KEYS`.
+  /// `KEYS` and `PUBSUB SHARDCHANNELS`.
   case keys(countMax: Int)
   /// `SCRIPT EXISTS`: a script exists if every master has it.
   case existing
+  /// `PUBSUB NUMSUB`: each name is followed by a count, and the counts are added.
+  case counts
   /// `INFO`: the texts are joined.
   case text
   case scan(ScanCursor.Step)
@@ -67,6 +69,16 @@ enum ReplyMerge {
       return .array(
         first.indices.map { index in .integer(lists.contains { $0[index] != .integer(1) } ? 0 : 1) }
       )
+    case .counts:
+      guard lists.count == values.count, var merged = lists.first,
+        lists.allSatisfy({ $0.count == lists[0].count })
+      else { return nil }
+      for index in stride(from: 1, to: merged.count, by: 2) {
+        var total: Int64 = 0
+        for list in lists { total = total.addingClamped(list[index].integerValue ?? 0) }
+        merged[index] = .integer(total)
+      }
+      return .array(merged)
     case .text: return .text(values.compactMap(\.text).joined())
     case .scan(let step):
       guard let page = lists.first, page.count == 2,

@@ -211,7 +211,10 @@ struct DedicatedCommands: WorkerComponent {
     }
   }
 
-  private func answerUnsubscribe(_ client: Client, _ kind: String, _ arguments: RequestArguments) {
+  /// - Parameter count: How many subscriptions of this kind the client has.
+  func answerUnsubscribe(
+    _ client: Client, _ kind: String, _ arguments: RequestArguments, count: Int = 0
+  ) {
     if context.refusesNames(client, arguments) { return }
     let version = client.version
     context.reply(client) { out in
@@ -223,7 +226,7 @@ struct DedicatedCommands: WorkerComponent {
         } else {
           out.writeNull(version)
         }
-        out.writeInteger(0)
+        out.writeInteger(Int64(count))
       }
     }
   }

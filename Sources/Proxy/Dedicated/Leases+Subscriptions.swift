@@ -5,7 +5,8 @@ import RESP
 
 // Delivering messages, and moving subscribers to a new connection.
 extension Leases {
-  /// Handles a frame of a subscribed connection. Returns false if it is the reply to a command.
+  /// Handles a frame of a subscribed connection. Returns false if it is the reply to a command, or
+  /// a cluster's redirect.
   func receiveStreamed(
     _ client: Client, _ link: Link, _ frame: Frame, _ reply: UnsafeRawBufferPointer
   ) -> Bool {
@@ -34,6 +35,9 @@ extension Leases {
       upstream.closeLink(link, event: nil)
       return true
     }
+    if isMarkerDue, frame.isError, configuration.cluster != nil, Redirect(reply) != nil {
+      return false
+    }
     // Replies to the client's commands, and to those that prepared the connection, come in order.
     // In RESP2 a message looks like a reply, but there Redis answers a subscriber's command only
     // with an error.
@@ -46,7 +50,15 @@ extension Leases {
       return true
     }
     let confirmation = Subscriptions.Confirmation(reply, limits: configuration.replyLimits)
-    if let confirmation { client.pinned.subscriptions.note(confirmation) }
+    if let confirmation {
+      let isOnCluster = configuration.cluster != nil
+      if isOnCluster, isRevocation(confirmation, on: link) {
+        // The subscriptions are restored as after any lost connection, or the client is closed.
+        upstream.closeLink(link, event: nil)
+        return true
+      }
+      client.pinned.subscriptions.note(confirmation, isOnCluster: isOnCluster)
+    }
     if due == .move {
       // Redis refuses a subscription that the client had: an ACL has changed, and the app should
       // notice.
@@ -56,6 +68,21 @@ extension Leases {
     }
     context.passPush(client, reply)
     return true
+  }
+
+  /// Whether a cluster node has ended a subscription by itself, because it lost the channel's slot.
+  private func isRevocation(_ confirmation: Subscriptions.Confirmation, on link: Link) -> Bool {
+    guard confirmation.kind == "sunsubscribe", let name = confirmation.name else { return false }
+    guard link.queue.entries.first?.kind == .marker, let command = reader.first(of: link) else {
+      return true
+    }
+    return reader.withArguments(command) { arguments -> Bool in
+      guard arguments.matches(0, "SUNSUBSCRIBE") else { return true }
+      for position in 1..<arguments.count where arguments[position].elementsEqual(name) {
+        return false
+      }
+      return arguments.count > 1
+    }
   }
 
   /// Whether a subscriber can move to a new connection, which requires that it had no other state.

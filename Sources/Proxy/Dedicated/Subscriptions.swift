@@ -9,12 +9,14 @@ struct Subscriptions {
 
   private var channels: Set<[UInt8]> = []
   private var patterns: Set<[UInt8]> = []
-  private var shardChannels: Set<[UInt8]> = []
+  private(set) var shardChannels: Set<[UInt8]> = []
   private var byteCount = 0
   /// Redis' count of channels and patterns, without shard channels.
   private(set) var count = 0
   private(set) var shardCount = 0
   private(set) var isComplete = true
+  /// Whether they are on a cluster node, which accepts only one hash slot per `SSUBSCRIBE`.
+  private var isOnCluster = false
 
   var isEmpty: Bool { count + shardCount == 0 }
   var patternCount: Int { patterns.count }
@@ -49,7 +51,8 @@ struct Subscriptions {
     }
   }
 
-  mutating func note(_ confirmation: Confirmation) {
+  mutating func note(_ confirmation: Confirmation, isOnCluster: Bool = false) {
+    self.isOnCluster = isOnCluster
     switch confirmation.kind {
     case "subscribe": add(confirmation.name, to: \.channels)
     case "psubscribe": add(confirmation.name, to: \.patterns)
@@ -100,8 +103,12 @@ struct Subscriptions {
       ("SUBSCRIBE", channels), ("PSUBSCRIBE", patterns), ("SSUBSCRIBE", shardChannels),
     ] where !names.isEmpty {
       // Sorted, so that the same events always produce the same bytes.
-      bytes.writeCommand(
-        [Array(command.utf8)] + names.sorted { $0.lexicographicallyPrecedes($1) })
+      let sorted = names.sorted { $0.lexicographicallyPrecedes($1) }
+      if isOnCluster, command == "SSUBSCRIBE" {
+        for name in sorted { bytes.writeCommand([Array(command.utf8), name]) }
+      } else {
+        bytes.writeCommand([Array(command.utf8)] + sorted)
+      }
     }
     return bytes
   }
