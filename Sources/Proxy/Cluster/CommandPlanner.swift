@@ -52,7 +52,7 @@ struct CommandPlanner {
       "KEYS": .keys, "SCAN": .scan, "SCRIPT|LOAD": .servingShards(.first),
       "SCRIPT|EXISTS": .servingShards(.existing),
     ]
-    rules["PUBSUB|SHARDCHANNELS"] = .servingShards(.keys(countMax: Int.max))
+    for name in ["PUBSUB|CHANNELS", "PUBSUB|SHARDCHANNELS"] { rules[name] = .servingShards(.union) }
     for name in ["PUBSUB|NUMSUB", "PUBSUB|SHARDNUMSUB"] { rules[name] = .servingShards(.counts) }
     for name in ["DEL", "UNLINK", "EXISTS", "TOUCH"] { rules[name] = .split(.sum, valuesPerKey: 0) }
     for name in [
@@ -156,7 +156,7 @@ struct CommandPlanner {
     guard text.count <= 20, let cursor = UInt64(String(decoding: text, as: UTF8.self)) else {
       return .refused("ERR invalid cursor")
     }
-    guard let step = ScanCursor.step(at: cursor, in: map.owners) else { return .noShards }
+    guard let step = ScanCursor.step(at: cursor, in: map) else { return .noShards }
     var command: [UInt8] = []
     command.writeArrayHeader(arguments.count)
     command.writeBulk(arguments[0])

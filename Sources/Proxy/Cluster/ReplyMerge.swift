@@ -9,8 +9,10 @@ enum ReplyMerge {
   case minimum
   /// `MGET`: for each part, the positions of its keys in the original command.
   case values(positions: [[Int]])
-  /// `KEYS` and `PUBSUB SHARDCHANNELS`.
+  /// `KEYS`.
   case keys(countMax: Int)
+  /// `PUBSUB CHANNELS`: each name appears once.
+  case union
   /// `SCRIPT EXISTS`: a script exists if every master has it.
   case existing
   /// `PUBSUB NUMSUB`: each name is followed by a count, and the counts are added.
@@ -62,6 +64,15 @@ enum ReplyMerge {
       guard lists.count == values.count else { return nil }
       let keys = Array(lists.joined())
       return keys.count > countMax ? .error(ErrorReply.tooManyKeys(countMax)) : .array(keys)
+    case .union:
+      guard lists.count == values.count else { return nil }
+      var seen: Set<[UInt8]> = []
+      var names: [RESPValue] = []
+      for value in lists.joined() {
+        guard case .bulk(let name) = value else { return nil }
+        if seen.insert(name).inserted { names.append(value) }
+      }
+      return .array(names)
     case .existing:
       guard lists.count == values.count, let first = lists.first,
         lists.allSatisfy({ $0.count == first.count })

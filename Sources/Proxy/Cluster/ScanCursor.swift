@@ -1,37 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
-import RESP
 
-/// The cursor of a `SCAN` over all shards. Its low bits are the first slot of the shard that is
-/// being scanned, and the rest is that shard's own cursor. It is therefore valid on every host.
+/// The cursor of a `SCAN` over all shards. Its low bits are a tag for the shard that is being
+/// scanned, and the rest is that shard's own cursor. It is valid on every host.
+///
+/// Tags depend on the slot map. Once a slot has moved, keys may be on a shard that was already
+/// scanned, so the tag matches no shard and the scan restarts. `SCAN` may repeat keys, but must not
+/// omit any.
 enum ScanCursor {
-  private static let slotBits: UInt64 = 14
+  /// Redis 8 and Valkey use 14 bits for a slot, which leaves 36 for the position in that slot.
+  private static let tagBits = 14
+  private static let tagMax: UInt64 = (1 << 14) - 1
 
   /// One `SCAN` call to one shard.
   struct Step {
     let shard: Int
     /// The cursor to send to the shard.
     let cursor: UInt64
-    fileprivate let firstSlot: HashSlot
-    /// The first slot of the next shard; nil if this is the last.
-    fileprivate let nextSlot: HashSlot?
+    fileprivate let tag: UInt64
+    /// The tag of the next shard; 0 if this is the last.
+    fileprivate let nextTag: UInt64
 
     /// Returns the client's next cursor, or nil if the shard's cursor is too large to encode.
     func cursor(after reply: UInt64) -> UInt64? {
-      guard reply != 0 else { return UInt64(nextSlot?.index ?? 0) }
-      guard reply.leadingZeroBitCount >= ScanCursor.slotBits else { return nil }
-      return reply << ScanCursor.slotBits | UInt64(firstSlot.index)
+      guard reply != 0 else { return nextTag }
+      guard reply.leadingZeroBitCount >= ScanCursor.tagBits else { return nil }
+      return (reply << ScanCursor.tagBits) | tag
     }
   }
 
   /// Returns nil if no shard owns a slot.
-  static func step(at cursor: UInt64, in owners: [ShardMap.Owner]) -> Step? {
+  static func step(at cursor: UInt64, in map: ShardMap) -> Step? {
+    let owners = map.owners
     guard !owners.isEmpty else { return nil }
-    let slot = Int(cursor % UInt64(HashSlot.count))
-    // If slots have moved and no shard begins here any longer, the scan restarts in an earlier one.
-    let position = owners.lastIndex { $0.firstSlot.index <= slot } ?? 0
-    let owner = owners[position]
+    let base = map.fingerprint % tagMax
+    // No tag is 0, because that cursor begins and ends a scan.
+    let tags: [UInt64] = owners.indices.map { (position: Int) -> UInt64 in
+      let sum: UInt64 = base + UInt64(position)
+      return sum % tagMax + 1
+    }
+    let found = tags.firstIndex(of: cursor & tagMax)
+    let position = found ?? 0
+    let shardCursor: UInt64 = found == nil ? 0 : cursor >> tagBits
+    let nextTag: UInt64 = position + 1 < tags.count ? tags[position + 1] : 0
     return Step(
-      shard: owner.shard, cursor: owner.firstSlot.index == slot ? cursor >> slotBits : 0,
-      firstSlot: owner.firstSlot, nextSlot: owners.dropFirst(position + 1).first?.firstSlot)
+      shard: owners[position].shard, cursor: shardCursor, tag: tags[position], nextTag: nextTag)
   }
 }

@@ -25,12 +25,15 @@ struct ShardMap {
   private(set) var owners: [Owner] = []
   /// Increases whenever a slot changes its shard.
   private(set) var revision: UInt64 = 0
+  /// A hash of how the slots are divided, which is the same on all hosts.
+  private(set) var fingerprint: UInt64 = 0
 
   mutating func update(_ news: ClusterView) {
     defer { view = news }
     guard news.slots != view.slots else { return }
     revision += 1
     owners = []
+    fingerprint = 0
     var positions: [Int: Int] = [:]
     for index in 0..<HashSlot.count {
       guard let shard = news.slots[index], let slot = HashSlot(index: index) else { continue }
@@ -40,6 +43,8 @@ struct ShardMap {
         positions[shard] = owners.count
         owners.append(Owner(shard: shard, firstSlot: slot, lastSlot: slot))
       }
+      // Shard indices differ between hosts, but positions do not. The factor is the FNV prime.
+      fingerprint = (fingerprint ^ UInt64(positions[shard] ?? 0)) &* 0x100_0000_01b3
     }
   }
 

@@ -127,14 +127,15 @@ import Testing
   @Test func subscribersAreCountedOnAllShards() {
     for (shard, master) in cluster.masters.enumerated() {
       let counts = Array("*2\r\n$1\r\nc\r\n:\(shard)\r\n".utf8)
-      let channels = Array("*1\r\n$1\r\n\(shard)\r\n".utf8)
+      let channels = Array("*2\r\n$1\r\nc\r\n$1\r\n\(shard)\r\n".utf8)
       master.fault = { command, _ in
         guard command.hasPrefix("PUBSUB") else { return nil }
         return Fault.bytes(command.hasSuffix("CHANNELS") ? channels : counts, isLast: false)
       }
     }
     let replies = rig.send(
-      rig.connect(), "PUBSUB NUMSUB c", "PUBSUB SHARDNUMSUB c", "PUBSUB SHARDCHANNELS")
-    #expect(replies == ["[c :3]", "[c :3]", "[0 1 2]"])
+      rig.connect(), "PUBSUB NUMSUB c", "PUBSUB SHARDNUMSUB c", "PUBSUB SHARDCHANNELS",
+      "PUBSUB CHANNELS")
+    #expect(replies == ["[c :3]", "[c :3]", "[c 0 1 2]", "[c 0 1 2]"])
   }
 }
