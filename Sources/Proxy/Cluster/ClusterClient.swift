@@ -25,6 +25,12 @@ extension Client {
 
   /// Whether the next command that it sends to Redis must follow `ASKING`.
   var isAsking: Bool { origin != .connection && lane?.key.destination.isAsking == true }
+
+  /// The importing shard, if its next command is a blocking command that was redirected there.
+  var askedShard: Int? {
+    guard let asked = cluster?.askedBlocking, asked.position == order.issued else { return nil }
+    return asked.shard
+  }
 }
 
 /// A client's lanes, and its commands that shards have not answered yet.
@@ -49,6 +55,8 @@ final class ClusterClient {
   var watchedSlot: HashSlot?
   /// The last subscription command that was redirected, by its ``Client/commandCount``.
   var redirectedSubscription: (number: UInt64, deadlineMilliseconds: Int64)?
+  /// The position of a blocking command that was answered with `ASK`, and the shard that it named.
+  var askedBlocking: (position: UInt64, shard: Int)?
 
   /// Whether a command can be sent now without overtaking an earlier one for the same keys.
   func mayFollow(_ plan: CommandPlan, isWrite: Bool, revision: UInt64) -> Bool {

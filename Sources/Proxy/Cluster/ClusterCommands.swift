@@ -201,7 +201,10 @@ struct ClusterCommands: WorkerComponent {
     guard let shard = cluster.map.shard(of: .slot(slot)) else {
       return awaitOwner(client, of: .slot(slot))
     }
-    let upstream = cluster.upstream(shard)
+    var upstream = cluster.upstream(shard)
+    if let asked = client.askedShard, cluster.upstream(asked).view.isServing {
+      upstream = cluster.upstream(asked)
+    }
     if client.lease != nil, client.upstream !== upstream {
       guard client.pinned.isOver else {
         return context.reject(client, .denied, ErrorReply.leasedOnOtherShard)

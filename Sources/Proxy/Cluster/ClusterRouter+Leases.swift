@@ -19,7 +19,8 @@ extension ClusterRouter {
   /// Returns nil if the client gets the error as it is.
   ///
   /// A watch cannot follow its keys to another node, so they count as changed: `EXEC` answers nil,
-  /// and the app repeats its transaction.
+  /// and the app repeats its transaction. It must not follow `ASK` either, because the importing
+  /// node would accept a write to another key of the slot that has not been migrated yet.
   func intercept(_ reply: UnsafeRawBufferPointer, on link: Link) -> LeasedError? {
     guard case .leased(let id) = link.purpose, let client = clients[id], client.lane == nil,
       let entry = link.queue.entries.first
@@ -35,7 +36,8 @@ extension ClusterRouter {
       return .requeued
     }
     guard entry.kind.hasPosition else { return nil }
-    if let redirect { learn(from: redirect, at: link.upstream.id.index) }
+    var destination: ClusterPart.Destination?
+    if let redirect { destination = learn(from: redirect, at: link.upstream.id.index) }
     if entry.kind == .transactionEnd {
       guard redirect != nil || client.pinned.rejected.watch != nil else { return nil }
       var aborted: [UInt8] = []
@@ -47,9 +49,14 @@ extension ClusterRouter {
       if context.meter.nowMicroseconds - entry.sentMicroseconds > Self.blockedMicroseconds {
         client.deadline.clear()
       }
-      if link.upstream.leases.deferLeased(link, retryMilliseconds: now + Self.retryMilliseconds) {
-        return .requeued
+      let state = client.joinCluster()
+      state.askedBlocking = nil
+      // A client that watches keys or is subscribed cannot leave its shard.
+      if let destination, destination.isAsking, !client.pinned.hasState {
+        state.askedBlocking = (position: entry.position, shard: destination.shard)
       }
+      let pause: Int64 = state.askedBlocking == nil ? Self.retryMilliseconds : 0
+      if link.upstream.leases.deferLeased(link, retryMilliseconds: now + pause) { return .requeued }
       link.upstream.meter.noMaster()
       return .replaced(.error(ErrorReply.noMaster(redirect.reason)))
     }

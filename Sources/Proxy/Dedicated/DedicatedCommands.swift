@@ -257,6 +257,7 @@ struct DedicatedCommands: WorkerComponent {
       return .done
     }
     if let result = checkLeaseLimits(client, frame.count) { return result }
+    if client.askedShard != nil { link.upstream.sendAsking(for: client, on: link) }
     let again = client.blockedUntilMilliseconds
     client.pinned.forgetBlockedAgain()
     let until = again ?? BlockingTimeout.milliseconds(of: name, arguments).map { now + $0 } ?? .max

@@ -20,7 +20,8 @@ struct ClusterReshardingTests {
       await rig.run(
         Self.singleKeyCommandsFindTheirKeys, Self.pipelinedWritesKeepTheirOrder,
         Self.incrementsKeepTheirOrderWhileTheKeyMoves, Self.scriptIsLoadedAtTheImportingNode,
-        Self.multiKeyCommandOutlastsTheMigration)
+        Self.multiKeyCommandOutlastsTheMigration, Self.blockingPopWaitsAtTheImportingNode,
+        Self.shardedSubscriptionFollowsItsSlot)
     }
   }
 
@@ -125,5 +126,35 @@ struct ClusterReshardingTests {
     try await slot.migration.finish()
     if reply == nil { reply = try await app.receive("MGET") }
     #expect(reply == .bulks("0", "0"))
+  }
+
+  private static func blockingPopWaitsAtTheImportingNode(_ rig: ClusterRig) async throws {
+    let (worker, slot) = try await (rig.connect(), OpenSlot(rig, offset: 5))
+    let producer = try await rig.connect()
+    let target = slot.migration.target
+    try await worker.send("BLPOP \(slot.absent) 0")
+    try await eventually("BLPOP blocking at \(target)") {
+      try await target.info("clients")["blocked_clients"] == "1"
+    }
+    try await producer.expect("RPUSH \(slot.absent) job", .integer(1))
+    #expect(try await worker.receive("BLPOP") == .bulks(slot.absent, "job"))
+    try await slot.migration.finish()
+  }
+
+  private static func shardedSubscriptionFollowsItsSlot(_ rig: ClusterRig) async throws {
+    let (subscriber, slot) = try await (rig.connect(), OpenSlot(rig, offset: 6))
+    let publisher = try await rig.connect()
+    let (channel, target) = (slot.absent, slot.migration.target)
+    let confirmation = RESPValue.array([.text("ssubscribe"), .text(channel), .integer(1)])
+    try await subscriber.expect("SSUBSCRIBE \(channel)", confirmation)
+    try await publisher.expect("SPUBLISH \(channel) before", .integer(1))
+    #expect(try await subscriber.receive(channel) == .bulks("smessage", channel, "before"))
+    try await slot.migration.finish()
+    let subscribed = RESPValue.array([.text(channel), .integer(1)])
+    try await eventually("a subscriber at \(target)") {
+      try await target.query(["PUBSUB", "SHARDNUMSUB", channel]) == subscribed
+    }
+    try await publisher.expect("SPUBLISH \(channel) after", .integer(1))
+    #expect(try await subscriber.receive(channel) == .bulks("smessage", channel, "after"))
   }
 }

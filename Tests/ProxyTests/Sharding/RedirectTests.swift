@@ -165,6 +165,45 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test func aBlockingCommandFollowsAsk() {
+    let (consumer, producer) = (rig.connect(), rig.connect())
+    cluster.open(slotOf: "{a}", to: 0)
+    rig.send(consumer, "BLPOP {a} 0", "GET {c}")
+    rig.advance(100)
+    #expect(cluster.redirectCounts == ["ASK": 1])
+    rig.send(producer, "RPUSH {a} job")
+    #expect(consumer.replies() == ["[{a} job]", "nil"])
+    // `ASK` applies to one command, so the next one goes to the slot's owner again.
+    cluster.masters[2].store.values[0, default: [:]]["{a}x"] = "old"
+    #expect(rig.send(consumer, "BLPOP {a}x 0") == ["[{a}x old]"])
+    rig.expectNothingHeld()
+    #expect(rig.shard.miscounts == [])
+  }
+
+  /// The importing node answers `TRYAGAIN` if one of several keys is missing.
+  @Test func aBlockingCommandWithSeveralKeysOutlastsTheMigration() {
+    let (consumer, producer) = (rig.connect(), rig.connect())
+    cluster.open(slotOf: "{a}", to: 0)
+    rig.send(consumer, "BLPOP {a}1 {a}2 0")
+    rig.advance(200)
+    #expect(cluster.redirectCounts["TRYAGAIN"] != nil)
+    cluster.close(slotOf: "{a}")
+    cluster.publish()
+    rig.advance(200)
+    rig.send(producer, "RPUSH {a}1 job")
+    #expect(consumer.replies() == ["[{a}1 job]"])
+    rig.expectNothingHeld()
+  }
+
+  @Test func aWatchDoesNotFollowAskAwayFromUnmigratedKeys() {
+    let client = rig.connect()
+    rig.send(client, "SET {a}x old")
+    cluster.open(slotOf: "{a}", to: 0)
+    #expect(rig.send(client, "WATCH {a}") == ["+OK"])
+    #expect(rig.send(client, "MULTI", "SET {a}x new", "EXEC").last == "nil")
+    #expect(cluster.value(of: "{a}x") == "old")
+  }
+
   /// Each client has its own counters, so every reply has one right value, however slots move and
   /// however late the view and the replies arrive.
   @Test(arguments: 1...30 as ClosedRange<UInt64>) func reshardingIsInvisible(seed: UInt64) {
