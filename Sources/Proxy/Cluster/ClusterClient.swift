@@ -57,6 +57,8 @@ final class ClusterClient {
   var redirectedSubscription: (number: UInt64, deadlineMilliseconds: Int64)?
   /// The position of a blocking command that was answered with `ASK`, and the shard that it named.
   var askedBlocking: (position: UInt64, shard: Int)?
+  /// Nil unless the client is in ``ClusterRouter/keyspaceClients``.
+  var keyspace: KeyspaceSubscriber?
 
   /// Whether a command can be sent now without overtaking an earlier one for the same keys.
   func mayFollow(_ plan: CommandPlan, isWrite: Bool, revision: UInt64) -> Bool {

@@ -174,9 +174,8 @@ struct ClusterCommands: WorkerComponent {
     case .transaction: return beginTransaction(client)
     case .watch, .blocking: return bindToKeys(client, isWatch: reason == .watch, index, arguments)
     case .subscription where table[index].name == "SUBSCRIBE" || table[index].name == "PSUBSCRIBE":
-      let isKeyspace = (1..<arguments.count).contains { arguments[$0].starts(with: "__key".utf8) }
-      guard isKeyspace else { return bindToHome(client) }
-      return refuse(client, ErrorReply.notOnCluster("A subscription to keyspace notifications"))
+      let isPattern = table[index].name == "PSUBSCRIBE"
+      return cluster.listen(for: client, arguments, isPattern: isPattern) ?? bindToHome(client)
     case .subscription where table[index].name == "SSUBSCRIBE":
       return bindToKeys(client, isWatch: false, index, arguments)
     case .subscription, .tracking, .interrupt:

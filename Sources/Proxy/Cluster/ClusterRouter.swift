@@ -33,6 +33,8 @@ final class ClusterRouter: WorkerComponent {
   private var answers: Deque<(part: ClusterPart, reply: [UInt8], lane: Lane?)> = []
   /// The clients that may have parked parts.
   var delayedClients: [ClientID] = []
+  /// The clients that may have listeners for keyspace notifications.
+  var keyspaceClients: [ClientID] = []
   /// When the control plane was last told that the view may be outdated.
   var staleReportMilliseconds = Int64.min / 2
 
@@ -157,7 +159,7 @@ final class ClusterRouter: WorkerComponent {
     return lane
   }
 
-  private func addLane(_ key: Lane.Key, of client: Client, _ state: ClusterClient) -> Lane {
+  func addLane(_ key: Lane.Key, of client: Client, _ state: ClusterClient) -> Lane {
     let origin: Client.Origin =
       !key.isForCalls ? .commandLane : client.origin == .statistics ? .statistics : .callLane
     let upstream = upstream(key.destination.shard)
@@ -182,15 +184,23 @@ final class ClusterRouter: WorkerComponent {
     guard let state = client.cluster else { return }
     keep(-state.keptBytes, for: client, state)
     client.clusterRole = .none
-    for inner in state.lanes.map(\.client) {
-      inner.clusterRole = .none
-      inner.upstream.held.setDurability(inner, .async)
-      context.budget.gone(inner)
-      context.clients.remove(inner.id)
-      inner.upstream.leases.abandonLease(of: inner)
-      delegate?.laneRemoved(inner)
-    }
-    laneCount -= state.lanes.count
+    for lane in state.lanes { discard(lane.client) }
+  }
+
+  /// Removes a lane that has no pending replies.
+  func removeLane(_ lane: Lane, of state: ClusterClient) {
+    state.lanes.removeAll { $0 === lane }
+    discard(lane.client)
+  }
+
+  private func discard(_ inner: Client) {
+    inner.clusterRole = .none
+    inner.upstream.held.setDurability(inner, .async)
+    context.budget.gone(inner)
+    context.clients.remove(inner.id)
+    inner.upstream.leases.abandonLease(of: inner)
+    delegate?.laneRemoved(inner)
+    laneCount -= 1
   }
 
   // MARK: Replies
@@ -215,9 +225,13 @@ final class ClusterRouter: WorkerComponent {
       var output: [UInt8] = []
       swap(&output, &inner.output)
       context.budget.outputChanged(inner)
-      output.withUnsafeBytes { lane.match($0) { receive($1, to: $0, on: lane) } }
+      if lane.key.isListener {
+        output.withUnsafeBytes { relay($0, from: lane) }
+      } else {
+        output.withUnsafeBytes { lane.match($0) { receive($1, to: $0, on: lane) } }
+      }
       context.outbox.recycle(&output)
-      guard let owner = clients[lane.owner] else { continue }
+      guard !lane.key.isListener, let owner = clients[lane.owner] else { continue }
       // An upstream closes a client if it can no longer keep the client's commands in order.
       if inner.isClosed { context.close(owner) } else { resendParked(of: owner) }
     }

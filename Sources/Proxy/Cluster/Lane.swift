@@ -11,6 +11,8 @@ final class Lane {
     let destination: ClusterPart.Destination
     /// Whether it carries the calls of session commands, which have no order among themselves.
     let isForCalls: Bool
+    /// Whether it only receives keyspace notifications.
+    var isListener = false
   }
 
   let key: Key

@@ -118,6 +118,10 @@ enum ErrorReply {
     "\(ErrorWord.denied) this connection watches keys or is subscribed on another shard; send "
     + "this command on a separate connection"
 
+  static let tooManyKeyspaceSubscriptions =
+    "\(ErrorWord.denied) this connection has too many subscriptions to receive keyspace "
+    + "notifications from every shard; use patterns, or a separate connection"
+
   static let ambiguousName = "ERR unknown command: the name contains a NUL byte"
 
   static func refused(_ name: String, _ alternative: StaticString) -> String {

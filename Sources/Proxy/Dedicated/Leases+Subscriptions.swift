@@ -66,7 +66,7 @@ extension Leases {
       // The client got this confirmation when it subscribed.
       if frame.isError || confirmation != nil { return true }
     }
-    context.passPush(client, reply)
+    if !client.hasListener(for: reply) { context.passPush(client, reply) }
     return true
   }
 

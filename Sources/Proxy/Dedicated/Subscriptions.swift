@@ -29,6 +29,24 @@ struct Subscriptions {
   /// The channel on which the daemon reports that messages may have been missed.
   static let gapChannel = Array("__holdfast__:gap".utf8)
 
+  /// The channels and patterns, without shard channels.
+  var names: Set<SubscriptionName> {
+    var all: Set<SubscriptionName> = []
+    for bytes in channels { all.insert(SubscriptionName(bytes: bytes, isPattern: false)) }
+    for bytes in patterns { all.insert(SubscriptionName(bytes: bytes, isPattern: true)) }
+    return all
+  }
+
+  func contains(_ name: SubscriptionName) -> Bool {
+    name.isPattern ? patterns.contains(name.bytes) : channels.contains(name.bytes)
+  }
+
+  /// Whether all names of a subscription command can be recorded.
+  func hasRoom(for arguments: RequestArguments) -> Bool {
+    let total: Int = count + shardCount + arguments.count - 1
+    return total <= Self.countMax && byteCount + arguments.frame.count <= Self.bytesMax
+  }
+
   /// One of Redis' confirmations, such as `subscribe`, the name, and how many are left.
   struct Confirmation {
     let kind: String

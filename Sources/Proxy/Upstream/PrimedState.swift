@@ -8,7 +8,7 @@ struct PrimedState {
   /// The generation whose master was given the scripts.
   private var scriptsGeneration: UInt64 = 0
   /// `notify-keyspace-events`; nil if it is not known to be set.
-  private var eventFlags: [UInt8]?
+  private(set) var eventFlags: [UInt8]?
   /// The generation whose master has these flags, or was asked for them.
   private var eventsGeneration: UInt64 = 0
 

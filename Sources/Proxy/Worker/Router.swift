@@ -27,6 +27,9 @@ final class Router {
       let upstream = Upstream(id: UpstreamID(upstreams.count), context: context)
       upstream.delegate = delegate
       upstream.ownsKeys = false
+      // Apps enable keyspace notifications only at startup.
+      let flags: [[UInt8]] = upstreams.compactMap { $0.primed.eventFlags }
+      upstream.primed.setEvents(flags.first)
       upstreams.append(upstream)
     }
   }

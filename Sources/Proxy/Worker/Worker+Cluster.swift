@@ -25,6 +25,7 @@ extension Worker {
       cluster.useFallbacks()
       cluster.resendParked(isViewNew: true)
       rerouteWaiters()
+      cluster.updateListeners()
     }
     runResumeQueue()
   }

@@ -26,7 +26,10 @@ extension Worker {
       reviewAskers(at: upstream)
       upstream.tickConnections()
     }
-    cluster?.resendParked()
+    if let cluster {
+      cluster.resendParked()
+      cluster.updateListeners()
+    }
     sessions.resumeWaiting()
     locks.settleExits()
     admission.closeExpired()

@@ -14,7 +14,8 @@ struct ClusterCommandTests {
         Self.multiKeyCommandsAreSplit, Self.otherCrossSlotCommandsFail, Self.loadedScriptRuns,
         Self.evaluatedScriptRunsOnOtherShards, Self.transactionsRun, Self.watchDetectsChanges,
         Self.blockingPopIsServed, Self.messagesReachSubscribers, Self.resp3KeepsItsTypes,
-        Self.selectIsRejected, Self.selectIsFolded, Self.waitCoversAllWrittenShards)
+        Self.selectIsRejected, Self.selectIsFolded, Self.waitCoversAllWrittenShards,
+        Self.keyspaceEventsComeFromAllShards)
     }
   }
 
@@ -170,6 +171,30 @@ struct ClusterCommandTests {
       // The count covers only one node's subscribers.
       #expect(try await publisher.ask("PUBLISH \(channel) hello").integerValue != nil)
       #expect(try await subscriber.receive(channel) == .bulks("message", channel, "hello"))
+    }
+  }
+
+  private static func keyspaceEventsComeFromAllShards(_ rig: ClusterRig) async throws {
+    let (subscriber, app) = try await (rig.connect(), rig.connect())
+    for shard in rig.shards {
+      let reply = try await shard.master.query(["CONFIG", "SET", "notify-keyspace-events", "El"])
+      #expect(reply == .okay)
+    }
+    let channel = "__keyevent@0__:rpush"
+    let confirmation = RESPValue.array([.text("subscribe"), .text(channel), .integer(1)])
+    try await subscriber.expect("SUBSCRIBE \(channel)", confirmation)
+    let unsubscribed = RESPValue.array([.text(channel), .integer(0)])
+    // On a busy machine, the confirmation does not wait for every shard.
+    for master in rig.shards.map(\.master) {
+      try await eventually("a listener at \(master)") {
+        try await master.query(["PUBSUB", "NUMSUB", channel]) != unsubscribed
+      }
+    }
+    let keys = try rig.keys("notifying")
+    // A duplicate would arrive in place of the next event.
+    for key in keys + keys.prefix(1) {
+      #expect(try await app.ask("RPUSH \(key) v").integerValue != nil)
+      #expect(try await subscriber.receive(key) == .bulks("message", channel, key))
     }
   }
 

@@ -78,6 +78,14 @@ final class FakeCluster {
     unavailable.remove(shard)
   }
 
+  /// Adds a master without slots.
+  func addShard() {
+    let shard = masters.count
+    masters.append(FakeMaster(port: 7000 + shard, runID: "run-\(shard)"))
+    generations.append(1)
+    install(masters[shard], as: shard)
+  }
+
   func open(slotOf key: String, to shard: Int) { importers[HashSlot(key: key.utf8)] = shard }
 
   func migrate(_ key: String) {

@@ -106,7 +106,7 @@ struct Reauthenticator: UpstreamComponent {
       if attempt.mayMissMessages, client.pinned.subscriptions.wantsGaps {
         upstream.leases.pushGap(client)
       }
-    } else if reply.first != UInt8(ascii: "+"),
+    } else if reply.first != UInt8(ascii: "+"), !client.hasListener(for: reply),
       Subscriptions.Confirmation(reply, limits: configuration.replyLimits) == nil
     {
       context.passPush(client, reply)
