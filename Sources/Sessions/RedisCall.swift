@@ -36,6 +36,8 @@ public struct RedisCall: Sendable, Equatable {
   public internal(set) var acknowledgesWrite: Bool
   /// Whether the session command continues if this call fails.
   private(set) var isOptional = false
+  /// Whether a read of the global epoch waits for its shard, instead of using an earlier reply.
+  package internal(set) var needsCurrentEpoch = false
   private var lead = Lead()
 
   enum Effect {

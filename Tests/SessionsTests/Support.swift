@@ -95,6 +95,10 @@ final class Runner {
   var hasNoMaster = false
   /// The next call is a retry after a lost connection.
   var hasLostConnection = false
+  /// Replaces a plain command before it is sent.
+  var rewrite: (([[UInt8]]) -> [[UInt8]])?
+  /// How far the clock is ahead for scripts, by their first key.
+  var clockSkewSeconds: [[UInt8]: Int] = [:]
 
   init(_ client: BlockingClient, _ configuration: SessionConfiguration, isReplaying: Bool) {
     self.client = client
@@ -247,14 +251,14 @@ final class Runner {
       }
       return try evaluate(script, Array(command[3..<3 + count]), Array(command[(3 + count)...]))
     }
-    return try client.command(command)
+    return try client.command(rewrite?(command) ?? command)
   }
 
   private static let loaded = Mutex<[String: Script]>([:])
 
   private func sendOnce(_ call: RedisCall) throws -> RESPValue {
     switch call.body {
-    case .command(let arguments): return try client.command(arguments)
+    case .command(let arguments): return try client.command(rewrite?(arguments) ?? arguments)
     case .script(let script, let keys, let arguments):
       Self.loaded.withLock { $0[script.digest] = script }
       return try evaluate(script, keys, arguments)
@@ -269,6 +273,10 @@ final class Runner {
     let isInTransition = script.source.utf8.starts(with: "local moved".utf8)
     #expect(Set(keys.map { SessionKeys.hashTag(of: $0) }).count <= 1, "\(script.name)")
     let rest = [bytes(keys.count)] + keys + arguments
+    if let first = keys.first, let seconds = clockSkewSeconds[first] {
+      let skewed: String = Self.clock(aheadBy: seconds) + script.source
+      return try client.command([bytes("EVAL"), bytes(skewed)] + rest)
+    }
     if let digest = Self.checked.withLock({ $0[script] }) {
       let reply = try client.command([bytes("EVALSHA"), digest] + rest)
       guard case .error(let text) = reply, text.hasPrefix("NOSCRIPT") else { return reply }
@@ -284,6 +292,18 @@ final class Runner {
   }
 
   private static let checked = Mutex<[Script: [UInt8]]>([:])
+
+  private static func clock(aheadBy seconds: Int) -> String {
+    """
+    local real = redis.call
+    local redis = {pcall = redis.pcall, sha1hex = redis.sha1hex, call = function(name, ...)
+      local reply = real(name, ...)
+      if name == 'TIME' then reply[1] = reply[1] + (\(seconds)) end
+      return reply
+    end}
+
+    """
+  }
 
   private static let declaredKeysOnly = """
     local function checked(run)

@@ -12,7 +12,8 @@ final class ClusterCalls: WorkerComponent {
   /// The last reply to a read of the global epoch.
   ///
   /// An outdated epoch cannot undo a completed `SESSION.LOGOUTALL *`, because that command replaces
-  /// every session with a tombstone before it replies.
+  /// every session with a tombstone before it replies. Steps for which an outdated epoch is unsafe
+  /// set `RedisCall.needsCurrentEpoch`.
   private var globalEpoch: [UInt8]?
   /// When the global epoch was last requested; nil until a session command has needed it.
   private var epochRequestMilliseconds: Int64?
@@ -86,8 +87,8 @@ final class ClusterCalls: WorkerComponent {
         return (parts, .values(positions: names.indices.map { [$0] }))
       }
       if let name = names.first { return ([plan(call, key: name, of: run, keys)], .first) }
-      // `INFO` is about every shard that the command depends on.
-      if arguments.matches(0, "INFO") {
+      // These are about every shard that the command depends on.
+      if arguments.matches(0, "INFO") || arguments.matches(0, "CLUSTER") {
         let shards = run.isWalk ? cluster.map.owners.map(\.shard) : run.shards.keys.sorted()
         let parts = shards.map { plan(call, at: .shard($0), of: run, keys) }
         if !parts.isEmpty { return (parts, .text) }
@@ -128,7 +129,7 @@ final class ClusterCalls: WorkerComponent {
       planned.readsGlobalEpoch = true
       epochRequestMilliseconds = now
       // A scan revokes sessions by the epoch, so it needs the real one.
-      if !run.isWalk { planned.fallback = globalEpoch }
+      if !run.isWalk, !call.needsCurrentEpoch { planned.fallback = globalEpoch }
     case .layoutRead(let layout):
       var reply: [UInt8] = []
       // A script reads it with `GET`, and anything else with `MGET`.
@@ -171,6 +172,12 @@ final class ClusterCalls: WorkerComponent {
   /// they may have seen an earlier command's revocation.
   func confirm(_ run: SessionRun, _ client: Client, _ position: UInt64, timeoutMilliseconds: Int64)
   {
+    // A probe sends no call of its own, and stands for revocations on any shard.
+    if case .end(let attempt) = run.purpose, attempt.isProbe {
+      for owner in cluster.map.owners {
+        run.shards[owner.shard] = cluster.upstream(owner.shard).view.generation
+      }
+    }
     let shards = run.isOutdated ? [] : run.shards.sorted { $0.key < $1.key }
     let request = request(
       .confirmation(run), of: run, client, position, partCount: max(1, shards.count))

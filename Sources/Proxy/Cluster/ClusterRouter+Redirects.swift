@@ -233,6 +233,7 @@ extension ClusterRouter {
         guard let fallback = part.fallback, let shard = map.shard(of: part.target),
           !upstream(shard).view.isServing
         else { continue }
+        if case .sent = part.state, isWrite(part) { part.mayHaveRun = true }
         answer(part, fallback, on: nil)
       }
     }

@@ -12,7 +12,7 @@ struct PendingRevocations {
     let denial: PendingDenial
     let failures: Int
     /// Whether it only probes, because the master already has the revocations.
-    fileprivate let isProbe: Bool
+    let isProbe: Bool
     /// The master has applied all revocations up to this number.
     fileprivate let lastApplied: UInt64
     fileprivate let master: UInt64
@@ -81,7 +81,10 @@ struct PendingRevocations {
 
   /// A replica has the attempt's write, and therefore all earlier ones. Returns the revocations
   /// that this confirms.
-  mutating func confirmed(_ attempt: Attempt) -> [PendingDenial] {
+  ///
+  /// - Parameter isSharded: Earlier writes may be on other shards, which only a probe covers.
+  mutating func confirmed(_ attempt: Attempt, isSharded: Bool = false) -> [PendingDenial] {
+    if isSharded, !attempt.isProbe { return [attempt.denial] }
     if attempt.isProbe { probe = (false, 0, .min) }
     var certain = attempt.isProbe ? [] : [attempt.denial]
     while leftCount < attempt.lastApplied, let denial = confirming.popFirst() {

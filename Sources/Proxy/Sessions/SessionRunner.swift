@@ -231,7 +231,8 @@ final class SessionRunner: WorkerComponent {
     case .end(let attempt):
       let isConfirmed = SessionOperation.isConfirmed(answer)
       if isConfirmed == true {
-        for denial in backlog.pendingRevocations.confirmed(attempt) { endDenial(denial) }
+        let denials = backlog.pendingRevocations.confirmed(attempt, isSharded: clusterCalls != nil)
+        for denial in denials { endDenial(denial) }
       } else {
         let oldest = backlog.pendingRevocations.failed(
           attempt, isWritten: isConfirmed != nil, countMax: configuration.denialsMax, at: now)

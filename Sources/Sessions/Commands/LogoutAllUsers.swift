@@ -33,6 +33,8 @@ struct EverybodyLogout: ScanningProcedure {
   private var earlierEpochs: Set<[UInt8]> = []
   /// A retry is scanning, so an error from Redis counts toward ``failedScansMax``.
   private var countsFailure = false
+  /// In a cluster, the placement when the scan began. Nil if slots were being migrated.
+  private var placement: SlotPlacement?
 
   /// Also covers a command that ends early, such as at shutdown: the retry finishes its scan.
   var pendingDenials: [PendingDenial] { isReplicated ? [] : denial.map { [$0] } ?? [] }
@@ -129,7 +131,13 @@ struct EverybodyLogout: ScanningProcedure {
   private mutating func scanAfterEpochSpreads() -> SessionStep {
     pause(milliseconds: Self.waitMilliseconds) { work in
       work.scan = Self.scan(work.context)
-      return work.beginScan()
+      guard work.keys.isCluster else { return work.beginScan() }
+      return work.readPlacement { work, found in
+        work.placement = found
+        // Every scan deletes newly attached keys too, so a retry waits until one can be complete.
+        if found == nil, work.retried != nil { return .contended }
+        return work.beginScan()
+      }
     }
   }
 
@@ -196,7 +204,20 @@ struct EverybodyLogout: ScanningProcedure {
     }
   }
 
-  mutating func finish() -> SessionStep { findCompletionMarker { $0.complete(marker: $1) } }
+  mutating func finish() -> SessionStep {
+    guard keys.isCluster else { return findCompletionMarker { $0.complete(marker: $1) } }
+    return readPlacement { work, found in
+      guard found != nil, found == work.placement else { return work.answerIncomplete() }
+      return work.findCompletionMarker { $0.complete(marker: $1) }
+    }
+  }
+
+  /// The scan may have missed keys, so the logout stays pending. A retry must fail, because one
+  /// that replies `pending` is not run again.
+  private func answerIncomplete() -> SessionStep {
+    guard retried == nil else { return .contended }
+    return .reply(Confirmation.reply(count: revoked.addingClamped(detached), isConfirmed: false))
+  }
 
   private mutating func complete(marker: [UInt8]) -> SessionStep {
     let marking = RedisCall(KeyScript.mark, [marker], [[], Self.onceMilliseconds], .background)

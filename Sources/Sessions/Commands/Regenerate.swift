@@ -187,7 +187,6 @@ struct SessionRegenerate: Procedure {
     ) { work, epoch in work.write(copy.with(epoch: epoch)) }
   }
 
-  /// A `REJECT` limit is checked before the old id is retired.
   private mutating func write(_ copy: SessionCopy) -> SessionStep {
     self.copy = copy
     return send(reserving(copy)) { work, _ in
@@ -216,6 +215,18 @@ struct SessionRegenerate: Procedure {
       tries += 1
       return begin()
     }
+    guard keys.isCluster, !isCommitting, copy.user == copy.formerUser else { return admit(copy) }
+    // With an outdated global epoch, the session could escape the scan of `SESSION.LOGOUTALL *` by
+    // moving behind its cursor. A change of user is a new login, which that logout need not revoke.
+    return verifyGlobalEpoch { work, isCurrent in
+      if isCurrent { return work.admit(copy) }
+      work.tries += 1
+      return work.begin()
+    }
+  }
+
+  /// A `REJECT` limit is checked before the old id is retired.
+  private mutating func admit(_ copy: SessionCopy) -> SessionStep {
     guard request.options.isRejecting, !isCommitting, let addition = addition(of: copy) else {
       return afterReplication { $0.commit(copy) }
     }

@@ -101,6 +101,31 @@ extension Procedure {
     flow.epochs.global.layout == .braces ? next(&self) : readEpochsIfNeeded(of: nil, then: next)
   }
 
+  /// Passes whether the global epoch in ``Flow/epochs`` is current, and corrects it otherwise.
+  ///
+  /// In a cluster, other reads return the last known value while the epoch's shard is down. This
+  /// one waits for the shard.
+  mutating func verifyGlobalEpoch(then next: @escaping Then<Bool>) -> SessionStep {
+    guard keys.isCluster else { return next(&self, true) }
+    var call = RedisCall.command("MGET", [keys.globalEpoch])
+    call.needsCurrentEpoch = true
+    return send([call]) { work, replies in
+      guard let stored = replies[0].elements?.first else { return .unexpected }
+      let current = work.context.pendingEpochs.resolve(stored.bulk ?? [], of: [])
+      let used: [UInt8] = work.flow.epochs.global.value ?? []
+      work.flow.epochs.global.value = current.isEmpty ? nil : current
+      return next(&work, current == used)
+    }
+  }
+
+  /// Passes whether a session that does not match ``Flow/epochs`` is revoked. It may instead belong
+  /// to a global epoch that this worker has not seen yet.
+  mutating func verifyMismatch(then next: @escaping Then<Bool>) -> SessionStep {
+    // Without a global epoch, scripts compare only the user's.
+    guard flow.epochs.global.value != nil else { return next(&self, true) }
+    return verifyGlobalEpoch(then: next)
+  }
+
   /// Runs a session's script with the right epochs. A session that an epoch has revoked yields
   /// `NONE`.
   ///
@@ -126,8 +151,13 @@ extension Procedure {
       }
       guard answer.word == .epoch else { return next(&work, answer) }
       return work.readEpochs(of: answer.bytes(0)) { work, _ in
-        work.flow.epochs.isSame(as: used)
-          ? next(&work, .loggedOut) : work.runWithEpochs(call, tries: tries + 1, then: next)
+        guard work.flow.epochs.isSame(as: used) else {
+          return work.runWithEpochs(call, tries: tries + 1, then: next)
+        }
+        return work.verifyMismatch { work, isRevoked in
+          if isRevoked { return next(&work, .loggedOut) }
+          return work.runWithEpochs(call, tries: tries + 1, then: next)
+        }
       }
     }
   }

@@ -62,7 +62,7 @@ extension Procedure {
   private mutating func releaseCopy(
     _ stored: [UInt8], of user: [UInt8]?, writtenBy run: [UInt8], then next: @escaping Next
   ) -> SessionStep {
-    let names = [keys.session(stored), keys.lock(stored)]
+    let names = keys.outsideMigration([keys.session(stored), keys.lock(stored)])
     let release = RedisCall(RegenerationScript.release, names, [run], .background)
     return send([release.optional]) { work, replies in
       guard let user, ScriptAnswer(replies[0]) != nil else { return next(&work) }

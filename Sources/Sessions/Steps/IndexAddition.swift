@@ -65,9 +65,9 @@ extension Procedure {
   ) -> SessionStep {
     guard addition.rounds < Self.pagesMax else { return .contended }
     let (user, room) = (addition.user, addition.room(context.configuration))
+    let names = [keys.index(ofUser: user), keys.epoch(ofUser: user), keys.evicting(ofUser: user)]
     let call = RedisCall(
-      UserScript.addToIndex,
-      [keys.index(ofUser: user), keys.epoch(ofUser: user), keys.evicting(ofUser: user)],
+      UserScript.addToIndex, keys.outsideMigration(names),
       [
         addition.member, bytes(addition.absoluteMilliseconds), addition.former,
         addition.isReplacing ? addition.former : [], bytes(room),
@@ -165,7 +165,7 @@ extension Procedure {
     let victims = live.prefix(Int(count)).map(\.entry)
     let index = keys.index(ofUser: addition.user)
     let claim = RedisCall(
-      UserScript.claim, [index, keys.evicting(ofUser: addition.user)],
+      UserScript.claim, keys.outsideMigration([index, keys.evicting(ofUser: addition.user)]),
       [addition.member] + victims.map(\.member), .background)
     let revocation = Revocation(
       user: addition.user, index: index, reason: .evicted, nonce: addition.nonce)

@@ -46,7 +46,7 @@ struct Scan: Sendable {
 
   /// The pattern for all native sessions, with the prefix escaped.
   static func sessions(_ keys: SessionKeys) -> [UInt8] {
-    SessionKeys.literal(keys.prefix) + Array("session:*".utf8)
+    SessionKeys.literal(keys.prefix) + Array((keys.isCluster ? "session:{*" : "session:*").utf8)
   }
 
   mutating func start(nowMilliseconds: Int64) -> SessionStep {

@@ -109,10 +109,15 @@ extension Procedure {
           return next(&work, statuses)
         }
         return work.readEpochs(of: user) { work, _ in
-          work.flow.epochs.isSame(as: used)
-            ? next(&work, statuses)
-            : work.examine(
+          guard work.flow.epochs.isSame(as: used) else {
+            return work.examine(
               entries, of: user, withDetails: withDetails, tries: tries + 1, then: next)
+          }
+          return work.verifyMismatch { work, isRevoked in
+            if isRevoked { return next(&work, statuses) }
+            return work.examine(
+              entries, of: user, withDetails: withDetails, tries: tries + 1, then: next)
+          }
         }
       }
     }
@@ -199,7 +204,8 @@ extension Procedure {
     // A changed score means that a key was attached again, or a reserved session was created.
     let revoked = Set(revoked.filter { $0.stored != nil }.map(\.member))
     let pairs = entries.flatMap { [$0.member, revoked.contains($0.member) ? [] : $0.score] }
-    let drop = RedisCall(UserScript.drop, [index], pairs, .background)
+    let names: [[UInt8]] = entries.count > 1 ? keys.outsideMigration([index]) : [index]
+    let drop = RedisCall(UserScript.drop, names, pairs, .background)
     let attached = entries.filter { $0.stored == nil }.map(\.member)
     guard !attached.isEmpty else { return [drop] }
     let about = keys.aboutAttached(toUser: revocation.user)

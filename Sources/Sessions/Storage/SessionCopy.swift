@@ -76,6 +76,6 @@ struct SessionCopy: Sendable {
     arguments += fields.sorted { $0.key < $1.key }.flatMap { [bytes($0), $1] }
     return RedisCall(
       claim == nil ? RegenerationScript.copy : RegenerationScript.claim,
-      [keys.session(stored), keys.lock(stored)], arguments, .background)
+      keys.outsideMigration([keys.session(stored), keys.lock(stored)]), arguments, .background)
   }
 }

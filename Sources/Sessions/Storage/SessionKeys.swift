@@ -92,6 +92,15 @@ public struct SessionKeys: Sendable, Equatable {
     key("once:{", Self.hashTag(of: other), "}:") + nonce
   }
 
+  /// The keys to declare for a script that may delete or empty a key and then use it again.
+  ///
+  /// That fails halfway in a slot that is being migrated. In a cluster, this adds a key that never
+  /// exists, so that both nodes decline the whole script until the migration has ended.
+  func outsideMigration(_ names: [[UInt8]]) -> [[UInt8]] {
+    guard isCluster, let first = names.first else { return names }
+    return names + [once(bytes("absent"), beside: first)]
+  }
+
   /// The part of a key that determines its hash slot.
   static func hashTag(of key: [UInt8]) -> [UInt8] {
     key.withUnsafeBytes { Array(HashSlot.hashTag(of: $0) ?? $0) }
@@ -99,9 +108,9 @@ public struct SessionKeys: Sendable, Equatable {
 
   // MARK: Parsing keys
 
-  /// The stored id in a session's key, in either format.
+  /// The stored id in a session's key, in any format that this Redis may have.
   func stored(ofSession key: [UInt8]) -> [UInt8]? {
-    name(in: key, "session:{", "}") ?? name(in: key, "session:")
+    name(in: key, "session:{", "}") ?? (isCluster ? nil : name(in: key, "session:"))
   }
 
   /// The stored id in a lock's key.
@@ -110,8 +119,10 @@ public struct SessionKeys: Sendable, Equatable {
   /// A pattern that matches every session and every user's indexes, in either format.
   var revocationPattern: [UInt8] { Self.literal(prefix) + Array("[su][es][se][sr]*".utf8) }
 
-  /// Whether the key is named like a session index, in either format.
-  func isSessionIndex(_ key: [UInt8]) -> Bool { name(in: key, "user:", ":sessions") != nil }
+  /// Whether the key is named like a session index, in any format that this Redis may have.
+  func isSessionIndex(_ key: [UInt8]) -> Bool {
+    name(in: key, userHead, userTail + "sessions") != nil
+  }
 
   /// The user in an ``attached(toUser:)`` key, or nil for any other key.
   func user(ofAttached key: [UInt8]) -> [UInt8]? { name(in: key, userHead, userTail + "keys") }
@@ -122,9 +133,12 @@ public struct SessionKeys: Sendable, Equatable {
     return text.flatMap { special.contains($0) ? [UInt8(ascii: "\\"), $0] : [$0] }
   }
 
-  /// Whether a key is one of Holdfast's own.
+  /// Whether a key is one of Holdfast's own. In a cluster, names in key format 1 belong to apps.
   func isOwn(_ key: [UInt8]) -> Bool {
-    let own = ["session:", "sessions:", "lock:", "user:", "stats:", "once:"]
+    let own: [String] =
+      isCluster
+      ? ["session:{", "sessions:", "lock:session:{", "user:{", "stats:", "once:{"]
+      : ["session:", "sessions:", "lock:", "user:", "stats:", "once:"]
     return own.contains { key.starts(with: prefix + Array($0.utf8)) }
   }
 

@@ -37,7 +37,9 @@ struct ClusterSessionTests {
   @Test("The session commands work across shards")
   func commands() async throws {
     try await ClusterRig.with(arguments: Self.patientLogouts) { rig in
-      await rig.run(Self.userHasSessionsOnAllShards, Self.locksExclude, Self.allUsersAreLoggedOut)
+      await rig.run(
+        Self.userHasSessionsOnAllShards, Self.locksExclude, Self.allUsersAreLoggedOut,
+        Self.logoutIsPendingWhileASlotIsOpen)
     }
   }
 
@@ -47,8 +49,8 @@ struct ClusterSessionTests {
     try await ClusterRig.with(arguments: arguments) { rig in
       await rig.run(
         Self.outageAffectsOnlyItsOwnSessions, Self.destroyInAnOpenSlotLeavesATombstone,
-        Self.stateSurvivesAResharding, Self.stateSurvivesACrash, Self.userHasSessionsOnAllShards,
-        Self.allUsersAreLoggedOut)
+        Self.evictionInAnOpenSlotSucceeds, Self.stateSurvivesAResharding, Self.stateSurvivesACrash,
+        Self.userHasSessionsOnAllShards, Self.allUsersAreLoggedOut)
     }
   }
 
@@ -111,6 +113,17 @@ struct ClusterSessionTests {
     try await app.expectSession("session-after-the-logout", data: "session-after-the-logout")
   }
 
+  /// It leaves the slot open, so it must be the last check.
+  private static func logoutIsPendingWhileASlotIsOpen(_ rig: ClusterRig) async throws {
+    let app = try await rig.connect()
+    let id = "session-during-a-migration"
+    try await app.createSession(id, user: "ann")
+    let slot = try rig.shards[0].slot(1)
+    _ = try await rig.cluster.openSlots([slot], to: rig.shards[1].master)
+    #expect(try await app.elements("SESSION.LOGOUTALL *").last?.text == "pending")
+    try await app.expect("SESSION.GET \(id)", .null)
+  }
+
   /// Each shard takes a turn, so the global keys are unreachable in one of the rounds.
   private static func outageAffectsOnlyItsOwnSessions(_ rig: ClusterRig) async throws {
     for (index, down) in rig.shards.enumerated() {
@@ -148,6 +161,23 @@ struct ClusterSessionTests {
       try await app.expect("SESSION.SET \(id) revived", error: "NOSESSION")
       try await app.expect("SESSION.CREATE revived ID \(id)", error: "IDTAKEN")
     }
+    try await rig.cluster.waitUntilConverged()
+  }
+
+  /// The third login empties the set of eviction marks before it adds its own.
+  private static func evictionInAnOpenSlotSucceeds(_ rig: ClusterRig) async throws {
+    let app = try await rig.connect()
+    let user = try rig.shards[0].name("user-with-one-device")
+    let login = "SESSION.CREATE data USER \(user) LIMIT 1 EVICT"
+    for _ in 0..<2 { _ = try await app.elements(login) }
+    let slot = HashSlot(key: user.utf8)
+    let migration = try await rig.cluster.openSlots([slot], to: rig.shards[1].master)
+    try await app.send(login)
+    var reply = try await app.earlyReply()
+    try await migration.finish()
+    if reply == nil { reply = try await app.receive(login) }
+    #expect(reply?.elements != nil, "\(reply as Any)")
+    #expect(try await app.sessionCount(of: user) == 1)
     try await rig.cluster.waitUntilConverged()
   }
 

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import RESP
+import Sessions
+import Testing
+
+@testable import Proxy
+
+/// Session commands on a cluster in which a shard or its replica is down.
+@Suite struct ShardedSessionTests {
+  private let cluster = FakeCluster { $0.sessions.idStorage = .plain }
+  private var rig: Rig { cluster.rig }
+
+  init() {
+    for master in cluster.masters {
+      master.digest = { Script("test", $0).digest }
+      master.scriptAnswer = { _ in NativeCommands.answer([.integer(1)]) }
+    }
+  }
+
+  /// Returns a session id that is not on the shard of the global epoch.
+  private func sessionID() throws -> String {
+    let ids: [String] = (0..<100).map { "session-on-another-shard-\($0)" }
+    let epochShard = cluster.owner(of: "sessions:epoch")
+    let found = ids.first { cluster.owner(of: $0) != epochShard }
+    return try #require(found)
+  }
+
+  @Test func aRevocationIsPendingUntilItsOwnShardConfirms() throws {
+    let lagging = try sessionID()
+    let master = cluster.masters[cluster.owner(of: lagging)]
+    master.replicaCount = 0
+    master.isHoldingWaits = true
+    let client = rig.connect()
+    rig.push(client, "SESSION.DESTROY \(lagging)")
+    rig.advance(15_000)
+    #expect(client.replies() == ["[:1 pending]"])
+    #expect(rig.denied.count == 1)
+    master.replicaCount = 1
+    master.isHoldingWaits = false
+    rig.advance(15_000)
+    #expect(rig.denied.isEmpty)
+  }
+
+  @Test func onlyAProbeConfirmsRevocationsOnOtherShards() throws {
+    var pending = PendingRevocations()
+    let applied = PendingDenial(members: [Array("s:a".utf8)])
+    let retried = PendingDenial(members: [Array("s:b".utf8)])
+    _ = pending.add(applied, isApplied: true, countMax: 10, at: 0)
+    _ = pending.add(retried, countMax: 10, at: 0)
+    for expected in [retried, applied] {
+      let taken = pending.take(at: 5_000)
+      let attempt = try #require(taken)
+      let confirmed = pending.confirmed(attempt, isSharded: true)
+      #expect(confirmed == [expected])
+    }
+  }
+
+  @Test func onlyAMismatchWaitsForTheGlobalEpoch() throws {
+    let id = try sessionID()
+    let touch = "SESSION.TOUCH \(id)"
+    let shard = cluster.owner(of: "sessions:epoch")
+    let client = rig.connect()
+    rig.send(client, "SET sessions:epoch first")
+    #expect(rig.send(client, touch) == [":1"])
+    cluster.kill(shard)
+    rig.advance(300)
+    #expect(rig.send(client, touch) == [":1"])
+    for master in cluster.masters {
+      master.scriptAnswer = { _ in Array("*1\r\n$5\r\nEPOCH\r\n".utf8) }
+    }
+    #expect(rig.send(client, touch) == [])
+    cluster.promote(shard)
+    cluster.publish()
+    rig.advance(100)
+    #expect(client.replies() == ["nil"])
+  }
+
+  @Test func aLoginThatMayHaveBeenCountedIsUncertain() {
+    // The day of the fake masters' clock.
+    let key = "stats:logins:2027-01-15"
+    let shard = cluster.owner(of: key)
+    let master = cluster.masters[shard]
+    master.scriptAnswer = { [unowned master] command in
+      if command.contains(key) { master.isHoldingReplies = true }
+      return NativeCommands.answer([.integer(1)])
+    }
+    let client = rig.connect()
+    #expect(rig.send(client, "SESSION.LOGIN ann OK") == [])
+    cluster.unavailable.insert(shard)
+    cluster.publish()
+    let replies = client.replies()
+    #expect(replies.first?.hasPrefix("-UNCERTAIN") == true, "\(replies)")
+  }
+}
