@@ -14,6 +14,7 @@ struct ReplyOrder {
 
   var isSettled: Bool { issued == answered }
   var outstanding: Int { Int(issued - answered) }
+  var isHolding: Bool { !held.isEmpty }
   /// The size of the held replies and messages.
   private(set) var heldBytes = 0
 
@@ -50,6 +51,13 @@ struct ReplyOrder {
       due += 1
     }
     if due > 0 { held.removeFirst(due) }
+  }
+
+  /// Counts the next command as answered, because its reply was delivered elsewhere. Nothing may be
+  /// held.
+  mutating func skip() {
+    precondition(issued > answered && held.isEmpty)
+    answered += 1
   }
 
   /// Holds a message until the replies before it are delivered. Returns false if they already are.

@@ -41,7 +41,9 @@ final class ClusterClient {
   private(set) var pendingCount = 0
   /// How many of the pending parts were not executed at their first attempt.
   private(set) var redirectedCount = 0
-  /// The ``ShardMap/revision`` by which the pending parts were routed.
+  /// How many ``DirectCommands`` its lanes have; 0 while any part is pending.
+  private(set) var directCount = 0
+  /// The ``ShardMap/revision`` by which the pending parts or direct commands were routed.
   private var revision: UInt64 = 0
   private var hasKeyedParts = false
   /// The slots of pending commands with several keys.
@@ -79,6 +81,22 @@ final class ClusterClient {
     guard let slot = part.target.slot else { return }
     hasKeyedParts = true
     if part.hasSeveralKeys { sharedSlots.insert(slot) }
+  }
+
+  func allowsDirect(revision: UInt64) -> Bool {
+    pendingCount == 0 && transaction == nil && (directCount == 0 || revision == self.revision)
+  }
+
+  func addDirect(revision: UInt64) {
+    self.revision = revision
+    directCount += 1
+  }
+
+  func finishDirect() { directCount -= 1 }
+
+  func replaceDirect(with parts: [ClusterPart]) {
+    directCount = 0
+    for part in parts { add(part, revision: revision) }
   }
 
   /// Records that a part was not executed.

@@ -17,6 +17,7 @@ struct ClusterCommands: WorkerComponent {
   func handle(_ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments)
     -> Disposition?
   {
+    cluster.leaveFastPath(client)
     let route =
       index.map { reader.route(of: $0, table.facts($0), arguments, configuration) } ?? .pass
     if let state = client.cluster, state.transaction != nil {

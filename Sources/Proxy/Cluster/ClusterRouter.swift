@@ -114,6 +114,7 @@ final class ClusterRouter: WorkerComponent {
   ///
   /// - Parameter reply: The part's reply, if it needs no shard.
   func submit(_ part: ClusterPart, of client: Client, reply: [UInt8]? = nil) {
+    leaveFastPath(client)
     let state = client.joinCluster()
     state.add(part, revision: map.revision)
     let shard = map.shard(of: part.target)
@@ -228,6 +229,7 @@ final class ClusterRouter: WorkerComponent {
       if lane.key.isListener {
         output.withUnsafeBytes { relay($0, from: lane) }
       } else {
+        if let owner = clients[lane.owner] { leaveFastPath(owner) }
         output.withUnsafeBytes { lane.match($0) { receive($1, to: $0, on: lane) } }
       }
       context.outbox.recycle(&output)

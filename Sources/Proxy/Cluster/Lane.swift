@@ -20,6 +20,8 @@ final class Lane {
   let owner: ClientID
   /// The parts whose replies are due, in order. A lane for calls has none.
   private var due: Deque<ClusterPart> = []
+  /// Empty unless ``due`` is.
+  var direct = DirectCommands()
   /// How many replies to the first part have arrived, and the first error among them.
   private var progress: (count: Int, error: [UInt8]?) = (0, nil)
   private var scanner: ReplyScanner

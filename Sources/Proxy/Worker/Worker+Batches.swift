@@ -15,7 +15,8 @@ extension Worker {
   func forwardBatch(
     _ client: Client, _ first: Request, _ bytes: UnsafeRawBufferPointer, from start: Int
   ) -> Int? {
-    guard cluster == nil, client.isPlain,
+    if let cluster { return forwardDirect(client, first, bytes, from: start, cluster) }
+    guard client.isPlain,
       let command = plainCommand(client, first, bytes, from: start),
       hasRoom(client, forCommandOf: first.byteCount),
       let link = openLink(of: client, isWrite: command.isWrite)
@@ -52,7 +53,7 @@ extension Worker {
 
   /// Looks up the request that was scanned last. Returns nil unless its name alone decides that it
   /// is forwarded and that its reply needs no special handling.
-  @inline(__always) private func plainCommand(
+  @inline(__always) func plainCommand(
     _ client: Client, _ request: Request, _ bytes: UnsafeRawBufferPointer, from start: Int
   ) -> (index: CommandIndex, isWrite: Bool)? {
     guard !request.isInline, !request.isEmpty, request.byteCount <= [UInt8].largeBytes else {
@@ -68,12 +69,12 @@ extension Worker {
     return (index, facts.isWrite)
   }
 
-  @inline(__always) private func hasRoom(_ client: Client, forCommandOf byteCount: Int) -> Bool {
+  @inline(__always) func hasRoom(_ client: Client, forCommandOf byteCount: Int) -> Bool {
     context.hasRoom(client, byteCount) && context.budget.admits(byteCount, configuration)
   }
 
   /// Returns the client's shared link if plain commands can be queued on it now.
-  @inline(__always) private func openLink(of client: Client, isWrite: Bool) -> Link? {
+  @inline(__always) func openLink(of client: Client, isWrite: Bool) -> Link? {
     let upstream = route(client)
     if isWrite {
       guard !upstream.isFenced, configuration.driverLocks == nil, configuration.repairs == nil
@@ -103,6 +104,12 @@ extension Worker {
       entry.position + UInt64(entry.answered) == client.order.answered
     else { return nil }
     var (end, count) = (start + first.byteCount, UInt32(1))
+    if client.origin == .commandLane,
+      deliverDirect(
+        UnsafeRawBufferPointer(rebasing: bytes[start..<end]), of: client, link, upstream)
+    {
+      return first.byteCount
+    }
     while entry.answered + count < entry.count, let frame = link.scanner.peek(in: bytes, from: end),
       !frame.isError, !frame.isPush
     {
@@ -122,7 +129,7 @@ extension Worker {
 
 extension Client {
   /// Whether nothing in the client's own state affects how its next command is forwarded.
-  fileprivate var isPlain: Bool {
+  var isPlain: Bool {
     pinned.isPlain && !admission.isRestricted && admission.rule == nil && replyMode == .on
       && deferred.count == 0 && sessionLink == nil
   }

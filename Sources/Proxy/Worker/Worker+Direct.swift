@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+// A cluster's fast path. A direct command has one key. It is queued as a command of its shard's
+// lane, so retries work as usual, and its reply goes straight to the lane's owner.
+//
+// Like batches, these functions decide nothing. Any other command of the client, or any reply that
+// they decline, makes it leave the fast path until all of its commands are answered.
+extension Worker {
+  /// Forwards the request that the client's scanner has just found at `start`. Returns its length
+  /// in bytes, or nil if it must be dispatched.
+  func forwardDirect(
+    _ client: Client, _ request: Request, _ bytes: UnsafeRawBufferPointer, from start: Int,
+    _ cluster: ClusterRouter
+  ) -> Int? {
+    guard client.origin == .connection, client.isPlain, client.link == nil,
+      client.sessionRuns.isEmpty, let command = plainCommand(client, request, bytes, from: start),
+      hasRoom(client, forCommandOf: request.byteCount)
+    else { return nil }
+    let frame = UnsafeRawBufferPointer(rebasing: bytes[start..<start + request.byteCount])
+    let keys = client.scanner.arguments.withUnsafeBufferPointer {
+      cluster.planner.keys(of: command.index, RequestArguments(frame: frame, ranges: $0))
+    }
+    let state = client.joinCluster()
+    let revision = cluster.map.revision
+    guard case .slot(let slot, count: 1) = keys, state.allowsDirect(revision: revision),
+      let shard = cluster.map.shard(of: .slot(slot))
+    else { return nil }
+    let key = Lane.Key(destination: .init(shard: shard), isForCalls: false)
+    let lane = cluster.lane(key, of: client, state)
+    let inner = lane.client
+    guard inner.isPlain, inner.block == nil, inner.inputCount == 0,
+      inner.order.outstanding == lane.direct.count,
+      context.hasRoom(inner, frame.count), let link = openLink(of: inner, isWrite: command.isWrite)
+    else { return nil }
+
+    lane.direct.append(
+      .init(
+        position: client.order.issue(), slot: slot, isWrite: command.isWrite,
+        byteCount: frame.count, sentMilliseconds: now), frame)
+    state.addDirect(revision: revision)
+    cluster.keep(frame.count, for: client, state)
+    client.commandCount += 1
+    context.meter.took(command.index)
+    context.meter.currentClass = command.isWrite ? .write : .read
+    link.upstream.send(inner, frame, .client, on: link)
+    sessions.discardCompressed(of: client)
+    return frame.count
+  }
+
+  /// Passes a reply that `deliverBatch` has accepted for a lane to the lane's owner. Returns false
+  /// if the reply must go through the lane's output.
+  func deliverDirect(
+    _ reply: UnsafeRawBufferPointer, of inner: Client, _ link: Link, _ upstream: Upstream
+  ) -> Bool {
+    // The lane's output and held replies must be matched in order with this reply.
+    guard let cluster, let lane = inner.lane, lane.direct.count > 0, inner.output.isEmpty,
+      !inner.order.isHolding, inner.block == nil, let owner = clients[lane.owner],
+      let state = owner.cluster, let due = link.queue.takeReply(),
+      let command = lane.direct.popFirst()
+    else { return false }
+    link.failureCount = 0
+    context.meter.answered(due, isError: false)
+    upstream.meter.answered(due)
+    context.budget.refund(inner, due.releasedBytes)
+    inner.order.skip()
+    state.finishDirect()
+    cluster.keep(-command.byteCount, for: owner, state)
+    context.answer(owner, command.position, reply)
+    return true
+  }
+}
