@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Proxy
 import RESP
 import Settings
 import Testing
@@ -53,7 +54,13 @@ struct ClusterStatusTests {
 
   @Test func theFailoverCounterCoversAllShards() {
     var changed = snapshot
-    changed.monitor.cluster?.failoverCount = 2
+    for shard in 0..<2 {
+      var timeline = FailoverTimeline(
+        number: UInt64(shard + 1), kind: .crash, oldAddress: nil, oldGeneration: 1)
+      timeline.shard = shard
+      timeline.cutOverMilliseconds = 1
+      changed.failovers.record(timeline)
+    }
     let lines = changed.metrics.split(separator: "\n")
     #expect(lines.contains("holdfast_failovers_total 2"))
   }

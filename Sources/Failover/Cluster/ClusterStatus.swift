@@ -28,8 +28,6 @@ package struct ClusterStatus: Sendable, Equatable {
   package var shards: [Shard]
   package var nodesReachable: Int
   package var nodesKnown: Int
-  /// The master changes and restarts of all shards since this process started.
-  package var failoverCount = 0
 
   /// The shards that own slots.
   package var owners: [Shard] { shards.filter { !$0.slots.isEmpty } }
@@ -59,10 +57,9 @@ extension ClusterTracker {
 
   package var status: TrackerStatus {
     let shards = table.shards.indices.compactMap(status(ofShard:))
-    let failoverCount: Int = publishers.reduce(0) { $0 + $1.failoverCount }
     let cluster = ClusterStatus(
       shards: shards, nodesReachable: members.all.count { probes.identity(of: $0) != nil },
-      nodesKnown: members.ids.count, failoverCount: failoverCount)
+      nodesKnown: members.ids.count)
     var status = TrackerStatus(
       view: overallView, configEpoch: shards.map(\.epoch).max() ?? 0,
       failoversHastened: fastFailover.count, isMaintained: fastFailover.maintenance == .marked)

@@ -5,8 +5,6 @@ struct ShardPublisher {
   private(set) var view = MasterView.initial
   /// Since when the shard has been served, or not served.
   private(set) var sinceMilliseconds: Int64?
-  /// How often a served master was replaced or restarted.
-  private(set) var failoverCount = 0
   private var masterID: String?
   /// The generation that was last served.
   private var served: (generation: UInt64, address: NodeAddress, masterID: String)?
@@ -92,7 +90,6 @@ struct ShardPublisher {
       }
       return
     }
-    if served != nil { failoverCount += 1 }
     let evidence =
       served?.masterID == shard.masterID && served?.address == address
       ? "restarted (new run_id)" : "owns \(shard.slots.slotCount) slots of the cluster"

@@ -293,7 +293,7 @@ extension Metric {
 
   private static let failovers: [Metric] = [
     .counter("holdfast_failovers_total", "Master changes, including restarts of the master.") {
-      UInt64($0.monitor.cluster?.failoverCount ?? $0.failovers.failoverCount)
+      UInt64($0.failovers.failoverCount)
     },
     Metric(
       name: "holdfast_last_failover_timestamp_seconds", kind: .gauge,

@@ -31,9 +31,6 @@ public struct FailoverReport: Sendable, Equatable {
   /// Whether another node, or another process, has become the master.
   var hasSwitched: Bool { timeline.kind != .outage && timeline.cutOverMilliseconds != nil }
 
-  /// Whether it is part of ``FailoverReports/failoverCount``.
-  var isCounted: Bool { hasSwitched && timeline.shard == nil }
-
   /// Whether the new master lacks writes, or may. A master that only restarted has whatever its
   /// persistence settings saved.
   var isLossy: Bool {
@@ -151,9 +148,9 @@ public struct FailoverReports: Sendable {
   /// The totals of the reports that are no longer kept.
   private var forgotten = (failovers: 0, outages: 0, lostWrites: 0, lossy: 0)
 
-  /// How many times the master has changed since this process started. Aborted failovers and
-  /// those of a cluster's shards do not count.
-  public var failoverCount: Int { forgotten.failovers + all.count(where: \.isCounted) }
+  /// How many times a master has changed since this process started. Aborted failovers do not
+  /// count.
+  public var failoverCount: Int { forgotten.failovers + all.count(where: \.hasSwitched) }
   /// Outages without a failover since this process started.
   public var outageCount: Int {
     // An ongoing outage may still become a failover.
@@ -247,7 +244,7 @@ public struct FailoverReports: Sendable {
   private mutating func forget(_ report: FailoverReport) {
     figures[report.timeline.number] = nil
     if report.timeline.kind == .outage { forgotten.outages += 1 }
-    if report.isCounted { forgotten.failovers += 1 }
+    if report.hasSwitched { forgotten.failovers += 1 }
     forgotten.lostWrites += report.figures.possiblyLost.count
     if report.isLossy { forgotten.lossy += 1 }
   }

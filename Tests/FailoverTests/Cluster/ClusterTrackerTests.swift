@@ -185,17 +185,17 @@ struct ClusterTrackerTests {
     #expect(host.view.shards[0].runID == cluster.runID(0))
   }
 
-  @Test func failoversAndRestartsAreCounted() {
+  @Test func failoversAndRestartsAreReported() {
     let host = startedHost()
     host.report(.stoodStill(isRepeated: false), shard: 0)
     cluster.run(for: 100)
-    #expect(host.tracker.status.cluster?.failoverCount == 0)
+    #expect(host.timelines.isEmpty)
     cluster.promote(3)
     cluster.run(for: 2000)
-    #expect(host.tracker.status.cluster?.failoverCount == 1)
+    #expect(host.timelines.map { $0.outcome.rawValue } == ["switched"])
     cluster.nodes[1].startCount += 1
     cluster.run(for: 2000)
-    #expect(host.tracker.status.cluster?.failoverCount == 2)
+    #expect(host.timelines.map { $0.outcome.rawValue } == ["switched", "switched"])
   }
 
   @Test func aStallHoldsAllShardsUntilTheirReplicasHaveAnswered() {
