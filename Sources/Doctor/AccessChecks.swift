@@ -171,9 +171,8 @@ extension Doctor {
   private static let permissions: Check = { facts in
     facts.reachableNodes.compactMap { node in
       guard let missing = node.missingPermissions, !missing.isEmpty else { return nil }
-      let added = missing.map { "+" + $0.lowercased().replacing(" ", with: "|") }
       let rules =
-        isDefaultUser(at: node) ? "\(added.joined(separator: " ")) &*" : advisedRules(for: facts)
+        isDefaultUser(at: node) ? "\(aclRules(allowing: missing)) &*" : advisedRules(for: facts)
       return Finding(
         .critical, "acl-too-narrow", node.address,
         "Holdfast's user is not allowed to run \(missing.joined(separator: ", "))",

@@ -13,8 +13,14 @@ extension Doctor {
   /// ``userRules``, with the additional rules that a cluster needs.
   static func advisedRules(for facts: DeploymentFacts) -> String {
     guard facts.cluster != nil else { return userRules }
-    let rules = "\(userRules) +asking +cluster|info +cluster|myid +cluster|nodes +cluster|slots"
-    return facts.isHastened ? "\(rules) +cluster|failover" : rules
+    let commands = ClusterFacts.neededCommands(withFastFailover: facts.isHastened)
+    return "\(userRules) \(aclRules(allowing: commands))"
+  }
+
+  /// The `ACL SETUSER` rules for commands such as `CLUSTER INFO`.
+  static func aclRules(allowing commands: [String]) -> String {
+    let rules: [String] = commands.map { "+" + $0.lowercased().replacing(" ", with: "|") }
+    return rules.joined(separator: " ")
   }
 
   static let createUser =

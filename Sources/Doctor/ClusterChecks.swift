@@ -21,6 +21,12 @@ package struct ClusterFacts: Sendable, Equatable {
   /// The entry of a node's `info` that lists its migrating and importing slots.
   package static let openSlotsField = "open-slots"
 
+  /// The commands that Holdfast sends only to a cluster.
+  package static func neededCommands(withFastFailover: Bool) -> [String] {
+    let needs = ["ASKING", "CLUSTER INFO", "CLUSTER MYID", "CLUSTER NODES", "CLUSTER SLOTS"]
+    return withFastFailover ? needs + ["CLUSTER FAILOVER"] : needs
+  }
+
   package var shards: [Shard] = []
 
   package init() {}

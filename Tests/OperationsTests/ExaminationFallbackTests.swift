@@ -37,7 +37,7 @@ struct ExaminationFallbackTests {
 
   @Test(arguments: [true, false])
   func aClusterNeedsMorePermissions(withFastFailover: Bool) {
-    let needs = SentinelMonitor.clusterNeeds(withFastFailover: withFastFailover)
+    let needs = ClusterFacts.neededCommands(withFastFailover: withFastFailover)
     let denied = ["CLUSTER SLOTS", "CLUSTER FAILOVER"]
     let replies: [RESPValue] = needs.map { .text(denied.contains($0) ? "no permissions" : "OK") }
     var node = Server(host: "a", port: 1)

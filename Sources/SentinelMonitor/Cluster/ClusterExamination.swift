@@ -15,29 +15,23 @@ extension DeploymentFacts.Server {
 }
 
 extension SentinelMonitor {
-  /// The commands that Holdfast sends only to a cluster.
-  static func clusterNeeds(withFastFailover: Bool) -> [String] {
-    let needs = ["ASKING", "CLUSTER INFO", "CLUSTER MYID", "CLUSTER NODES", "CLUSTER SLOTS"]
-    return withFastFailover ? needs + ["CLUSTER FAILOVER"] : needs
-  }
-
   /// Queries all nodes of the cluster concurrently.
   func examineCluster() async -> DeploymentFacts {
     let status = status.cluster
     // A node's `masterauth` is tested only at the other nodes of its shard.
-    let nodes = (status?.shards ?? []).flatMap { shard in
-      let all = [shard.view.address].compactMap { $0 } + shard.replicas.map(\.address)
-      return all.map { node in (address: node, peers: all.filter { $0 != node }) }
+    var nodes: [(address: NodeAddress, peers: [NodeAddress])] = []
+    for shard in status?.shards ?? [] {
+      let all: [NodeAddress] =
+        [shard.view.address].compactMap { $0 } + shard.replicas.map(\.address)
+      for node in all { nodes.append((address: node, peers: all.filter { $0 != node })) }
     }
-    var facts = DeploymentFacts()
     if nodes.isEmpty {
       // A missing permission may be the reason why no shard is known.
-      let seeds: [NodeAddress] = configuration.cluster?.seeds ?? []
-      facts.nodes = await inOrder(seeds) { await self.ask(clusterNode: $0, peers: []) }
-    } else {
-      facts.nodes = await inOrder(nodes) { node in
-        await self.ask(clusterNode: node.address, peers: node.peers)
-      }
+      for seed in configuration.cluster?.seeds ?? [] { nodes.append((address: seed, peers: [])) }
+    }
+    var facts = DeploymentFacts()
+    facts.nodes = await inOrder(nodes) { node in
+      await self.ask(clusterNode: node.address, peers: node.peers)
     }
     facts.cluster = ClusterFacts()
     facts.cluster?.shards = (status?.owners ?? []).map { shard in
@@ -60,7 +54,7 @@ extension SentinelMonitor {
     let dialer = Dialer(node: address, .operators, configuration, group)
     if report.missingPermissions != nil {
       let user = configuration.redisCredentials()?.username ?? "default"
-      let needs = Self.clusterNeeds(withFastFailover: configuration.haste == .refused)
+      let needs = ClusterFacts.neededCommands(withFastFailover: configuration.haste == .refused)
       let trials: [[String]] = needs.map { need in
         let arguments: [String] = need.split(separator: " ").map { String($0) }
         return ["ACL", "DRYRUN", user] + arguments
