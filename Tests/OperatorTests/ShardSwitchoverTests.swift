@@ -36,6 +36,16 @@ extension CommandLineTests {
     #expect(message.contains("Name a shard") && message.contains("100-199"))
   }
 
+  @Test func aSwitchoverIgnoresOutagesAndOtherShards() {
+    func isAwaited(_ kind: String, _ old: String) -> Bool {
+      let report = RESPValue.fields([("kind", .text(kind)), ("old", .text(old))])
+      return Switchover.isFailover(Fields(report), from: "a:1")
+    }
+    #expect(isAwaited("planned", "a:1"))
+    #expect(!isAwaited("outage", "a:1"))
+    #expect(!isAwaited("crash", "b:1"))
+  }
+
   @Test func aShardWithoutAMasterCannotSwitchOver() throws {
     let message = try switchedMaster("--slot 300")
     #expect(message.contains("no confirmed master"))

@@ -2,13 +2,14 @@
 import ArgumentParser
 import Failover
 import Glibc
-import Platform
 import RESP
 import Wording
 
 extension Switchover {
   /// A replica gives up after 5 s. The rest is time for the daemon to notice and report.
   private static let shardSecondsMax: Int64 = 20
+  /// All reports that the daemon keeps, because other shards may fail over meanwhile.
+  private static let reportCount = 32
 
   /// Switches over one shard of a cluster, and returns the failover's report.
   func switchShard(_ status: Fields, _ connection: DaemonConnection) throws -> RESPValue {
@@ -16,13 +17,25 @@ extension Switchover {
     // Fails without the socket's password, as the lag check with Sentinel does.
     _ = try connection.ask(["HOLDFAST.DURABILITY"])
     if !yes { try PlannedFailover.confirm(old) }
-    let latest = try connection.ask(["HOLDFAST.FAILOVERS", "1"]).elements?.first
-    let before: Int64 = latest.map { Fields($0).number("number") } ?? 0
+    let failover = PlannedFailover(connection)
+    let before = try failover.latestNumber()
     let request: [String] = ["HOLDFAST.DRILL", "PLANNED", old] + (force ? ["LAGGING"] : [])
     return try format.withProgress("Waiting for the replica's promotion") { progress in
       _ = try connection.ask(request)
-      return try Self.report(from: old, after: before, connection, progress)
+      let report: RESPValue? = try failover.poll(
+        last: Self.reportCount, after: before, seconds: Self.shardSecondsMax, progress,
+        { _ = usleep(50_000) }, until: { Self.isFailover($0, from: old) })
+      if let report { return report }
+      throw Failure(
+        "No replica replaced \(old) within \(Self.shardSecondsMax) s. A replica gives up if it "
+          + "cannot catch up and win the election in 5 s. Check 'holdfast status' and the "
+          + "replica's log.")
     }
+  }
+
+  /// Whether a report describes this master's replacement or restart.
+  static func isFailover(_ report: Fields, from master: String) -> Bool {
+    report.text("old") == master && report.text("kind") != "outage"
   }
 
   /// The master of the shard that the options name. Throws unless that shard is served.
@@ -57,24 +70,5 @@ extension Switchover {
       }
     }
     return false
-  }
-
-  /// Waits for the report of this master's failover. Other shards may fail over meanwhile.
-  private static func report(
-    from old: String, after before: Int64, _ connection: DaemonConnection, _ progress: Progress?
-  ) throws -> RESPValue {
-    let end = HostClock.uptimeMilliseconds + shardSecondsMax * 1000
-    while HostClock.uptimeMilliseconds < end {
-      usleep(50_000)
-      let reports: [RESPValue] = try connection.ask(["HOLDFAST.FAILOVERS"]).elements ?? []
-      for report in reports {
-        let fields = Fields(report)
-        if fields.number("number") > before, fields.text("old") == old { return report }
-      }
-      progress?.refresh()
-    }
-    throw Failure(
-      "No replica replaced \(old) within \(shardSecondsMax) s. A replica gives up if it cannot "
-        + "catch up and win the election in 5 s. Check 'holdfast status' and the replica's log.")
   }
 }

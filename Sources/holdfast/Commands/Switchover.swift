@@ -168,23 +168,38 @@ struct PlannedFailover {
 
   /// Starts the failover and returns its final report. Calls `wait` between polls.
   func start(_ progress: Progress?, _ wait: () throws -> Void) throws -> RESPValue {
-    let before = number(try latest())
+    let before = try latestNumber()
     _ = try connection.ask(["HOLDFAST.DRILL", "PLANNED"])
-    let end = HostClock.uptimeMilliseconds + Self.secondsMax * 1000
-    while HostClock.uptimeMilliseconds < end {
-      try wait()
-      let last = try latest()
-      if number(last) > before, last.map({ Fields($0).text("outcome") }) != "underway" { break }
-      let isPromoted =
-        number(last) > before && last.map { Fields($0).isNull("cut-over-ms") } == false
-      progress?.step =
-        isPromoted
-        ? "Waiting for the sentinels to confirm the new master"
-        : "Waiting for Sentinel to promote a replica"
-      progress?.refresh()
+    progress?.step = "Waiting for Sentinel to promote a replica"
+    _ = try poll(last: 1, after: before, seconds: Self.secondsMax, progress, wait) { report in
+      if !report.isNull("cut-over-ms") {
+        progress?.step = "Waiting for the sentinels to confirm the new master"
+      }
+      return report.text("outcome") != "underway"
     }
     return try self.last(after: before)
   }
+
+  /// Polls the last `count` reports until `isAwaited` accepts one whose number is greater than
+  /// `earlier`. Returns nil on a timeout.
+  func poll(
+    last count: Int, after earlier: Int64, seconds: Int64, _ progress: Progress?,
+    _ wait: () throws -> Void, until isAwaited: (Fields) -> Bool
+  ) throws -> RESPValue? {
+    let end = HostClock.uptimeMilliseconds + seconds * 1000
+    while HostClock.uptimeMilliseconds < end {
+      try wait()
+      let reply = try connection.ask(["HOLDFAST.FAILOVERS", "\(count)"])
+      for report in reply.elements ?? [] where number(report) > earlier {
+        if isAwaited(Fields(report)) { return report }
+      }
+      progress?.refresh()
+    }
+    return nil
+  }
+
+  /// The number of the last report; 0 if there is none.
+  func latestNumber() throws -> Int64 { number(try latest()) }
 
   /// The report of the last failover. Throws unless its number is greater than `earlier`.
   func last(after earlier: Int64) throws -> RESPValue {
