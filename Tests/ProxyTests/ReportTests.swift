@@ -95,6 +95,25 @@ import Testing
     #expect(reports.failoverCount == 40 && reports.outageCount == 0)
   }
 
+  @Test func outagesOfManyShardsDoNotDisplaceAFailover() {
+    var reports = FailoverReports()
+    for number in 1...41 {
+      var next = timeline(UInt64(number))
+      next.shard = number
+      if number > 1 {
+        next.kind = .outage
+        next.outcome = .returned
+      }
+      reports.record(next)
+    }
+    let kept: [Int] = reports.all.map { Int($0.timeline.number) }
+    let expected: [Int] = [1] + Array(26...41)
+    #expect(kept == expected)
+    #expect(reports.failoverCount == 1 && reports.outageCount == 40)
+    #expect(reports.record(FailoverFigures(), shard: 0, failover: 25, nowMilliseconds: 0) == nil)
+    #expect(reports.record(FailoverFigures(), shard: 0, failover: 42, nowMilliseconds: 0) == false)
+  }
+
   @Test func oneThatWasGivenUpIsNoChangeOfTheMaster() {
     var reports = FailoverReports()
     var aborted = timeline(1)

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Derives the timelines of shard failovers and master restarts from a ``ClusterTracker``. Pure.
+/// Derives the timelines of shard failovers, master restarts and outages from a ``ClusterTracker``.
+/// Pure.
 ///
-/// A timeline is produced once, when the new master is served. Outages without a failover get none,
-/// because one network problem would fill the retained reports with an entry for every shard.
+/// A timeline is produced once, when the shard is served again. Merely verifying a master again is
+/// not an outage.
 package struct ShardTimelines: Sendable {
   /// The master that was last served, and what has happened to it since.
   private struct Master {
@@ -15,6 +16,8 @@ package struct ShardTimelines: Sendable {
     var troubledSince: Int64?
     var hasFailed = false
     var forcedAt: Int64?
+    /// When a failed probe made it unusable, and why; nil while it is served.
+    var outage: (since: Int64, reason: String)?
   }
 
   /// A replica gives up a manual failover after 5 s. The rest is time for this host to notice.
@@ -67,21 +70,35 @@ package struct ShardTimelines: Sendable {
     let view = tracker.view.shards[index]
     if let last = masters[index] { masters[index] = Self.observe(last, view, tracker, now) }
     guard view.isServing, let address = view.address,
-      let identity = tracker.probes.identity(of: member),
-      masters[index]?.generation != view.generation
+      let identity = tracker.probes.identity(of: member)
     else { return nil }
+    if let last = masters[index], last.generation == view.generation, last.outage == nil {
+      return nil
+    }
 
     let new = Master(
       id: member.id, address: address, generation: view.generation, identity: identity)
+    guard let old = masters.updateValue(new, forKey: index) else { return nil }
+    var timeline: FailoverTimeline
     // A process that only changed its address is still the same master.
-    guard let old = masters.updateValue(new, forKey: index), old.identity.runID != identity.runID
-    else { return nil }
-    lastNumber += 1
+    if old.identity.runID != identity.runID {
+      lastNumber += 1
+      timeline = describe(from: old, to: new, now)
+      requests[address] = nil
+    } else if let outage = old.outage {
+      lastNumber += 1
+      timeline = FailoverTimeline(
+        number: lastNumber, kind: .outage, oldAddress: old.address, oldGeneration: old.generation)
+      timeline.firstSignMilliseconds = outage.since
+      timeline.endedMilliseconds = now
+      timeline.outcome = .returned
+      timeline.evidence = outage.reason
+    } else {
+      return nil
+    }
     numbers[index] = lastNumber
-    var timeline = describe(from: old, to: new, now)
     timeline.shard = index
     timeline.epoch = shard.epoch
-    requests[address] = nil
     return timeline
   }
 
@@ -92,6 +109,11 @@ package struct ShardTimelines: Sendable {
     var isFailing = false
     if let member = tracker.members[last.id] {
       isFailing = tracker.probes.failure(of: member) != nil || member.isFailed || member.isSuspected
+      if last.outage == nil, let reason = view.unavailableReason,
+        tracker.probes.failure(of: member) != nil
+      {
+        master.outage = (since: now, reason: reason)
+      }
       if let identity = tracker.probes.identity(of: member), identity.isMaster,
         identity.runID == last.identity.runID
       {

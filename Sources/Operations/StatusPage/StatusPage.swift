@@ -84,13 +84,12 @@ struct StatusPage {
   }
 
   private var failovers: HTML {
-    // A shard's outage without a failover is only logged.
-    let subject: String = snapshot.monitor.cluster == nil ? "failovers and outages" : "failovers"
     let cards = snapshot.failovers.values(last: Self.failoversMax).map {
       FailoverCard(report: Fields($0), wallMilliseconds: snapshot.wallMilliseconds).html
     }
     let none: HTML = #"<p class="card dim">None recorded.</p>"#
-    return "<section><h2>Recent \(subject)</h2>\(cards.isEmpty ? [none] : cards)</section>"
+    return
+      "<section><h2>Recent failovers and outages</h2>\(cards.isEmpty ? [none] : cards)</section>"
   }
 
   private var nodes: HTML {

@@ -31,6 +31,8 @@ public struct FailoverReport: Sendable, Equatable {
   /// Whether another node, or another process, has become the master.
   var hasSwitched: Bool { timeline.kind != .outage && timeline.cutOverMilliseconds != nil }
 
+  fileprivate var isShardOutage: Bool { timeline.kind == .outage && timeline.shard != nil }
+
   /// Whether the new master lacks writes, or may. A master that only restarted has whatever its
   /// persistence settings saved.
   var isLossy: Bool {
@@ -138,6 +140,8 @@ public struct FailoverReport: Sendable, Equatable {
 public struct FailoverReports: Sendable {
   /// The most reports that are kept, also across the daemon's restart.
   public static let reportsMax = 32
+  /// One network fault causes an outage of every shard, which must not displace all failovers.
+  private static let shardOutagesMax = 16
 
   /// The reports since this process started, oldest first.
   public private(set) var all: [FailoverReport] = []
@@ -145,6 +149,8 @@ public struct FailoverReports: Sendable {
   private var earlier: [RESPValue] = []
   private let lastEarlierNumber: UInt64
   private var figures: [UInt64: [Int: FailoverFigures]] = [:]
+  /// Below this number, a missing report was dropped and is not still to come.
+  private var firstAwaitedNumber: UInt64 = 0
   /// The totals of the reports that are no longer kept.
   private var forgotten = (failovers: 0, outages: 0, lostWrites: 0, lossy: 0)
 
@@ -218,6 +224,13 @@ public struct FailoverReports: Sendable {
           number: lastEarlierNumber + timeline.number,
           beganMilliseconds: (timeline.startMilliseconds ?? 0) + clockMilliseconds,
           timeline: timeline, figures: sum(timeline.number)))
+      if all.count(where: \.isShardOutage) > Self.shardOutagesMax,
+        let oldest = all.firstIndex(where: \.isShardOutage)
+      {
+        let dropped = all.remove(at: oldest)
+        firstAwaitedNumber = dropped.timeline.number + 1
+        forget(dropped)
+      }
       if all.count > Self.reportsMax { forget(all.removeFirst()) }
     }
   }
@@ -234,6 +247,7 @@ public struct FailoverReports: Sendable {
   ) -> Bool? {
     guard number >= all.first?.timeline.number ?? 0 else { return nil }
     let index = all.lastIndex { $0.timeline.number == number }
+    guard index != nil || number >= firstAwaitedNumber else { return nil }
     let ended = index.flatMap { all[$0].timeline.endedMilliseconds }
     if let ended, now - ended > Self.aftermathMilliseconds { return nil }
     figures[number, default: [:]][shard] = new

@@ -10,8 +10,7 @@ struct Failovers: ParsableCommand {
       The daemon keeps the last 32 reports. Under systemd they survive restarts. Times and request \
       counts are this host's; other hosts keep their own reports.
 
-      On a cluster, a report names its shard and appears once the new master is in use. Outages \
-      without a failover are only in 'holdfast events'.
+      On a cluster, a report names its shard and appears once that shard is served again.
       """)
 
   @Argument(help: "The number of reports to show, newest first.") var count = 3

@@ -38,14 +38,19 @@ struct ShardReportTests {
     #expect(other.timelines.map { $0.kind.rawValue } == ["unknown"])
   }
 
-  @Test func anOutageWithoutAFailoverIsNotReported() {
+  @Test func anOutageWithoutAFailoverIsReportedWhenItEnds() throws {
     let host = startedHost()
     cluster.nodes[0].hostFailure = .timedOut
     cluster.run(for: 3000)
-    #expect(!host.isServing)
+    #expect(!host.isServing && host.timelines.isEmpty)
     cluster.nodes[0].hostFailure = nil
     cluster.run(for: 3000)
-    #expect(host.isServing && host.timelines.isEmpty)
+    let timeline = try #require(host.timelines.first)
+    #expect(host.isServing && host.timelines.count == 1)
+    #expect(timeline.shard == 0 && timeline.kind == .outage && timeline.outcome == .returned)
+    #expect(timeline.evidence.hasSuffix("timed out") && timeline.cutOverMilliseconds == nil)
+    let numbers: [UInt64] = host.recorder.numbered(host.view).shards.map { $0.failoverNumber }
+    #expect(numbers == [1, 0, 0])
   }
 
   @Test func aSwitchoverNeedsAMasterAndAMajority() throws {
