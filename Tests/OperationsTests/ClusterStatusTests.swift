@@ -65,6 +65,15 @@ struct ClusterStatusTests {
     #expect(lines.contains("holdfast_failovers_total 2"))
   }
 
+  @Test func unassignedSlotsAreNotCalledAFailoverRisk() {
+    var changed = snapshot
+    changed.monitor.view.state = .serving(isProvisional: false)
+    changed.monitor.risk = "the cause"
+    #expect(Health(changed).warnings == ["Automatic failover may not be possible: the cause."])
+    changed.monitor.cluster?.shards[0].slots = SlotSet(4..<100)
+    #expect(Health(changed).warnings == ["Some keys are unavailable: the cause."])
+  }
+
   @Test func thePageAndTheStatusLineDoNotMentionSentinels() {
     let page = StatusPage(snapshot, isPaused: false).html.markup
     let body = page.split(separator: "<body>").last ?? ""

@@ -38,6 +38,26 @@ struct ShardScreenTests {
     #expect(!text.lowercased().contains("sentinel"))
   }
 
+  @Test(arguments: [(16_380, "some keys are unavailable"), (16_384, "may not be possible")])
+  func aRiskNamesItsEffect(assigned: Int, effect: String) {
+    let reply = RESPValue.fields([
+      ("mode", .text("cluster")), ("state", .text("serving")), ("risk", .text("the cause")),
+      ("slots-assigned", .count(assigned)),
+    ])
+    let text = StatusScreen().text(Fields(reply))
+    #expect(text.contains("\(effect): the cause") && !text.contains("PROBLEM"))
+  }
+
+  @Test func recentFailoversNameTheirShard() {
+    let report = RESPValue.fields([
+      ("shard", .count(7)), ("kind", .text("crash")), ("outcome", .text("switched")),
+    ])
+    let reply = RESPValue.fields([("mode", .text("cluster")), ("failovers", .array([report]))])
+    let text: String = StatusScreen().text(Fields(reply)).split(separator: " ").joined(
+      separator: " ")
+    #expect(text.contains("STARTED SHARD KIND") && text.contains(" 7 crash switched"))
+  }
+
   @Test func theSummaryCountsShardsWithSlots() {
     #expect(
       StatusScreen().line(status)

@@ -32,6 +32,10 @@ package struct ClusterStatus: Sendable, Equatable {
   /// The shards that own slots.
   package var owners: [Shard] { shards.filter { !$0.slots.isEmpty } }
   package var assignedSlotCount: Int { shards.reduce(0) { $0 + $1.slots.slotCount } }
+  /// The slots without a shard; 0 until a shard is known.
+  package var unassignedSlotCount: Int {
+    owners.isEmpty ? 0 : SlotMap.slotCount - assignedSlotCount
+  }
 }
 
 extension ClusterTracker {
@@ -68,8 +72,8 @@ extension ClusterTracker {
       !shard.replicas.contains { $0.isPromotable && (shard.view.isServing ? $0.isLinked : true) }
     }
     status.risk = exposed.map { "shard \($0.index) has no replica that could be promoted" }
-    let unassigned = SlotMap.slotCount - cluster.assignedSlotCount
-    if unassigned > 0, !cluster.owners.isEmpty {
+    let unassigned = cluster.unassignedSlotCount
+    if unassigned > 0 {
       status.risk =
         "no shard owns \(unassigned) of the hash slots, so requests for them fail; "
         + "run redis-cli --cluster fix"

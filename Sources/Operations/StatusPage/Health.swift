@@ -74,7 +74,10 @@ struct Health {
   private static func warnings(_ snapshot: Snapshot) -> [String] {
     var warnings: [String] = []
     if snapshot.monitor.view.isServing, let risk = snapshot.monitor.risk {
-      warnings.append("Automatic failover may not be possible: \(risk).")
+      let unassigned: Int = snapshot.monitor.cluster?.unassignedSlotCount ?? 0
+      let effect: String =
+        unassigned > 0 ? "Some keys are unavailable" : "Automatic failover may not be possible"
+      warnings.append("\(effect): \(risk).")
     }
     if snapshot.monitor.isMaintained {
       warnings.append("Maintenance mode is on, so fast failover is suspended.")

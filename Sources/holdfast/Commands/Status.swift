@@ -8,7 +8,8 @@ struct Status: ParsableCommand {
     abstract: "Show the master, sentinels, replicas and traffic.",
     discussion: """
       Exits with 0 if requests are being served normally. Exits with 1 if requests are waiting or \
-      failing, if automatic failover may not be possible, or if Redis rejects a configured database.
+      failing, if automatic failover may not be possible, if a cluster has unassigned hash slots, \
+      or if Redis rejects a configured database.
       """)
 
   @Flag(help: "Print a one-line summary.") var brief = false

@@ -29,11 +29,18 @@ struct ShardScreen {
     "\(status.number("nodes-reachable")) of \(status.number("nodes-known")) nodes reachable"
   }
 
+  /// The slots without a shard; 0 until a shard is known.
+  var unassignedSlotCount: Int64 {
+    let assigned = status.number("slots-assigned")
+    return assigned > 0 ? Self.slotCount - assigned : 0
+  }
+
   var head: String {
     let text = drawing.field("Cluster", "\(shardSummary), \(nodeSummary)")
-    let missing = Self.slotCount - status.number("slots-assigned")
-    guard missing > 0, missing < Self.slotCount else { return text }
-    return text + drawing.field("PROBLEM", "hash slots without a shard: \(missing)", .bad)
+    // While all shards are served, the AT RISK line reports these slots.
+    guard unassignedSlotCount > 0, !StatusScreen.isServing(status) else { return text }
+    return text
+      + drawing.field("PROBLEM", "hash slots without a shard: \(unassignedSlotCount)", .bad)
   }
 
   var table: String {

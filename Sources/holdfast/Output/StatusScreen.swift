@@ -7,8 +7,10 @@ struct StatusScreen {
   var drawing = Drawing()
 
   func text(_ status: Fields) -> String {
-    let parts =
-      ShardScreen(status, drawing).map { [head(status), $0.table, traffic(status)] }
+    let parts: [String] =
+      ShardScreen(status, drawing).map {
+        [head(status), $0.table, traffic(status), failovers(status)]
+      }
       ?? [head(status), sentinels(status), replicas(status), traffic(status), failovers(status)]
     return parts.filter { !$0.isEmpty }.joined(separator: "\n")
   }
@@ -100,8 +102,10 @@ struct StatusScreen {
     if !status.isNull("awaited") { text += drawing.field("Waiting for", status.text("awaited")) }
     text += ShardScreen(status, drawing)?.head ?? master(status)
     if isServing, !status.isNull("risk") {
-      text += drawing.field(
-        "AT RISK", "automatic failover may not be possible: \(status.text("risk"))", .bad)
+      let unassigned: Int64 = ShardScreen(status, drawing)?.unassignedSlotCount ?? 0
+      let effect: String =
+        unassigned > 0 ? "some keys are unavailable" : "automatic failover may not be possible"
+      text += drawing.field("AT RISK", "\(effect): \(status.text("risk"))", .bad)
     }
     if status.isTrue("maintenance") {
       text += drawing.field("MAINTENANCE", "fast failover is suspended", .warning)
@@ -247,17 +251,21 @@ struct StatusScreen {
   private func failovers(_ status: Fields) -> String {
     let failovers = status.list("failovers")
     guard !failovers.isEmpty else { return "Failovers and outages: none recorded\n" }
+    let isCluster = status.text("mode") == "cluster"
     let rows = failovers.map { row -> [String] in
       // A report counts only finished waits, so the current ones are added.
       let isUnderway = row.text("outcome") == "underway"
       let waited = row.number("waited") + (isUnderway ? status.number("waiting") : 0)
       let longest = max(row.number("wait-max-ms"), isUnderway ? status.number("oldest-wait-ms") : 0)
-      return [
+      var cells: [String] = [
         row.text("number"), timestamp(row.number("time-ms")), row.text("kind"),
         row.text("outcome"), "\(waited)", duration(milliseconds: longest), Self.loss(row),
       ]
+      if isCluster { cells.insert(row.text("shard"), at: 2) }
+      return cells
     }
-    let heading = ["#", "STARTED", "KIND", "OUTCOME", "WAITED", "MAX WAIT", "LOST WRITES"]
+    var heading = ["#", "STARTED", "KIND", "OUTCOME", "WAITED", "MAX WAIT", "LOST WRITES"]
+    if isCluster { heading.insert("SHARD", at: 2) }
     return "Failovers and outages, newest first:\n" + drawing.table([heading] + rows, indent: "  ")
   }
 }
