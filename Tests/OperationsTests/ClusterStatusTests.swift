@@ -48,6 +48,8 @@ struct ClusterStatusTests {
     let lines = snapshot.metrics.split(separator: "\n")
     #expect(lines.contains(#"holdfast_shard_serving{shard="1"} 0"#))
     #expect(lines.contains(#"holdfast_shard_slots{shard="0"} 100"#))
+    #expect(lines.contains(#"holdfast_shard_generation{shard="0"} 1"#))
+    #expect(lines.contains(#"holdfast_replica_linked{replica="c:1"} 1"#))
     #expect(lines.contains("holdfast_replicas_promotable 0"))
     #expect(!Snapshot().metrics.contains("holdfast_shard_"))
   }

@@ -14,7 +14,7 @@ groups:
           description: >-
             Requests wait, then fail with NOMASTER. Run `holdfast status` on this host and on another one. If only
             this host is affected, check its network and credentials. Otherwise restore the missing sentinels or Redis
-            nodes.
+            nodes. On a cluster, the status names the affected shards.
           runbook: "troubleshooting.md in the manual, section HoldfastNoMaster"
 
       - alert: HoldfastFailover
@@ -54,15 +54,18 @@ groups:
 
       - alert: HoldfastFlapping
         # increase() extrapolates two failovers to more than 2. The second line counts across restarts of the daemon.
+        # A cluster's shards are counted separately, because a rolling upgrade switches each of them.
         expr: >-
-          holdfast_failovers_total - min_over_time(holdfast_failovers_total[15m]) > 2
-          or changes(holdfast_failovers_total[15m]) - resets(holdfast_failovers_total[15m]) > 2
+          (holdfast_failovers_total - min_over_time(holdfast_failovers_total[15m]) > 2
+          or changes(holdfast_failovers_total[15m]) - resets(holdfast_failovers_total[15m]) > 2)
+          unless holdfast_cluster_nodes_known
+          or holdfast_shard_generation - min_over_time(holdfast_shard_generation[15m]) > 2
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: more than two failovers in 15 minutes"
           description: >-
-            Redis repeatedly stops responding for longer than down-after-milliseconds. Run SLOWLOG GET and LATENCY
-            DOCTOR on the former masters, and check their disks and swap.
+            Redis repeatedly stops responding for longer than down-after-milliseconds or cluster-node-timeout. Run
+            SLOWLOG GET and LATENCY DOCTOR on the former masters, and check their disks and swap.
           runbook: "troubleshooting.md in the manual, section HoldfastFlapping"
 
       - alert: HoldfastUnavailable
@@ -102,6 +105,17 @@ groups:
             Requests are served, but a failed master cannot be replaced. Run `holdfast doctor`, and check INFO
             replication and the log on each replica.
           runbook: "troubleshooting.md in the manual, section HoldfastNoReplica"
+
+      - alert: HoldfastSlotsUnassigned
+        # 0 means that no shard is known, which HoldfastNoMaster covers.
+        expr: holdfast_cluster_slots_assigned > 0 and holdfast_cluster_slots_assigned < 16384
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: only {{ $value }} of 16384 hash slots belong to a shard"
+          description: >-
+            Requests for the other slots fail. Run `holdfast doctor`, then `redis-cli --cluster fix`.
+          runbook: "troubleshooting.md in the manual, section HoldfastSlotsUnassigned"
 
       - alert: HoldfastWritesFenced
         expr: holdfast_writes_fenced == 1

@@ -23,6 +23,9 @@ extension Metric {
     shardGauge("holdfast_shard_slots", "Hash slots that the shard owns.") { $0.slots.slotCount },
     shardGauge("holdfast_shard_replicas_promotable", "The shard's replicas that could be promoted.")
     { $0.promotableCount },
+    shardGauge(
+      "holdfast_shard_generation", "Increases with each new or restarted master of the shard."
+    ) { Int(clamping: $0.view.generation) },
   ]
 
   private static func clusterGauge(

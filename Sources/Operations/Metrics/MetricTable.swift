@@ -275,8 +275,15 @@ extension Metric {
     Metric(
       name: "holdfast_replica_linked", kind: .gauge,
       help: "1 if the replica is up and connected to the master."
-    ) {
-      $0.monitor.replicas.map {
+    ) { snapshot in
+      if let cluster = snapshot.monitor.cluster {
+        // A replaced node keeps its address until it is forgotten, and a label must not repeat.
+        let replicas: [ClusterStatus.Replica] = cluster.shards.flatMap { $0.replicas }
+        let all: [String] = replicas.map { $0.address.description }
+        let linked: [String] = replicas.filter { $0.isLinked }.map { $0.address.description }
+        return Set(all).sorted().map { Sample(linked.contains($0) ? 1 : 0, ("replica", $0)) }
+      }
+      return snapshot.monitor.replicas.map {
         Sample($0.isFollowing ? 1 : 0, ("replica", "\($0.address)"))
       }
     },

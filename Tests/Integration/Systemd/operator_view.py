@@ -197,7 +197,7 @@ def metrics(_, check):
     with open("/opt/holdfast-tests/prometheus-alerts.yml", encoding="utf-8") as file:
         used = {re.sub("_(bucket|sum|count)$", "", name) for name in re.findall(r"\bholdfast_[a-z_]+\b", file.read())}
     # Only a cluster's daemon exports these. Tests/Integration/Alerts/run checks their names.
-    used = {name for name in used if not name.startswith("holdfast_cluster_")}
+    used = {name for name in used if not name.startswith(("holdfast_cluster_", "holdfast_shard_"))}
     check(f"every figure of the alerts exists ({len(used)} of {len(known)} used)", used and used <= known, used - known)
     values = dict(re.findall(r"^(holdfast_[a-z_]+) (\S+)$", text, re.M))
     check("metrics: the master is served, three sentinels answer",
