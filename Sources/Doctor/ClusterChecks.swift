@@ -28,13 +28,18 @@ package struct ClusterFacts: Sendable, Equatable {
   }
 
   package var shards: [Shard] = []
+  /// Whether a sample of the keys has a user's attached keys under the name used with Sentinel.
+  package var hasUntaggedIndexes = false
 
   package init() {}
 }
 
 extension Doctor {
   static let clusterChecks: [Check] =
-    [coverage, openSlots, voters, shardReplicas, nodeTimeout, fullCoverage, emptyRestarts]
+    [
+      coverage, openSlots, voters, shardReplicas, nodeTimeout, fullCoverage, emptyRestarts,
+      untaggedIndexes,
+    ]
     + nodeChecks + shardChecks.map(forEachShard)
 
   private static let slotCount: Int64 = 16_384
@@ -121,6 +126,18 @@ extension Doctor {
         "An outage of one shard stops all others. Run CONFIG SET cluster-require-full-coverage no "
           + "on every node, then CONFIG REWRITE.")
     }
+  }
+
+  private static let untaggedIndexes: Check = { facts in
+    guard facts.cluster?.hasUntaggedIndexes == true else { return [] }
+    return [
+      Finding(
+        .critical, "attached-keys-unconverted", "sessions",
+        "some user:UID:keys indexes were copied to the cluster without a hash tag",
+        "SESSION.LOGOUTALL misses the keys that they list. Repeat the copy as described in "
+          + "guides/cluster-migration.md in the manual, or delete these indexes and the keys that "
+          + "they list, which logs those users out.")
+    ]
   }
 
   private static let emptyRestarts: Check = { facts in

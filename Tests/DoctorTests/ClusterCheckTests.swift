@@ -59,6 +59,11 @@ struct ClusterCheckTests {
     #expect(advice.hasSuffix("+cluster|nodes +cluster|slots +cluster|failover."))
   }
 
+  @Test func unconvertedAttachedKeysAreReported() {
+    let found = findings { $0.cluster?.hasUntaggedIndexes = true }
+    #expect(found == ["attached-keys-unconverted sessions"])
+  }
+
   @Test func settingsAreChecked() {
     let slow = findings { $0.nodes[3].settings["cluster-node-timeout"] = "15000" }
     #expect(slow == ["node-timeout-long deployment"])

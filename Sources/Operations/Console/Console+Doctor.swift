@@ -40,6 +40,12 @@ extension Console {
     let sessions = facts.outage == nil ? await sessionFigures() : [:]
     facts.largestUserSessions = sessions["largest_user"]?.integerValue ?? 0
     facts.keyLayout = sessions["layout"]?.text
+    if facts.cluster != nil, facts.outage == nil {
+      let gateway = daemon.gateway
+      let scan = UntaggedIndexScan(prefix: daemon.live.current.gateway.proxy.sessions.prefix)
+      let isFound: Bool = await scan.run { words in try? await gateway.ask(words) }
+      facts.cluster?.hasUntaggedIndexes = isFound
+    }
     let clients = (try? await daemon.gateway.connections()) ?? []
     facts.unseenClients = clients.count { $0.peer?.pid == 0 }
     facts.areReplicasKnown = daemon.monitor.status.areReplicasKnown
