@@ -48,8 +48,8 @@ tests:
             exp_annotations:
               summary: "web1: more than two failovers in 15 minutes"
               description: >-
-                Redis repeatedly stops responding for longer than down-after-milliseconds. Run SLOWLOG GET and LATENCY
-                DOCTOR on the former masters, and check their disks and swap.
+                Redis repeatedly stops responding for longer than down-after-milliseconds or cluster-node-timeout.
+                Run SLOWLOG GET and LATENCY DOCTOR on the former masters, and check their disks and swap.
               runbook: "troubleshooting.md in the manual, section HoldfastFlapping"
   - name: a master that does not come back
     interval: 15s
@@ -69,7 +69,7 @@ tests:
               description: >-
                 Requests wait, then fail with NOMASTER. Run `holdfast status` on this host and on another one. If only
                 this host is affected, check its network and credentials. Otherwise restore the missing sentinels or
-                Redis nodes.
+                Redis nodes. On a cluster, the status names the affected shards.
               runbook: "troubleshooting.md in the manual, section HoldfastNoMaster"
   - name: two of three sentinels are gone
     interval: 15s
