@@ -3,7 +3,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-/// Two authorities; of the first one, a certificate for an address and one for a name.
+/// Two authorities. The first signs certificates for 127.0.0.1, `redis.test` and `localhost`.
 struct Certificates: Sendable {
   let folder: String
 
@@ -18,7 +18,10 @@ struct Certificates: Sendable {
           "-subj", "/CN=\(authority)", "-keyout", "\(authority).key", "-out", "\(authority).pem",
         ], folder)
     }
-    for (name, alternative) in [("addressed", "IP:127.0.0.1"), ("named", "DNS:redis.test")] {
+    let subjects = [
+      ("addressed", "IP:127.0.0.1"), ("named", "DNS:redis.test"), ("localhost", "DNS:localhost"),
+    ]
+    for (name, alternative) in subjects {
       try await Self.openssl(
         ["req", "-x509"] + new + [
           "-CA", "ca.pem", "-CAkey", "ca.key", "-subj", "/CN=\(name)",

@@ -17,6 +17,11 @@ package final class RedisCluster: Sendable {
     /// Whether relays carry all traffic, which ``RedisCluster/partition(_:)`` needs. Requires Redis
     /// 7.0 or later.
     package var isRelayed = false
+    /// Certificates for TLS to clients, to replicas and on the bus. The lab itself uses a second,
+    /// unencrypted port. Requires Redis 7.0 or later, and cannot be combined with `isRelayed`.
+    package var tls: TLSFiles?
+    /// The host name that all nodes announce and use in redirects. It must resolve to 127.0.0.1.
+    package var hostname: String?
     /// More configuration lines for each node, such as ACL users. They override the lab's own.
     package var extraConfiguration: [String] = []
 
@@ -65,7 +70,10 @@ package final class RedisCluster: Sendable {
   package var nodes: [Node] { members.map(\.node) }
 
   /// The nodes as `host:port,host:port`, for the daemon's `--cluster`.
-  package var addressList: String { nodes.map { "\($0.endpoint)" }.joined(separator: ",") }
+  package var addressList: String {
+    let host = options.hostname ?? "127.0.0.1"
+    return nodes.map { "\(host):\($0.port)" }.joined(separator: ",")
+  }
 
   /// Adds a master without slots or replicas, and waits until all nodes know it.
   package func addMaster() async throws -> Node {
@@ -154,19 +162,21 @@ package final class RedisCluster: Sendable {
       func relay(to port: Int) throws -> Relay? {
         options.isRelayed ? try Relay(to: .tcp("127.0.0.1", port)) : nil
       }
-      let place = Place(port: port, tlsPort: nil, relay: try relay(to: port))
+      let tlsPort = try options.tls.map { _ in try Ports.take() }
+      let place = Place(port: port, tlsPort: tlsPort, relay: try relay(to: port))
       let busRelay = try relay(to: port + Ports.busOffset)
       let node = try Node(
-        name: "node\(members.count)", isSentinel: false, place: place, tls: nil,
+        name: "node\(members.count)", isSentinel: false, place: place, tls: options.tls,
         source: "127.0.1.\(members.count + 1)", folder: folder, server: try RedisServer.find(),
         password: options.password,
-        configuration: configuration(port: place.knownPort, busRelay: busRelay))
+        configuration: configuration(place: place, busRelay: busRelay))
       members.append(Member(node: node, busRelay: busRelay))
       return node
     }
   }
 
-  private func configuration(port: Int, busRelay: Relay?) -> [String] {
+  private func configuration(place: Place, busRelay: Relay?) -> [String] {
+    let port = place.knownPort
     var lines = TopologyOptions { $0.password = options.password }
       .redisConfiguration(announcedPort: port, replicaOf: nil)
     lines += [
@@ -177,6 +187,15 @@ package final class RedisCluster: Sendable {
       lines += [
         "cluster-announce-ip 127.0.0.1", "cluster-announce-port \(port)",
         "cluster-announce-bus-port \(busRelay.port)",
+      ]
+    }
+    if options.tls != nil {
+      // The default bus port would be relative to the TLS port, and is not reserved.
+      lines += ["tls-cluster yes", "cluster-port \(place.port + Ports.busOffset)"]
+    }
+    if let hostname = options.hostname {
+      lines += [
+        "cluster-announce-hostname \(hostname)", "cluster-preferred-endpoint-type hostname",
       ]
     }
     return lines + options.extraConfiguration

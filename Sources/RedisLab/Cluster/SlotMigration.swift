@@ -53,7 +53,9 @@ package struct SlotMigration: Sendable {
 
   private func migrateCommand(_ keys: [String]) -> [String] {
     let credentials = cluster.options.password.map { ["AUTH", $0] } ?? []
-    let destination = ["127.0.0.1", "\(target.serverPort)", "", "0", "20000"]
+    // With `tls-cluster`, `MIGRATE` uses TLS.
+    let port = cluster.options.tls == nil ? target.serverPort : target.port
+    let destination = ["127.0.0.1", "\(port)", "", "0", "20000"]
     return ["MIGRATE"] + destination + credentials + ["KEYS"] + keys
   }
 }

@@ -16,6 +16,13 @@ struct ClusterExampleTests {
     try lines(of: "redis-cluster").filter { !$0.hasPrefix("port ") && !$0.hasPrefix("bind ") }
   }
 
+  /// The examples' ACL user `holdfast`, whose password is `CHANGE-ME`.
+  static func userDirective() throws -> String {
+    let user = try #require(Self.lines(of: "redis").first { $0.hasPrefix("#user holdfast ") })
+    let added = try #require(Self.lines(of: "redis-cluster").first { $0.contains("+asking") })
+    return "\(user.dropFirst()) \(added.drop { $0 != "+" })"
+  }
+
   @Test("Nodes with the example form a cluster, keep their data and fail over in time")
   func nodeConfiguration() async throws {
     var options = RedisCluster.Options()
@@ -40,11 +47,9 @@ struct ClusterExampleTests {
 
   @Test("The example's ACL rules suffice for routing, redirects, durability and fast failover")
   func aclUser() async throws {
-    let user = try #require(Self.lines(of: "redis").first { $0.hasPrefix("#user holdfast ") })
-    let added = try #require(Self.lines(of: "redis-cluster").first { $0.contains("+asking") })
     var options = RedisCluster.Options.slowToFailOver
     options.password = "lab-secret"
-    options.extraConfiguration = ["\(user.dropFirst()) \(added.drop { $0 != "+" })"]
+    options.extraConfiguration = try [Self.userDirective()]
     try await withFolder { [options] folder in
       let file = try folder.write("password", "CHANGE-ME\n")
       let arguments = setting(
