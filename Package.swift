@@ -272,7 +272,9 @@ let package = Package(
       swiftSettings: strict),
     .testTarget(
       name: "FaultTests",
-      dependencies: ["Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "TestSupport"],
+      dependencies: [
+        "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "SentinelMonitor", "TestSupport",
+      ],
       swiftSettings: strict),
   ],
   swiftLanguageModes: [.v6]

@@ -19,7 +19,7 @@ struct ForcedFailoverCommand: Sendable {
 
   /// The arguments are the current epoch, the master's id and the replica's offset. The result is
   /// `OK`, or the check that failed.
-  private static let script = """
+  static let script = """
     local function field(text, name)
       return string.match(text, '\\n' .. name .. ':([^\\r\\n]*)')
     end
