@@ -32,7 +32,7 @@ struct ClusterFailoverTests {
     // Redis would move another shard's spare replica to the new master while that has none.
     options.extraConfiguration = ["cluster-migration-barrier 9"]
     try await ClusterRig.with(options, arguments: Self.fastFailover) { rig in
-      try await Self.withDaemons(5, including: [rig], Self.oneCrashCausesOneFailover)
+      try await rig.withDaemons(5, Self.oneCrashCausesOneFailover)
       try await Self.logoutNeedsBothReplicas(rig, rig.shards[1])
     }
   }
@@ -108,16 +108,6 @@ struct ClusterFailoverTests {
     }
     #expect(try await rig.cluster.owner(of: shard.slot()) === shard.replica)
     #expect(rig.cluster.failoverCount == before + 1)
-  }
-
-  private static func withDaemons(
-    _ count: Int, including rigs: [ClusterRig],
-    _ body: @Sendable ([ClusterRig]) async throws -> Void
-  ) async throws {
-    guard rigs.count < count else { return try await body(rigs) }
-    try await rigs[0].withAnotherDaemon(arguments: fastFailover) { added in
-      try await withDaemons(count, including: rigs + [added], body)
-    }
   }
 
   private static func oneCrashCausesOneFailover(_ rigs: [ClusterRig]) async throws {

@@ -54,6 +54,16 @@ struct ClusterRig: Sendable {
     try await Self.with(cluster, shards: shards, arguments: arguments, body)
   }
 
+  /// Runs the body with `count` daemons that have the same arguments. This one is the first.
+  func withDaemons(
+    _ count: Int, _ body: @Sendable ([ClusterRig]) async throws -> Void
+  ) async throws {
+    guard count > 1 else { return try await body([self]) }
+    try await withAnotherDaemon(arguments: arguments) { next in
+      try await next.withDaemons(count - 1) { others in try await body([self] + others) }
+    }
+  }
+
   private static func with(
     _ cluster: RedisCluster, shards: [RedisCluster.Shard], arguments: [String],
     _ body: @Sendable (ClusterRig) async throws -> Void
