@@ -31,6 +31,8 @@ struct ClusterFastFailover {
   private static let masterAgeMillisecondsMax: Int64 = 2500
   /// The maximum age of the replies of replicas and voters.
   private static let evidenceAgeMillisecondsMax: Int64 = 1000
+  /// The interval at which that evidence is renewed.
+  private static let slowMilliseconds = evidenceAgeMillisecondsMax / 2
   /// Elections share the cluster's epoch and each master votes once per epoch, so one election gets
   /// this long to finish before the next is requested.
   private static let electionMilliseconds: Int64 = 300
@@ -88,6 +90,7 @@ struct ClusterFastFailover {
       do throws(Obstacle) {
         try checkMajority(voters, incident, input, probes)
         let request = try plan(shard, at: address, &incident, input, probes)
+        try checkVotersKnowCandidate(of: request, shard, voters, incident, input, &probes)
         guard isDue(incident, refusedAt: probes[address]?.resultAt ?? .min / 2, input.now) else {
           continue
         }
@@ -117,18 +120,21 @@ struct ClusterFastFailover {
     _ shard: ShardTable.Shard, _ voters: [ShardTable.Shard], _ incident: Incident,
     _ input: ClusterInput, _ probes: inout ClusterProbes
   ) {
-    let slowSpacing = Self.evidenceAgeMillisecondsMax / 2
-    let isEarly = input.now - incident.since < Self.explainMilliseconds
     for replica in input.replicas(of: shard) {
-      probes.requestTopology(
-        replica.address, spacing: isEarly ? ClusterProbes.promptSpacingMilliseconds : slowSpacing)
+      probes.requestTopology(replica.address, spacing: topologySpacing(incident, input.now))
     }
     for voter in voters {
       guard let address = input.members[voter.masterID]?.address, let endpoint = probes[address],
-        !endpoint.isInFlight, endpoint.resultAt < max(incident.since, input.now - slowSpacing)
+        !endpoint.isInFlight,
+        endpoint.resultAt < max(incident.since, input.now - Self.slowMilliseconds)
       else { continue }
       probes.request(address)
     }
+  }
+
+  private func topologySpacing(_ incident: Incident, _ now: Int64) -> Int64 {
+    now - incident.since < Self.explainMilliseconds
+      ? ClusterProbes.promptSpacingMilliseconds : Self.slowMilliseconds
   }
 
   private func isFresh(_ time: Int64?, _ incident: Incident, _ now: Int64) -> Bool {
@@ -148,6 +154,35 @@ struct ClusterFastFailover {
     guard answering * 2 > voters.count else {
       throw Obstacle("only \(answering) of \(voters.count) masters answer, which is no majority")
     }
+  }
+
+  /// A voter denies its vote to a node that it does not know as this master's replica, which can
+  /// take seconds after that node has joined the shard.
+  ///
+  /// A voter's earlier topology suffices if it has the master's current epoch, so most crashes cause
+  /// no topology query to the voters.
+  private func checkVotersKnowCandidate(
+    of request: ForcedFailover, _ shard: ShardTable.Shard, _ voters: [ShardTable.Shard],
+    _ incident: Incident, _ input: ClusterInput, _ probes: inout ClusterProbes
+  ) throws(Obstacle) {
+    let candidateID = input.replicas(of: shard).first { $0.address == request.replica }?.id
+    let epoch = input.members[shard.masterID]?.epoch
+    let others = voters.compactMap { input.members[$0.masterID] }.filter {
+      probes.identity(of: $0)?.isMaster == true
+    }
+    let unsure = others.filter { voter in
+      guard let report = probes[voter.address]?.lastTopology,
+        let nodes = report.reply.topology?.table.nodes,
+        nodes.contains(where: { $0.id == candidateID && $0.masterID == shard.masterID })
+      else { return true }
+      return !isFresh(report.at, incident, input.now)
+        && !nodes.contains { $0.id == shard.masterID && $0.epoch == epoch }
+    }
+    guard (others.count - unsure.count) * 2 <= voters.count else { return }
+    for voter in unsure {
+      probes.requestTopology(voter.address, spacing: topologySpacing(incident, input.now))
+    }
+    throw Obstacle("too few masters know that \(request.replica) is its replica")
   }
 
   /// Chooses the replica with the highest offset. Ties go to the lowest id, so all hosts agree.

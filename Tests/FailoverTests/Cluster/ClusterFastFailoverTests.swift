@@ -131,6 +131,21 @@ struct ClusterFastFailoverTests {
     #expect(host.route(0) == 3)
   }
 
+  /// The voter would deny its vote, and a failed election delays the cluster's own.
+  @Test func theRequestWaitsUntilTheVotersKnowTheReplica() {
+    cluster.nodes[1].isStale = true
+    cluster.promote(3)
+    cluster.run(for: 6000)
+    #expect(host.route(0) == 3)
+    cluster.set(3, .dead)
+    host.request(0)
+    cluster.run(for: 3000)
+    expectRefusal("too few masters know that a0:7000 is its replica")
+    cluster.catchUp(1)
+    cluster.run(for: 1200)
+    #expect(host.route(0) == 0)
+  }
+
   @Test func aFailedElectionIsRepeatedAfterASecond() {
     kill(andRun: 100)
     cluster.set(1, .frozen)
