@@ -8,8 +8,7 @@ import functools
 import threading
 
 from browser import Failure, expect
-from cluster_topology import ClusterTopology
-from lab import Site, topology
+from lab import ClusterTopology, Site, topology
 
 NAME = "a killed master and a daemon restart cost nothing"
 

@@ -47,6 +47,11 @@ def server_program():
     raise Missing("no redis-server found: install redis-tools, or set HOLDFAST_REDIS_SERVER")
 
 
+def without_server_variable(environment):
+    """holdfastd and holdfast would reject HOLDFAST_REDIS_SERVER as an unknown setting."""
+    return {name: value for name, value in environment.items() if name != "HOLDFAST_REDIS_SERVER"}
+
+
 def holdfastd_program():
     named = os.environ.get("HOLDFAST_DAEMON")
     built = [os.path.join(PROJECT, ".build", kind, "holdfastd") for kind in ("debug", "release")]
@@ -222,13 +227,17 @@ class Topology:
         return all(other[b"flags"] in (b"slave", b"sentinel") and other.get(b"master-link-status", b"ok") == b"ok"
                    for other in others)
 
+    def backend_options(self):
+        """The options that tell holdfastd where to find Redis."""
+        return ["--sentinels", ",".join(f"{HOST}:{port}" for port in self.sentinels), "--master", MASTER_NAME]
+
     def _start_holdfastd(self):
-        seeds = ",".join(f"{HOST}:{port}" for port in self.sentinels)
         program = holdfastd_program()
-        command = [program, "--listen", self.socket, "--sentinels", seeds, "--master", MASTER_NAME,
+        command = [program, "--listen", self.socket, *self.backend_options(),
                    *(word for setting in self.settings for word in ("--set", setting))]
         more = self._tls_of_holdfastd()
         if more and subprocess.run([*command, *more, "--check-config"], stdin=subprocess.DEVNULL,
+                                   env=without_server_variable(os.environ),
                                    capture_output=True, check=False).returncode != 0:
             self.tls, more = None, []
         self.command = [program, *command[1:], *more]
@@ -323,6 +332,7 @@ class Topology:
             return port
 
     def run(self, name, executable, argv, **options):
+        options["env"] = without_server_variable(options.get("env", os.environ))
         with open(os.path.join(self.folder, f"{name}.log"), "ab") as log:
             process = subprocess.Popen(argv, executable=executable, stdin=subprocess.DEVNULL,
                                        stdout=log, stderr=log, cwd=self.folder,

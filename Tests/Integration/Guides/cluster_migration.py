@@ -53,7 +53,7 @@ class Site:
         os.symlink(os.path.abspath(topology.server_program()), self.path("bin/redis-server"))
         self.program = os.path.abspath(topology.holdfastd_program())
         self.environment = {
-            **os.environ, "HOLDFAST_SOCKET": lab.socket, "TMPDIR": lab.folder,
+            **topology.without_server_variable(os.environ), "HOLDFAST_SOCKET": lab.socket, "TMPDIR": lab.folder,
             "PATH": os.pathsep.join([self.path("bin"), os.path.dirname(self.program), os.environ["PATH"]])}
         self.names = {
             "10.0.0.1:6379": f"{HOST}:{lab.master_port}", "PORT=6399": f"PORT={lab.free_port()}",

@@ -18,7 +18,7 @@ class Here:
         lab.start()
         self.etc = os.path.join(lab.folder, "etc")
         self.programs = os.path.dirname(os.path.abspath(topology.holdfastd_program()))
-        self.environment = {**os.environ, "HOLDFAST_SOCKET": lab.socket,
+        self.environment = {**topology.without_server_variable(os.environ), "HOLDFAST_SOCKET": lab.socket,
                             "PATH": self.programs + os.pathsep + os.environ["PATH"]}
         for name in ("holdfast", "redis-cli"):
             if not shutil.which(name, path=self.environment["PATH"]):

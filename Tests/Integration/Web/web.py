@@ -3,6 +3,7 @@
 failover, a killed master and restarts of holdfastd. No page may fail, no count may jump, nobody may be logged out.
 
     python3 web.py [NAME ...]      only stacks whose name contains it
+    python3 web.py --cluster ...   on a Redis Cluster, with a resharding after the crash
 
 Exit status 0 if all that ran passed, 77 if none could run; with CI=true one that is skipped is a failure.
 """
@@ -18,6 +19,7 @@ from dataclasses import dataclass, field
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../Drivers"))
 import topology  # noqa: E402
+from cluster_topology import ClusterTopology  # noqa: E402
 
 BROWSERS = 16
 PAUSE_SECONDS = 0.15  # between two visits
@@ -194,14 +196,18 @@ def wait_for_visits(browsers):
 
 
 def main():
-    lab = topology.Topology()
+    is_cluster = "--cluster" in sys.argv[1:]
+    lab = ClusterTopology() if is_cluster else topology.Topology()
+    if is_cluster:
+        # page.php keeps phpredis' sessions in database 1.
+        lab.settings = ["cluster.databases=fold"]
     try:
         lab.start()
     except topology.Missing as missing:
         print(f"SKIPPED: {missing}")
         return 77 if os.environ.get("CI") != "true" else 1
     web = Web(lab)
-    stacks, skipped = web.start(sys.argv[1:])
+    stacks, skipped = web.start([name for name in sys.argv[1:] if name != "--cluster"])
     browsers = [Browser(stack, number, web) for stack in stacks for number in range(BROWSERS)]
     for browser in browsers:
         browser.start()
@@ -216,7 +222,10 @@ def main():
 
     def fail_over():
         lab.command_failover()
-        lab.adopt_new_master()
+        if is_cluster:
+            lab.wait_for_new_master()
+        else:
+            lab.adopt_new_master()
 
     def crash():
         lab.kill_master()
@@ -228,6 +237,9 @@ def main():
         with topology.short_sentinel_timers(lab.sentinels):
             lab.wait_until_replicated(60.0)
         strike("a killed master", crash)
+        if is_cluster:
+            strike("the killed node's return", lab.restart_killed_master)
+            strike("a resharding", lab.reshard)
         for _ in range(RESTARTS):
             strike("holdfastd's restart", lab.restart_holdfastd)
     web.is_over = True

@@ -2,14 +2,10 @@
 """A Redis Cluster on loopback, with three shards of one master and one replica, and a holdfastd in front of it."""
 import binascii
 import itertools
-import os
-import socket
-import sys
 import time
 from dataclasses import dataclass
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../Drivers"))
 import resp
 import topology
 from topology import HOST
@@ -48,7 +44,7 @@ class Shard:
 
 
 class ClusterTopology(topology.Topology):
-    """Replaces the Sentinel deployment of the base class. `kill_master` crashes the master of the first shard."""
+    """Replaces the Sentinel deployment of the base class. Crashes and failovers affect the first shard."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -107,13 +103,11 @@ class ClusterTopology(topology.Topology):
             expected[self.node_ids[shard.replica]] = self.node_ids[shard.master], set()
         return view == expected and b"cluster_state:ok" in ask(port, "CLUSTER", "INFO")
 
-    def _start_holdfastd(self) -> None:
-        self.command = [topology.holdfastd_program(), "--listen", self.socket, "--cluster", self.seeds,
-                        *(word for setting in self.settings for word in ("--set", setting))]
-        self.listener = socket.socket(socket.AF_UNIX)
-        self.listener.bind(self.socket)
-        self.listener.listen(4096)
-        self._serve()
+    def backend_options(self) -> list[str]:
+        return ["--cluster", self.seeds]
+
+    def command_failover(self) -> None:
+        ask(self.shards[0].replica, "CLUSTER", "FAILOVER")
 
     def kill_master(self) -> None:
         self.ports[self.shards[0].master].kill()
