@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The sections `failover` and `shipped`: every client through every fault, several times."""
+"""The sections `failover`, `shipped` and `cluster-failover`: every client through every fault, several times."""
 import dataclasses
 import json
 import statistics
@@ -11,7 +11,8 @@ from .section import Options, Results, Section, paragraph, progress, spread, tab
 from .trial import FAST_FAILOVER, FREEZE_SECONDS, REPOINT_REPLICAS, Client, Fault, Trial
 
 ROUNDS = 3
-FAULT_TITLES = {"kill": "Master killed", "switchover": "Switchover", "freeze": f"Master frozen for {FREEZE_SECONDS} s"}
+FAULT_TITLES = {"kill": "Master killed", "switchover": "Switchover",
+                **{fault: f"Master frozen for {seconds} s" for fault, seconds in FREEZE_SECONDS.items()}}
 COLUMNS = [chart.Column("pause", "Pause", 2, " s"), chart.Column("errors", "Errors"),
            chart.Column("lost", "Writes lost")]
 
@@ -23,10 +24,11 @@ class Comparison:
     faults: list[Fault]
     peers: list[str]
     uses_examples: bool
+    is_cluster: bool = False
 
     def measure(self, options: Options) -> Results:
         rounds = options.rounds or ROUNDS
-        trials = [(name, Trial(client, fault, self.uses_examples, number))
+        trials = [(name, Trial(client, fault, self.uses_examples, number, self.is_cluster))
                   for number in range(rounds) for fault in self.faults for name, client in self.clients.items()]
         commands = [[sys.executable, "-m", f"{__package__}.trial", json.dumps(dataclasses.asdict(trial))]
                     for _, trial in trials]
@@ -62,7 +64,7 @@ def markdown(results: Results) -> str:
     note = (f"Runs per row: {results['rounds']}, with {results['jobs']} topologies at a time. "
             f"Peers: {', '.join(results['peers'])}.")
     if repeated := sum(run["promotions"] > 1 for run in results["runs"]):
-        note += f" In {repeated} of the {len(results['runs'])} runs, Sentinel failed over more than once."
+        note += f" In {repeated} of the {len(results['runs'])} runs, there was more than one failover."
     return table(["Fault", "Client", *(column.title for column in COLUMNS)], rows, 2) + "\n\n" + paragraph(note)
 
 
@@ -88,3 +90,10 @@ SHIPPED = Section(Comparison({
     "Holdfast, fastFailover and repointReplicas": Client(proxy="holdfastd", settings=(FAST_FAILOVER, REPOINT_REPLICAS)),
     "redis-py with Sentinel and retries": Client("redis-py with retries"),
 }, ["switchover", "kill"], ["redis-py"], uses_examples=True).measure, markdown, draw)
+
+CLUSTER_FAILOVER = Section(Comparison({
+    "Holdfast, default settings": Client(proxy="holdfastd"),
+    "Holdfast, fastFailover": Client(proxy="holdfastd", settings=(FAST_FAILOVER,)),
+    "redis-py in cluster mode": Client(),
+    "redis-py in cluster mode with retries": Client("redis-py with retries"),
+}, ["long freeze", "kill", "switchover"], ["redis-py"], uses_examples=False, is_cluster=True).measure, markdown, draw)

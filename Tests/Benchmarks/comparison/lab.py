@@ -52,6 +52,9 @@ def keys_on(port: int) -> set[str]:
 
 
 class Lab(topology.Topology):
+    # Keys that begin with this are stored on the master that a fault affects.
+    key_prefix = ""
+
     def __init__(self, files: ServerFiles) -> None:
         super().__init__()
         children.exit_on_signals()
@@ -62,6 +65,10 @@ class Lab(topology.Topology):
 
     def __exit__(self, *_: object) -> None:
         self.stop()
+
+    @property
+    def master_ports(self) -> list[int]:
+        return [self.master_port]
 
     def stop(self) -> None:
         # A graceful shutdown would wait for replicas and for a frozen master.
@@ -123,8 +130,7 @@ class Lab(topology.Topology):
         # An empty file keeps out the configuration of a Holdfast that is installed on this machine.
         return self.start_proxy(name, [
             topology.holdfastd_program(), "--config", self.write(f"{name}.yaml", ""), "--listen", self.socket_of(name),
-            "--sentinels", ",".join(f"{HOST}:{port}" for port in self.sentinels), "--master", MASTER_NAME,
-            *(word for setting in settings for word in ("--set", setting))])
+            *self.backend_options(), *(word for setting in settings for word in ("--set", setting))])
 
     def sentinel_logs(self) -> str:
         return "".join(path.read_text() for path in sorted(Path(self.folder).glob("sentinel*.log")))

@@ -23,7 +23,7 @@ from .lab import Lab, poll
 PYTHON = str(CACHE / "venv/bin/python")
 VALUE_BYTES = 300
 INTERVAL_SECONDS = 0.02
-# How long a Sentinel client waits for a node before it asks the sentinels again.
+# How long a Sentinel or cluster client waits for a node before it looks up the master again.
 TIMEOUT_SECONDS = 1.0
 
 Library = Literal["redis-py", "redis-py with retries", "phpredis"]
@@ -38,13 +38,14 @@ class Event(NamedTuple):
 
 class Load:
     def __init__(self, lab: Lab, library: Library, clients: int, sockets: Sequence[str] = ()) -> None:
-        """Starts the clients. Without `sockets`, they find the master through the sentinels."""
+        """Starts the clients. Without `sockets`, they use the sentinels, or redis-py's cluster mode."""
         self.clients = clients
         self.writes: list[Event] = []
         self.errors: list[Event] = []
         name = f"load-{secrets.token_hex(4)}"
         plan = json.dumps({
-            "prefix": name, "clients": clients, "interval": INTERVAL_SECONDS, "bytes": VALUE_BYTES, "sockets": sockets,
+            "prefix": lab.key_prefix + name, "clients": clients, "interval": INTERVAL_SECONDS, "bytes": VALUE_BYTES,
+            "sockets": sockets, "nodes": [(HOST, port) for port in lab.ports],
             "sentinels": [(HOST, port) for port in lab.sentinels], "master": MASTER_NAME, "timeout": TIMEOUT_SECONDS,
             "retries": library == "redis-py with retries"})
         if library == "phpredis":

@@ -15,6 +15,7 @@ VERSION_COMMANDS = {
     "HAProxy": [HAPROXY, "-v"],
     "nutcracker": [NUTCRACKER, "--version"],
     "phpredis": ["php", "-r", "echo phpversion('redis');"],
+    "predixy": ["predixy", "--version"],
     "redis-py": [PYTHON, "-c", "import redis; print(redis.__version__)"],
 }
 
@@ -25,7 +26,8 @@ def version(command: list[str]) -> str:
 
 
 def versions(*names: str) -> list[str]:
-    return [f"{name} {version(VERSION_COMMANDS[name])}" for name in names]
+    # redis-cluster-proxy has no option that prints its version.
+    return [f"{name} {version(VERSION_COMMANDS[name])}" if name in VERSION_COMMANDS else name for name in names]
 
 
 def start_haproxy(lab: Lab) -> Proxy:
@@ -50,3 +52,20 @@ def start_nutcracker(lab: Lab) -> Proxy:
 
 def start_floor(lab: Lab) -> Proxy:
     return lab.start_proxy("floor", [str(CACHE / "floor"), lab.socket_of("floor"), str(VALUE_BYTES)])
+
+
+def start_predixy(lab: Lab, program: str) -> Proxy:
+    """By default, Predixy reads only from masters, as Holdfast does."""
+    lines = [f"Bind {lab.socket_of('predixy')}", "WorkerThreads 1", "LogInfoSample 0",
+             "ClusterServerPool {", "Servers {", *(f"+ {HOST}:{port}" for port in lab.master_ports), "}", "}"]
+    return lab.start_proxy("predixy", [program, lab.write("predixy.conf", "\n".join(lines) + "\n")])
+
+
+def start_redis_cluster_proxy(lab: Lab, program: str) -> Proxy:
+    return lab.start_proxy("redis-cluster-proxy", [
+        program, "--port", "0", "--unixsocket", lab.socket_of("redis-cluster-proxy"), "--threads", "1",
+        *(f"{HOST}:{port}" for port in lab.master_ports)])
+
+
+# By the name of the executable. Debian packages neither of them, so `prepare` does not install them.
+CLUSTER_PROXIES = {"predixy": start_predixy, "redis-cluster-proxy": start_redis_cluster_proxy}

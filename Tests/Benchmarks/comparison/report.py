@@ -4,13 +4,15 @@ import json
 from pathlib import Path
 
 from . import page
+from .cluster_cpu import CLUSTER
 from .crashes import CRASHES
-from .failover import FAILOVER, SHIPPED
+from .failover import CLUSTER_FAILOVER, FAILOVER, SHIPPED
 from .footprint import FOOTPRINT
 from .section import Results, paragraph, progress
 from .throughput import CPU
 
-SECTIONS = {"failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "footprint": FOOTPRINT}
+SECTIONS = {"failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU,
+            "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER, "footprint": FOOTPRINT}
 
 
 def save(directory: Path, name: str, results: Results) -> None:

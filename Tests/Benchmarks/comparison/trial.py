@@ -13,15 +13,17 @@ from typing import Any, Literal
 import topology
 
 from . import peers, server_files
+from .cluster_lab import ClusterLab
 from .lab import Lab, Process, keys_on, poll
 from .load import Library, Load
 
 CLIENTS = 8
-FREEZE_SECONDS = 8
+# A cluster needs up to nine seconds to replace a frozen master.
+FREEZE_SECONDS = {"freeze": 8, "long freeze": 15}
 FAST_FAILOVER = "failover.fastFailover=true"
 REPOINT_REPLICAS = "failover.repointReplicas=true"
 
-Fault = Literal["switchover", "kill", "freeze"]
+Fault = Literal["switchover", "kill", "freeze", "long freeze"]
 
 
 @dataclass(frozen=True)
@@ -37,17 +39,18 @@ class Trial:
     fault: Fault
     uses_examples: bool
     round: int
+    is_cluster: bool
 
 
 def inject(lab: Lab, trial: Trial) -> Process | None:
     """Causes the fault. Returns the process of `holdfast switchover`, if it started one."""
     if trial.fault == "kill":
         lab.kill_master()
-    elif trial.fault == "freeze":
+    elif trial.fault in FREEZE_SECONDS:
         lab.master_process.send_signal(signal.SIGSTOP)
-        time.sleep(FREEZE_SECONDS)
+        time.sleep(FREEZE_SECONDS[trial.fault])
         lab.master_process.send_signal(signal.SIGCONT)
-    elif trial.client.proxy == "holdfastd":
+    elif trial.client.proxy == "holdfastd" and not trial.is_cluster:
         tool = str(Path(topology.holdfastd_program()).with_name("holdfast"))
         return lab.run("switchover", tool, [tool, "switchover", "--yes", "--socket", lab.socket_of("holdfastd")])
     else:
@@ -68,7 +71,7 @@ def measure(lab: Lab, trial: Trial) -> dict[str, Any]:
     # Sentinel pings once a second. Without this, every round would hit about the same point of that period.
     time.sleep(random.Random(trial.round).random())
     if lab.promotions():
-        raise RuntimeError("Sentinel replaced the master before the fault; use fewer --jobs or an idle machine")
+        raise RuntimeError("the master was replaced before the fault; use fewer --jobs or an idle machine")
 
     began = time.monotonic()
     switchover = inject(lab, trial)
@@ -89,7 +92,8 @@ def measure(lab: Lab, trial: Trial) -> dict[str, Any]:
 def main() -> None:
     fields = json.loads(sys.argv[1])
     trial = Trial(**{**fields, "client": Client(**fields["client"])})
-    with Lab(server_files.examples() if trial.uses_examples else server_files.minimal(1000)) as lab:
+    files = server_files.examples() if trial.uses_examples else server_files.minimal(1000)
+    with ClusterLab(files) if trial.is_cluster else Lab(files) as lab:
         try:
             print(json.dumps(measure(lab, trial)))
         except RuntimeError as error:
