@@ -32,7 +32,7 @@ package struct StatusService: Service {
       // Files are checked even while nothing connects: a broken file must be known before a
       // failover.
       for one in files { one.look() }
-      announce(daemon.gateway.refreshReports(), after: &announced, waiting: waiting)
+      await announce(after: &announced, waiting: waiting)
       let line = await statusLine(&waiting, &rounds)
       if line != last { Notify.status(line) }
       last = line
@@ -40,13 +40,17 @@ package struct StatusService: Service {
   }
 
   /// Logs one line for each failover or outage that is over.
-  private func announce(
-    _ reports: FailoverReports, after announced: inout UInt64, waiting: Int
-  ) {
+  private func announce(after announced: inout UInt64, waiting: Int) async {
+    let reports = daemon.gateway.refreshReports()
     for report in reports.all where report.timeline.number > announced {
+      let now = SentinelMonitor.nowMilliseconds
       guard report.timeline.outcome != .underway, let ended = report.timeline.endedMilliseconds,
-        Self.hasFigures(after: SentinelMonitor.nowMilliseconds - ended, waiting: waiting)
+        Self.hasFigures(after: now - ended, waiting: waiting)
       else { return }
+      if !report.hasLostData {
+        let counts = try? await daemon.gateway.statistics()
+        if Self.awaitsReplica(counts?.trouble, ended: ended, now: now) { return }
+      }
       announced = report.timeline.number
       if report.hasLostData {
         let fields = [("HOLDFAST_FAILOVER", "\(report.number)")]
@@ -70,6 +74,13 @@ package struct StatusService: Service {
   /// causes.
   static func hasFigures(after milliseconds: Int64, waiting: Int) -> Bool {
     milliseconds >= (waiting == 0 ? 300 : 3000)
+  }
+
+  /// Whether the statistics lack writes that the new master is still rejecting with `NOREPLICAS`.
+  /// The limit is slightly above the default of `failover.waitMilliseconds`.
+  static func awaitsReplica(_ trouble: MasterTrouble?, ended: Int64, now: Int64) -> Bool {
+    guard let trouble, trouble.isReplicaShortage else { return false }
+    return trouble.lasts(atMilliseconds: now) && now - ended < 16_000
   }
 
   private func statusLine(_ waiting: inout Int, _ rounds: inout Int) async -> String {

@@ -344,4 +344,11 @@ struct ScreenTests {
       #expect(text.contains("Replicas: unknown") && !text.contains("none, so a failover"))
     }
   }
+
+  @Test func aSwitchoverWaitsOnlyForMissingReplicas() {
+    let shortage = Self.status([("refuses", .text("NOREPLICAS Not enough good replicas"))])
+    #expect(PlannedFailover.lacksReplica(shortage))
+    #expect(!PlannedFailover.lacksReplica(Self.status([("refuses", .text("OOM no"))])))
+    #expect(!PlannedFailover.lacksReplica(Self.status()))
+  }
 }

@@ -249,7 +249,10 @@ public struct FailoverReports: Sendable {
     let index = all.lastIndex { $0.timeline.number == number }
     guard index != nil || number >= firstAwaitedNumber else { return nil }
     let ended = index.flatMap { all[$0].timeline.endedMilliseconds }
-    if let ended, now - ended > Self.aftermathMilliseconds { return nil }
+    // A wait is counted when it ends, which can be much later if the new master has no replica yet.
+    let longest: Int64 = figures[number]?[shard]?.longestMilliseconds ?? 0
+    let began: Int64 = new.longestMilliseconds > longest ? now - new.longestMilliseconds : now
+    if let ended, began - ended > Self.aftermathMilliseconds { return nil }
     figures[number, default: [:]][shard] = new
     if let index { all[index].figures = sum(number) }
     return ended != nil

@@ -23,6 +23,9 @@ public struct MasterTrouble: Sendable, Equatable {
     lastMilliseconds = now
   }
 
+  /// Whether the master has fewer replicas than `min-replicas-to-write`.
+  package var isReplicaShortage: Bool { text.hasPrefix("NOREPLICAS") }
+
   /// Whether a command was rejected in the last minute.
   public func isRecent(atMilliseconds now: Int64) -> Bool {
     now - lastMilliseconds < Self.sameMilliseconds

@@ -21,6 +21,12 @@ struct UpstreamMeter {
   private var isEnding = false
   /// When the last failover ended; nil during a failover or its first symptoms.
   private var endedMilliseconds: Int64?
+  /// Until this time, a new master is expected to lack replicas.
+  private var replicasDueMilliseconds: Int64 = .min
+  private var isTroubleLogged = false
+
+  /// Covers a full resync, which Redis delays by 5 s (`repl-diskless-sync-delay`).
+  private static let replicaGraceMilliseconds: Int64 = 10_000
 
   mutating func lostMaster() { masterLostMicroseconds = nowMicroseconds }
 
@@ -37,28 +43,36 @@ struct UpstreamMeter {
 
   mutating func lost(_ event: LinkEvent) { counts.linkLosses.add(event) }
 
-  /// Counts a rejection caused by a server fault. Returns whether the fault is new.
+  /// Counts a rejection caused by a server fault. Returns whether to log the fault, which happens
+  /// once. `NOREPLICAS` from a new master is normal, so it is logged only if it persists.
   mutating func refused(_ text: String, atMilliseconds now: Int64) -> Bool {
-    guard let trouble = counts.trouble, trouble.text == text,
-      now - trouble.lastMilliseconds < MasterTrouble.sameMilliseconds
-    else {
+    if let trouble = counts.trouble, trouble.text == text, trouble.isRecent(atMilliseconds: now) {
+      counts.trouble?.count += 1
+      counts.trouble?.lastMilliseconds = now
+    } else {
       counts.trouble = MasterTrouble(text: text, atMilliseconds: now)
-      return true
+      isTroubleLogged = false
     }
-    counts.trouble?.count += 1
-    counts.trouble?.lastMilliseconds = now
-    return false
+    let isExpected = now < replicasDueMilliseconds && counts.trouble?.isReplicaShortage == true
+    guard !isTroubleLogged, !isExpected else { return false }
+    isTroubleLogged = true
+    return true
   }
 
-  /// Clears a fault that has not recurred for a minute. Returns whether there was one.
+  /// Clears a fault that has not recurred for a minute. Returns whether a logged fault has ended.
   mutating func endTrouble(atMilliseconds now: Int64) -> Bool {
     guard let trouble = counts.trouble, !trouble.isRecent(atMilliseconds: now) else { return false }
     counts.trouble = nil
-    return true
+    return isTroubleLogged
   }
 
   /// A new master does not inherit the old one's fault.
   mutating func forgetTrouble() { counts.trouble = nil }
+
+  /// The master was replaced or restarted, and its replicas have yet to connect.
+  mutating func awaitReplicas(nowMilliseconds now: Int64) {
+    replicasDueMilliseconds = now + Self.replicaGraceMilliseconds
+  }
 
   // MARK: Effects on requests
 

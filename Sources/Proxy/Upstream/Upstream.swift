@@ -92,6 +92,7 @@ final class Upstream: WorkerComponent {
     if isNewGeneration {
       meter.lost(held.endProvisional())
       meter.forgetTrouble()
+      if hadMaster { meter.awaitReplicas(nowMilliseconds: now) }
     }
     if isNewFailover, let last = meter.beginFailover(nowMilliseconds: now),
       self.view.failoverNumber > 0

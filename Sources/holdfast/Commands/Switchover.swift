@@ -68,15 +68,26 @@ struct Switchover: ParsableCommand {
       throw Failure("\(lag) Nothing was changed. Use --force to switch anyway.")
     }
     if !yes { try PlannedFailover.confirm(old) }
-    return try format.withProgress("Starting the switchover") { progress in
+    let ended: RESPValue = try format.withProgress("Starting the switchover") { progress in
       try failover.start(progress) { usleep(20_000) }
     }
+    let isWritable: Bool = try format.withProgress("Checking that the master accepts writes") {
+      progress in try failover.waitForReplica(progress)
+    }
+    if !isWritable {
+      warn(
+        "The master still rejects writes (NOREPLICAS), so the pause is longer than this report "
+          + "shows. Check the replicas with 'holdfast status'.")
+    }
+    // Waits are added to the report when they end, which can be after the failover has.
+    return try failover.last(after: Fields(ended).number("number") - 1)
   }
 }
 
 /// The steps that `switchover` and `drill` share.
 struct PlannedFailover {
   private static let secondsMax: Int64 = 60
+  private static let replicaSecondsMax: Int64 = 20
 
   private static let behind =
     "A test write did not reach every promotable replica within 2 s. Promoting a lagging replica "
@@ -178,6 +189,24 @@ struct PlannedFailover {
       return report.text("outcome") != "underway"
     }
     return try self.last(after: before)
+  }
+
+  /// Whether the master has rejected a write for lack of replicas in the last two seconds. That
+  /// delay also gives the workers time to report the waits that have ended.
+  static func lacksReplica(_ status: Fields) -> Bool {
+    status.text("refuses").hasPrefix("NOREPLICAS")
+  }
+
+  /// Waits while `min-replicas-to-write` delays this host's writes. Returns false on a timeout.
+  func waitForReplica(_ progress: Progress?) throws -> Bool {
+    let end = HostClock.uptimeMilliseconds + Self.replicaSecondsMax * 1000
+    while HostClock.uptimeMilliseconds < end {
+      let status = Fields(try connection.ask(["HOLDFAST.STATUS"]))
+      if !Self.lacksReplica(status) { return true }
+      progress?.refresh()
+      usleep(100_000)
+    }
+    return false
   }
 
   /// Polls the last `count` reports until `isAwaited` accepts one whose number is greater than
