@@ -37,7 +37,7 @@ failover:
   #waitMilliseconds: 15000
 
   # Replace a crashed master without waiting for down-after-milliseconds. The default is false.
-  # Read guides/fast-failover.md in the manual first.
+  # Also set down-after-milliseconds to 5000, and read guides/fast-failover.md in the manual first.
   #fastFailover: true
 
   # Shorten fast failovers and switchovers by about a second if Redis has min-replicas-to-write, as

@@ -28,6 +28,8 @@ package struct ClusterFacts: Sendable, Equatable {
   }
 
   package var shards: [Shard] = []
+  /// How many of ``shards`` have a verified master.
+  package var servingShardCount = 0
   /// Whether a sample of the keys has a user's attached keys under the name used with Sentinel.
   package var hasUntaggedIndexes = false
 
@@ -74,8 +76,11 @@ extension Doctor {
       guard let slots = node.info[ClusterFacts.openSlotsField], !slots.isEmpty else { return nil }
       return Finding(
         .warning, "slots-open", node.address, "slots are being migrated: \(slots.prefix(80))",
-        "This is normal during resharding. Otherwise run redis-cli --cluster fix, because "
-          + "multi-key commands in these slots can wait until they time out.")
+        "This is normal during resharding. Otherwise finish the migration, because multi-key "
+          + "commands in these slots can wait until they time out: MIGRATE the remaining keys, "
+          + "then run CLUSTER SETSLOT <slot> NODE <target ID> on the target and then on the "
+          + "source. Stop all writes before you use redis-cli --cluster fix, which can lose "
+          + "concurrent writes.")
     }
   }
 

@@ -10,11 +10,12 @@ extension Doctor {
   /// An outage is a finding even if no cause is found.
   private static let notServing: Check = { facts in
     guard let outage = facts.outage else { return [] }
+    if let cluster = facts.cluster { return [clusterOutage(outage, cluster)] }
     return [
       Finding(
         .critical, "not-serving", "this host",
         "no usable master for \(outage.seconds) s: \(outage.reason)",
-        facts.masterName == nil && facts.cluster == nil
+        facts.masterName == nil
           ? "Requests are waiting or failing. Check that Redis is up, then check redis.address, "
             + "redis.username, "
             + "redis.passwordFile and redis.tls."
@@ -22,6 +23,27 @@ extension Doctor {
             + "check this host's network, credentials and settings."
       )
     ]
+  }
+
+  private static func clusterOutage(
+    _ outage: DeploymentFacts.Outage, _ cluster: ClusterFacts
+  ) -> Finding {
+    let total = cluster.shards.count
+    let down = total - cluster.servingShardCount
+    var title = "no usable master for \(outage.seconds) s: \(outage.reason)"
+    var impact = "Requests are waiting or failing."
+    if down > 0, down < total {
+      title = "no usable master for \(down) of \(total) shards (\(outage.seconds) s so far): "
+      title += outage.reason
+      impact = "Requests for the affected slots are waiting or failing; the others are served."
+    }
+    var advice = "Check that the nodes in cluster.addresses are up and belong to one cluster, then "
+    advice += "check redis.username, redis.passwordFile and redis.tls."
+    if total > 0 {
+      advice = "Fix any findings below. If other hosts are not affected, check this host's "
+      advice += "network, credentials and settings."
+    }
+    return Finding(.critical, "not-serving", "this host", title, "\(impact) \(advice)")
   }
 
   private static let troubles: Check = { facts in

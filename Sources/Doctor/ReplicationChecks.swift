@@ -324,7 +324,7 @@ extension Doctor {
       Finding(
         .advice, "backlog-small", master.address, "repl-backlog-size is \(bytes) bytes",
         "Replicas may need a full resync after a failover. Run CONFIG SET repl-backlog-size "
-          + "\(backlogSize) on every node."
+          + "\(backlogSize) on each listed master and on its replicas, which may be promoted."
       )
     ]
   }

@@ -5,7 +5,7 @@ extension Doctor {
   static let sentinelChecks: [Check] = [
     sentinelCount, sentinelReach, forgotten, strangers, unheard, sentinelAnswers, sentinelMasters,
     otherProcess, sentinelSight, sentinelPeers, peersNotAsked, tilt, sentinelHosts, quorum,
-    agreement, downAfter, fastFailover, retryTime, scripts,
+    agreement, downAfter, fastFailover, fastFailoverMargin, retryTime, scripts,
   ]
 
   /// After a restart sentinels learn of the new process within ten seconds.
@@ -345,10 +345,34 @@ extension Doctor {
     ]
   }
 
+  /// A fast failover is requested only while the sentinels' own timers have at least 2.5 s left.
+  private static let fastFailoverDownAfterMin: Int64 = 3000
+
+  private static let fastFailoverMargin: Check = { facts in
+    let values: [Int64] = facts.reachableSentinels.compactMap {
+      $0.number("down-after-milliseconds")
+    }
+    guard facts.isHastened, let value = values.min(), value < fastFailoverDownAfterMin else {
+      return []
+    }
+    let advised = downAfterMilliseconds(isHastened: true)
+    let wait = waitMillisecondsMin(downAfterMilliseconds: Int64(advised))
+    let name: String = facts.masterName ?? ""
+    let raise: String =
+      wait > facts.waitMilliseconds ? ", and raise failover.waitMilliseconds to \(wait)" : ""
+    return [
+      Finding(
+        .warning, "fast-failover-ineffective", deployment,
+        "down-after-milliseconds is \(value), which is too short for failover.fastFailover",
+        "Holdfast leaves a crash to Sentinel if that timer is about to expire. Run SENTINEL SET "
+          + "\(name) down-after-milliseconds \(advised) on every sentinel\(raise).")
+    ]
+  }
+
   private static let fastFailover: Check = { facts in
     guard !facts.isHastened,
       let value = facts.reachableSentinels.compactMap({ $0.number("down-after-milliseconds") })
-        .max(), value >= 3000,
+        .max(), value >= fastFailoverDownAfterMin,
       waitMillisecondsMin(downAfterMilliseconds: value) <= facts.waitMilliseconds
     else { return [] }
     return [

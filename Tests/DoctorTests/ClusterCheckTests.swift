@@ -74,4 +74,17 @@ struct ClusterCheckTests {
     }
     #expect(volatile.contains("persistence-off 10.0.1.0:7000"))
   }
+
+  @Test func anOutageStatesHowManyShardsItAffects() {
+    var facts = DeploymentFacts()
+    facts.outage = .init(reason: "refused", seconds: 9)
+    facts.cluster = ClusterFacts()
+    let unknown = Doctor.examine(facts).first { $0.code == "not-serving" }
+    #expect(unknown?.title == "no usable master for 9 s: refused")
+    #expect(unknown?.advice.contains("cluster.addresses") == true)
+    facts.cluster?.shards = ["a:1", "b:1", "c:1"].map { .init(master: $0, replicas: []) }
+    facts.cluster?.servingShardCount = 2
+    let partial = Doctor.examine(facts).first { $0.code == "not-serving" }
+    #expect(partial?.title == "no usable master for 1 of 3 shards (9 s so far): refused")
+  }
 }

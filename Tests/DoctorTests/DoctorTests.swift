@@ -303,6 +303,12 @@ struct DoctorTests {
   private static let lone: [(String, Change)] = [
     ("sentinels-too-few", { $0.sentinels.removeLast() }),
     (
+      "fast-failover-ineffective",
+      { facts in
+        for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "2000" }
+      }
+    ),
+    (
       "sentinels-too-few",
       { facts in
         facts.sentinels.removeLast()
