@@ -85,4 +85,15 @@ struct ClusterStatusTests {
     #expect(line.contains("2 of 3 cluster nodes reachable"))
     #expect(!(body + line).lowercased().contains("sentinel"))
   }
+
+  @Test func aHostIsReadyWhileOneShardServes() {
+    var changed = snapshot
+    changed.monitor.view.state = .waiting(reason: "shard 1: b:1: timed out")
+    #expect(Page.ready.answer(changed).code == 503, "no data connection works")
+    changed.counts.linksReady = 2
+    #expect(Page.ready.answer(changed).code == 200)
+    #expect(Page.ready.answer(changed).text.hasSuffix("shard 1: b:1: timed out\n"))
+    changed.monitor.cluster?.shards[0].view.state = .waiting(reason: "a:1: timed out")
+    #expect(Page.ready.answer(changed).code == 503)
+  }
 }

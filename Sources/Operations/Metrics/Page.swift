@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import Proxy
 import RESP
 import SentinelMonitor
 import Wording
@@ -45,6 +46,12 @@ enum Page: String, CaseIterable {
       switch snapshot.monitor.view.state {
       case .serving: return WebAnswer(200, "ready\n")
       case .waiting(let reason), .hopeless(let reason):
+        // Every host loses the same shard, so a load balancer would otherwise drop them all.
+        let owners: [ClusterStatus.Shard] = snapshot.monitor.cluster?.owners ?? []
+        let serving: Int = owners.filter { $0.view.isServing }.count
+        if serving > 0, snapshot.counts.linksReady > 0 {
+          return WebAnswer(200, "ready, but some shards are unavailable: \(clean(reason))\n")
+        }
         return WebAnswer(503, "no master: \(clean(reason))\n")
       }
     }
