@@ -38,6 +38,13 @@ struct Reader {
       source = .file(path: path, line: assignment.lines[index])
     }
     let value = assignment.texts.indices.contains(index) ? assignment.texts[index] : ""
+    if key.path == "cluster.addresses", value.contains("://") {
+      complain(
+        at: source, key.path,
+        "expected host:port, not a URL (the value is hidden); remove redis:// or rediss://, and "
+          + "use redis.tls.enabled, redis.username and redis.passwordFile if needed")
+      return
+    }
     // People paste a secret where its file's path belongs.
     let isHidden = ["passwordFile", "keyFile", "KeyFiles"].contains { key.path.hasSuffix($0) }
     let what = isHidden ? "(hidden because it may be a secret)" : shown(value)

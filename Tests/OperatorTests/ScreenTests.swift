@@ -351,4 +351,15 @@ struct ScreenTests {
     #expect(!PlannedFailover.lacksReplica(Self.status([("refuses", .text("OOM no"))])))
     #expect(!PlannedFailover.lacksReplica(Self.status()))
   }
+
+  @Test func replicasMayBeOutdatedJustAfterAFailover() {
+    func hasNote(isLinked: Bool, after milliseconds: Int64) -> Bool {
+      let row = RESPValue.fields([("promotable", .boolean(true)), ("linked", .boolean(isLinked))])
+      let status = Self.status([("replicas", .array([row])), ("master-ms", .integer(milliseconds))])
+      return StatusScreen().text(status).contains("Sentinel's report can be outdated")
+    }
+    #expect(hasNote(isLinked: false, after: 7_800))
+    #expect(!hasNote(isLinked: true, after: 7_800))
+    #expect(!hasNote(isLinked: false, after: 60_000))
+  }
 }

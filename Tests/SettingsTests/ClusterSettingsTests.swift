@@ -42,4 +42,11 @@ struct ClusterSettingsTests {
     #expect(
       try load(cluster).difference(to: other).restart == ["cluster.addresses", "cluster.databases"])
   }
+
+  @Test(arguments: ["redis://hunter2:7001", "a:1,rediss://:hunter2@b:2"])
+  func aURLIsExplainedButNotShown(value: String) throws {
+    let found = try problems("", flags: [("cluster.addresses", value)])
+    #expect(found.contains { $0.contains("remove redis://") })
+    #expect(!found.joined().contains("hunter2"))
+  }
 }

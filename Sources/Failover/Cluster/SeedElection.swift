@@ -85,13 +85,20 @@ struct SeedElection {
     let reasons: [String] = seeds.compactMap { seed in
       switch probes.result(at: seed) {
       case .unknown: nil
-      case .failed(let failure): "\(seed): \(failure.reason)"
+      case .failed(let failure): "\(seed): \(Self.explain(failure))"
       case .answered where groups.contains { $0.seeds.contains(seed) }: nil
       case .answered: "\(seed): \(Self.noSlots)"
       }
     }
     return reasons.isEmpty
       ? "waiting for the nodes in cluster.addresses" : reasons.prefix(3).joined(separator: "; ")
+  }
+
+  private static func explain(_ failure: ProbeFailure) -> String {
+    guard case .authentication(let text) = failure,
+      text.hasPrefix("NOAUTH") || text.hasPrefix("WRONGPASS")
+    else { return failure.reason }
+    return "\(failure.reason) (check redis.passwordFile and redis.username)"
   }
 
   static let noSlots = "its cluster has no slots assigned; run redis-cli --cluster create"

@@ -37,6 +37,10 @@ extension CommandReader {
     case .refused(let alternative):
       if index == configSet, arguments.matches(2, "NOTIFY-KEYSPACE-EVENTS") {
         ErrorReply.keyspaceEventsRefused
+      } else if settings.cluster != nil,
+        case .pinned = table.openedRoute(of: index, arguments: arguments)
+      {
+        ErrorReply.notOnCluster(displayName(index))
       } else {
         ErrorReply.refused(displayName(index), alternative)
       }

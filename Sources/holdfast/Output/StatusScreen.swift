@@ -197,8 +197,18 @@ struct StatusScreen {
       ]
     }
     let heading = ["ADDRESS", "PROMOTABLE", "REPLICATING", "LAG", "PRIORITY"]
-    return "Replicas: \(drawing.paint(summary, tone))\n"
-      + drawing.table([heading] + rows, indent: "  ")
+    let table: String = drawing.table([heading] + rows, indent: "  ")
+    let isStale = usable - detached < replicas.count && Self.isMasterNew(status)
+    let note = "Sentinel's report can be outdated just after a failover."
+    return "Replicas: \(drawing.paint(summary, tone))\n" + table
+      + (isStale ? drawing.field("  Note", note) : "")
+  }
+
+  /// After a failover, the sentinels list every replica as disconnected at first. They refresh a
+  /// replica's state every ten seconds, and the daemon reads their lists about as often.
+  private static func isMasterNew(_ status: Fields) -> Bool {
+    guard status.number("generation") > 1, !status.isNull("master-ms") else { return false }
+    return status.number("master-ms") < 30_000
   }
 
   private func traffic(_ status: Fields) -> String {

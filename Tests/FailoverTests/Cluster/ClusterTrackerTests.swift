@@ -54,6 +54,14 @@ struct ClusterTrackerTests {
     #expect(host.isServing)
   }
 
+  @Test func aMissingPasswordNamesItsSetting() {
+    cluster.nodes[0].hostFailure = ProbeFailure.authentication("NOAUTH")
+    let host = startedHost(seeds: [cluster.address(0)])
+    cluster.run(for: 1000)
+    let hint = "(check redis.passwordFile and redis.username)"
+    #expect(host.reason == "a0:7000: authentication failed: NOAUTH \(hint)")
+  }
+
   @Test func seedsOfTwoClustersNeedAMajority() {
     let other = SimulatedCluster(name: "b")
     let tied = SimulatedHost(cluster, seeds: [cluster.address(0), other.address(0)])

@@ -129,7 +129,7 @@ import Testing
     #expect(!cluster.masters.flatMap(\.log).contains { $0.hasPrefix("SELECT") })
   }
 
-  @Test(arguments: ["CLIENT TRACKING ON"])
+  @Test(arguments: ["CLIENT TRACKING ON", "MONITOR", "SCRIPT KILL"])
   func aFeatureThatWouldCoverOneShardIsRefused(command: String) {
     #expect(rig.send(rig.connect(), command).first?.contains("not supported on a cluster") == true)
   }
