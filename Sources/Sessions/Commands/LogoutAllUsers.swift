@@ -189,7 +189,10 @@ struct EverybodyLogout: ScanningProcedure {
     detached += Int64(flow.revoked.all.count)
     flow.revoked = RevokedMembers()
     guard let user = users.first else { return continueScan() }
-    return detach(user) { $0.detach(users.dropFirst()) }
+    // In a cluster, a failover can restore a key while its index is on another shard. The next scan
+    // finds that key only through its index entry.
+    let isCluster = keys.isCluster
+    return detach(user, keepsLastPage: isCluster) { $0.detach(users.dropFirst()) }
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {

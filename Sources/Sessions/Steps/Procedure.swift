@@ -41,7 +41,7 @@ struct Flow<Work>: Sendable {
   /// A write was sent, which a previous master may have executed.
   fileprivate var hasWrites = false
   fileprivate var isStale = false
-  fileprivate var restarts = 0
+  fileprivate(set) var restarts = 0
 
   init(_ context: SessionContext, canRestart: Bool = true) {
     self.context = context

@@ -265,11 +265,13 @@ extension Procedure {
 
   /// Deletes a user's attached keys, except `spared`. Epochs do not apply to them.
   ///
-  /// - Parameter rank: The number of leading members that stay: the spared key, and any that an
-  ///   application wrote.
+  /// - Parameters:
+  ///   - keepsLastPage: Leaves the entries of the last page for later commands to remove lazily.
+  ///   - rank: The number of leading members that stay: the spared key, and any that an application
+  ///     wrote.
   mutating func detach(
-    _ user: [UInt8], sparing spared: [UInt8] = [], from rank: Int = 0, pages: Int = 0,
-    then next: @escaping Next
+    _ user: [UInt8], sparing spared: [UInt8] = [], keepsLastPage: Bool = false, from rank: Int = 0,
+    pages: Int = 0, then next: @escaping Next
   ) -> SessionStep {
     let index = keys.attached(toUser: user)
     let range = [bytes(rank), bytes(rank + Fragment.pageEntries - 1)]
@@ -280,9 +282,14 @@ extension Procedure {
         return next(&work)
       }
       let nextRank = rank + page.count - entries.count
-      let revocation = Revocation(user: user, index: index, reason: .logout, nonce: bytes(0))
+      let isKept = keepsLastPage && page.count < Fragment.pageEntries
+      let revocation = Revocation(
+        user: user, index: isKept ? nil : index, reason: .logout, nonce: bytes(0))
       return work.end(entries, revocation) { work, _ in
-        work.detach(user, sparing: spared, from: nextRank, pages: pages + 1, then: next)
+        if isKept { return next(&work) }
+        return work.detach(
+          user, sparing: spared, keepsLastPage: keepsLastPage, from: nextRank, pages: pages + 1,
+          then: next)
       }
     }
   }
