@@ -168,6 +168,9 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   /// Whether it also counts a successful login.
   public var isLogin: Bool { work.isLogin }
 
+  /// Whether it found nothing to revoke, possibly because of an earlier revocation on any shard.
+  package var confirmsEarlierRevocations: Bool { work.confirmsEarlierRevocations }
+
   /// The events to log after the reply.
   public var notes: [SessionNote] { work.notes }
 

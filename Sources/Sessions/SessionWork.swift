@@ -29,6 +29,7 @@ protocol SessionWork: Sendable {
   var target: SessionTarget? { get }
   var isWalk: Bool { get }
   var isLogin: Bool { get }
+  var confirmsEarlierRevocations: Bool { get }
   var notes: [SessionNote] { get }
   var pendingDenials: [PendingDenial] { get }
   var activation: Activation? { get }
@@ -50,6 +51,7 @@ extension SessionWork {
   var target: SessionTarget? { nil }
   var isWalk: Bool { false }
   var isLogin: Bool { false }
+  var confirmsEarlierRevocations: Bool { false }
   var notes: [SessionNote] { [] }
   var pendingDenials: [PendingDenial] { [] }
   var activation: Activation? { nil }

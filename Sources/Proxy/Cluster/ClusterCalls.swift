@@ -49,6 +49,9 @@ final class ClusterCalls: WorkerComponent {
     }
     run.leadReplies = 0
     let request = request(.call(run, merges), of: run, client, position, partCount: planned.count)
+    // A lane charges a call only while it is in flight, not while its shard is down.
+    for one in planned { request.keptBytes += one.call.byteCount }
+    cluster.keep(request.keptBytes, for: client, client.joinCluster())
     for (index, one) in planned.enumerated() {
       let part = ClusterPart(request, index: index, one.target, .call(one.call))
       part.fallback = one.fallback
@@ -172,9 +175,8 @@ final class ClusterCalls: WorkerComponent {
   /// they may have seen an earlier command's revocation.
   func confirm(_ run: SessionRun, _ client: Client, _ position: UInt64, timeoutMilliseconds: Int64)
   {
-    // A probe sends no call of its own, and stands for revocations on any shard.
-    if case .end(let attempt) = run.purpose, attempt.isProbe {
-      for owner in cluster.map.owners {
+    if run.confirmsAllShards {
+      for owner in cluster.map.owners where run.shards[owner.shard] == nil {
         run.shards[owner.shard] = cluster.upstream(owner.shard).view.generation
       }
     }
@@ -203,11 +205,23 @@ extension SessionRun {
   /// No master has this generation.
   private static let lostGeneration: UInt64 = 0
 
+  /// Whether its confirmation stands for revocations on any shard, as that of a probe does.
+  fileprivate var confirmsAllShards: Bool {
+    if case .end(let attempt) = purpose, attempt.isProbe { return true }
+    return operation?.confirmsEarlierRevocations ?? false
+  }
+
   /// Records that a shard has answered one of the command's calls.
   func noteShard(_ upstream: Upstream, for part: ClusterPart) {
-    guard case .call = part.payload, part.fallback == nil, !part.readsGlobalEpoch,
+    guard case .call(let call) = part.payload, part.fallback == nil,
       shards[upstream.id.index] != Self.lostGeneration
     else { return }
+    if part.readsGlobalEpoch {
+      // A session that does not match this epoch gets no tombstone, so only the epoch revokes it.
+      // A regeneration reads the epoch for a live session.
+      let isRegeneration = operation?.command.kind == SessionCommand.Kind.regenerate
+      guard call.needsCurrentEpoch, !isRegeneration else { return }
+    }
     shards[upstream.id.index] = upstream.view.generation
   }
 

@@ -17,6 +17,8 @@ extension ClusterRouter {
   ) -> Bool {
     // A script without keys is never redirected, so the text is its own.
     guard let slot = part.target.slot else { return false }
+    // The source's replicas may still have the migrated key, and a failover would bring it back.
+    if case .ask = redirect { part.request.run?.noteShard(lane.client.upstream, for: part) }
     if lane.client.deferred.hasUncertainAttempts, isWrite(part) { part.mayHaveRun = true }
     guard let command = part.command, mayImitateRedirects(command, on: lane) else {
       follow(redirect, part, from: lane, of: client, state)

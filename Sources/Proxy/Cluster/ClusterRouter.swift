@@ -279,11 +279,11 @@ final class ClusterRouter: WorkerComponent {
       keep(reply.count, for: client, state)
     }
     guard request.record(reply, at: part.index) else { return }
+    keep(-request.keptBytes, for: client, state)
     guard case .client(let merge, let isSilent, let isWrite) = request.receiver else {
       delegate?.sessionStepAnswered(request, of: client)
       return
     }
-    keep(-request.keptBytes, for: client, state)
     let merged = isSilent ? [] : merge.merge(request.replies, isWrite: isWrite, client.version)
     merged.withUnsafeBytes { context.answer(client, request.position, $0) }
   }

@@ -35,6 +35,8 @@ struct SessionKill: Procedure {
     self.handle = handle
   }
 
+  var confirmsEarlierRevocations: Bool { !isFound }
+
   mutating func begin() -> SessionStep {
     hasTriedStrandedIndex = false
     return isFound ? finish() : find(in: [keys.index(ofUser: user), keys.attached(toUser: user)])
