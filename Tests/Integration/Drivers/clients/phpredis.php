@@ -49,7 +49,13 @@ function session(string $socket, string $name): void
 function loop(string $socket, string $name): callable
 {
     $client = connect($socket);
-    return function (int $number) use ($client, $name): void {
+    $hasFailed = false;
+    return function (int $number) use ($client, $name, &$hasFailed): void {
+        // After a read error, phpredis 5 reconnects to database 0.
+        if ($hasFailed) {
+            check('select', $client->select(1), true);
+        }
+        $hasFailed = true;
         $key = "loop:$name:$number";
         $client->clearLastError();
         $done = $client->setex($key, 600, "$name-$number");
@@ -61,6 +67,7 @@ function loop(string $socket, string $name): callable
             check('delete', is_int($client->del("loop:$name:" . ($number - 5))), true);
             tell("gone loop:$name:" . ($number - 5));
         }
+        $hasFailed = false;
     };
 }
 
