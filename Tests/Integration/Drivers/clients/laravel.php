@@ -88,7 +88,13 @@ function session(string $socket, string $name): void
 
 function loop(string $socket, string $name): callable
 {
-    return function (int $number) use ($socket): void {
+    $hasFailed = false;
+    return function (int $number) use ($socket, &$hasFailed): void {
+        // After a read error, phpredis 5 would reconnect to database 0.
+        if ($hasFailed) {
+            app($socket)['redis']->purge('session');
+        }
+        $hasFailed = true;
         [$id] = page($socket, null, fn ($session) => $session->put('number', $number));
         tell("ack laravel_cache:$id");
         check('read', page($socket, $id, fn ($session) => $session->get('number'))[1], $number);
@@ -96,6 +102,7 @@ function loop(string $socket, string $name): callable
             app($socket)['cache']->forget($id);
             tell("gone laravel_cache:$id");
         }
+        $hasFailed = false;
     };
 }
 
