@@ -26,6 +26,13 @@ import Testing
     return try #require(found)
   }
 
+  /// Returns the replies after a few ticks, because a script's first use can take one.
+  private func replies(to command: String, of client: FakeClient) -> [String] {
+    rig.push(client, command)
+    rig.advance(100)
+    return client.replies()
+  }
+
   @Test func aRevocationIsPendingUntilItsOwnShardConfirms() throws {
     let lagging = try sessionID()
     let master = cluster.masters[cluster.owner(of: lagging)]
@@ -62,14 +69,14 @@ import Testing
     let shard = cluster.owner(of: "sessions:epoch")
     let client = rig.connect()
     rig.send(client, "SET sessions:epoch first")
-    #expect(rig.send(client, touch) == [":1"])
+    #expect(replies(to: touch, of: client) == [":1"])
     cluster.kill(shard)
     rig.advance(300)
-    #expect(rig.send(client, touch) == [":1"])
+    #expect(replies(to: touch, of: client) == [":1"])
     for master in cluster.masters {
       master.scriptAnswer = { _ in Array("*1\r\n$5\r\nEPOCH\r\n".utf8) }
     }
-    #expect(rig.send(client, touch) == [])
+    #expect(replies(to: touch, of: client) == [])
     cluster.promote(shard)
     cluster.publish()
     rig.advance(100)
@@ -86,10 +93,11 @@ import Testing
       return NativeCommands.answer([.integer(1)])
     }
     let client = rig.connect()
-    #expect(rig.send(client, "SESSION.LOGIN ann OK") == [])
+    #expect(replies(to: "SESSION.LOGIN ann OK", of: client) == [])
+    #expect(master.isHoldingReplies)
     cluster.unavailable.insert(shard)
     cluster.publish()
-    let replies = client.replies()
-    #expect(replies.first?.hasPrefix("-UNCERTAIN") == true, "\(replies)")
+    let reply = client.replies().first
+    #expect(reply?.hasPrefix("-UNCERTAIN") == true)
   }
 }
