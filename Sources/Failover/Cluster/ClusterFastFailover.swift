@@ -159,8 +159,8 @@ struct ClusterFastFailover {
   /// A voter denies its vote to a node that it does not know as this master's replica, which can
   /// take seconds after that node has joined the shard.
   ///
-  /// A voter's earlier topology suffices if it has the master's current epoch, so most crashes cause
-  /// no topology query to the voters.
+  /// A voter's earlier topology suffices if it has the master's current epoch, so most crashes
+  /// cause no topology query to the voters.
   private func checkVotersKnowCandidate(
     of request: ForcedFailover, _ shard: ShardTable.Shard, _ voters: [ShardTable.Shard],
     _ incident: Incident, _ input: ClusterInput, _ probes: inout ClusterProbes
