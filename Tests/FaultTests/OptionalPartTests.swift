@@ -141,7 +141,8 @@ struct OptionalPartTests {
   private func scrape(_ port: Int) async throws -> String {
     let folder = try TestFolder()
     let script =
-      "exec 3<>/dev/tcp/127.0.0.1/\(port); printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3"
+      "exec 2>/dev/null 3<>/dev/tcp/127.0.0.1/\(port); "
+      + "printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3"
     let run = try await runProgram("/bin/bash", ["-c", script], in: folder)
     return run.output
   }
