@@ -26,7 +26,7 @@ struct RenamedSettingTests {
     let renamed = ("renamed", RESPValue.fields([("pool.shards", .text("pool.workers"))]))
     #expect(
       Reload.names("needs-restart", in: Fields(.fields([keys, renamed])))
-        == ["pool.workers", "listen.path"])
+        == ["pool.workers (formerly pool.shards)", "listen.path"])
     // An older daemon does not send the field.
     #expect(
       Reload.names("needs-restart", in: Fields(.fields([keys]))) == ["pool.shards", "listen.path"])

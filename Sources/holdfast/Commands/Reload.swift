@@ -35,7 +35,7 @@ struct Reload: ParsableCommand {
   static func names(_ field: String, in reply: Fields) -> [String] {
     let renamed = Fields(reply["renamed"])
     return (reply[field].elements?.compactMap(\.text) ?? []).map { name in
-      renamed[name].text ?? name
+      renamed[name].text.map { "\($0) (formerly \(name))" } ?? name
     }
   }
 }
