@@ -84,7 +84,7 @@ enum ScriptReplies {
     "logoutall": ["OK s s E i", "OK s s E i", "CONFLICT"],
     "logouteverybody": ["OK s"],
     "attach": ["OK i E"],
-    "attached": ["OK E", "OK n", "OK n"],
+    "attached": ["OK E", "OK E s", "OK n", "OK n"],
     "count": ["OK i"],
     "erase": ["OK i"],
     "fetch": ["OK s i", "NONE"],

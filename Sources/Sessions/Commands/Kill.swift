@@ -110,9 +110,9 @@ struct SessionKill: Procedure {
   }
 
   private mutating func finish() -> SessionStep {
-    guard !isFound else { return confirm { $0.answer(isConfirmed: $1) } }
+    guard !isFound else { return confirmRevocation { $0.answer(isConfirmed: $1) } }
     return checkEviction { work, hasEvicted in
-      work.confirm { $0.answer(isConfirmed: $1 && !hasEvicted) }
+      work.confirmRevocation { $0.answer(isConfirmed: $1 && !hasEvicted) }
     }
   }
 

@@ -165,8 +165,8 @@ struct UserLogout: Procedure {
     return word == .noMaster ? Confirmation.interrupted : nil
   }
 
-  /// In a cluster, a failover can restore an attached key after its index entry was removed on
-  /// another shard. A restart deletes only the last page again, so the retry must cover the rest.
+  /// In a cluster, a login may have pruned a deleted key's entry before a failover restored the
+  /// key. A restart does not find that key, so the retry must cover it.
   private var mayHaveLostDeletions: Bool {
     guard keys.isCluster, flow.restarts > 0 else { return false }
     return flow.revoked.all.contains(where: { !IndexMember.isSession($0) })
@@ -174,7 +174,7 @@ struct UserLogout: Procedure {
 
   private mutating func finish() -> SessionStep {
     checkEviction { work, hasEvicted in
-      work.confirm { work, isReplicated in
+      work.confirmRevocation { work, isReplicated in
         let isConfirmed = isReplicated && !work.mayHaveLostDeletions
         if !isConfirmed { work.deny() }
         let count = work.left.addingClamped(Int64(work.flow.revoked.all.count))

@@ -188,11 +188,10 @@ struct EverybodyLogout: ScanningProcedure {
   private mutating func detach(_ users: ArraySlice<[UInt8]>) -> SessionStep {
     detached += Int64(flow.revoked.all.count)
     flow.revoked = RevokedMembers()
+    // The removals of all users would take unbounded memory, so logins prune the entries instead.
+    flow.postponedRemovals = []
     guard let user = users.first else { return continueScan() }
-    // In a cluster, a failover can restore a key while its index is on another shard. The next scan
-    // finds that key only through its index entry.
-    let isCluster = keys.isCluster
-    return detach(user, keepsLastPage: isCluster) { $0.detach(users.dropFirst()) }
+    return detach(user) { $0.detach(users.dropFirst()) }
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {

@@ -24,14 +24,20 @@ enum RevocationScript {
     return {'OK', count}
     """)
 
-  /// Returns a page of an attached-key index from rank `ARGV[1]` to `ARGV[2]`. A key of another
-  /// type counts as empty.
+  /// Returns a page of an attached-key index from the score bound `ARGV[1]`, and the next page's
+  /// bound if there may be one. A key of another type counts as empty.
+  ///
+  /// A page includes all entries with its last score. Unlike a rank or a `ZSCAN` cursor, the bound
+  /// therefore stays valid when entries are removed or the key moves to another node.
   static let attached = Script(
     "attached",
     """
     local call, key = redis.call, KEYS[1]
     if call('TYPE', key).ok ~= 'zset' then return {'OK', {}} end
-    return {'OK', call('ZRANGE', key, ARGV[1], ARGV[2], 'WITHSCORES')}
+    local last = call('ZRANGEBYSCORE', key, ARGV[1], '+inf', 'WITHSCORES',
+      'LIMIT', \(Fragment.pageEntries - 1), 1)[2]
+    return {'OK', call('ZRANGEBYSCORE', key, ARGV[1], last or '+inf', 'WITHSCORES'),
+      last and '(' .. last}
     """)
 }
 

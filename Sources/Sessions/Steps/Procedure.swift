@@ -32,6 +32,8 @@ struct Flow<Work>: Sendable {
   /// Repeats the revocations in progress before a restart, which would not find those sessions
   /// again.
   var revokeAgain: Then<Next>?
+  /// Calls that remove the index entries of deleted keys, once replicas have the deletions.
+  var postponedRemovals: [RedisCall] = []
   /// Whether the command restarts after a failover.
   private let canRestart: Bool
   /// Nil in a command without steps, which includes nearly every read.
@@ -118,6 +120,7 @@ extension Procedure {
     flow.restarts += 1
     flow.isStale = false
     flow.epochs.forget()
+    flow.postponedRemovals = []
     guard let revokeAgain = flow.revokeAgain else { return begin() }
     return revokeAgain(&self) { $0.begin() }
   }

@@ -41,6 +41,15 @@ enum Confirmation {
 }
 
 extension Procedure {
+  /// Passes whether replicas have the revocation. If they do, ``Flow/postponedRemovals`` run first.
+  mutating func confirmRevocation(then next: @escaping Then<Bool>) -> SessionStep {
+    confirm { work, isConfirmed in
+      let removals = work.flow.postponedRemovals
+      guard isConfirmed, !removals.isEmpty else { return next(&work, isConfirmed) }
+      return work.send(removals) { work, _ in next(&work, true) }
+    }
+  }
+
   /// Passes whether the master reports evicted keys. An evicted index looks like an empty one, so a
   /// revocation that depends on an index cannot be confirmed on such a master.
   mutating func checkEviction(then next: @escaping Then<Bool>) -> SessionStep {
@@ -113,6 +122,6 @@ struct RevocationRetry: Procedure {
 
   private mutating func finish() -> SessionStep {
     let count = Int64(denial.members.count)
-    return confirm { .reply(Confirmation.reply(count: count, isConfirmed: $1)) }
+    return confirmRevocation { .reply(Confirmation.reply(count: count, isConfirmed: $1)) }
   }
 }

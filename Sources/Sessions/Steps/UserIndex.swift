@@ -140,6 +140,8 @@ extension Procedure {
   /// Revokes entries, and then removes them and `dead` from their index. Those that were live under
   /// ``Flow/epochs`` are added to ``Flow/revoked``. Passes whether one of them was just
   /// regenerated.
+  ///
+  /// In a cluster, the entries of attached keys stay until ``confirmRevocation(then:)``.
   mutating func end(
     _ entries: [IndexEntry], _ revocation: Revocation, dropping dead: [IndexEntry] = [],
     then next: @escaping Then<Bool>
@@ -149,7 +151,7 @@ extension Procedure {
       let gone = entries.filter { words[$0.member] != "spared" }
       let calls =
         work.context.deactivating(gone.compactMap(\.stored))
-        + work.dropping(gone, dead: dead, revocation)
+        + work.droppingOrPostponing(gone, dead: dead, revocation)
       let isMissed = words.values.contains(EndReason.regenerated.rawValue)
       return work.send(calls) { work, _ in next(&work, isMissed) }
     }
@@ -193,6 +195,21 @@ extension Procedure {
         return next(&work, words)
       }
     }
+  }
+
+  /// A failover can restore an attached key and leave its index, on another shard, unchanged. Only
+  /// the key's entry then lets a later command find it.
+  private mutating func droppingOrPostponing(
+    _ revoked: [IndexEntry], dead: [IndexEntry], _ revocation: Revocation
+  ) -> [RedisCall] {
+    guard keys.isCluster, revocation.index == keys.attached(toUser: revocation.user) else {
+      return dropping(revoked, dead: dead, revocation)
+    }
+    // A login waits for no replica, and must still keep the index small.
+    if revocation.reason == .evicted { return dropping([], dead: dead, revocation) }
+    let removals = dropping(revoked, dead: dead, revocation).map(\.optional)
+    flow.postponedRemovals += removals
+    return []
   }
 
   private func dropping(_ revoked: [IndexEntry], dead: [IndexEntry], _ revocation: Revocation)
@@ -264,33 +281,23 @@ extension Procedure {
   }
 
   /// Deletes a user's attached keys, except `spared`. Epochs do not apply to them.
-  ///
-  /// - Parameters:
-  ///   - keepsLastPage: Leaves the entries of the last page for later commands to remove lazily.
-  ///   - rank: The number of leading members that stay: the spared key, and any that an application
-  ///     wrote.
   mutating func detach(
-    _ user: [UInt8], sparing spared: [UInt8] = [], keepsLastPage: Bool = false, from rank: Int = 0,
+    _ user: [UInt8], sparing spared: [UInt8] = [], from bound: [UInt8] = bytes("-inf"),
     pages: Int = 0, then next: @escaping Next
   ) -> SessionStep {
     let index = keys.attached(toUser: user)
-    let range = [bytes(rank), bytes(rank + Fragment.pageEntries - 1)]
-    return run(RedisCall(RevocationScript.attached, [index], range, .read)) { work, answer in
-      let page = IndexEntry.all(in: answer[0])
-      let entries = page.filter { $0.attached != nil && $0.member != spared }
-      guard !entries.isEmpty || page.count == Fragment.pageEntries, pages < Self.pagesMax else {
-        return next(&work)
+    return run(RedisCall(RevocationScript.attached, [index], [bound], .read)) { work, answer in
+      let nextBound = answer.bytes(1)
+      let proceed: Next = { work in
+        guard let nextBound, pages < Self.pagesMax else { return next(&work) }
+        return work.detach(user, sparing: spared, from: nextBound, pages: pages + 1, then: next)
       }
-      let nextRank = rank + page.count - entries.count
-      let isKept = keepsLastPage && page.count < Fragment.pageEntries
-      let revocation = Revocation(
-        user: user, index: isKept ? nil : index, reason: .logout, nonce: bytes(0))
-      return work.end(entries, revocation) { work, _ in
-        if isKept { return next(&work) }
-        return work.detach(
-          user, sparing: spared, keepsLastPage: keepsLastPage, from: nextRank, pages: pages + 1,
-          then: next)
+      let entries = IndexEntry.all(in: answer[0]).filter {
+        $0.attached != nil && $0.member != spared
       }
+      guard !entries.isEmpty else { return proceed(&work) }
+      let revocation = Revocation(user: user, index: index, reason: .logout, nonce: bytes(0))
+      return work.end(entries, revocation) { work, _ in proceed(&work) }
     }
   }
 }
