@@ -2,6 +2,7 @@
 import Failover
 import ProxyTestKit
 import RESP
+import Testing
 
 @testable import Proxy
 
@@ -54,6 +55,14 @@ final class FakeCluster {
   }
 
   func owner(of key: String) -> Int { slots[HashSlot(key: key.utf8).index] ?? 0 }
+
+  /// Returns a session id that is not on the shard of the global epoch.
+  func sessionID() throws -> String {
+    let ids: [String] = (0..<100).map { "session-on-another-shard-\($0)" }
+    let epochShard = owner(of: "sessions:epoch")
+    let found = ids.first { owner(of: $0) != epochShard }
+    return try #require(found)
+  }
 
   func value(of key: String) -> String? {
     masters.compactMap { $0.store.values[0]?[key] }.first

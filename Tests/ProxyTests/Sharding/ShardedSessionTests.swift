@@ -18,23 +18,8 @@ import Testing
     }
   }
 
-  /// Returns a session id that is not on the shard of the global epoch.
-  private func sessionID() throws -> String {
-    let ids: [String] = (0..<100).map { "session-on-another-shard-\($0)" }
-    let epochShard = cluster.owner(of: "sessions:epoch")
-    let found = ids.first { cluster.owner(of: $0) != epochShard }
-    return try #require(found)
-  }
-
-  /// Returns the replies after a few ticks, because a script's first use can take one.
-  private func replies(to command: String, of client: FakeClient) -> [String] {
-    rig.push(client, command)
-    rig.advance(100)
-    return client.replies()
-  }
-
   @Test func aRevocationIsPendingUntilItsOwnShardConfirms() throws {
-    let lagging = try sessionID()
+    let lagging = try cluster.sessionID()
     let master = cluster.masters[cluster.owner(of: lagging)]
     master.replicaCount = 0
     master.isHoldingWaits = true
@@ -64,22 +49,21 @@ import Testing
   }
 
   @Test func onlyAMismatchWaitsForTheGlobalEpoch() throws {
-    let id = try sessionID()
+    let id = try cluster.sessionID()
     let touch = "SESSION.TOUCH \(id)"
     let shard = cluster.owner(of: "sessions:epoch")
     let client = rig.connect()
     rig.send(client, "SET sessions:epoch first")
-    #expect(replies(to: touch, of: client) == [":1"])
+    #expect(rig.send(client, touch) == [":1"])
     cluster.kill(shard)
     rig.advance(300)
-    #expect(replies(to: touch, of: client) == [":1"])
+    #expect(rig.send(client, touch) == [":1"])
     for master in cluster.masters {
       master.scriptAnswer = { _ in Array("*1\r\n$5\r\nEPOCH\r\n".utf8) }
     }
-    #expect(replies(to: touch, of: client) == [])
+    #expect(rig.send(client, touch) == [])
     cluster.promote(shard)
     cluster.publish()
-    rig.advance(100)
     #expect(client.replies() == ["nil"])
   }
 
@@ -93,7 +77,7 @@ import Testing
       return NativeCommands.answer([.integer(1)])
     }
     let client = rig.connect()
-    #expect(replies(to: "SESSION.LOGIN ann OK", of: client) == [])
+    #expect(rig.send(client, "SESSION.LOGIN ann OK") == [])
     #expect(master.isHoldingReplies)
     cluster.unavailable.insert(shard)
     cluster.publish()

@@ -154,9 +154,11 @@ struct ErrorHandler: UpstreamComponent {
     upstream.retries.deferCommand(
       due, command, of: client, on: link, isUnknown: false, refusal: refusal.map { Array($0) },
       retryMilliseconds: retryMilliseconds, deadlineMilliseconds: deadlineMilliseconds)
+    let deadline =
+      client.sessionRuns[due.position]?.deadlineMilliseconds ?? client.deadline.milliseconds
     // If its client has other commands in flight, it has to wait for them in any case.
     if client.deferred.last.retryMilliseconds <= now, link.queue.entries.first?.client != client.id,
-      now < client.deadline.milliseconds
+      now < deadline
     {
       upstream.retries.resendDue(link)
     }
