@@ -56,8 +56,17 @@ final class ClusterCalls: WorkerComponent {
       let part = ClusterPart(request, index: index, one.target, .call(one.call))
       part.fallback = one.fallback
       part.readsGlobalEpoch = one.readsGlobalEpoch
-      cluster.submit(part, of: client, reply: one.reply)
+      cluster.submit(part, of: client, reply: one.reply ?? refusal(of: one, in: run))
     }
+  }
+
+  /// A retry does not wait for a shard that is down. Few retries run at a time, so waiting would
+  /// delay those for other shards. A scan does wait, because starting over would cost more.
+  private func refusal(of planned: Planned, in run: SessionRun) -> [UInt8]? {
+    guard case .end = run.purpose, !run.isWalk, planned.fallback == nil,
+      let shard = cluster.map.shard(of: planned.target), !cluster.upstream(shard).view.isServing
+    else { return nil }
+    return .error(ErrorReply.noMaster(cluster.upstream(shard).waitReason))
   }
 
   private func request(
@@ -211,6 +220,11 @@ extension SessionRun {
     return operation?.confirmsEarlierRevocations ?? false
   }
 
+  /// Whether the current masters have executed all its writes, so that only replicas lack them.
+  var isAppliedOnShards: Bool {
+    if case .confirmation = wait { !hasLostMaster } else { false }
+  }
+
   /// Records that a shard has answered one of the command's calls.
   func noteShard(_ upstream: Upstream, for part: ClusterPart) {
     guard case .call(let call) = part.payload, part.fallback == nil,
@@ -229,6 +243,7 @@ extension SessionRun {
   /// the new master may lack its writes, so they are never reported as confirmed.
   func shardMasterChanged(_ upstream: Upstream) {
     guard shards[upstream.id.index] != nil else { return }
+    hasLostMaster = true
     operation?.masterChanged()
     shards[upstream.id.index] = isOutdated ? nil : Self.lostGeneration
   }

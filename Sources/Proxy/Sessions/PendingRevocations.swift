@@ -106,7 +106,9 @@ struct PendingRevocations {
     } else if isWritten, attempt.master == master {
       confirming.append(attempt.denial)
     } else {
-      return add(attempt.denial, failures: attempt.failures + 1, countMax: countMax, at: now)
+      // Failures on an earlier master say nothing about the current one.
+      let failures = attempt.master == master ? attempt.failures + 1 : 0
+      return add(attempt.denial, failures: failures, countMax: countMax, at: now)
     }
     return nil
   }

@@ -52,6 +52,8 @@ final class SessionRun {
   var unsaved: (denial: PendingDenial, answer: SessionReply)?
   /// In a cluster: the shards that have answered its calls, each with its master's generation.
   var shards: [Int: UInt64] = [:]
+  /// In a cluster: one of those shards has had a failover since it answered.
+  var hasLostMaster = false
 
   init(operation: SessionOperation?, purpose: Purpose, scope: SessionScope? = nil) {
     self.operation = operation

@@ -214,8 +214,10 @@ final class SessionRunner: WorkerComponent {
   func finishRun(_ client: Client, _ position: UInt64, _ run: SessionRun, _ answer: SessionReply) {
     // Moved out, because each access in place would copy it.
     if case .client = run.purpose, let operation = run.operation.take() {
-      learn(
-        from: operation, answer, isApplied: run.appliedGeneration == route(client).view.generation)
+      let isApplied =
+        clusterCalls == nil
+        ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
+      learn(from: operation, answer, isApplied: isApplied)
       if context.host.acknowledgesDenials, let denial = operation.pendingDenials.last {
         run.unsaved = (denial, answer)
         run.wait = .time(now + Self.saveTimeoutMilliseconds)

@@ -19,14 +19,6 @@ import Testing
     for master in cluster.masters { master.scriptAnswer = { _ in Array(reply.utf8) } }
   }
 
-  /// Returns a session id that is not on the shard of the global epoch.
-  private func sessionID() throws -> String {
-    let ids: [String] = (0..<100).map { "session-on-another-shard-\($0)" }
-    let epochShard = cluster.owner(of: "sessions:epoch")
-    let found = ids.first { cluster.owner(of: $0) != epochShard }
-    return try #require(found)
-  }
-
   /// Returns the replies to a command once its wait for replicas has ended.
   private func replies(to command: String) -> [String] {
     let client = rig.connect()
@@ -37,7 +29,7 @@ import Testing
 
   @Test func aMigratedSessionNeedsTheReplicasOfItsSource() throws {
     answerScripts(with: "*1\r\n$2\r\nOK\r\n")
-    let id = try sessionID()
+    let id = try cluster.sessionID()
     let source = cluster.owner(of: id)
     cluster.open(slotOf: id, to: (source + 1) % 3)
     #expect(replies(to: "SESSION.DESTROY \(id)") == ["[:1 confirmed]"])
@@ -47,7 +39,7 @@ import Testing
 
   @Test func aSessionWithoutATombstoneNeedsTheReplicasOfTheGlobalEpoch() throws {
     answerScripts(with: "*1\r\n$5\r\nEPOCH\r\n")
-    let id = try sessionID()
+    let id = try cluster.sessionID()
     rig.send(rig.connect(), "SET sessions:epoch first")
     #expect(replies(to: "SESSION.DESTROY \(id)") == ["[:0 confirmed]"])
     cluster.masters[cluster.owner(of: "sessions:epoch")].replicaCount = 0
@@ -62,8 +54,58 @@ import Testing
     #expect(replies(to: command) == ["[:0 pending]"])
   }
 
+  /// Counts the scripts that a master runs on this session.
+  private func countScripts(on id: String, of master: FakeMaster) -> () -> Int {
+    var count = 0
+    master.digest = { Script("test", $0).digest }
+    master.scriptAnswer = { command in
+      if command.contains(where: { $0.contains(id) }) { count += 1 }
+      return Array("*1\r\n$2\r\nOK\r\n".utf8)
+    }
+    return { count }
+  }
+
+  /// Deleting an attached key twice could end a new session under the same name.
+  @Test func aPendingRevocationIsAppliedOncePerMaster() throws {
+    let id = try cluster.sessionID()
+    let shard = cluster.owner(of: id)
+    let onOldMaster = countScripts(on: id, of: cluster.masters[shard])
+    cluster.masters[shard].replicaCount = 0
+    let client = rig.connect()
+    rig.push(client, "SESSION.DESTROY \(id)")
+    rig.pump()
+    let applied = onOldMaster()
+    rig.advance(30_000)
+    #expect(client.replies() == ["[:1 pending]"])
+    #expect(applied > 0 && onOldMaster() == applied)
+
+    cluster.kill(shard)
+    cluster.promote(shard)
+    let onNewMaster = countScripts(on: id, of: cluster.masters[shard])
+    cluster.publish()
+    rig.advance(30_000)
+    #expect(onNewMaster() == 1)
+    #expect(rig.denied.isEmpty)
+  }
+
+  @Test func retriesForADeadShardDelayNoOthers() throws {
+    answerScripts(with: "*1\r\n$2\r\nOK\r\n")
+    let live = try cluster.sessionID()
+    let dead = (cluster.owner(of: live) + 1) % 3
+    let onLiveShard = countScripts(on: live, of: cluster.masters[cluster.owner(of: live)])
+    cluster.kill(dead)
+    let ids: [String] = (0..<200).map { "revoked-\($0)" }.filter { cluster.owner(of: $0) == dead }
+    #expect(ids.count > 32)
+    for id in ids + [live] {
+      let denial = PendingDenial(members: [Array("s:\(id)".utf8)], hasPlainIDs: true)
+      rig.shard.sessions.enforce(denial, isOwner: true)
+    }
+    rig.advance(2_000)
+    #expect(onLiveShard() == 1)
+  }
+
   @Test func aCallThatWaitsForItsShardIsCharged() throws {
-    let id = try sessionID()
+    let id = try cluster.sessionID()
     cluster.kill(cluster.owner(of: id))
     let client = rig.connect()
     #expect(rig.send(client, "SESSION.DESTROY \(id)") == [])
