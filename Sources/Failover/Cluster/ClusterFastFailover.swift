@@ -18,6 +18,21 @@ struct ClusterFastFailover {
     var isAccepted = false
   }
 
+  /// The masters that vote in an election.
+  private struct Electorate {
+    let size: Int
+    /// The voters that answered their last probe as masters, however long ago that was.
+    let answering: [ClusterMember]
+
+    init(_ voters: [ShardTable.Shard], _ members: ClusterMembers, _ probes: ClusterProbes) {
+      let masters: [ClusterMember] = voters.compactMap { members[$0.masterID] }
+      size = voters.count
+      answering = masters.filter { probes.identity(of: $0)?.isMaster == true }
+    }
+
+    func isMajority(_ count: Int) -> Bool { count * 2 > size }
+  }
+
   private struct Obstacle: Error {
     let reason: String
     init(_ reason: String) { self.reason = reason }
@@ -87,10 +102,11 @@ struct ClusterFastFailover {
         continue
       }
       gatherEvidence(shard, voters, incident, input, &probes)
+      let electorate = Electorate(voters, input.members, probes)
       do throws(Obstacle) {
-        try checkMajority(voters, incident, input, probes)
+        try checkMajority(electorate, incident, input, probes)
         let request = try plan(shard, at: address, &incident, input, probes)
-        try checkVotersKnowCandidate(of: request, shard, voters, incident, input, &probes)
+        try checkVotersKnowCandidate(of: request, shard, electorate, incident, input, &probes)
         guard isDue(incident, refusedAt: probes[address]?.resultAt ?? .min / 2, input.now) else {
           continue
         }
@@ -143,16 +159,13 @@ struct ClusterFastFailover {
 
   /// An election without a majority fails, and delays the cluster's own election.
   private func checkMajority(
-    _ voters: [ShardTable.Shard], _ incident: Incident, _ input: ClusterInput,
-    _ probes: ClusterProbes
+    _ electorate: Electorate, _ incident: Incident, _ input: ClusterInput, _ probes: ClusterProbes
   ) throws(Obstacle) {
-    let answering = voters.count { voter in
-      guard let master = input.members[voter.masterID] else { return false }
-      return probes.identity(of: master)?.isMaster == true
-        && isFresh(probes[master.address]?.resultAt, incident, input.now)
+    let fresh: Int = electorate.answering.count { voter in
+      isFresh(probes[voter.address]?.resultAt, incident, input.now)
     }
-    guard answering * 2 > voters.count else {
-      throw Obstacle("only \(answering) of \(voters.count) masters answer, which is no majority")
+    guard electorate.isMajority(fresh) else {
+      throw Obstacle("only \(fresh) of \(electorate.size) masters answer, which is no majority")
     }
   }
 
@@ -162,15 +175,12 @@ struct ClusterFastFailover {
   /// A voter's earlier topology suffices if it has the master's current epoch, so most crashes
   /// cause no topology query to the voters.
   private func checkVotersKnowCandidate(
-    of request: ForcedFailover, _ shard: ShardTable.Shard, _ voters: [ShardTable.Shard],
+    of request: ForcedFailover, _ shard: ShardTable.Shard, _ electorate: Electorate,
     _ incident: Incident, _ input: ClusterInput, _ probes: inout ClusterProbes
   ) throws(Obstacle) {
     let candidateID = input.replicas(of: shard).first { $0.address == request.replica }?.id
     let epoch = input.members[shard.masterID]?.epoch
-    let others = voters.compactMap { input.members[$0.masterID] }.filter {
-      probes.identity(of: $0)?.isMaster == true
-    }
-    let unsure = others.filter { voter in
+    let unsure = electorate.answering.filter { voter in
       guard let report = probes[voter.address]?.lastTopology,
         let nodes = report.reply.topology?.table.nodes,
         nodes.contains(where: { $0.id == candidateID && $0.masterID == shard.masterID })
@@ -178,7 +188,7 @@ struct ClusterFastFailover {
       return !isFresh(report.at, incident, input.now)
         && !nodes.contains { $0.id == shard.masterID && $0.epoch == epoch }
     }
-    guard (others.count - unsure.count) * 2 <= voters.count else { return }
+    if electorate.isMajority(electorate.answering.count - unsure.count) { return }
     for voter in unsure {
       probes.requestTopology(voter.address, spacing: topologySpacing(incident, input.now))
     }
