@@ -31,6 +31,8 @@ package struct ClusterStatus: Sendable, Equatable {
 
   /// The shards that own slots.
   package var owners: [Shard] { shards.filter { !$0.slots.isEmpty } }
+  /// How many of the shards that own slots are served.
+  package var servingShardCount: Int { owners.count { $0.view.isServing } }
   package var assignedSlotCount: Int { shards.reduce(0) { $0 + $1.slots.slotCount } }
   /// The slots without a shard; 0 until a shard is known.
   package var unassignedSlotCount: Int {

@@ -8,10 +8,9 @@ extension ClusterStatus {
 
   /// The whole cluster as one box of the topology diagram.
   func node(_ health: Health) -> Node {
-    let serving = owners.count { $0.view.isServing }
-    return Node(
+    Node(
       role: "Cluster", name: "\(nodesReachable) of \(nodesKnown) nodes up", tone: health.tone,
-      state: "\(serving) of \(counted(owners.count, "shard")) serving")
+      state: "\(servingShardCount) of \(counted(owners.count, "shard")) serving")
   }
 }
 

@@ -47,8 +47,7 @@ enum Page: String, CaseIterable {
       case .serving: return WebAnswer(200, "ready\n")
       case .waiting(let reason), .hopeless(let reason):
         // Every host loses the same shard, so a load balancer would otherwise drop them all.
-        let owners: [ClusterStatus.Shard] = snapshot.monitor.cluster?.owners ?? []
-        let serving: Int = owners.filter { $0.view.isServing }.count
+        let serving: Int = snapshot.monitor.cluster?.servingShardCount ?? 0
         if serving > 0, snapshot.counts.linksReady > 0 {
           return WebAnswer(200, "ready, but some shards are unavailable: \(clean(reason))\n")
         }

@@ -39,8 +39,7 @@ extension SentinelMonitor {
         master: shard.view.address?.description ?? "shard \(shard.index)",
         replicas: shard.replicas.map(\.address.description))
     }
-    let serving: Int = (status?.owners ?? []).filter { $0.view.isServing }.count
-    facts.cluster?.servingShardCount = serving
+    facts.cluster?.servingShardCount = status?.servingShardCount ?? 0
     return facts
   }
 
