@@ -70,12 +70,14 @@ extension ClusterTracker {
       view: overallView, configEpoch: shards.map(\.epoch).max() ?? 0,
       failoversHastened: fastFailover.count, isMaintained: fastFailover.maintenance == .marked)
     status.cluster = cluster
-    let exposed = cluster.owners.first { shard in
-      !shard.replicas.contains { $0.isPromotable && (shard.view.isServing ? $0.isLinked : true) }
-    }
-    status.risk = exposed.map { "shard \($0.index) has no replica that could be promoted" }
     let unassigned = cluster.unassignedSlotCount
-    if unassigned > 0 {
+    switch RiskKind(unassignedSlotCount: unassigned) {
+    case .failover:
+      let exposed = cluster.owners.first { shard in
+        !shard.replicas.contains { $0.isPromotable && (shard.view.isServing ? $0.isLinked : true) }
+      }
+      status.risk = exposed.map { "shard \($0.index) has no replica that could be promoted" }
+    case .unassignedSlots:
       status.risk =
         "no shard owns \(unassigned) of the hash slots, so requests for them fail; "
         + "run redis-cli --cluster fix"

@@ -75,9 +75,8 @@ struct Health {
     var warnings: [String] = []
     if snapshot.monitor.view.isServing, let risk = snapshot.monitor.risk {
       let unassigned: Int = snapshot.monitor.cluster?.unassignedSlotCount ?? 0
-      let effect: String =
-        unassigned > 0 ? "Some keys are unavailable" : "Automatic failover may not be possible"
-      warnings.append("\(effect): \(risk).")
+      let effect: String = RiskKind(unassignedSlotCount: unassigned).effect
+      warnings.append("\(effect.prefix(1).uppercased())\(effect.dropFirst()): \(risk).")
     }
     if snapshot.monitor.isMaintained {
       warnings.append("Maintenance mode is on, so fast failover is suspended.")

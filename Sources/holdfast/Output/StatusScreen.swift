@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 import Wording
 
@@ -103,8 +104,7 @@ struct StatusScreen {
     text += ShardScreen(status, drawing)?.head ?? master(status)
     if isServing, !status.isNull("risk") {
       let unassigned: Int64 = ShardScreen(status, drawing)?.unassignedSlotCount ?? 0
-      let effect: String =
-        unassigned > 0 ? "some keys are unavailable" : "automatic failover may not be possible"
+      let effect: String = RiskKind(unassignedSlotCount: Int(clamping: unassigned)).effect
       text += drawing.field("AT RISK", "\(effect): \(status.text("risk"))", .bad)
     }
     if status.isTrue("maintenance") {
