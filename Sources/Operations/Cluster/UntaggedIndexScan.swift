@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import Sessions
 
 /// Looks for attached-key indexes that were copied to a cluster under their Sentinel names.
 ///
@@ -15,10 +16,11 @@ struct UntaggedIndexScan {
   ///
   /// - Parameter ask: Runs a command, and returns nil if there is no reply.
   func run(_ ask: @Sendable ([String]) async -> RESPValue?) async -> Bool {
+    let pattern: String = SessionKeys.untaggedAttachedPattern
     var cursor = "0"
     for _ in 0..<Self.stepsMax {
       let scan: [String] = [
-        "SCAN", cursor, "MATCH", "*user:[^{]*:keys", "COUNT", "\(Self.keysPerStep)", "TYPE", "zset",
+        "SCAN", cursor, "MATCH", pattern, "COUNT", "\(Self.keysPerStep)", "TYPE", "zset",
       ]
       let reply: RESPValue? = await ask(scan)
       guard let page = reply?.elements, page.count == 2, let next = page[0].text else {
@@ -28,7 +30,9 @@ struct UntaggedIndexScan {
       if let key = keys.first(where: { isUntagged($0) }) {
         let last: RESPValue? = await ask(["ZRANGE", key, "-1", "-1"])
         guard let entries = last?.elements else { return false }
-        if Self.isAttachedKey(entries.first?.text ?? "") { return true }
+        // An app may use the same key name, so the entry must be one of Holdfast's.
+        let entry: String = entries.first?.text ?? ""
+        if IndexMember.isAttachedKey(Array(entry.utf8)) { return true }
       }
       if next == "0" { return false }
       cursor = next
@@ -37,13 +41,6 @@ struct UntaggedIndexScan {
   }
 
   private func isUntagged(_ key: String) -> Bool {
-    key.hasPrefix("\(prefix)user:") && !key.hasPrefix("\(prefix)user:{")
-  }
-
-  /// An app may use the same key name, but only Holdfast's entries read `kDATABASE:KEY`.
-  private static func isAttachedKey(_ entry: String) -> Bool {
-    let rest: Substring = entry.dropFirst()
-    let digits: Substring = rest.prefix(while: { $0.isNumber })
-    return entry.hasPrefix("k") && !digits.isEmpty && rest.dropFirst(digits.count).hasPrefix(":")
+    SessionKeys.isUntaggedAttached(Array(key.utf8), prefix: prefix)
   }
 }

@@ -50,6 +50,11 @@ public enum IndexMember {
   /// Whether the entry is a native session.
   static func isSession(_ member: [UInt8]) -> Bool { member.starts(with: "s:".utf8) }
 
+  /// Whether the entry is an attached key.
+  package static func isAttachedKey(_ member: [UInt8]) -> Bool {
+    IndexEntry(member: member).attached != nil
+  }
+
   /// The 24 hex digits that identify a session to operators and users. A handle is a truncated
   /// hash, so it is not a credential, however ids are stored. Scripts compute the same value.
   public static func handle(of member: [UInt8]) -> String {

@@ -127,6 +127,18 @@ public struct SessionKeys: Sendable, Equatable {
   /// The user in an ``attached(toUser:)`` key, or nil for any other key.
   func user(ofAttached key: [UInt8]) -> [UInt8]? { name(in: key, userHead, userTail + "keys") }
 
+  /// A pattern that matches every ``attached(toUser:)`` key without a hash tag, under any prefix.
+  package static var untaggedAttachedPattern: String {
+    let pattern: [UInt8] = SessionKeys(prefix: "*").attached(toUser: Array("[^{]*".utf8))
+    return String(decoding: pattern, as: UTF8.self)
+  }
+
+  /// Whether a key is named like an ``attached(toUser:)`` key with Sentinel, and not in a cluster.
+  package static func isUntaggedAttached(_ key: [UInt8], prefix: String) -> Bool {
+    guard let user = SessionKeys(prefix: prefix).user(ofAttached: key) else { return false }
+    return user.first != UInt8(ascii: "{")
+  }
+
   /// Escapes text for use in a glob pattern.
   static func literal(_ text: [UInt8]) -> [UInt8] {
     let special = Array("*?[]\\".utf8)

@@ -38,7 +38,7 @@ struct Report: ParsableCommand {
       ("Doctor", { FindingList(drawing: Drawing(columns: 100)).text(try rows("HOLDFAST.DOCTOR")) }),
       (
         "Failovers and outages",
-        { Failovers.text(try ask("HOLDFAST.FAILOVERS", "32"), drawing: Drawing()) }
+        { Failovers.text(try ask("HOLDFAST.FAILOVERS"), drawing: Drawing()) }
       ),
       (
         "Events",

@@ -8,8 +8,6 @@ import Wording
 extension Switchover {
   /// A replica gives up after 5 s. The rest is time for the daemon to notice and report.
   private static let shardSecondsMax: Int64 = 20
-  /// All reports that the daemon keeps, because other shards may fail over meanwhile.
-  private static let reportCount = 32
 
   /// Switches over one shard of a cluster, and returns the failover's report.
   func switchShard(_ status: Fields, _ connection: DaemonConnection) throws -> RESPValue {
@@ -22,8 +20,9 @@ extension Switchover {
     let request: [String] = ["HOLDFAST.DRILL", "PLANNED", old] + (force ? ["LAGGING"] : [])
     return try format.withProgress("Waiting for the replica's promotion") { progress in
       _ = try connection.ask(request)
+      // All reports are read, because other shards may fail over meanwhile.
       let report: RESPValue? = try failover.poll(
-        last: Self.reportCount, after: before, seconds: Self.shardSecondsMax, progress,
+        last: nil, after: before, seconds: Self.shardSecondsMax, progress,
         { _ = usleep(50_000) }, until: { Self.isFailover($0, from: old) })
       if let report { return report }
       throw Failure(

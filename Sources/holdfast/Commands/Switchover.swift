@@ -209,16 +209,18 @@ struct PlannedFailover {
     return false
   }
 
-  /// Polls the last `count` reports until `isAwaited` accepts one whose number is greater than
-  /// `earlier`. Returns nil on a timeout.
+  /// Polls the last `count` reports, or all if it is nil, until `isAwaited` accepts one whose
+  /// number is greater than `earlier`. Returns nil on a timeout.
   func poll(
-    last count: Int, after earlier: Int64, seconds: Int64, _ progress: Progress?,
+    last count: Int?, after earlier: Int64, seconds: Int64, _ progress: Progress?,
     _ wait: () throws -> Void, until isAwaited: (Fields) -> Bool
   ) throws -> RESPValue? {
+    var request: [String] = ["HOLDFAST.FAILOVERS"]
+    if let count { request.append("\(count)") }
     let end = HostClock.uptimeMilliseconds + seconds * 1000
     while HostClock.uptimeMilliseconds < end {
       try wait()
-      let reply = try connection.ask(["HOLDFAST.FAILOVERS", "\(count)"])
+      let reply = try connection.ask(request)
       for report in reply.elements ?? [] where number(report) > earlier {
         if isAwaited(Fields(report)) { return report }
       }
