@@ -135,7 +135,7 @@ package struct ClusterTracker: Sendable {
 
   private mutating func merge(_ reply: ClusterReply, from address: NodeAddress, _ now: Int64) {
     members.merge(reply, from: address, &probes, now: now)
-    table.update(&members, probes)
+    table.update(&members, probes, now: now)
     let known = Set(members.all.compactMap(\.address) + configuration.seeds)
     probes.keep(only: known)
     ignored = ignored.filter { known.contains($0.key) }

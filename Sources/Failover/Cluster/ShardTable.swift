@@ -19,6 +19,9 @@ struct ShardTable {
   private(set) var hasUnplacedNode = false
   /// The slots of each index as ``map`` has them.
   private var mapped: [SlotSet] = []
+  /// The slots that shards keep although no master claims them, and when the last was added.
+  private var unclaimed = SlotSet()
+  private var unclaimedSince: Int64 = 0
 
   subscript(index: Int) -> Shard? { shards.indices.contains(index) ? shards[index] : nil }
 
@@ -28,11 +31,13 @@ struct ShardTable {
 
   mutating func removeAll() { shards = shards.map { _ in nil } }
 
-  mutating func update(_ members: inout ClusterMembers, _ probes: ClusterProbes) {
+  mutating func update(_ members: inout ClusterMembers, _ probes: ClusterProbes, now: Int64) {
     var owned = resolveClaims(members)
     if followFailovers(owned, &members) { owned = resolveClaims(members) }
     addShards(owned, members, probes)
     let claimed = owned.values.reduce(into: SlotSet()) { $0.formUnion($1) }
+    trackUnclaimed(claimed, now: now)
+    let released = claimed.union(deletedSlots(members, probes))
     let followers = Dictionary(grouping: members.all.filter { !$0.isActingMaster }) {
       members.actingMaster(of: $0)
     }
@@ -40,8 +45,8 @@ struct ShardTable {
       guard var shard = shards[index] else { continue }
       shards[index] = nil
       guard let master = members[shard.masterID] else { continue }
-      // A slot stays until another master claims it, so it is never unassigned while it moves.
-      shard.slots = shard.slots.subtracting(claimed).union(owned[master.id] ?? SlotSet())
+      // A slot stays until it is claimed or deleted, so it is never unassigned while it moves.
+      shard.slots = shard.slots.subtracting(released).union(owned[master.id] ?? SlotSet())
       shard.followerIDs = followers[master.id]?.map(\.id) ?? []
       if master.isActingMaster { shard.epoch = max(shard.epoch, master.epoch) }
       let isUsable = master.isActingMaster && !master.isAlone && probes.failure(of: master) == nil
@@ -70,6 +75,33 @@ struct ShardTable {
       taken.formUnion(slots)
     }
     return owned
+  }
+
+  private mutating func trackUnclaimed(_ claimed: SlotSet, now: Int64) {
+    var slots = SlotSet()
+    for case let shard? in shards { slots.formUnion(shard.slots) }
+    slots.subtract(claimed)
+    if !slots.subtracting(unclaimed).isEmpty { unclaimedSince = now }
+    unclaimed = slots
+  }
+
+  /// The unclaimed slots for which no node lists an owner, as after `CLUSTER DELSLOTS` on all.
+  ///
+  /// That command changes only the node that runs it, so one report proves nothing. Every shard's
+  /// master must have reported since the claim ended, because it may be the new owner. So must all
+  /// other reachable nodes, because one that still lists an owner would assign the slot again. The
+  /// regular round of topology queries provides these reports.
+  private func deletedSlots(_ members: ClusterMembers, _ probes: ClusterProbes) -> SlotSet {
+    guard !unclaimed.isEmpty else { return SlotSet() }
+    var deleted = unclaimed
+    for member in members.all where isMaster(member.id) || probes.failure(of: member) == nil {
+      guard probes.identity(of: member) != nil, let report = probes[member.address]?.lastTopology,
+        report.at > unclaimedSince, report.reply.nodeID == member.id,
+        let nodes = report.reply.topology?.table.nodes
+      else { return SlotSet() }
+      for node in nodes { deleted.subtract(node.slots) }
+    }
+    return deleted
   }
 
   /// Hands a shard to a new owner of its slots that was its replica or has taken all of them. Redis

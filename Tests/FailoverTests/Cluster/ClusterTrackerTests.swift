@@ -270,6 +270,47 @@ struct ClusterTrackerTests {
     #expect(host.view.shards[0].replicaCount == 0)
   }
 
+  // MARK: Removed slots
+
+  /// `CLUSTER DELSLOTS` for the last four slots, which changes only the node that runs it.
+  private func deleteLastSlots(on nodes: [Int]) {
+    for node in nodes { cluster.nodes[node].lines[2].slots.remove(contentsOf: 16_380..<16_384) }
+  }
+
+  @Test func slotsThatEveryNodeHasDeletedAreUnassignedUntilTheyAreAdded() {
+    let host = startedHost()
+    deleteLastSlots(on: Array(0..<6))
+    cluster.run(for: 60_000)
+    #expect(host.view.slots[16_383] == nil && host.route(16_379) == 2)
+    #expect(host.tracker.status.cluster?.unassignedSlotCount == 4)
+
+    for node in 0..<6 { cluster.nodes[node].lines[0].slots.insert(contentsOf: 16_380..<16_384) }
+    cluster.run(for: 7000)
+    #expect(host.route(16_383) == 0 && host.tracker.status.risk == nil)
+  }
+
+  @Test(arguments: [[0], [2], [0, 1, 2], [0, 1, 2, 3, 4]] as [[Int]])
+  func slotsThatAnyNodeStillListsStayAssigned(deleting: [Int]) {
+    let host = startedHost()
+    let before = host.view.slots
+    deleteLastSlots(on: deleting)
+    cluster.run(for: 70_000)
+    #expect(host.view.slots == before)
+  }
+
+  @Test func slotsThatAnUnreachableMasterMayServeStayAssigned() {
+    let host = startedHost()
+    let version = host.view.slots.version
+    deleteLastSlots(on: Array(0..<6))
+    cluster[0].slots.insert(contentsOf: 16_380..<16_384)
+    cluster.nodes[0].hostFailure = .timedOut
+    cluster.run(for: 15_000)
+    #expect(host.view.slots.version == version)
+    cluster.nodes[0].hostFailure = nil
+    cluster.run(for: 45_000)
+    #expect(host.route(16_383) == 0 && host.view.slots.version == version + 1)
+  }
+
   // MARK: Load on the nodes
 
   @Test func aHealthyClusterIsRarelyAsked() {
