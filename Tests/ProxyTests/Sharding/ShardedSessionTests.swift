@@ -62,6 +62,8 @@ import Testing
       master.scriptAnswer = { _ in Array("*1\r\n$5\r\nEPOCH\r\n".utf8) }
     }
     #expect(rig.send(client, touch) == [])
+    rig.advance(100)
+    #expect(client.replies() == [])
     cluster.promote(shard)
     cluster.publish()
     #expect(client.replies() == ["nil"])
@@ -78,6 +80,8 @@ import Testing
     }
     let client = rig.connect()
     #expect(rig.send(client, "SESSION.LOGIN ann OK") == [])
+    rig.advance(100)
+    #expect(client.replies() == [])
     #expect(master.isHoldingReplies)
     cluster.unavailable.insert(shard)
     cluster.publish()
