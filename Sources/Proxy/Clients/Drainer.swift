@@ -12,6 +12,7 @@ struct Drainer: WorkerComponent {
   func expireAll() {
     for client in clients.all { expireDeadlines(client) }
     for link in links.all { link.upstream.retries.expire(link, all: true) }
+    for upstream in router.upstreams { upstream.endHeld { _ in true } }
   }
 
   /// Makes a client's waits time out now.

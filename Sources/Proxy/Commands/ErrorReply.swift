@@ -40,10 +40,9 @@ enum ErrorReply {
       + "nothing was executed"
   }
 
-  static func heldTooLong(_ milliseconds: Int64) -> String {
-    "\(ErrorWord.uncertain) the master executed this command during a failover, but the write was "
-      + "not confirmed on a new master within \(milliseconds) ms; it may be lost"
-  }
+  static let heldTooLong =
+    "\(ErrorWord.uncertain) the master executed this command during a failover or an outage, but "
+    + "the write was not confirmed in time; it may be lost"
 
   static func unreplicated(_ count: Int) -> String {
     "\(ErrorWord.unreplicated) the master executed this command, but too few replicas confirmed "

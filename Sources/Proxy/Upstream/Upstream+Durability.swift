@@ -5,7 +5,8 @@ import RESP
 import Sessions
 
 // Replies to writes are held until the write is likely to survive: under a fence, until the replica
-// to be promoted has it; with `replicated` durability, until enough replicas have it.
+// to be promoted has it; after a stall or an outage, until the master is verified; with
+// `replicated` durability, until enough replicas have it.
 extension Upstream {
   /// Returns the command that is being answered, if its reply may have to be held or recorded.
   func writeOfFirst(_ link: Link, isError: Bool) -> [UInt8]? {
@@ -36,7 +37,10 @@ extension Upstream {
   ) {
     guard let write else { return complete(client, due, reply) }
     if view.isProvisional { held.acknowledgedProvisionally(reader.summary(of: write)) }
-    guard isFenced || held.isViewStale || client.durability.isReplicated,
+    // A pop that a replaced master answers is delivered twice. A hold that expires would lose it.
+    let isBlockingPop = client.pinned.blocking != nil && due.position + 1 == client.order.issued
+    let needsVerification = held.isViewStale || held.isMasterUnverified && !isBlockingPop
+    guard isFenced || needsVerification || client.durability.isReplicated,
       !hasWrittenNothing(due, reply, write)
     else { return complete(client, due, reply) }
     hold(client, due, reply, write)
@@ -69,11 +73,13 @@ extension Upstream {
       replicas = wanted
       deadline = now + timeout
     }
+    // The meter has already counted a command that was in flight when the master was lost.
+    let isWait = isFenced || stall.isCertain ?? !held.isMasterUnverified
     held.append(
       HeldReply(
         due: due, purpose: .write, command: write, reply: Array(reply), generation: view.generation,
         arrivedMilliseconds: now, replicas: replicas, deadlineMilliseconds: deadline,
-        isWait: isFenced || stall.isCertain ?? true))
+        isWait: isWait))
   }
 
   func releaseHeld() { for item in held.takeCertain(view) { release(item) } }
@@ -113,7 +119,7 @@ extension Upstream {
   }
 
   /// Ends waits for replicas, and tells the clients what is known so far.
-  private func endHeld(where isOver: (HeldReply) -> Bool) {
+  func endHeld(where isOver: (HeldReply) -> Bool) {
     for item in held.take(where: isOver) {
       refundHeld(item)
       guard let client = clients[item.due.client] else { continue }
@@ -122,8 +128,8 @@ extension Upstream {
       case .confirmation:
         delegate?.replicationConfirmed(client, item.due.position, isConfirmed: false)
       case .write where item.replicas == nil:
-        // The fence has lasted too long, and the next master may or may not have the write.
-        answerUncertain(client, item.due, ErrorReply.heldTooLong(configuration.waitMilliseconds))
+        // The hold has lasted too long, and the next master may or may not have the write.
+        answerUncertain(client, item.due, ErrorReply.heldTooLong)
       case .write:
         meter.unreplicated()
         if operation(of: item.due)?.answersUnconfirmed == true {

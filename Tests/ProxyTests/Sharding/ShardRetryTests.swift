@@ -21,6 +21,29 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// A frozen master can wake and answer before the control plane has noticed its replacement.
+  @Test(arguments: [true, false])
+  func aSilentMastersWritesAreHeldUntilItIsVerified(isReplaced: Bool) {
+    let client = rig.connect()
+    cluster.masters[0].isHoldingReplies = true
+    rig.send(client, "SET {b}key value", "INCR {b}count")
+    cluster.unavailable.insert(0)
+    cluster.publish()
+    cluster.masters[0].isHoldingReplies = false
+    rig.advance(40)
+    #expect(client.replies() == [])
+
+    if isReplaced {
+      cluster.masters[0].store.values[0] = [:]
+      cluster.promote(0)
+    }
+    cluster.unavailable.remove(0)
+    cluster.publish()
+    #expect(client.replies() == ["+OK", isReplaced ? "-\(ErrorReply.uncertain)" : ":1"])
+    #expect(cluster.value(of: "{b}key") == "value")
+    rig.expectNothingHeld()
+  }
+
   /// Lock libraries use scripts with several keys, of which only some exist.
   @Test func aLockScriptOutlastsTryAgain() {
     let client = rig.connect()

@@ -81,8 +81,11 @@ struct HeldReplies {
   /// Whether this process may have been stalled. If another master took over meanwhile, writes that
   /// this one acknowledges are lost.
   private(set) var isViewStale = false
-  /// Whether any write's reply may have to be held or recorded: under a fence, with a stale view,
-  /// or until a sentinel has confirmed the generation.
+  /// Whether the master is out of use and may have been replaced. A frozen master that wakes after
+  /// its replacement acknowledges its queued writes, and then loses them.
+  private(set) var isMasterUnverified = false
+  /// Whether any write's reply may have to be held or recorded: under a fence, with a stale view or
+  /// an unverified master, or until a sentinel has confirmed the generation.
   private var isViewUncertain = false
   /// When the replicas began to follow the master; `notYet` while a planned failover reconfigures
   /// them, or the master is provisional.
@@ -106,7 +109,8 @@ struct HeldReplies {
     }
     // A view is serving only after the control plane has verified the master.
     if view.isServing, !isStallSuspected { isViewStale = false }
-    isViewUncertain = isFenced || isViewStale || view.isProvisional
+    isMasterUnverified = !view.isServing && !view.isHopeless
+    isViewUncertain = isFenced || isViewStale || isMasterUnverified || view.isProvisional
   }
 
   /// Holds the replies to writes until a fresh view arrives.
@@ -132,10 +136,10 @@ struct HeldReplies {
 
   mutating func takeCertain(_ view: MasterView) -> [HeldReply] {
     guard !isViewStale else { return [] }
-    return take { item in
+    return take { [isMasterUnverified] item in
       guard item.generation == view.generation else { return false }
       if item.wantedCount(view) != nil { return false }
-      guard let fence = view.fence else { return true }
+      guard let fence = view.fence else { return item.replicas != nil || !isMasterUnverified }
       return item.purpose == .wait || item.arrivedMilliseconds < fence.coveredMilliseconds
     }
   }
