@@ -105,11 +105,9 @@ package struct ClusterTracker: Sendable {
   ) {
     let previous = probes.result(at: address)
     guard probes.finish(address, .answered(reply)) else { return }
-    if case .failed = previous, let index = shardIndex(at: address), let shard = table[index],
-      !view.shards[index].isServing
-    {
-      // What the replicas said before the master came back does not rule out a failover.
-      for id in shard.followerIDs { probes.invalidate(members[id]?.address) }
+    switch previous {
+    case .answered: break
+    case .unknown, .failed: recheckFollowers(of: address)
     }
     guard let nodes = reply.topology?.table else { return }
     guard !members.isEmpty else {
@@ -117,6 +115,18 @@ package struct ClusterTracker: Sendable {
       return
     }
     if checkCluster(of: nodes, at: address, &notes) { merge(reply, from: address, now) }
+  }
+
+  /// What replicas said before their master answered does not rule out a failover. Their topology
+  /// also shows whether an election is pending.
+  private mutating func recheckFollowers(of master: NodeAddress) {
+    guard let index = shardIndex(at: master), let shard = table[index],
+      !view.shards[index].isServing
+    else { return }
+    for id in shard.followerIDs {
+      probes.invalidate(members[id]?.address)
+      probes.requestTopology(members[id]?.address, spacing: 0)
+    }
   }
 
   /// Returns whether a topology describes the cluster in use.

@@ -2,6 +2,10 @@
 
 /// Decides whether one shard is served, and numbers the generations of its index.
 struct ShardPublisher {
+  /// How long a master that is flagged `fail` waits for its replacement. The best replica starts an
+  /// election within one second of the flag, and the next one a second later.
+  private static let electionMilliseconds: Int64 = 3000
+
   private(set) var view = MasterView.initial
   /// Since when the shard has been served, or not served.
   private(set) var sinceMilliseconds: Int64?
@@ -12,6 +16,8 @@ struct ShardPublisher {
   private var isNewlyPromoted = false
   /// Whether the current gap was caused by a stall, which is logged once for all shards.
   private var isStalled = false
+  /// Since when the master has answered its probes.
+  private var answeringSince: Int64?
 
   mutating func stalled() { (isStalled, isNewlyPromoted) = (isStalled || view.isServing, false) }
 
@@ -38,6 +44,7 @@ struct ShardPublisher {
     }
     view.runID = view.runID ?? runID
     if probes.failure(of: master) != nil { isNewlyPromoted = false }
+    answeringSince = runID == nil ? nil : answeringSince ?? input.now
 
     let followers = input.followers(of: shard)
     // Without other replicas the former master counts, as with Sentinel. A node whose shard is
@@ -46,7 +53,7 @@ struct ShardPublisher {
     view.replicaCount = max(
       followers.count { !$0.isMaster && $0.allowsFailover }, hasFormerMaster ? 1 : 0)
     let isContinuing = wasServing && !isNewGeneration
-    if let reason = obstacle(master, followers, probes, isContinuing: isContinuing) {
+    if let reason = obstacle(master, followers, probes, input.now, isContinuing: isContinuing) {
       view.state = .waiting(reason: reason)
     } else {
       view.state = .serving(isProvisional: false)
@@ -57,7 +64,7 @@ struct ShardPublisher {
 
   /// Why the master cannot be used; nil if it can.
   private func obstacle(
-    _ master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes,
+    _ master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes, _ now: Int64,
     isContinuing: Bool
   ) -> String? {
     // A busy node may still be the master, so its last reply stays valid.
@@ -75,7 +82,12 @@ struct ShardPublisher {
       guard probes.failure(of: follower) == nil else { return false }
       return probes.identity(of: follower).map(follower.isConfirmed) != true
     }
-    return isUnsettled ? "confirming \(name) with its replicas" : nil
+    if isUnsettled { return "confirming \(name) with its replicas" }
+    // A master's return does not stop the election, which would discard its last writes.
+    let isElectionPending =
+      master.isFailed && now - (answeringSince ?? now) < Self.electionMilliseconds
+      && followers.contains { !$0.isMaster && $0.allowsFailover && !$0.isFailed }
+    return isElectionPending ? "the cluster marked \(name) as failed and is replacing it" : nil
   }
 
   private mutating func resumed(_ shard: ShardTable.Shard, _ notes: inout [ClusterNote]) {

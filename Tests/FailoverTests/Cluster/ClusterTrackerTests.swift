@@ -160,6 +160,70 @@ struct ClusterTrackerTests {
     #expect(host.served.last == cluster.address(3) && host.view.shards.count == 3)
   }
 
+  /// Freezes node 0, and wakes it before any replica is promoted.
+  private func freezeAndWake(isMarkedFailed: Bool) {
+    cluster.nodes[0].condition = .frozen
+    cluster.run(for: 2000)
+    for node in 1..<6 { cluster.nodes[node].lines[0].isFailed = isMarkedFailed }
+    cluster.nodes[0].condition = .running
+    cluster.run(for: 600)
+  }
+
+  @Test func aMasterThatWakesBeforeItIsMarkedAsFailedIsServed() {
+    let host = startedHost()
+    freezeAndWake(isMarkedFailed: false)
+    #expect(host.route(0) == 0)
+  }
+
+  /// The flag `fail` outlasts the master's return, so the election still takes place.
+  @Test func aMasterThatWakesDuringItsElectionIsNotServed() {
+    let host = startedHost()
+    freezeAndWake(isMarkedFailed: true)
+    #expect(host.reason.contains("marked a0:7000 as failed"))
+    cluster.promote(3)
+    cluster.run(for: 100)
+    #expect(host.route(0) == 3)
+    #expect(host.served.count { $0 == cluster.address(0) } == 1)
+  }
+
+  /// A paused virtual machine stops both the daemon and a master.
+  @Test func anElectionThatBeganDuringAStallIsNoticed() {
+    let host = startedHost()
+    for node in 1..<6 { cluster.nodes[node].lines[0].isFailed = true }
+    host.report(.stoodStill(isRepeated: false), shard: 0)
+    cluster.run(for: 100)
+    #expect([0, 6000].map(host.route) == [nil, 1])
+  }
+
+  @Test func aFailedMasterIsServedAgainIfNoReplicaWins() {
+    let host = startedHost()
+    for _ in 0..<2 {
+      freezeAndWake(isMarkedFailed: true)
+      #expect(host.route(0) == nil)
+      cluster.run(for: 3000)
+      #expect(host.route(0) == 0)
+    }
+  }
+
+  @Test func aFailedMasterWithoutACandidateIsServedImmediately() {
+    for node in 0..<6 { cluster.nodes[node].lines[3].allowsFailover = false }
+    let host = startedHost()
+    freezeAndWake(isMarkedFailed: true)
+    #expect(host.route(0) == 0)
+  }
+
+  @Test func aReplicaThatAnsweredBeforeItsMasterDoesNotConfirmIt() {
+    let host = startedHost()
+    host.delayMilliseconds[cluster.address(0)] = 20
+    host.report(.stoodStill(isRepeated: false), shard: 0)
+    cluster.run(for: 10)
+    cluster.nodes[0].isStale = true
+    cluster.promote(3)
+    cluster.run(for: 100)
+    #expect(host.route(0) == 3)
+    #expect(host.served.count { $0 == cluster.address(0) } == 1)
+  }
+
   @Test func aDeposedMasterIsDroppedEvenIfItsSuccessorIsUnreachable() {
     let host = startedHost()
     let generation = host.view.shards[0].generation

@@ -19,6 +19,8 @@ final class SimulatedHost {
   private(set) var served: [NodeAddress] = []
   /// Answers for addresses outside the cluster, or in place of its nodes. They take precedence.
   var outside: (ClusterProbe, NodeAddress) -> ClusterEvent? = { _, _ in nil }
+  /// An additional delay for the answers of these nodes.
+  var delayMilliseconds: [NodeAddress: Int64] = [:]
   /// Whether epochs may go back, because the cluster is replaced.
   var expectsNewCluster = false
 
@@ -95,7 +97,7 @@ final class SimulatedHost {
     let event =
       outside(probe, address) ?? cluster.answer(probe, at: address) ?? .failed(address, .refused)
     let delay = event == .failed(address, .timedOut) ? 500 : cluster.random.number(in: 1..<4)
-    cluster.after(Int64(delay)) { [weak self] in
+    cluster.after(Int64(delay) + delayMilliseconds[address, default: 0]) { [weak self] in
       self?.inFlight.remove(address)
       self?.send(event)
     }

@@ -16,6 +16,17 @@ struct ClusterFailoverTests {
     }
   }
 
+  @Test("A frozen master that wakes just before or after the promotion loses no write")
+  func earlyWake() async throws {
+    try await ClusterRig.with(RedisCluster.Options()) { rig in
+      for (shard, wake) in zip(rig.shards, RedisCluster.Wake.allCases) {
+        try await rig.underLoad("\(wake)", slot: shard.slot(), failedShard: shard) { _ in
+          try await rig.cluster.freezeMaster(of: shard, until: wake)
+        }
+      }
+    }
+  }
+
   @Test("Fast failover replaces a dead master, and leaves a planned failover alone")
   func fastAndPlannedFailover() async throws {
     try await ClusterRig.with(arguments: Self.fastFailover) { rig in
@@ -75,10 +86,7 @@ struct ClusterFailoverTests {
       shard.master.freeze()
       try await rig.cluster.waitForPromotion(in: shard)
       try await progress()
-      shard.master.thaw()
-      try await eventually("demotion of \(shard.master)") {
-        try await shard.master.info("replication")["role"] == "slave"
-      }
+      try await shard.thawUntilDemoted()
     }
   }
 

@@ -37,6 +37,7 @@ private struct ClusterNemesis: Sendable {
   private let isFastFailover: Bool
   /// One step per shard, because Redis limits how often a node may start an election.
   private let steps: [Step]
+  private let wake: RedisCluster.Wake
 
   init(seed: UInt64) {
     var random = SeededGenerator(seed: seed)
@@ -47,6 +48,7 @@ private struct ClusterNemesis: Sendable {
         daemonFault: DaemonFault.allCases.randomElement(using: &random) ?? .restart,
         daemonDelayMilliseconds: Int.random(in: 0...500, using: &random))
     }
+    wake = random.oneIn(3) ? .election : .promotion
   }
 
   func run() async throws {
@@ -97,12 +99,7 @@ private struct ClusterNemesis: Sendable {
       try await shard.master.restart()
       return [began.lag]
     case .freeze:
-      shard.master.freeze()
-      try await cluster.waitForPromotion(in: shard)
-      shard.master.thaw()
-      try await eventually("demotion of \(shard.master)") {
-        try await shard.master.info("replication")["role"] == "slave"
-      }
+      try await cluster.freezeMaster(of: shard, until: wake)
       return [began.lag]
     case .plannedFailover:
       try await cluster.failOver(to: shard.replica)

@@ -23,6 +23,33 @@ extension RedisCluster.Shard {
   }
 
   var replica: Node { get throws { try #require(replicas.first) } }
+
+  func thawUntilDemoted() async throws {
+    master.thaw()
+    try await eventually("demotion of \(master)") {
+      try await master.info("replication")["role"] == "slave"
+    }
+  }
+}
+
+extension RedisCluster {
+  /// When a frozen master wakes. In both cases it still considers itself the master.
+  enum Wake: CaseIterable { case promotion, election }
+
+  /// Freezes a master, wakes it, and waits until it has become a replica.
+  func freezeMaster(of shard: Shard, until wake: Wake) async throws {
+    let id = try #require(try await shard.master.query(["CLUSTER", "MYID"]).text)
+    shard.master.freeze()
+    switch wake {
+    case .promotion: try await waitForPromotion(in: shard)
+    case .election:
+      try await eventually("the flag fail on \(shard.master)", every: 10) { () -> Bool in
+        let nodes = try await shard.replica.query(["CLUSTER", "NODES"]).text ?? ""
+        return nodes.split(separator: "\n").contains { $0.hasPrefix(id) && $0.contains(",fail ") }
+      }
+    }
+    try await shard.thawUntilDemoted()
+  }
 }
 
 extension HashSlot {
