@@ -56,6 +56,60 @@ import Testing
     }
   }
 
+  @Test func aLoginPrunesOnlyConfirmedDeletions() async throws {
+    try await withSessions({ $0.isCluster = true }) { rig, runner in
+      let deleted = try Self.attach("a", runner)
+      #expect(runner.confirmations == 0)
+      runner.isConfirming = false
+      try runner.run("LOGOUTALL", "u")
+      _ = try Self.attach("b", runner)
+      try Self.store(deleted, runner)
+      #expect(try rig.connect().run("LOGOUTALL", "u")["count"] == .integer(2))
+
+      runner.isConfirming = true
+      _ = try runner.redis(bytes("DEL"), bytes(Self.attach("expired", runner)))
+      _ = try Self.attach("c", runner)
+      #expect(try Self.members(runner).count == 1)
+    }
+  }
+
+  @Test func theIndexStaysBoundedWhileAReplicaIsDown() async throws {
+    let change: (inout SessionConfiguration) -> Void = {
+      $0.isCluster = true
+      $0.perUserMax = 2
+    }
+    try await withSessions(change) { _, runner in
+      runner.isConfirming = false
+      var keys: [String] = []
+      for number in 0..<Fragment.pageEntries + 10 {
+        keys.append(try Self.attach("key\(1000 + number)", runner))
+        let live = try keys.suffix(4).filter { try Self.exists(bytes($0), runner) }
+        #expect(live == Array(keys.suffix(2)))
+        #expect(try Self.members(runner).count <= 2 + Fragment.pageEntries)
+      }
+    }
+  }
+
+  @Test(arguments: [true, false])
+  func aFailoverDuringPruningEvictsNoLiveKey(isCluster: Bool) async throws {
+    let change: (inout SessionConfiguration) -> Void = {
+      $0.isCluster = isCluster
+      $0.perUserMax = Int64(Fragment.pageEntries + 1)
+    }
+    try await withSessions(change) { _, runner in
+      let keys = try (0..<Fragment.pageEntries).map { try Self.attach("key\($0)", runner) }
+      _ = try runner.redis(bytes("DEL"), bytes(Self.attach("last", runner)))
+      var hasFailedOver = false
+      runner.beforeCall = { [unowned runner] (call: RedisCall) in
+        guard !hasFailedOver, text(call.request).contains("ZSCAN") else { return }
+        (hasFailedOver, runner.hasMasterChanged) = (true, true)
+      }
+      _ = try Self.attach("new", runner)
+      #expect(hasFailedOver)
+      #expect(try keys.filter { try !Self.exists(bytes($0), runner) } == [])
+    }
+  }
+
   @Test func aLogoutFindsAnEvictedKeyThatCameBack() async throws {
     let change: (inout SessionConfiguration) -> Void = {
       $0.isCluster = true
@@ -63,6 +117,7 @@ import Testing
     }
     try await withSessions(change) { _, runner in
       let evicted = try Self.attach("a", runner)
+      runner.isConfirming = false
       _ = try Self.attach("b", runner)
       #expect(try !Self.exists(bytes(evicted), runner))
       try Self.store(evicted, runner)

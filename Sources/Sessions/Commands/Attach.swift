@@ -41,7 +41,8 @@ struct SessionAttach: Procedure {
   private let entry: IndexEntry
   /// The address, a line feed and the `META`. Nil if neither was given.
   private let about: [UInt8]?
-  private var isPruned = false
+  /// ``Flow/restarts`` at the last pruning, which a failover can interrupt or undo.
+  private var prunedAtRestart: Int?
 
   init(_ context: SessionContext, user: [UInt8], _ entry: IndexEntry, about: [UInt8]?) {
     flow = Flow(context)
@@ -79,15 +80,18 @@ struct SessionAttach: Procedure {
   private mutating func trim(_ oldest: [EntryStatus], excess: Int64) -> SessionStep {
     let dead = oldest.filter { !$0.isLive }.map(\.entry)
     // Expired entries beyond this page must not cost a live key its place.
-    if excess > dead.count, oldest.count >= Fragment.pageEntries - 1, !isPruned {
-      isPruned = true
+    if excess > dead.count, oldest.count >= Fragment.pageEntries - 1,
+      prunedAtRestart != flow.restarts
+    {
+      prunedAtRestart = flow.restarts
       return pruneAttached(of: user) { $0.begin() }
     }
     let live = oldest.filter(\.isLive).prefix(Int(max(0, excess - Int64(dead.count))))
     let revocation = Revocation(
       user: user, index: keys.attached(toUser: user), reason: .evicted, nonce: bytes(0))
-    return end(live.map(\.entry), revocation, dropping: dead) { _, _ in
-      .reply(.value(.simple("OK")))
+    return end(live.map(\.entry), revocation, dropping: dead) { work, _ in
+      let done = SessionStep.reply(.value(.simple("OK")))
+      return work.flow.postponedRemovals.isEmpty ? done : work.confirmRevocation { _, _ in done }
     }
   }
 }

@@ -59,8 +59,12 @@ extension Procedure {
   }
 
   /// Removes the entries of attached keys that no longer exist, one page at a time.
+  ///
+  /// This bounds the index, so in a cluster it proceeds even if replicas do not confirm in time.
+  /// After one such timeout, it no longer waits for them.
   mutating func pruneAttached(
-    of user: [UInt8], from cursor: [UInt8] = bytes(0), pages: Int = 0, then next: @escaping Next
+    of user: [UInt8], from cursor: [UInt8] = bytes(0), pages: Int = 0, waits: Bool = true,
+    then next: @escaping Next
   ) -> SessionStep {
     let index = keys.attached(toUser: user)
     let words = [index, cursor, bytes("COUNT"), bytes(Fragment.pageEntries)]
@@ -71,10 +75,15 @@ extension Procedure {
       return work.examine(IndexEntry.all(in: parts[1]), of: user) { work, statuses in
         let dead = statuses.filter { !$0.isLive }.map(\.entry)
         let revocation = Revocation(user: user, index: index, reason: .evicted, nonce: bytes(0))
-        return work.end([], revocation, dropping: dead) { work, _ in
-          guard cursor != bytes(0), pages < Self.pagesMax else { return next(&work) }
-          return work.pruneAttached(of: user, from: cursor, pages: pages + 1, then: next)
+        let drop: Then<Bool> = { work, waits in
+          work.send(work.dropping([], dead: dead, revocation)) { work, _ in
+            guard cursor != bytes(0), pages < Self.pagesMax else { return next(&work) }
+            return work.pruneAttached(
+              of: user, from: cursor, pages: pages + 1, waits: waits, then: next)
+          }
         }
+        guard work.keys.isCluster, waits, !dead.isEmpty else { return drop(&work, waits) }
+        return work.confirm(then: drop)
       }
     }
   }

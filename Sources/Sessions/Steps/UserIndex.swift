@@ -202,17 +202,15 @@ extension Procedure {
   private mutating func droppingOrPostponing(
     _ revoked: [IndexEntry], dead: [IndexEntry], _ revocation: Revocation
   ) -> [RedisCall] {
+    let removals = dropping(revoked, dead: dead, revocation)
     guard keys.isCluster, revocation.index == keys.attached(toUser: revocation.user) else {
-      return dropping(revoked, dead: dead, revocation)
+      return removals
     }
-    // A login waits for no replica, and must still keep the index small.
-    if revocation.reason == .evicted { return dropping([], dead: dead, revocation) }
-    let removals = dropping(revoked, dead: dead, revocation).map(\.optional)
-    flow.postponedRemovals += removals
+    flow.postponedRemovals += removals.map(\.optional)
     return []
   }
 
-  private func dropping(_ revoked: [IndexEntry], dead: [IndexEntry], _ revocation: Revocation)
+  func dropping(_ revoked: [IndexEntry], dead: [IndexEntry], _ revocation: Revocation)
     -> [RedisCall]
   {
     // Any other member belongs to an application that uses the same key name.
