@@ -67,7 +67,7 @@ extension Doctor {
       return Finding(
         .critical, "slots-unassigned", node.address,
         "only \(assigned) of \(slotCount) hash slots are assigned",
-        "Requests for the other slots fail. Run redis-cli --cluster fix.")
+        "Requests for the other slots fail. Stop all writes, then run redis-cli --cluster fix.")
     }
   }
 

@@ -114,7 +114,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: only {{ $value }} of 16384 hash slots belong to a shard"
           description: >-
-            Requests for the other slots fail. Run `holdfast doctor`, then `redis-cli --cluster fix`.
+            Requests for the other slots fail. Run `holdfast doctor`. Stop all writes before `redis-cli --cluster fix`.
           runbook: "troubleshooting.md in the manual, section HoldfastSlotsUnassigned"
 
       - alert: HoldfastWritesFenced

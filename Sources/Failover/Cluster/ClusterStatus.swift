@@ -80,7 +80,7 @@ extension ClusterTracker {
     case .unassignedSlots:
       status.risk =
         "no shard owns \(unassigned) of the hash slots, so requests for them fail; "
-        + "run redis-cli --cluster fix"
+        + "stop all writes, then run redis-cli --cluster fix"
     }
     return status
   }

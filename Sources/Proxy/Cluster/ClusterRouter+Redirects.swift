@@ -86,7 +86,7 @@ extension ClusterRouter {
       }
       isStale = destination == nil
     case .tryAgain: isStale = false
-    case .clusterDown: isStale = true
+    case .clusterDown, .unassigned: isStale = true
     }
     if isStale, now - staleReportMilliseconds >= Self.staleReportIntervalMilliseconds {
       staleReportMilliseconds = now

@@ -11,6 +11,8 @@ enum Redirect: Equatable {
   /// The slot is being migrated, and the command's keys are split between two nodes.
   case tryAgain
   case clusterDown
+  /// The node knows no owner of the slot.
+  case unassigned
 
   struct Endpoint: Equatable {
     /// Nil if the node has the same host as the one that replied, or its host is unknown.
@@ -27,7 +29,7 @@ enum Redirect: Equatable {
     let words = String(decoding: reply.dropFirst().dropLast(2), as: UTF8.self).split(separator: " ")
     switch words.first {
     case "TRYAGAIN": self = .tryAgain
-    case "CLUSTERDOWN": self = .clusterDown
+    case "CLUSTERDOWN": self = words.last == "served" ? .unassigned : .clusterDown
     case "MOVED", "ASK":
       // An IPv6 address has no brackets here, so the port follows the last colon.
       guard words.count == 3, let slot = Int(words[1]).flatMap(HashSlot.init(index:)),
@@ -46,6 +48,7 @@ enum Redirect: Equatable {
     case .moved(let slot, _): "no verified master owns hash slot \(slot)"
     case .ask, .tryAgain: "the command's hash slot is being migrated; run holdfast doctor"
     case .clusterDown: "the cluster is down"
+    case .unassigned: "no shard owns the command's hash slot; run holdfast doctor"
     }
   }
 }

@@ -102,6 +102,17 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test func aSlotThatANodeDoesNotServeIsNotBlamedOnTheWholeCluster() {
+    let client = rig.connect()
+    cluster.masters[2].fault = { command, _ in
+      command.hasPrefix("GET") ? .error("CLUSTERDOWN Hash slot not served") : nil
+    }
+    rig.send(client, "GET {a}")
+    rig.advance(15_500, step: 500)
+    let reason = "no shard owns the command's hash slot; run holdfast doctor"
+    #expect(client.replies() == ["-\(ErrorReply.noMaster(reason))"])
+  }
+
   @Test(arguments: ["GET {a}", "SET {a} second"])
   func aRejectedWriteIsNotReorderedWithALaterCommand(later: String) {
     let client = rig.connect()
