@@ -24,4 +24,14 @@ import Testing
     }
     #expect(dropped == [nil, nil, logouts[0]])
   }
+
+  @Test(arguments: [true, false]) func aNewMasterResetsTheBackoff(isReplaced: Bool) throws {
+    var pending = PendingRevocations()
+    _ = pending.add(PendingDenial(members: [[1]]), failures: 5, countMax: 2, at: 0)
+    let attempt = pending.take(at: 10_000)
+    if isReplaced { pending.masterChanged(at: 10_000) }
+    _ = pending.failed(try #require(attempt), isWritten: false, countMax: 2, at: 10_000)
+    let isRetried = pending.take(at: 11_000) != nil
+    #expect(isRetried == isReplaced)
+  }
 }
