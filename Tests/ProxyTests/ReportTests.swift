@@ -264,5 +264,6 @@ import Testing
     rig.failovers.record(timeline(1))
     #expect(rig.failovers.all[0].figures.waited == 1)
     #expect(rig.failovers.all[0].figures.longestMilliseconds == 1700)
+    #expect(rig.shard.statistics.longestWaitMilliseconds == 1700)
   }
 }

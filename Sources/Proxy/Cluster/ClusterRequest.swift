@@ -22,6 +22,8 @@ final class ClusterRequest {
   let deadlineMilliseconds: Int64
   /// The bytes that are charged to the owner until the request is answered.
   var keptBytes = 0
+  /// The target of a part that had to wait. A redirect that is followed immediately is no wait.
+  var awaitedTarget: ClusterTarget?
   private(set) var replies: [[UInt8]]
   private(set) var replyBytes = 0
   private var missingCount: Int
@@ -63,6 +65,15 @@ final class ClusterPart {
     case call(RedisCall)
     /// A wait for a replica.
     case confirmation(timeoutMilliseconds: Int64)
+
+    /// How many commands of an app it contains.
+    var commandCount: Int {
+      switch self {
+      case .command: 1
+      case .transaction(_, let count): count
+      case .call, .confirmation: 0
+      }
+    }
   }
 
   /// The lane that a redirect has named.
@@ -93,6 +104,7 @@ final class ClusterPart {
   var readsGlobalEpoch = false
   /// How many times it was parked.
   var attempts = 0
+  var wasSent = false
   /// Whether an attempt on a lost connection may have been executed.
   var mayHaveRun = false
 

@@ -101,6 +101,7 @@ extension ClusterRouter {
   ) {
     state.delay(
       part, .parked(destination, retryMilliseconds: now + pauseMilliseconds, reason: reason))
+    if destination == nil || pauseMilliseconds > 0 { part.request.awaitedTarget = part.target }
     if !state.isListedAsDelayed { delayedClients.append(client.id) }
     state.isListedAsDelayed = true
   }

@@ -132,7 +132,8 @@ final class ClusterRouter: WorkerComponent {
     _ part: ClusterPart, of client: Client, _ state: ClusterClient,
     to destination: ClusterPart.Destination
   ) {
-    part.state = .sent
+    if part.wasSent { context.meter.willRepeat(part.payload.commandCount) }
+    (part.state, part.wasSent) = (.sent, true)
     let lane = lane(.init(destination: destination, isForCalls: !part.isOrdered), of: client, state)
     switch part.payload {
     case .command(let bytes), .transaction(let bytes, _):
@@ -280,6 +281,10 @@ final class ClusterRouter: WorkerComponent {
     }
     guard request.record(reply, at: part.index) else { return }
     keep(-request.keptBytes, for: client, state)
+    if let target = request.awaitedTarget {
+      let began = request.deadlineMilliseconds - configuration.waitMilliseconds
+      upstream(map.shard(of: target) ?? 0).meter.waited(milliseconds: now - began, for: .master)
+    }
     guard case .client(let merge, let isSilent, let isWrite) = request.receiver else {
       delegate?.sessionStepAnswered(request, of: client)
       return

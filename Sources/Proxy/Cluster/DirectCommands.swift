@@ -69,6 +69,7 @@ extension ClusterRouter {
           deadlineMilliseconds: command.sentMilliseconds + configuration.waitMilliseconds)
         request.keptBytes = command.byteCount
         let part = ClusterPart(request, index: 0, .slot(command.slot), .command(bytes))
+        part.wasSent = true
         lane.expect(part)
         parts.append(part)
       }

@@ -26,17 +26,24 @@ struct Inspector: WorkerComponent {
     return result
   }
 
-  /// The deadlines of the clients that wait for a master, with either an unsent or a deferred
+  /// The deadlines of the clients that wait for a master, with an unsent, deferred or redirected
   /// command. Waits for a lock do not count.
   private var waitDeadlines: [ClientID: Int64] {
     var deadlines: [ClientID: Int64] = [:]
-    for client in clients.all where client.isWaitingForUpstream {
-      deadlines[client.id] = client.deadline.milliseconds
+    func add(_ id: ClientID, _ deadline: Int64) {
+      let owner = clients[id]?.lane?.owner ?? id
+      deadlines[owner] = min(deadlines[owner] ?? .max, deadline)
+    }
+    for client in clients.all {
+      if client.isWaitingForUpstream { add(client.id, client.deadline.milliseconds) }
+      guard let state = client.cluster, state.redirectedCount > 0 else { continue }
+      for part in state.parts where !part.isDone && part.request.awaitedTarget != nil {
+        add(client.id, part.request.deadlineMilliseconds)
+      }
     }
     for link in links.all {
       for command in link.deferred.commands where link.upstream.retries.isCounted(command) {
-        deadlines[command.due.client] = min(
-          deadlines[command.due.client] ?? .max, command.deadlineMilliseconds)
+        add(command.due.client, command.deadlineMilliseconds)
       }
     }
     return deadlines

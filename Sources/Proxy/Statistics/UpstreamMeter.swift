@@ -36,7 +36,9 @@ struct UpstreamMeter {
     guard due.sentMicroseconds < masterLostMicroseconds, due.tries == 0, let kind = due.traffic,
       kind != .pinned
     else { return }
-    failover.addWait((nowMicroseconds - due.sentMicroseconds) / 1000)
+    let milliseconds = (nowMicroseconds - due.sentMicroseconds) / 1000
+    counts.longestWaitMilliseconds = max(counts.longestWaitMilliseconds, milliseconds)
+    failover.addWait(milliseconds)
   }
 
   // MARK: Connections to Redis

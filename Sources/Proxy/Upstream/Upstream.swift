@@ -99,7 +99,10 @@ final class Upstream: WorkerComponent {
     {
       context.outbox.append(.figures(self.view.failoverNumber, last))
     }
-    if view.allowsLocks, !self.view.allowsLocks { meter.endFailover(nowMilliseconds: now) }
+    // A cluster's switchover can begin and end with the same view.
+    if view.allowsLocks, !self.view.allowsLocks || isNewFailover && isNewGeneration {
+      meter.endFailover(nowMilliseconds: now)
+    }
     if !view.allowsLocks { meter.noteUnrest() }
     if !view.isServing, self.view.isServing { meter.lostMaster() }
     self.view = view
