@@ -23,19 +23,20 @@ package struct ClusterView: Sendable, Equatable {
 }
 
 /// Which shard owns each hash slot.
-package struct SlotMap: Sendable, Equatable {
+@usableFromInline package struct SlotMap: Sendable, Equatable {
   package static let slotCount = 16_384
-  private static let unassigned = UInt16.max
+  @inlinable static var unassigned: UInt16 { .max }
 
   /// Increases whenever a slot changes its shard. A failover leaves it unchanged.
   package var version: UInt64 = 0
-  private var owners = [UInt16](repeating: unassigned, count: slotCount)
+  @usableFromInline var owners = [UInt16](repeating: unassigned, count: slotCount)
 
   /// Creates a map in which no slot is assigned.
   package init() {}
 
-  /// The index of the shard that owns a slot; nil if the slot is unassigned.
-  package subscript(slot: Int) -> Int? {
+  /// The index of the shard that owns a slot; nil if the slot is unassigned. Inlining saves each
+  /// command three retains.
+  @inlinable package subscript(slot: Int) -> Int? {
     get { owners[slot] == Self.unassigned ? nil : Int(owners[slot]) }
     set { owners[slot] = newValue.map { UInt16($0) } ?? Self.unassigned }
   }

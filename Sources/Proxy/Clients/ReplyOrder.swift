@@ -3,7 +3,8 @@ import DequeModule
 
 /// Keeps a client's replies in command order, whether they come from Redis or from the daemon.
 ///
-/// Each command gets a position. A reply that arrives early is held, which is rare.
+/// Each command gets a position. A reply that arrives early is held. That is common only for a
+/// pipeline on a cluster.
 struct ReplyOrder {
   private(set) var issued: UInt64 = 0
   private(set) var answered: UInt64 = 0
@@ -38,7 +39,7 @@ struct ReplyOrder {
     precondition(
       position >= answered && position + UInt64(count) <= issued, "a command is answered once")
     assert(count == 1 || position == answered)
-    guard position == answered else { return hold(position, Array(reply)) }
+    guard position == answered else { return hold(position, reply) }
     output.append(contentsOf: reply)
     answered += UInt64(count)
     if !messages.isEmpty { releaseMessages(into: &output) }
@@ -79,11 +80,16 @@ struct ReplyOrder {
     }
   }
 
-  private mutating func hold(_ position: UInt64, _ reply: [UInt8]) {
+  private mutating func hold(_ position: UInt64, _ reply: UnsafeRawBufferPointer) {
     // Most replies arrive in order.
     let index = held.lastIndex { $0.position <= position }.map { $0 + 1 } ?? 0
     precondition(index == 0 || held[index - 1].position != position)
-    held.insert((position, reply), at: index)
+    // Appending is much cheaper than inserting at the end.
+    if index == held.count {
+      held.append((position, Array(reply)))
+    } else {
+      held.insert((position, Array(reply)), at: index)
+    }
     heldBytes += reply.count
   }
 }

@@ -103,16 +103,14 @@ extension Worker {
       let client = clients[entry.client],
       entry.position + UInt64(entry.answered) == client.order.answered
     else { return nil }
-    var (end, count) = (start + first.byteCount, UInt32(1))
+    let left = entry.count - entry.answered
     if client.origin == .commandLane,
-      deliverDirect(
-        UnsafeRawBufferPointer(rebasing: bytes[start..<end]), of: client, link, upstream)
+      let length = deliverDirect(first, bytes, from: start, count: left, of: client, link, upstream)
     {
-      return first.byteCount
+      return length
     }
-    while entry.answered + count < entry.count, let frame = link.scanner.peek(in: bytes, from: end),
-      !frame.isError, !frame.isPush
-    {
+    var (end, count) = (start + first.byteCount, UInt32(1))
+    while count < left, let frame = link.scanner.peekPlain(in: bytes, from: end) {
       end += frame.byteCount
       count += 1
     }
@@ -149,9 +147,13 @@ extension RequestScanner {
 }
 
 extension ReplyScanner {
+  /// Returns the next reply, unless it is incomplete, an error or a push.
   @inline(__always)
-  fileprivate mutating func peek(in bytes: UnsafeRawBufferPointer, from start: Int) -> Frame? {
-    do { return try next(in: bytes, from: start) } catch {
+  mutating func peekPlain(in bytes: UnsafeRawBufferPointer, from start: Int) -> Frame? {
+    do {
+      guard let frame = try next(in: bytes, from: start) else { return nil }
+      return frame.isError || frame.isPush ? nil : frame
+    } catch {
       reset()
       return nil
     }

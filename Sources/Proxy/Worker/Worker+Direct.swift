@@ -49,25 +49,34 @@ extension Worker {
     return frame.count
   }
 
-  /// Passes a reply that `deliverBatch` has accepted for a lane to the lane's owner. Returns false
-  /// if the reply must go through the lane's output.
+  /// Passes up to `count` replies that `deliverBatch` has accepted for a lane to the lane's owner.
+  /// Returns their length in bytes, or nil if `first` must go through the lane's output.
   func deliverDirect(
-    _ reply: UnsafeRawBufferPointer, of inner: Client, _ link: Link, _ upstream: Upstream
-  ) -> Bool {
-    // The lane's output and held replies must be matched in order with this reply.
-    guard let cluster, let lane = inner.lane, lane.direct.count > 0, inner.output.isEmpty,
-      !inner.order.isHolding, inner.block == nil, let owner = clients[lane.owner],
-      let state = owner.cluster, let due = link.queue.takeReply(),
+    _ first: Frame, _ bytes: UnsafeRawBufferPointer, from start: Int, count: UInt32,
+    of inner: Client, _ link: Link, _ upstream: Upstream
+  ) -> Int? {
+    // The lane's output and held replies must be matched in order with these replies.
+    guard let cluster, let lane = inner.lane, inner.output.isEmpty, !inner.order.isHolding,
+      let owner = clients[lane.owner], let state = owner.cluster
+    else { return nil }
+    var (frame, end, left) = (first, start, count)
+    while inner.block == nil, lane.direct.count > 0, let due = link.queue.takeReply(),
       let command = lane.direct.popFirst()
-    else { return false }
-    link.failureCount = 0
-    context.meter.answered(due, isError: false)
-    upstream.meter.answered(due)
-    context.budget.refund(inner, due.releasedBytes)
-    inner.order.skip()
-    state.finishDirect()
-    cluster.keep(-command.byteCount, for: owner, state)
-    context.answer(owner, command.position, reply)
-    return true
+    {
+      link.failureCount = 0
+      context.meter.answered(due, isError: false)
+      upstream.meter.answered(due)
+      context.budget.refund(inner, due.releasedBytes)
+      inner.order.skip()
+      state.finishDirect()
+      cluster.keep(-command.byteCount, for: owner, state)
+      let reply = UnsafeRawBufferPointer(rebasing: bytes[end..<end + frame.byteCount])
+      context.answer(owner, command.position, reply)
+      end += frame.byteCount
+      left -= 1
+      guard left > 0, let next = link.scanner.peekPlain(in: bytes, from: end) else { break }
+      frame = next
+    }
+    return end > start ? end - start : nil
   }
 }
