@@ -39,7 +39,7 @@ struct Meter {
   }
   mutating func answeredHere() { counts.answeredHere += 1 }
 
-  /// Redirected commands are about to be sent again, and must not be counted twice.
+  /// Redirected commands are about to be retried, and must not be counted twice.
   mutating func willRepeat(_ count: Int) { withdrawnCount += count }
 
   /// A sent command was requeued, and must not be counted twice.
