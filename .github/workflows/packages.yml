@@ -39,7 +39,7 @@ jobs:
         run: |
           version=${GITHUB_REF_NAME#v}
           if ! ls .build/package/holdfast[_-]"$version"[_-]*; then
-            echo "The tag $GITHUB_REF_NAME does not match the version in Sources/holdfastd/Holdfastd.swift." >&2
+            echo "The tag $GITHUB_REF_NAME does not match the version in Sources/Wording/Version.swift." >&2
             exit 1
           fi
       - uses: actions/upload-artifact@v4

@@ -52,7 +52,7 @@ def redis():
 
 
 def install(package):
-    output(*package.install, f"{HERE}/0.1.0.{package.name}", seconds=90)
+    output(*package.install, f"{HERE}/first.{package.name}", seconds=90)
     if not package.starts_socket:
         systemctl("enable", "--now", SOCKET)
     socket = show("ActiveState", SOCKET), show("UnitFileState", SOCKET)
@@ -84,7 +84,7 @@ def upgrade(package):
         thread.start()
     wait_until("a crowd that is served", lambda: min(served) > 5)
     pid = main_pid()
-    output(*package.install, f"{HERE}/0.1.1.{package.name}", seconds=90)
+    output(*package.install, f"{HERE}/upgrade.{package.name}", seconds=90)
     wait_until("the new daemon", lambda: state() == ("active", "running") and main_pid() != pid)
     reached = list(served)
     wait_until("a crowd that is served again", lambda: all(now > then + 5 for now, then in zip(served, reached)))
