@@ -26,7 +26,7 @@ jobs:
       - name: Install prerequisites
         run: |
           apt-get -q update
-          apt-get -q install -y --no-install-recommends bzip2 ca-certificates curl git procps python3 python3-venv
+          apt-get -q install -y --no-install-recommends bzip2 ca-certificates curl git procps python3 python3-venv zstd
       - uses: actions/checkout@v4
         with:
           # .ci/lint checks its exemption list against an earlier commit.
@@ -37,6 +37,34 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # Package.resolved is not committed, and some test tools are not pinned, so both caches expire every week.
+      - name: Compute the cache keys
+        id: keys
+        run: |
+          echo "week=$(date -u +%G-%V)" >>"$GITHUB_OUTPUT"
+          system=$({ swift --version && dpkg-query -W libc6-dev python3; } 2>&1 | sha256sum | cut -c 1-16)
+          echo "system=$RUNNER_ARCH-$system" >>"$GITHUB_OUTPUT"
+      # SwiftPM compares modification times. The dependencies' checkouts keep theirs in the cache, so they are not
+      # compiled again. Holdfast's own files get new ones from the checkout, so they always are. There are no fallback
+      # keys, because a module left over from another manifest could hide a missing dependency.
+      - name: Cache the Swift dependencies
+        uses: actions/cache@v4
+        with:
+          key: swift-${{ steps.keys.outputs.system }}-${{ steps.keys.outputs.week }}-${{ hashFiles('Package.swift', 'Tests/Benchmarks/Package.swift', 'Tests/Integration/Conformance/apps/swift/*/Package.swift', 'Tests/Tools/lib.sh') }}
+          path: |
+            .build/*
+            !.build/*-logs
+            .build-drivers/swift
+            Tests/Benchmarks/.build
+      - name: Cache the linters, test servers and client libraries
+        uses: actions/cache@v4
+        with:
+          key: tools-${{ steps.keys.outputs.system }}-${{ steps.keys.outputs.week }}-${{ hashFiles('.ci/lint', 'Tests/Integration/Servers/run', 'Tests/Integration/Drivers/install.sh', 'Tests/Integration/Conformance/apps/*/install') }}
+          path: |
+            .build-lint
+            .build-servers
+            .build-drivers/*
+            !.build-drivers/swift
       - name: Run all checks
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
