@@ -5,10 +5,7 @@
 FROM swift:6.3-bookworm AS build
 COPY . /src
 WORKDIR /src
-RUN bash -euo pipefail -c '. Tests/Tools/lib.sh; need_packages "${build_packages[@]}"; mkdir /out; \
-    for program in holdfastd holdfast; do \
-      "${release_build[@]}" --product $program; strip -o /out/$program .build/release/$program; \
-    done'
+RUN systemd/build && install -D --strip -t .build/image .build/release/holdfastd .build/release/holdfast
 
 FROM debian:bookworm-slim
 RUN apt-get update \
@@ -17,7 +14,7 @@ RUN apt-get update \
     && groupadd --gid 2001 holdfast-clients \
     && useradd --uid 2000 --gid 2001 --no-create-home --shell /usr/sbin/nologin holdfastd \
     && install -d -o 2000 -g 2001 -m 2750 /run/holdfast && install -d -o 2000 -g 2001 -m 0750 /var/lib/holdfast
-COPY --from=build /out/ /usr/bin/
+COPY --from=build /src/.build/image/ /usr/bin/
 COPY systemd/debian/copyright /usr/share/doc/holdfast/copyright
 # systemd normally sets this. Without it, pending revocations and failover reports are lost on restart.
 ENV STATE_DIRECTORY=/var/lib/holdfast
