@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Install, upgrade under load, remove and purge, inside the box, as root: the Debian package, then the RPM."""
+"""Install, upgrade under load, remove and purge, inside the box, as root: the Debian package, the RPM, then
+systemd/install."""
 import os
 import subprocess
 import sys
@@ -107,6 +108,27 @@ def purge(package):
     check(f"{package.name} purged: nothing is left behind", not left, left)
 
 
+def from_source():
+    """The manual's commands after systemd/build, on a system without the packages' users."""
+    for user in ("userdel holdfastd", "groupdel holdfast-clients", "groupdel holdfast-admin"):
+        output(*user.split())
+    for variables in ([], ["PREFIX=/usr/local"]):
+        command = ["env", *variables, "/opt/holdfast-source/systemd/install"]
+        name = " ".join([*variables, "systemd/install"])
+        output(*command, seconds=90)
+        systemctl("enable", "--now", SOCKET)
+        with resp.Connection(PATH, timeout=30) as connection:
+            check(f"{name}: the first client is served", connection.call("SET", "first", "1") == b"OK")
+        systemctl("enable", SERVICE)
+        systemctl("reload", SERVICE)
+        output(*command, "--uninstall")
+        states = show("ActiveState", SOCKET), state()[0]
+        check(f"{name} --uninstall: nothing runs", states == ("inactive", "inactive"), states)
+        left = output("find", "/etc/systemd", "/usr", "-name", "*holdfast*", "-not", "-name", "*.service.d").split()
+        check(f"{name} --uninstall: nothing is left behind", not left, left)
+        check(f"{name} --uninstall: the configuration is kept", os.path.exists("/etc/holdfast/holdfastd.yaml"))
+
+
 def main():
     redis()
     for package in FORMATS:
@@ -115,6 +137,10 @@ def main():
                 step(package)
             except Exception as error:  # one step's trouble is not the next one's
                 check(f"{package.name} {step.__name__}", False, repr(error))
+    try:
+        from_source()
+    except Exception as error:
+        check("systemd/install", False, repr(error))
     if failed:
         print(output("journalctl", "--no-pager", "-n", "40", "-u", SERVICE, check=False))
     return 1 if failed else 0
