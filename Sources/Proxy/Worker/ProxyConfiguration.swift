@@ -98,6 +98,8 @@ public struct ProxyConfiguration: Sendable {
   public var access: AccessPolicy?
   /// Nil unless the upstreams are the shards of a cluster. It cannot change while a worker runs.
   package var cluster: ClusterOptions?
+  /// Tests turn this off to compare the fast paths with the general path. No setting changes it.
+  package var usesFastPaths = true
   /// The daemon's version, for `INFO` and `HELLO`.
   public var version = productVersion
 

@@ -16,7 +16,7 @@ extension Worker {
     while link.id == id {
       do throws(ProtocolError) {
         guard let frame = try link.scanner.next(in: bytes, from: offset) else { return offset }
-        if let byteCount = deliverBatch(link, upstream, frame, bytes, from: offset) {
+        if usesFastPaths, let byteCount = deliverBatch(link, upstream, frame, bytes, from: offset) {
           offset += byteCount
           continue
         }

@@ -78,7 +78,7 @@ extension Worker {
     {
       do throws(ProtocolError) {
         guard let request = try client.scanner.next(in: bytes, from: offset) else { break reading }
-        if let byteCount = forwardBatch(client, request, bytes, from: offset) {
+        if usesFastPaths, let byteCount = forwardBatch(client, request, bytes, from: offset) {
           offset += byteCount
           continue
         }

@@ -12,6 +12,8 @@ public final class Worker: WorkerComponent {
   let router: Router
   /// Nil unless the upstreams are the shards of a cluster.
   let cluster: ClusterRouter?
+  /// A copy of the configuration's flag, which is cheaper to read for each request.
+  let usesFastPaths: Bool
   let access: AccessControl
   let admission: Admission
   let authenticator: Authenticator
@@ -30,6 +32,7 @@ public final class Worker: WorkerComponent {
     context = WorkerContext(configuration)
     router = Router(routing, context: context)
     cluster = configuration.cluster == nil ? nil : ClusterRouter(context: context, router: router)
+    usesFastPaths = configuration.usesFastPaths
     access = AccessControl(context: context)
     admission = Admission(context: context)
     authenticator = Authenticator(context: context, admission: admission)
