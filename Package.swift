@@ -202,6 +202,11 @@ let package = Package(
       name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions", "TestSupport"],
       path: "Tests/Support/ProxyTestKit", swiftSettings: strict),
 
+    // Seeded combinations of settings and faults, a workload, and the oracles that judge a run.
+    .target(
+      name: "Scenarios", dependencies: ["RESP", "Sessions", "TestSupport"],
+      path: "Tests/Support/Scenarios", swiftSettings: strict),
+
     // Access to the project's files, temporary directories and seeded randomness.
     .target(name: "TestSupport", path: "Tests/Support/TestSupport", swiftSettings: strict),
 
@@ -215,14 +220,15 @@ let package = Package(
       ],
       swiftSettings: strict),
     .testTarget(
-      name: "FailoverTests", dependencies: ["Failover", "TestSupport"], swiftSettings: strict),
+      name: "FailoverTests", dependencies: ["Failover", "ProxyTestKit", "TestSupport"],
+      swiftSettings: strict),
     .testTarget(
       name: "SessionsTests", dependencies: ["RESP", "RedisLab", "Sessions", "TestSupport"],
       swiftSettings: strict),
     .testTarget(
       name: "ProxyTests",
       dependencies: [
-        "Failover", "Proxy", "ProxyTestKit", "RESP", "Sessions", "TestSupport",
+        "Failover", "Proxy", "ProxyTestKit", "RESP", "Scenarios", "Sessions", "TestSupport",
         .product(name: "Histogram", package: "hdrhistogram-swift"),
       ],
       exclude: ["Fixtures"],
@@ -273,7 +279,8 @@ let package = Package(
     .testTarget(
       name: "FaultTests",
       dependencies: [
-        "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "SentinelMonitor", "TestSupport",
+        "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "Scenarios", "SentinelMonitor",
+        "TestSupport",
       ],
       swiftSettings: strict),
   ],

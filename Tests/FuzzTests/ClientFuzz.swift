@@ -5,7 +5,6 @@ import ProxyTestKit
 import RESP
 import TestSupport
 import Sessions
-import Testing
 
 /// Clients that send anything, alone and many at once, to a shard in front of an honest master.
 /// Nothing may trap, each request has its one answer, in order, and nothing is kept of clients that
@@ -25,16 +24,20 @@ final class ClientFuzz {
   private let hasTypicalTraffic: Bool
 
   /// - Parameter isCompared: It is run again, and must say the same.
-  init(seed: UInt64, isCompared: Bool = false) {
+  init(seed: UInt64, isCluster: Bool = false, isCompared: Bool = false, usesFastPaths: Bool = true)
+  {
     random = SimulationRandom(state: seed)
     hasTypicalTraffic = TypicalTraffic.isUsed(seed: seed)
     hasFailovers = random.chance(50)
     var variation = SimulationRandom(state: random.next())
-    host = FuzzHost(&random) { $0.vary(&variation) }
-    if isCompared { host.rig.transcript = [] }
+    host = FuzzHost(&random) {
+      $0.vary(&variation, isCluster: isCluster)
+      $0.usesFastPaths = usesFastPaths
+    }
+    if isCompared { (host.rig.transcript, host.rig.replyLog) = ([], []) }
     current = FakeMaster(port: 7000, runID: "run-0", store: store)
     for _ in 0..<random.pick([1, 4, 12]) { arrive() }
-    serve()
+    if isCluster { host.formCluster { [unowned self] in prepare($0) } } else { serve() }
   }
 
   func run(steps: Int) -> FuzzOutcome {
@@ -48,6 +51,7 @@ final class ClientFuzz {
   }
 
   var transcript: [String] { host.rig.transcript ?? [] }
+  var replyLog: [[UInt8]]? { host.rig.replyLog }
 
   // MARK: Steps
 
@@ -122,17 +126,13 @@ final class ClientFuzz {
 
   // MARK: The master
 
+  private func prepare(_ master: FakeMaster) {
+    master.answerSessionScripts { [unowned self] in ScriptReplies.reply(to: $0, odd: 0, &random) }
+  }
+
   private func serve() {
     generation += 1
-    current.checksArity = true
-    current.digest = { ScriptReplies.digests[$0] ?? FakeConnection.digest(of: $0) }
-    current.scriptAnswer = { [unowned self] command in
-      ScriptReplies.reply(to: command, odd: 0, &random).map { value in
-        var bytes: [UInt8] = []
-        bytes.write(value, .two)
-        return bytes
-      }
-    }
+    prepare(current)
     host.rig.masters[current.port] = current
     announce()
   }
@@ -149,6 +149,11 @@ final class ClientFuzz {
 
   /// As a failover brings it, without a loss.
   private func trouble() {
+    guard host.cluster == nil else {
+      if random.chance(20) { withConnection { $1.end() } }
+      for _ in 0..<3 { host.disturbCluster() }
+      return
+    }
     switch random.number(0...5) {
     case 0:
       current.role = "slave"
@@ -167,7 +172,7 @@ final class ClientFuzz {
   // MARK: The end
 
   private func conclude() {
-    announce()
+    if host.cluster == nil { announce() } else { host.healCluster() }
     for client in clients {
       host.rig.shard.clientWritable(client.connection.id, true, nowMilliseconds: host.rig.now)
     }
@@ -195,51 +200,10 @@ final class ClientFuzz {
       if !bytes.isEmpty { host.rig.push(client.connection, bytes) }
     }
     // What blocks for ever here would be served by somebody's push.
-    for connection in current.readyConnections {
+    for connection in (host.cluster?.masters ?? [current]).flatMap(\.readyConnections) {
       guard let key = connection.blockedOn, key != FakeConnection.wait else { continue }
       connection.blockedOn = nil
       connection.outbox.writeNullArray(connection.version)
-    }
-  }
-}
-
-@Suite struct ClientFuzzTests {
-  @Test func nothingThatAClientSendsEndsTheDaemon() async {
-    let regressions: [UInt64] = [
-      176_732_764_499_357,  // Reads before a waiting write were retried without a pause.
-      // These three failed in hour-long runs.
-      66_304_597_610_947, 26_183_727_183_983, 26_183_727_184_230,
-    ]
-    let required =
-      [
-        "reply delivered", "push delivered", "reply order checked", "protocol error",
-        "command forwarded", "command answered locally", "command refused", "command retried",
-        "UNCERTAIN", "NOMASTER", "OVERLOADED", "failover followed", "console command",
-        "lock script answered", "driver lock taken", "EXEC completed",
-      ]
-      + ["CREATE", "GET", "SET", "DESTROY", "LOCK", "UNLOCK", "LOGOUTALL"].map {
-        "SESSION.\($0) completed"
-      }
-    await FuzzRun(
-      target: .client, rounds: 24, regressions: regressions, required: required,
-      rare: SessionCommand.all.map { "\($0.name) completed" }
-    ).run { ClientFuzz(seed: $0).run(steps: 600) }
-  }
-
-  /// The same events give the same bytes, or a seed that failed would not fail again.
-  @Test func aSeedSaysTheSameTwice() async {
-    for seed in TestRun.seeds(1...40) {
-      await Task.yield()
-      let runs = (0..<2).map { _ in
-        let fuzz = ClientFuzz(seed: seed, isCompared: true)
-        _ = fuzz.run(steps: 300)
-        return fuzz.transcript
-      }
-      #expect(!runs[0].isEmpty, "HOLDFAST_SEED=\(seed)")
-      let difference = zip(runs[0], runs[1]).first { $0 != $1 }
-      let first = difference.map { "\($0.0.prefix(300)) and \($0.1.prefix(300))" } ?? ""
-      #expect(
-        runs[0].count == runs[1].count && difference == nil, "HOLDFAST_SEED=\(seed) says \(first)")
     }
   }
 }

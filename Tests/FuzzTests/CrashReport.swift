@@ -8,7 +8,9 @@ final class UnderWay: Sendable {
   static let redis = UnderWay("redis")
   static let sentinel = UnderWay("sentinel")
   static let client = UnderWay("client")
-  static let all = [redis, sentinel, client]
+  static let clusterRedis = UnderWay("cluster redis")
+  static let clusterClient = UnderWay("cluster client")
+  static let all = [redis, sentinel, client, clusterRedis, clusterClient]
 
   let name: StaticString
   private let seed = Atomic<UInt64>(0)

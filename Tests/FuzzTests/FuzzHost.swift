@@ -9,6 +9,10 @@ import TestSupport
 /// A shard with the host's queue of locks and a console beside it, wired as the daemon wires them.
 final class FuzzHost {
   let rig: Rig
+  private(set) var cluster: FakeCluster?
+  /// Keys in the slots that the random requests use most.
+  private static let clusterKeys =
+    ["k1", "k2", "n1", "q1", "u1", "sessions:epoch"] + FuzzSessions.ids
   private var locks: LockTable
   private var random: SimulationRandom
   private var due: [Action] = []
@@ -40,6 +44,7 @@ final class FuzzHost {
   var coverage: Coverage {
     var coverage = rig.coverage
     coverage += reached
+    if let cluster { coverage += cluster.coverage }
     return coverage
   }
 
@@ -48,6 +53,28 @@ final class FuzzHost {
   func masterChanged(_ view: MasterView) {
     rig.shard.masterChanged(view, nowMilliseconds: rig.now)
     let isVerified = view.allowsLocks
+    locks.masterVerified(isVerified, nowMilliseconds: rig.now, random: &random)
+    work()
+  }
+
+  /// Gives the worker three shards. Each of their masters is set up by `prepare`.
+  func formCluster(_ prepare: @escaping (FakeMaster) -> Void) {
+    cluster = FakeCluster(rig, prepare: prepare)
+    healCluster()
+  }
+
+  func disturbCluster() {
+    cluster?.disturb(keys: Self.clusterKeys, &random)
+    verifyLocks()
+  }
+
+  func healCluster() {
+    cluster?.heal(keys: Self.clusterKeys)
+    verifyLocks()
+  }
+
+  private func verifyLocks() {
+    let isVerified = cluster.map { $0.unavailable.count < $0.masters.count } ?? false
     locks.masterVerified(isVerified, nowMilliseconds: rig.now, random: &random)
     work()
   }
@@ -236,7 +263,7 @@ final class FuzzHost {
 
 extension ProxyConfiguration {
   /// Any that settings could make.
-  mutating func vary(_ random: inout SimulationRandom) {
+  mutating func vary(_ random: inout SimulationRandom, isCluster: Bool) {
     linksPerGroup = random.number(1...3)
     sparesMax = random.number(0...2)
     leasesMax = random.number(1...4)
@@ -272,5 +299,6 @@ extension ProxyConfiguration {
     sessions.database = Int64(random.pick([0, 1]))
     sessions.compressionBytesMin = random.pick([10, 1024])
     sessions.confirmationMilliseconds = random.pick([10, 100])
+    if isCluster { cluster = ClusterOptions(foldsDatabases: random.chance(50)) }
   }
 }

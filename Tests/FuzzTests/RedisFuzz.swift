@@ -22,15 +22,19 @@ final class RedisFuzz {
   private var coverage = Coverage()
   private let hasTypicalTraffic: Bool
 
-  init(seed: UInt64) {
+  init(seed: UInt64, isCluster: Bool = false) {
     random = SimulationRandom(state: seed)
     hasTypicalTraffic = TypicalTraffic.isUsed(seed: seed)
     nonsense = RedisNonsense(&random)
     var variation = SimulationRandom(state: random.next())
-    host = FuzzHost(&random) { $0.vary(&variation) }
+    host = FuzzHost(&random) { $0.vary(&variation, isCluster: isCluster) }
     current = FakeMaster(port: 7000, runID: "run-0")
     for _ in 0..<random.number(2...6) { clients.append(host.connect()) }
-    serve(FakeMaster(port: 7001, runID: "run-1"))
+    if isCluster {
+      host.formCluster { [unowned self] in prepare($0) }
+    } else {
+      serve(FakeMaster(port: 7001, runID: "run-1"))
+    }
   }
 
   func run(steps: Int) -> FuzzOutcome {
@@ -54,7 +58,7 @@ final class RedisFuzz {
     case ..<90: host.tick(Int64(random.number(1...60)))
     case ..<91: host.tick(random.pick([1000, 60_000, 86_400_000, 100 * 365 * 86_400_000]))
     case ..<93: interject()
-    case ..<95: changeView()
+    case ..<95: if host.cluster == nil { changeView() } else { host.disturbCluster() }
     case ..<96: breakConnection()
     case ..<97: host.rig.isRefusing.toggle()
     case ..<98: replaceClient()
@@ -115,23 +119,20 @@ final class RedisFuzz {
 
   // MARK: The control plane
 
-  private func serve(_ master: FakeMaster) {
-    generation += 1
-    current = master
-    current.checksArity = true
-    current.digest = { ScriptReplies.digests[$0] ?? FakeConnection.digest(of: $0) }
-    current.scriptAnswer = { [unowned self] command in
-      ScriptReplies.reply(to: command, odd: 0, &random).map { value in
-        var bytes: [UInt8] = []
-        bytes.write(value, .two)
-        return bytes
-      }
-    }
-    current.fault = { [unowned self] _, connection in
-      nonsense.fault(for: connection) { command, random in
+  private func prepare(_ master: FakeMaster) {
+    master.answerSessionScripts { [unowned self] in ScriptReplies.reply(to: $0, odd: 0, &random) }
+    master.fault = { [unowned self] _, connection in
+      if host.cluster != nil, let redirect = nonsense.redirect() { return redirect }
+      return nonsense.fault(for: connection) { command, random in
         ScriptReplies.reply(to: command, odd: random.pick([5, 30]), &random)
       }
     }
+  }
+
+  private func serve(_ master: FakeMaster) {
+    generation += 1
+    current = master
+    prepare(master)
     host.rig.masters[master.port] = master
     announce(.serving(isProvisional: false))
   }
@@ -170,7 +171,12 @@ final class RedisFuzz {
   private func heal() {
     nonsense.percent = 0
     host.rig.isRefusing = false
-    serve(FakeMaster(port: current.port + 1, runID: "run-last"))
+    if let cluster = host.cluster {
+      cluster.masters.indices.forEach(cluster.promote)
+      host.healCluster()
+    } else {
+      serve(FakeMaster(port: current.port + 1, runID: "run-last"))
+    }
     host.advance(20_000, step: 500)
     for client in clients { host.rig.leave(client) }
     host.advance(120_000, step: 2000)
@@ -199,5 +205,16 @@ final class RedisFuzz {
       target: .redis, rounds: 32, regressions: regressions, required: required,
       rare: ["link busy", "nonsense reply to SCAN", "nonsense reply to EXEC"]
     ).run { RedisFuzz(seed: $0).run(steps: 600) }
+  }
+
+  @Test func noReplyCrashesAClusterWorker() async {
+    let required = [
+      "reply delivered", "command retried", "UNCERTAIN", "NOMASTER", "failover followed",
+      "link closed", "nonsense redirect", "nonsense reply to EVALSHA", "MOVED",
+    ]
+    await FuzzRun(
+      target: .clusterRedis, rounds: 10, required: required,
+      rare: ["ASK", "CLUSTERDOWN", "nonsense reply to SCAN", "nonsense reply to EXEC"]
+    ).run { RedisFuzz(seed: $0, isCluster: true).run(steps: 600) }
   }
 }

@@ -24,6 +24,8 @@ final class SimulatedClient {
   let number: Int
   let connection: FakeClient
   let usesLeases: Bool
+  /// The part of its keys that follows their prefix.
+  private let name: String
   /// Bytes it has yet to send.
   var unsent: [UInt8] = []
   private(set) var awaited: [Command] = []
@@ -54,15 +56,18 @@ final class SimulatedClient {
   private var doubtfulUntil: Int64 = .min
   private var written: [(command: Command, isDone: Bool, time: Int64)] = []
 
-  init(_ number: Int, _ connection: FakeClient, usesLeases: Bool) {
+  /// - Parameter usesHashTag: Whether all its keys are in one slot, as a transaction needs.
+  init(_ number: Int, _ connection: FakeClient, usesLeases: Bool, usesHashTag: Bool = false) {
+    name = usesHashTag ? "{\(number)}" : "\(number)"
     self.number = number
     self.connection = connection
     self.usesLeases = usesLeases
   }
 
-  private var register: String { "reg:\(number)" }
-  var log: String { "log:\(number)" }
-  var count: String { "count:\(number)" }
+  private var register: String { "reg:\(name)" }
+  var log: String { "log:\(name)" }
+  var count: String { "count:\(name)" }
+  var keys: [String] { [register, log, count] }
   var isOwedNothing: Bool { awaited.isEmpty && unsent.isEmpty }
 
   // MARK: Sending
@@ -106,8 +111,8 @@ final class SimulatedClient {
     case .increment: line = "INCR \(count)"
     case .multi: line = "MULTI"
     case .exec: line = "EXEC"
-    case .watch: line = "WATCH w\(number)"
-    case .pop: line = "BLPOP q\(number) 1"
+    case .watch: line = "WATCH w\(name)"
+    case .pop: line = "BLPOP q\(name) 1"
     case .select: line = "SELECT 1"
     }
     // `ECHO` in a transaction is queued by the fake as an unknown command: not worth its own rules.
@@ -142,6 +147,8 @@ final class SimulatedClient {
     // On a connection of its own these may pass through.
     case "-BUSY" where usesLeases, "-READONLY" where usesLeases, "-EXECABORT" where usesLeases:
       outcome = .notExecuted
+    // A connection that watches keys cannot block on another shard, as after its slot has moved.
+    case "-DENIED" where command == .pop && name.hasPrefix("{"): outcome = .notExecuted
     default: outcome = .done
     }
     checkConnectionState(command, outcome, reply)
@@ -258,7 +265,7 @@ final class SimulatedClient {
     for value in rejectedSets where executed.contains("SET \(register) \(number).\(value)") {
       problems.append("SET \(value) was executed")
     }
-    if wantsOtherDatabase, [register, log, count].contains(where: { store.values[0]?[$0] != nil }) {
+    if wantsOtherDatabase, keys.contains(where: { store.values[0]?[$0] != nil }) {
       problems.append("a write ran in the wrong database")
     }
   }

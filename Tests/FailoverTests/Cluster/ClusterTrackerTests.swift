@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ProxyTestKit
 import Testing
 
 @testable import Failover

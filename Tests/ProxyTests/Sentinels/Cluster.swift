@@ -23,6 +23,8 @@ final class Cluster {
   var cutOff: Set<Int> = []
   /// The shard is not told of fences: writes must be lost then, or the checks are blind.
   var isFenceHidden = false
+  /// The shortest step of time. Longer steps simulate more time for the same work.
+  var stepMillisecondsMin: Int64 = 1
   /// Connections on which nothing arrives until then.
   var clogged: [LinkID: Int64] = [:]
   private(set) var problems: [String] = []
@@ -46,15 +48,17 @@ final class Cluster {
   private var heard: Set<NodeAddress> = []
 
   init(
-    seed: UInt64, lagMilliseconds: Int64, earlyCutOver: EarlyCutOver = .always,
-    haste: Haste = .never,
+    seed: UInt64, lagMilliseconds: Int64, replicaCount: Int = 2,
+    earlyCutOver: EarlyCutOver = .always, haste: Haste = .never,
     _ change: (inout ProxyConfiguration) -> Void
   ) {
     random = SimulationRandom(state: seed)
     self.lagMilliseconds = lagMilliseconds
     // Where Sentinel is not waited for, it is as patient as people have it.
     downAfterMilliseconds = haste == .never ? 1000 : 5000
-    nodes = [7001, 7002, 7003].map { ClusterNode(port: $0, master: $0 == 7001 ? nil : 7001) }
+    nodes = (7001...7001 + replicaCount).map {
+      ClusterNode(port: $0, master: $0 == 7001 ? nil : 7001)
+    }
     rig = Rig(change)
     rig.makeDeterministic(seed: seed)
     var configuration = TrackerConfiguration(
@@ -90,7 +94,7 @@ final class Cluster {
   /// One step of time; shorter ones while something goes on.
   func step() {
     let isBusy = pace == .failover || tracker.view.fence != nil || !tracker.view.isServing
-    now += isBusy ? 1 : Int64.random(in: 1...5, using: &random)
+    now += max(stepMillisecondsMin, isBusy ? 1 : Int64.random(in: 1...5, using: &random))
     rig.now = now
     while let index = queue.indices.min(by: {
       (queue[$0].time, queue[$0].number) < (queue[$1].time, queue[$1].number)
@@ -307,6 +311,7 @@ final class Cluster {
         replica.linkLost()
         continue
       }
+      if master.isIsolated { continue }
       if !replica.isLinked {
         replica.link(at: now + Int64.random(in: 0...1000, using: &random))
       }

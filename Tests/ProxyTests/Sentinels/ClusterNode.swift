@@ -10,6 +10,10 @@ final class ClusterNode {
   private(set) var isAlive = true
   /// The node that it copies; nil for a master.
   private(set) var master: Int?
+  /// Whether a partition separates it from the other nodes and the sentinels, but not the host.
+  private(set) var isIsolated = false
+  /// Whether it stays linked to its master without receiving anything.
+  var isLagging = false
   private var history: String
   private var formerHistory = ""
   private var formerEnd = -1
@@ -37,7 +41,7 @@ final class ClusterNode {
   var address: NodeAddress { NodeAddress(host: "127.0.0.1", port: port) }
   var isMaster: Bool { master == nil }
   var offset: Int { server.store.executed.count }
-  var isResponsive: Bool { isAlive && !server.isFrozen }
+  var isResponsive: Bool { isAlive && !server.isFrozen && !isIsolated }
 
   func identity(replicas: Int) -> NodeIdentity {
     NodeIdentity(
@@ -66,7 +70,7 @@ final class ClusterNode {
 
   /// Takes what its master held so long ago.
   func copy(_ other: ClusterNode, lagMilliseconds: Int64, at now: Int64) {
-    guard isLinked, now >= linkedAt else { return }
+    guard isLinked, !isLagging, now >= linkedAt else { return }
     copiedAt = now
     guard lagMilliseconds > 0 else {
       server.store.values = other.server.store.values
@@ -107,8 +111,11 @@ final class ClusterNode {
 
   func freeze() { server.isFrozen = true }
 
+  func isolate() { isIsolated = true }
+
+  /// Ends a freeze or a partition.
   func thaw() {
-    server.isFrozen = false
+    (server.isFrozen, isIsolated) = (false, false)
     let due = waiting
     waiting = []
     for run in due { run() }
@@ -117,7 +124,7 @@ final class ClusterNode {
   /// A command that arrives while it is frozen is executed as it goes on.
   func whenResponsive(_ run: @escaping () -> Void) {
     guard isAlive else { return }
-    if server.isFrozen { waiting.append(run) } else { run() }
+    if isResponsive { run() } else { waiting.append(run) }
   }
 
   func kill() {

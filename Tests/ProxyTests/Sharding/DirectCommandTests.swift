@@ -45,6 +45,13 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test func theTestSwitchDisablesTheFastPath() {
+    let general = FakeCluster { $0.usesFastPaths = false }
+    general.rig.push(general.rig.connect(), "GET {a}", "INCR {b}")
+    let states = general.rig.shard.clients.all.compactMap(\.cluster)
+    #expect(states.map(\.directCount) == [0] && states.map(\.pendingCount) == [2])
+  }
+
   @Test func aCrashRetriesOnlyIdempotentCommands() {
     let client = rig.connect()
     cluster.masters[2].isHoldingReplies = true

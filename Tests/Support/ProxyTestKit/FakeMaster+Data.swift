@@ -14,6 +14,11 @@ extension FakeConnection {
     Self.writes.contains(name) && master.role != "master"
   }
 
+  func rejection(of command: [String]) -> String? {
+    master.commands?.rejection(of: command)
+      ?? (isRefused(command[0].uppercased()) ? Self.readOnly : nil)
+  }
+
   package func execute(_ name: String, _ command: [String]) {
     let isWrite = Self.writes.contains(name)
     if isRefused(name) { return outbox.writeError(Self.readOnly) }

@@ -5,58 +5,6 @@ import RESP
 import Sessions
 import Testing
 
-/// An app's connection.
-package final class FakeClient {
-  package let id: ClientID
-  package var received: [UInt8] = []
-  package var isClosed = false
-  package var wasAborted = false
-  package var isReading = true
-  /// Whether the kernel holds something that it has sent.
-  package var hasUnreadInput = false
-  /// Whether the kernel takes what is written to it.
-  package var isTaking = true
-  package var unsentBytes = 0
-  private var taken = 0
-
-  package init(id: ClientID) {
-    self.id = id
-  }
-
-  /// Replies since the last call, as short texts: `+OK`, `:1`, `-ERR …`, `a`, `nil`, `[a b]`,
-  /// `>[a b]`.
-  package func replies() -> [String] {
-    var texts: [String] = []
-    received.withUnsafeBytes { bytes in
-      while let (value, byteCount) = try? RESPValue.parse(bytes, from: taken, limits: ScanLimits())
-      {
-        texts.append(FakeClient.text(value))
-        taken += byteCount
-      }
-    }
-    return texts
-  }
-
-  /// Whether all that was received is whole replies that were taken.
-  package var isAtFrameEnd: Bool { taken == received.count }
-
-  package static func text(_ value: RESPValue) -> String {
-    switch value {
-    case .simple(let text): "+\(text)"
-    case .error(let text): "-\(text)"
-    case .integer(let number): ":\(number)"
-    case .bulk(let bytes): String(decoding: bytes, as: UTF8.self)
-    case .null: "nil"
-    case .push: ">[\((value.elements ?? []).map { text($0) }.joined(separator: " "))]"
-    case .array, .set, .map: "[\((value.elements ?? []).map { text($0) }.joined(separator: " "))]"
-    case .double(let number): "\(number)"
-    case .boolean(let value): "\(value)"
-    case .bigNumber(let digits): digits
-    case .verbatim(_, let bytes): String(decoding: bytes, as: UTF8.self)
-    }
-  }
-}
-
 /// The I/O layer of a shard, in memory and with a clock that stands still unless it is moved.
 package final class Rig {
   package let shard: Worker
@@ -113,6 +61,8 @@ package final class Rig {
   /// All that the shard has said and asked for, in order, for tests that compare two runs; nil: not
   /// kept.
   package var transcript: [String]?
+  /// All bytes for each client, by the order in which the clients connected; nil: not kept.
+  package var replyLog: [[UInt8]]?
   private var digest = TranscriptDigest()
 
   /// Nothing but the events decides what such a shard does.
@@ -188,6 +138,8 @@ package final class Rig {
     let client = FakeClient(
       id: shard.clientConnected(peer: peer, entrance: entrance, nowMilliseconds: now))
     clients[client.id] = client
+    client.logIndex = replyLog?.count ?? 0
+    replyLog?.append([])
     return client
   }
 
@@ -260,6 +212,7 @@ package final class Rig {
       digest?.add(bytes, to: Int(id.slot))
       guard let client = clients[id] else { return 0 }
       client.received.append(contentsOf: bytes)
+      replyLog?[client.logIndex] += bytes
       if !client.isTaking { client.unsentBytes += bytes.count }
       return client.unsentBytes
     }
@@ -271,7 +224,14 @@ package final class Rig {
       return bytes.count
     }
     shard.takeActions { carryOut($0) }
-    shard.takeClusterReports { onClusterReport?($0) }
+    shard.takeClusterReports { report in
+      if case .link(_, let link) = report { noteGeneration(of: link) }
+      onClusterReport?(report)
+    }
+  }
+
+  private func noteGeneration(of report: LinkReport) {
+    if case .ready = report.event { readyGenerations.insert(report.generation) }
   }
 
   private func carryOut(_ action: Action) {
@@ -315,7 +275,7 @@ package final class Rig {
       notesLeftOut += leftOut
     case .report(let report):
       reports.append(report.event)
-      if case .ready = report.event { readyGenerations.insert(report.generation) }
+      noteGeneration(of: report)
       onReport?(report)
     case .figures(let number, let figures):
       _ = failovers.record(figures, shard: 0, failover: number, nowMilliseconds: now)

@@ -50,6 +50,18 @@ package final class RedisNonsense {
     }
   }
 
+  /// Sometimes returns a redirect that is wrong or malformed, whatever the command was.
+  package func redirect() -> Fault? {
+    guard random.chance(percent / 3) else { return nil }
+    coverage.count("nonsense redirect")
+    let code = random.pick(["MOVED", "MOVED", "ASK", "ASK", "TRYAGAIN", "CLUSTERDOWN"])
+    let slot = random.chance(80) ? "\(random.number(0...16_383))" : "\(random.oddInteger())"
+    let host = random.pick(["127.0.0.1", "127.0.0.1", "", "?", "[::1]", "other"])
+    let port = random.chance(80) ? "\(random.number(7000...7003))" : "\(random.oddInteger())"
+    let parts = [code, slot, "\(host):\(port)"]
+    return .error(parts.prefix(random.chance(90) ? 3 : random.number(1...2)).joined(separator: " "))
+  }
+
   /// Nearly right.
   private func answer(to command: [String], _ connection: FakeConnection) -> RESPValue {
     switch command.first ?? "" {

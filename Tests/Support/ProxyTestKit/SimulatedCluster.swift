@@ -1,46 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
-
+import Failover
 import TestSupport
-
-@testable import Failover
 
 /// Cluster nodes that gossip with a delay, elect replicas and move slots. Node `i` starts as a
 /// replica of node `i % shardCount`, or is that master.
-final class SimulatedCluster {
-  enum Condition { case running, dead, frozen }
+package final class SimulatedCluster {
+  package enum Condition { case running, dead, frozen }
 
-  struct Node {
-    var condition = Condition.running
-    var changedAt: Int64 = 0
-    var startCount = 0
-    var offset: UInt64 = 1000
-    var currentEpoch: UInt64
+  package struct Node {
+    package var condition = Condition.running
+    package var changedAt: Int64 = 0
+    package var startCount = 0
+    package var offset: UInt64 = 1000
+    package var currentEpoch: UInt64
     /// What it believes about every node, including itself.
-    var lines: [ClusterNode]
+    package var lines: [ClusterNode]
     /// The failure that hosts see although the node is running.
-    var hostFailure: ProbeFailure?
+    package var hostFailure: ProbeFailure?
     /// Whether it receives no gossip.
-    var isStale = false
+    package var isStale = false
   }
 
-  private(set) var now: Int64 = 0
-  var nodes: [Node]
-  var random: SeededGenerator
-  var gossipMilliseconds = 1..<5
-  var nodeTimeoutMilliseconds: Int64 = 2000
+  package private(set) var now: Int64 = 0
+  package var nodes: [Node]
+  package var random: SeededGenerator
+  package var gossipMilliseconds = 1..<5
+  package var nodeTimeoutMilliseconds: Int64 = 2000
   /// Nil if the maintenance key's master cannot tell, as while its slot migrates.
-  var maintenance: Maintenance? = Maintenance.none
+  package var maintenance: Maintenance? = Maintenance.none
   /// Promotions that the old master did not agree to.
-  private(set) var failoverCount = 0
+  package private(set) var failoverCount = 0
   private var timers: [Int64: [() -> Void]] = [:]
 
-  init(shardCount: Int = 3, replicasEach: Int = 1, name: Character = "a", seed: UInt64 = 1) {
+  package init(
+    shardCount: Int = 3, replicasEach: Int = 1, name: Character = "a", seed: UInt64 = 1,
+    address: ((Int) -> NodeAddress)? = nil
+  ) {
     random = SeededGenerator(seed: seed)
     let lines = (0..<shardCount * (1 + replicasEach)).map { index in
       let shard = index % shardCount
       func id(_ index: Int) -> String { String(repeating: name, count: 37) + "\(100 + index)" }
       var line = ClusterNode(
-        id: id(index), address: NodeAddress(host: "\(name)\(index)", port: 7000))
+        id: id(index), address: address?(index) ?? NodeAddress(host: "\(name)\(index)", port: 7000))
       (line.isMaster, line.epoch) = (index == shard, UInt64(shard + 1))
       if line.isMaster {
         let count = SlotMap.slotCount
@@ -54,33 +55,37 @@ final class SimulatedCluster {
   }
 
   /// What a node says about itself.
-  subscript(index: Int) -> ClusterNode {
+  package subscript(index: Int) -> ClusterNode {
     get { nodes[index].lines[index] }
     set { nodes[index].lines[index] = newValue }
   }
 
-  func address(_ index: Int) -> NodeAddress {
+  package func address(_ index: Int) -> NodeAddress {
     self[index].address ?? NodeAddress(host: "", port: 1)
   }
-  func index(of address: NodeAddress?) -> Int? {
+  package func index(of address: NodeAddress?) -> Int? {
     nodes.indices.first { self[$0].address == address }
   }
-  func runID(_ index: Int) -> String { "\(self[index].id)-\(nodes[index].startCount)" }
-  func master(of index: Int) -> Int? { nodes.indices.first { self[$0].id == self[index].masterID } }
-  func replicas(of master: Int) -> [Int] { nodes.indices.filter { self.master(of: $0) == master } }
+  package func runID(_ index: Int) -> String { "\(self[index].id)-\(nodes[index].startCount)" }
+  package func master(of index: Int) -> Int? {
+    nodes.indices.first { self[$0].id == self[index].masterID }
+  }
+  package func replicas(of master: Int) -> [Int] {
+    nodes.indices.filter { self.master(of: $0) == master }
+  }
 
   /// The claimant with the highest epoch.
-  func owner(of slot: Int) -> Int? {
+  package func owner(of slot: Int) -> Int? {
     nodes.indices.filter { self[$0].slots.contains(slot) }.max { self[$0].epoch < self[$1].epoch }
   }
 
   // MARK: Time
 
-  func after(_ milliseconds: Int64, _ body: @escaping () -> Void) {
+  package func after(_ milliseconds: Int64, _ body: @escaping () -> Void) {
     timers[now + max(1, milliseconds), default: []].append(body)
   }
 
-  func run(for milliseconds: Int64) {
+  package func run(for milliseconds: Int64) {
     let end = now + milliseconds
     while let next = timers.keys.min(), next <= end {
       now = next
@@ -91,7 +96,7 @@ final class SimulatedCluster {
 
   // MARK: Faults and operations
 
-  func set(_ index: Int, _ condition: Condition) {
+  package func set(_ index: Int, _ condition: Condition) {
     if nodes[index].condition == .dead { nodes[index].startCount += 1 }
     (nodes[index].condition, nodes[index].changedAt) = (condition, now)
     guard condition != .running else { return catchUp(index) }
@@ -109,13 +114,13 @@ final class SimulatedCluster {
   }
 
   /// Lets a node hear from all others.
-  func catchUp(_ index: Int) {
+  package func catchUp(_ index: Int) {
     nodes[index].isStale = false
     for other in nodes.indices { gossip(from: other, to: index) }
   }
 
   /// `CLUSTER FAILOVER`, or the end of an election.
-  func promote(_ index: Int) {
+  package func promote(_ index: Int) {
     guard let master = master(of: index) else { return }
     let slots = self[master].slots
     nodes[index].lines[master].slots = SlotSet()
@@ -125,7 +130,8 @@ final class SimulatedCluster {
   }
 
   /// `CLUSTER SETSLOT NODE` on the target and then on the source.
-  func move(_ slots: Range<Int>, from source: Int, to target: Int, raisesEpoch: Bool = true) {
+  package func move(_ slots: Range<Int>, from source: Int, to target: Int, raisesEpoch: Bool = true)
+  {
     for observer in [target, source] {
       nodes[observer].lines[source].slots.remove(contentsOf: slots)
       nodes[observer].lines[target].slots.insert(contentsOf: slots)
@@ -136,7 +142,7 @@ final class SimulatedCluster {
   }
 
   /// Adds a master without slots.
-  func addNode() -> Int {
+  package func addNode() -> Int {
     let index = nodes.count
     let line = ClusterNode(
       id: String(repeating: "f", count: 37) + "\(100 + index)",
@@ -150,7 +156,7 @@ final class SimulatedCluster {
   }
 
   /// The guard script. Returns whether it started an election.
-  func force(_ request: ForcedFailover) -> Bool {
+  package func force(_ request: ForcedFailover) -> Bool {
     guard let index = index(of: request.replica), nodes[index].condition == .running,
       nodes[index].currentEpoch == request.currentEpoch, self[index].masterID == request.masterID,
       !isLinked(index), nodes[index].offset == request.offset
@@ -217,7 +223,7 @@ final class SimulatedCluster {
     master(of: index).map { nodes[$0].condition != .dead } ?? false
   }
 
-  func answer(_ probe: ClusterProbe, at address: NodeAddress) -> ClusterEvent? {
+  package func answer(_ probe: ClusterProbe, at address: NodeAddress) -> ClusterEvent? {
     guard let index = index(of: address) else { return nil }
     let node = nodes[index]
     if node.condition != .running {

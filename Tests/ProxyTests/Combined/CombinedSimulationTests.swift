@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import Scenarios
+import TestSupport
+import Testing
+
+/// Random settings and overlapping faults, in simulated time. A seed repeats a run exactly.
+@Suite struct CombinedSimulationTests {
+  @Test func sentinel() async {
+    await simulate(
+      .sentinel, seeds: [2, 5, 7, 9, 10, 11],
+      finding: [
+        .unreplicatedPopLosesJob, .deadReplicaBlocksDurableWrites, .scriptGetsTemporaryRejection,
+        .rewritesAbortTransaction, .unknownScriptFailsEarlierWrite, .scriptMissingInTransaction,
+        .zeroWaitFailsWhenHealthy,
+      ])
+  }
+
+  @Test func cluster() async {
+    await simulate(
+      .cluster, seeds: [2, 3, 9, 21, 22, 30, 45],
+      finding: [
+        .unreplicatedPopLosesJob, .deadReplicaBlocksDurableWrites, .switchoverWithOpenSlotLosesKeys,
+        .redirectReachesScript, .clusterSwitchoverInterrupts, .lostShardMakesRequestsWait,
+        .subscriberWaitsForDeadShard, .scriptMissingInTransaction, .knownScriptIsNotLoaded,
+      ])
+  }
+
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster])
+  func theGeneralPathGivesTheSameReplies(mode: Scenario.Mode) {
+    let seeds = TestRun.seeds(TestRun.isFull ? [2, 9, 22, 38] : [38], exploring: 100)
+    expectSameRepliesWithoutFastPaths(seeds: seeds) { seed, usesFastPaths in
+      let simulation = ScenarioSimulation(
+        Scenario(seed: seed, mode: mode), usesFastPaths: usesFastPaths)
+      simulation.runRounds()
+      return simulation.run.traffic.transcript.map { Array($0.utf8) }
+    }
+  }
+
+  /// - Parameters:
+  ///   - seeds: The default tier's seeds, chosen to cover every kind of fault.
+  ///   - finding: The known faults that those seeds find.
+  private func simulate(_ mode: Scenario.Mode, seeds: [UInt64], finding: Set<KnownFault>) async {
+    var (coverage, known) = (Coverage(), KnownFindings())
+    for seed in TestRun.seeds(seeds + (TestRun.isFull ? Array(1...50) : []), exploring: 500) {
+      await Task.yield()
+      let simulation = ScenarioSimulation(Scenario(seed: seed, mode: mode))
+      simulation.runRounds()
+      let problems = simulation.problems + known.sift(simulation.run).map(\.text)
+      if !problems.isEmpty {
+        Issue.record("\(simulation.run.summary)\n\(problems.prefix(5).joined(separator: "\n"))")
+      }
+      coverage += simulation.run.coverage
+    }
+    known.record(certain: finding)
+    coverage.expectReached(
+      ScenarioRun.basicOutcomes + Scenario.Fault.Kind.weighted(for: mode).map { "fault \($0)" }
+        + ["fast failover", "NOMASTER", "UNCERTAIN", "UNREPLICATED"],
+      by: "the combined simulator (\(mode))")
+  }
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Proxy
+import ProxyTestKit
+import Scenarios
+import TestSupport
+
+/// A daemon's tracker and worker, and their network to the nodes of a ``SimulatedCluster``.
+final class SimulatedClusterHost {
+  let rig: Rig
+  private(set) var fastFailoverCount = 0
+  private unowned let model: SimulatedCluster
+  private var tracker: ClusterTracker
+  private var nextTrackerTick: Int64 = 0
+  private var nextWorkerTick: Int64 = 0
+
+  init(
+    _ model: SimulatedCluster, _ scenario: Scenario, _ configure: (inout ProxyConfiguration) -> Void
+  ) {
+    self.model = model
+    var configuration = ClusterTracker.Configuration(seeds: model.nodes.indices.map(model.address))
+    configuration.isFastFailoverEnabled = scenario.settings.usesFastFailover
+    tracker = ClusterTracker(configuration: configuration)
+    rig = Rig {
+      $0.cluster = ClusterOptions(foldsDatabases: false)
+      configure(&$0)
+    }
+    rig.makeDeterministic(seed: scenario.seed)
+    rig.isReachable = { [unowned self] in node(at: $0).condition != .dead }
+    rig.onClusterReport = { [unowned self] in send(.reported($0), after: 1) }
+  }
+
+  /// Runs the timers that are due, and carries each connection's bytes in both directions.
+  func step() {
+    rig.now = model.now
+    if model.now >= nextTrackerTick {
+      nextTrackerTick = .max
+      handle(.tick)
+    }
+    if model.now >= nextWorkerTick {
+      nextWorkerTick = model.now + (rig.shard.isRestless ? 20 : 100)
+      rig.shard.tick(nowMilliseconds: model.now)
+    }
+    rig.endTurn()
+    for (id, connection) in rig.sortedConnections where rig.connections[id] === connection {
+      guard node(at: connection.master.port).hostFailure == nil else { continue }
+      connection.run()
+      if !connection.outbox.isEmpty { rig.deliver(id, connection) }
+      if connection.isGone { rig.drop(connection) }
+    }
+    // Redis executes what a connection sent before the daemon closed it.
+    for node in model.nodes.indices where model.nodes[node].hostFailure == nil {
+      for connection in rig.masters[model.address(node).port]?.readyConnections ?? []
+      where connection.isAbandoned && !connection.master.isFrozen {
+        connection.run()
+        connection.end()
+      }
+    }
+    rig.endTurn()
+  }
+
+  private func node(at port: Int) -> SimulatedCluster.Node { model.nodes[port - 7000] }
+
+  private func send(_ event: ClusterEvent, after milliseconds: Int64) {
+    model.after(milliseconds) { [weak self] in self?.handle(event) }
+  }
+
+  private func handle(_ event: ClusterEvent) {
+    rig.now = model.now
+    for action in tracker.handle(event, nowMilliseconds: model.now) {
+      switch action {
+      case .probe(let address, let probe):
+        let answer = model.answer(probe, at: address) ?? .failed(address, .refused)
+        send(answer, after: answer == .failed(address, .timedOut) ? 500 : 2)
+      case .publish(let view): rig.shard.clusterChanged(view, nowMilliseconds: model.now)
+      case .forceFailover(let request):
+        guard model.force(request) else { continue }
+        fastFailoverCount += 1
+        send(.forceAccepted(request), after: 2)
+      case .note: break
+      }
+    }
+    nextTrackerTick = min(nextTrackerTick, model.now + tracker.tickMilliseconds)
+  }
+}

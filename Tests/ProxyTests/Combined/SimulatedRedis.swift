@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import RESP
+import Sessions
+
+/// Gives a fake node what the scenarios need from Redis 7.0: lists, scripts, functions, `WAIT`,
+/// replication offsets and `min-replicas-to-write`.
+///
+/// The offset is the number of writes. A list is stored as its elements, each followed by a comma.
+final class SimulatedRedis: FakeCommands {
+  private static let noReplicas = "NOREPLICAS Not enough good replicas to write."
+  /// `min-replicas-max-lag`.
+  private static let lagMillisecondsMax: Int64 = 10_000
+  private static let writes: Set<String> = [
+    "SET", "APPEND", "EXPIRE", "RPUSH", "LPOP", "BLPOP", "FCALL",
+  ]
+
+  private struct Blocked {
+    let connection: FakeConnection
+    let deadline: Int64
+    /// For `WAIT`; nil for a pop.
+    var wanted: (count: Int, offset: Int)?
+  }
+
+  let server: FakeMaster
+  /// The connected replicas by port, with their last acknowledgment.
+  var replicas: [Int: (offset: Int, time: Int64)] = [:]
+  /// Delivers a message to the subscribers of all nodes that it reaches.
+  var broadcast: ((_ channel: String, _ text: String) -> Void)?
+  private let minReplicas: Int
+  private var sources: [String: String] = [:]
+  private var blocked: [Blocked] = []
+  private var now: Int64 = 0
+
+  init(_ server: FakeMaster, minReplicas: Int) {
+    self.server = server
+    self.minReplicas = minReplicas
+    server.commands = self
+  }
+
+  var offset: Int { server.store.executed.count }
+
+  /// Answers the blocked commands that can be answered.
+  func advance(to now: Int64) {
+    self.now = now
+    guard !server.isFrozen, !blocked.isEmpty else { return }
+    blocked.removeAll { entry in
+      let connection = entry.connection
+      // `CLIENT UNBLOCK` clears `blockedOn`.
+      guard !connection.isGone, !connection.isAbandoned, let key = connection.blockedOn else {
+        return true
+      }
+      guard let reply = reply(to: entry, key: key) else { return false }
+      connection.blockedOn = nil
+      connection.outbox.write(reply, connection.version)
+      if case .error = reply { connection.close() }
+      return true
+    }
+  }
+
+  private func reply(to entry: Blocked, key: String) -> RESPValue? {
+    guard server.role == "master" else {
+      return .error("UNBLOCKED force unblock from blocking operation, instance state changed")
+    }
+    if let wanted = entry.wanted {
+      let count = replicas.values.count { $0.offset >= wanted.offset }
+      return count >= wanted.count || now >= entry.deadline ? .count(count) : nil
+    }
+    if let job = pop(key) { return .array([.text(key), .text(job)]) }
+    return now >= entry.deadline ? .null : nil
+  }
+
+  // MARK: Commands
+
+  private var writeRejection: String? {
+    guard server.role == "master" else { return FakeConnection.readOnly }
+    let good = replicas.values.count { now - $0.time <= Self.lagMillisecondsMax }
+    return good < minReplicas ? Self.noReplicas : nil
+  }
+
+  func rejection(of command: [String]) -> String? {
+    Self.writes.contains(command[0]) ? writeRejection : nil
+  }
+
+  func execute(_ command: [String], on connection: FakeConnection) -> Bool {
+    switch command[0] {
+    case "WAIT":
+      block(connection, on: FakeConnection.wait, for: Int64(command[2]) ?? 0)
+      blocked[blocked.count - 1].wanted = (Int(command[1]) ?? 0, offset)
+    case "BLPOP": block(connection, on: command[1], for: Int64((Double(command[2]) ?? 0) * 1000))
+    default:
+      guard let reply = reply(to: command) else { return false }
+      connection.outbox.write(reply, connection.version)
+    }
+    return true
+  }
+
+  private func block(_ connection: FakeConnection, on key: String, for milliseconds: Int64) {
+    connection.blockedOn = key
+    blocked.append(Blocked(connection: connection, deadline: now + milliseconds))
+  }
+
+  private func reply(to command: [String]) -> RESPValue? {
+    switch command[0] {
+    case "GET": return self[command[1]].map { .text($0) } ?? .null
+    case "EXISTS": return .count(command.dropFirst().count { self[$0] != nil })
+    case "SET":
+      self[command[1]] = command[2]
+      return .simple("OK")
+    case "APPEND": return append(command[2], to: command[1])
+    case "RPUSH": return append(command[2] + ",", to: command[1])
+    case "LPOP": return pop(command[1]).map { .text($0) } ?? .null
+    case "EXPIRE": return .error("ERR value is not an integer or out of range")
+    case "PUBLISH":
+      if let broadcast {
+        broadcast(command[1], command[2])
+      } else {
+        server.publish(command[1], command[2])
+        if server.role == "master" { server.store.executed.append("PUBLISH") }
+      }
+      return .integer(0)
+    case "INFO" where command == ["INFO", "replication"]: return .text(replicationInfo)
+    case "SCRIPT" where command[1] == "LOAD": return .text(load(command[2]))
+    case "EVAL", "EVALSHA", "FCALL": return call(command)
+    default: return nil
+    }
+  }
+
+  private subscript(key: String) -> String? {
+    get { server.store.values[0]?[key] }
+    set {
+      server.store.values[0, default: [:]][key] = newValue
+      server.store.executed.append(key)
+    }
+  }
+
+  private func append(_ text: String, to key: String) -> RESPValue {
+    self[key] = (self[key] ?? "") + text
+    return .integer(1)
+  }
+
+  private func pop(_ key: String) -> String? {
+    guard let list = self[key], let comma = list.firstIndex(of: ",") else { return nil }
+    let rest = list[comma...].dropFirst()
+    self[key] = rest.isEmpty ? nil : String(rest)
+    return String(list[..<comma])
+  }
+
+  private var replicationInfo: String {
+    let lines = replicas.sorted { $0.key < $1.key }.enumerated().map { index, replica in
+      "slave\(index):ip=127.0.0.1,port=\(replica.key),state=online,offset=\(replica.value.offset)"
+    }
+    return (["role:\(server.role)"] + lines + ["master_repl_offset:\(offset)", ""])
+      .joined(separator: "\r\n")
+  }
+
+  // MARK: Scripts
+
+  private func load(_ source: String) -> String {
+    let digest = Array(source.utf8).withUnsafeBytes(Script.digest(of:))
+    server.scripts.insert(digest)
+    sources[digest] = source
+    return digest
+  }
+
+  /// Runs an app's script, a rewritten `SET` or the barrier. Each makes one write to its first key.
+  private func call(_ command: [String]) -> RESPValue {
+    guard command.count > 3 else {
+      return .error("ERR Number of keys can't be greater than number of args")
+    }
+    let (key, argument) = (command[3], command[command.count - 1])
+    if command[0] == "FCALL" { return append(argument, to: key) }
+    let digest = command[0] == "EVAL" ? load(command[1]) : command[1]
+    guard server.scripts.contains(digest), let source = sources[digest] else {
+      return .error("NOSCRIPT No matching script. Please use EVAL.")
+    }
+    if let writeRejection { return .error("\(writeRejection) script: \(digest)") }
+    if source.contains("APPEND") { return append(argument, to: key) }
+    self[key] = argument
+    return .simple("OK")
+  }
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import Sessions
+
+/// One command or transaction of an app. Every write stores its token, so that the final data
+/// shows how often it ran.
+package struct AppCommand: Sendable {
+  package enum Kind: CaseIterable, Sendable {
+    case read, set, append
+    /// `EVAL`.
+    case script
+    /// `EVALSHA`, of a script that an app may or may not have sent before.
+    case cachedScript
+    case function, transaction
+    /// `EVALSHA` in a transaction.
+    case scriptTransaction
+    case enqueue, pop, blockingPop, publish, subscribe
+
+    var isScript: Bool { self == .script || self == .cachedScript || self == .function }
+    var isTransaction: Bool { self == .transaction || self == .scriptTransaction }
+    var isPop: Bool { self == .pop || self == .blockingPop }
+    var isIdempotent: Bool { self == .read || self == .set }
+    /// Whether the command appends its token to a string.
+    var appends: Bool { self == .append || isScript || isTransaction }
+    var storesToken: Bool { appends || self == .set || self == .enqueue }
+  }
+
+  /// The prefix of the keys that rewrites apply to.
+  package static let rewrittenPrefix = "web:"
+  package static let functionLibrary = """
+    #!lua name=app
+    redis.register_function('append', function(keys, args)
+      return redis.call('APPEND', keys[1], args[1])
+    end)
+    """
+
+  /// The slot of a group's keys. On a cluster, group `n` starts on shard `n`.
+  package static func slot(ofGroup group: Int) -> HashSlot {
+    HashSlot(key: tags[group].utf8)
+  }
+
+  private static let tags = ["b", "c", "a"]
+
+  let kind: Kind
+  let app: Int
+  /// The group of keys that the app uses; nil for pub/sub.
+  let group: Int?
+  /// Unique in the run, and increasing.
+  let token: Int
+  let scriptVersion: Int
+
+  var key: String {
+    let tag = "{\(Self.tags[group ?? 0])}"
+    return switch kind {
+    case .read, .set: "\(Self.rewrittenPrefix)\(tag)\(app)"
+    case .enqueue, .pop, .blockingPop: "jobs:\(tag)"
+    case .publish, .subscribe: "news"
+    case .append, .script, .cachedScript, .function, .transaction, .scriptTransaction:
+      "log:\(tag)\(app):\(kind)"
+    }
+  }
+
+  var requests: [[String]] {
+    let append = ["APPEND", key, "\(token),"]
+    let call = ["1", key, "\(token),"]
+    return switch kind {
+    case .read: [["GET", key]]
+    case .set: [["SET", key, "\(token)"]]
+    case .append: [append]
+    case .script: [["EVAL", source] + call]
+    case .cachedScript: [["EVALSHA", digest] + call]
+    case .function: [["FCALL", "append"] + call]
+    case .transaction: [["MULTI"], append, ["GET", key + ":other"], ["EXEC"]]
+    case .scriptTransaction: [["MULTI"], ["EVALSHA", digest] + call, ["EXEC"]]
+    case .enqueue: [["RPUSH", key, "\(token)"]]
+    case .pop: [["LPOP", key]]
+    case .blockingPop: [["BLPOP", key, "1"]]
+    case .publish: [["PUBLISH", key, "\(token)"]]
+    case .subscribe: [["SUBSCRIBE", key]]
+    }
+  }
+
+  var replyCount: Int { kind == .transaction ? 4 : kind == .scriptTransaction ? 3 : 1 }
+
+  /// Every other version validates its argument, as many real scripts do.
+  private var source: String {
+    let check = "if not ARGV[1] then return redis.error_reply('no value') end "
+    return (scriptVersion % 2 == 0 ? "" : check)
+      + "return redis.call('APPEND', KEYS[1], ARGV[1]) -- \(scriptVersion)"
+  }
+
+  private var digest: String { Array(source.utf8).withUnsafeBytes(Script.digest(of:)) }
+}

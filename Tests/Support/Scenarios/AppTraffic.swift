@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import TestSupport
+
+/// The apps of a scenario, without I/O: it chooses their requests and records their replies.
+///
+/// Each app has one connection and one pipeline in flight, and never repeats a command. It uses
+/// the keys of one group, so that an outage of one shard does not delay the other shards' apps.
+package struct AppTraffic: Sendable {
+  package enum Role: Sendable {
+    case web, worker, publisher, subscriber
+
+    /// Whether the app connects for each request, as a PHP process does.
+    package var reconnects: Bool { self == .publisher }
+  }
+
+  package struct App: Sendable {
+    package let role: Role
+    let group: Int?
+    fileprivate var random: SeededGenerator
+    /// The indexes of the exchanges that await replies.
+    fileprivate var pending: [Int] = []
+    fileprivate var isSubscribed = false
+  }
+
+  /// How long an app pauses between its pipelines.
+  package static let pauseMilliseconds: Int64 = 40
+  /// The apps switch to a new script this often, as after a deployment.
+  private static let scriptLifeMilliseconds: Int64 = 4000
+
+  package private(set) var apps: [App] = []
+  private(set) var exchanges: [Exchange] = []
+  /// The tokens of the messages that the subscriber has received.
+  private(set) var messages: Set<Int> = []
+  /// Replies to no request.
+  private(set) var surplusReplies: [RESPValue] = []
+
+  package init(_ scenario: Scenario) {
+    var random = SeededGenerator(seed: ~scenario.seed)
+    var roles: [(Role, Int?)] = [(.publisher, nil), (.subscriber, nil)]
+    for group in 0..<scenario.shardCount {
+      roles += [(.web, group), (.web, group), (.worker, group)]
+    }
+    if scenario.shardCount == 1 { roles += [(.web, 0), (.web, 0)] }
+    apps = roles.map { App(role: $0, group: $1, random: SeededGenerator(seed: random.next())) }
+  }
+
+  /// Whether the apps have run long enough for each key to exist.
+  package var isWarm: Bool { messages.count >= 15 }
+
+  package func isAwaitingReply(_ app: Int) -> Bool { !apps[app].pending.isEmpty }
+
+  /// Whether the app has nothing to receive, so that it can send again.
+  package func isIdle(_ app: Int) -> Bool { !isAwaitingReply(app) && !apps[app].isSubscribed }
+
+  /// Starts an idle app's next pipeline, and returns its bytes.
+  package mutating func send(_ app: Int, at now: Int64) -> [UInt8] {
+    var bytes: [UInt8] = []
+    let pipeline = exchanges.count
+    for kind in drawKinds(app) {
+      let usesUnknownScript = kind == .cachedScript && apps[app].random.oneIn(4)
+      let command = AppCommand(
+        kind: kind, app: app, group: apps[app].group, token: exchanges.count,
+        scriptVersion: usesUnknownScript ? -1 : Int(now / Self.scriptLifeMilliseconds))
+      apps[app].pending.append(exchanges.count)
+      exchanges.append(Exchange(command, pipeline: pipeline, sent: now))
+      for request in command.requests { bytes.writeCommand(request) }
+    }
+    return bytes
+  }
+
+  package mutating func receive(_ reply: RESPValue, by app: Int, at now: Int64) {
+    if apps[app].isSubscribed, let parts = reply.elements, parts.first?.text == "message",
+      let token = parts.last?.text.flatMap({ Int($0) })
+    {
+      messages.insert(token)
+      return
+    }
+    guard let index = apps[app].pending.first else { return surplusReplies.append(reply) }
+    exchanges[index].receive(reply, at: now)
+    guard exchanges[index].answered != nil else { return }
+    apps[app].pending.removeFirst()
+    apps[app].isSubscribed = exchanges[index].kind == .subscribe && exchanges[index].succeeded
+  }
+
+  /// Records that the daemon has closed the app's connection.
+  package mutating func connectionClosed(of app: Int, at now: Int64) {
+    // The end of a subscription is recorded as a SUBSCRIBE that got no reply.
+    if apps[app].isSubscribed { _ = send(app, at: now) }
+    for index in apps[app].pending { exchanges[index].close(at: now) }
+    apps[app].pending = []
+    apps[app].isSubscribed = false
+  }
+
+  /// The keys to read after the run, and whether each one is a list.
+  package var keys: [(key: String, isList: Bool)] {
+    var isList: [String: Bool] = [:]
+    for exchange in exchanges where exchange.kind.storesToken {
+      isList[exchange.command.key] = exchange.kind == .enqueue
+    }
+    return isList.sorted { $0.key < $1.key }.map { ($0, $1) }
+  }
+
+  /// Every reply with its command, to compare two runs.
+  package var transcript: [String] { exchanges.map { "\($0.command.token): \($0.replies)" } }
+
+  /// The commands of a pipeline differ in kind, so that only a read and a `SET` share a key.
+  private mutating func drawKinds(_ app: Int) -> [AppCommand.Kind] {
+    switch apps[app].role {
+    case .publisher: return [.publish]
+    case .subscriber: return [.subscribe]
+    case .worker: return [apps[app].random.pick([.pop, .blockingPop])]
+    case .web:
+      if apps[app].random.oneIn(4) {
+        return [apps[app].random.pick([.transaction, .transaction, .scriptTransaction])]
+      }
+      let kinds: [AppCommand.Kind] = [
+        .read, .set, .append, .script, .cachedScript, .function, .enqueue,
+      ]
+      let count = apps[app].random.pick([1, 1, 2, 3])
+      return Array(kinds.shuffled(using: &apps[app].random).prefix(count))
+    }
+  }
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// No command runs twice or despite its error, and an acknowledged write is lost only where the
+// manual says that it can be.
+extension ScenarioRun {
+  /// What a healthy replica may not have received when its master dies, on a busy machine.
+  private static let replicationLagMilliseconds: Int64 = 500
+
+  var dataFindings: [Finding] {
+    var findings = traffic.surplusReplies.map { Finding(.wrongResult, "\($0) answers nothing") }
+    let byKey = Dictionary(
+      grouping: exchanges.filter { $0.command.group != nil }, by: \.command.key)
+    for (key, exchanges) in byKey.sorted(by: { $0.key < $1.key }) {
+      guard situation(of: exchanges[0].command.group, during: 0...Int64.max).hasMaster else {
+        continue
+      }
+      let stored = data[key] ?? []
+      switch exchanges[0].kind {
+      case .read, .set: findings += checkRegister(exchanges, stored: stored.first)
+      case .enqueue, .pop, .blockingPop: findings += checkQueue(exchanges, stored: stored)
+      default: findings += checkLog(exchanges, stored: stored)
+      }
+    }
+    return findings
+  }
+
+  private func checkLog(_ writes: [Exchange], stored: [Int]) -> [Finding] {
+    var findings = unexpected(stored, among: writes)
+    if let (_, token) = zip(stored, stored.dropFirst()).first(where: { $0 >= $1 }) {
+      findings.append(Finding(.wrongResult, "token \(token) ran twice or out of order", writes[0]))
+    }
+    let present = Set(stored)
+    let lost = writes.filter { !present.contains($0.command.token) && mustSurvive($0) }
+    if let last = lost.last { findings.append(Finding(.lostWrite, "\(lost.count), such as", last)) }
+    return findings
+  }
+
+  private func checkRegister(_ commands: [Exchange], stored: Int?) -> [Finding] {
+    let writes = commands.filter { $0.kind == .set }
+    var findings = unexpected(commands.compactMap(\.receivedToken) + [stored ?? -1], among: writes)
+    var latest: Exchange?
+    func check(_ token: Int?, _ source: String) {
+      guard let latest, token ?? -1 < latest.command.token else { return }
+      findings.append(Finding(.lostWrite, "\(source) has \(token ?? -1) after", latest))
+    }
+    for command in commands where command.succeeded {
+      if command.kind == .read {
+        check(command.receivedToken, "read \(command.command.token) at \(command.sent)")
+      } else if mustSurvive(command) {
+        latest = command
+      }
+    }
+    check(stored, "Redis")
+    return findings
+  }
+
+  private func checkQueue(_ commands: [Exchange], stored: [Int]) -> [Finding] {
+    let (pushes, pops) = (commands.filter { !$0.kind.isPop }, commands.filter { $0.kind.isPop })
+    let found = pops.compactMap(\.receivedToken) + stored
+    var findings = unexpected(found, among: pushes)
+    let present = Set(found)
+    // A failover can undo a pop.
+    let group = commands[0].command.group
+    let hadFailover = situation(of: group, during: 0...Int64.max).has {
+      $0.losesMaster || $0 == .switchover
+    }
+    if present.count < found.count, !hadFailover {
+      findings.append(Finding(.wrongResult, "a job was delivered twice", pushes.first))
+    }
+    // Each pop whose reply was lost may have taken one job with it.
+    let lostReplies = pops.count { $0.effect == .unknown && $0.error?.code != "UNREPLICATED" }
+    let lost = pushes.filter { !present.contains($0.command.token) && mustSurvive($0) }
+    if lost.count > lostReplies {
+      findings.append(Finding(.lostJob, "\(lost.count - lostReplies), such as", lost.last))
+    }
+    return findings
+  }
+
+  /// Finds tokens that no write to this key may have stored.
+  private func unexpected(_ tokens: [Int], among writes: [Exchange]) -> [Finding] {
+    let possible = Set(writes.filter { $0.effect != .notExecuted }.map(\.command.token))
+    return Set(tokens).subtracting(possible).filter { $0 >= 0 }.sorted().prefix(3).map { token in
+      Finding(
+        .wrongResult, "token \(token) was executed",
+        exchanges.indices.contains(token) ? exchanges[token] : nil)
+    }
+  }
+
+  private func mustSurvive(_ write: Exchange) -> Bool {
+    guard write.succeeded, let time = write.answered else { return false }
+    return !rounds.indices.contains {
+      lossWindow(of: write.command.group, inRound: $0)?.contains(time) == true
+    }
+  }
+
+  /// When the writes that a round may lose were acknowledged.
+  private func lossWindow(of group: Int?, inRound index: Int) -> ClosedRange<Int64>? {
+    let (round, lag) = (rounds[index], Self.replicationLagMilliseconds)
+    let situation = situation(of: group, inRound: index)
+    let losesMaster = situation.mayLoseMaster
+    // Replicas do not know about open slots, so a crash can lose any key that has moved.
+    if losesMaster, situation.has(.openSlot) { return 0...round.end }
+    // The master at a fixed address restarts with its append-only file.
+    guard scenario.mode != .address else { return nil }
+    switch scenario.settings.durability {
+    case .allReplicas: return nil
+    case .oneReplica where scenario.settings.replicas == 1: return nil
+    case .oneReplica, .async: break
+    }
+    let kinds = Set(situation.faults.map(\.kind))
+    // Fast failover must not prefer a lagging replica to one that has the writes.
+    let hadChoice =
+      round.hadFastFailover && kinds == [.killMaster, .lagReplica] && !situation.hasDeadNode
+      && scenario.settings.replicas > 1
+    if let killed = round.masterKilled, kinds == [.killMaster] || hadChoice {
+      return killed - lag...killed + lag
+    }
+    // A Sentinel switchover is lossless only with current replicas and a surviving leader.
+    let isSwitchoverUnsafe =
+      scenario.mode == .sentinel && kinds.contains(.switchover)
+      && situation.has { $0.impairsReplica || $0 == .killSentinel }
+    return losesMaster || isSwitchoverUnsafe ? round.start - lag...round.end : nil
+  }
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// An app sees only the errors that the manual allows for its situation. The rules come from
+// reference/errors.md, "Guarantees" in how-it-works.md, and "Transactions" in
+// reference/redis-compatibility.md.
+extension ScenarioRun {
+  /// How much earlier than the daemon's deadline an app's own clock may show a timeout.
+  private static let toleranceMilliseconds: Int64 = 120
+
+  var errorFindings: [Finding] {
+    exchanges.compactMap { exchange in
+      guard exchange.answered != nil else { return Finding(.noRecovery, "unanswered", exchange) }
+      guard exchange.error != nil else { return nil }
+      let situation = situation(of: exchange)
+      guard !isAllowed(exchange, situation) else { return nil }
+      return Finding(.forbiddenError, "during \(situation.faults)", exchange)
+    }
+  }
+
+  func hasTimedOut(_ exchange: Exchange) -> Bool {
+    exchange.waited >= scenario.settings.waitMilliseconds - Self.toleranceMilliseconds
+  }
+
+  /// The commands that follow this one in its pipeline.
+  func laterCommands(_ exchange: Exchange) -> ArraySlice<Exchange> {
+    exchanges[(exchange.command.token + 1)...].prefix { $0.pipeline == exchange.pipeline }
+  }
+
+  private func isAllowed(_ exchange: Exchange, _ situation: Situation) -> Bool {
+    guard let error = exchange.error else { return true }
+    let settings = scenario.settings
+    let isDisturbed = !situation.isCalm
+    let lacksReplica = isDisturbed || !situation.hasReplica
+    // Sentinel closes the connections of the nodes that it reconfigures.
+    let mayLoseReplies =
+      situation.mayBreakConnections || scenario.mode == .sentinel && situation.has(.switchover)
+    let mayGiveUp =
+      hasTimedOut(exchange) || isFailoverImpossible(situation) || isSuperseded(exchange)
+    // A transaction waits only if Redis rejects its first queued command.
+    let isLateRejection = exchange.kind.isTransaction && error.position > 1
+
+    switch error.code {
+    case "NOMASTER":
+      return (isDisturbed || !situation.hasMaster || settings.needsReplica && lacksReplica)
+        && mayGiveUp
+    case "UNCERTAIN":
+      return isDisturbed && mayGiveUp || mayLoseReplies && !exchange.kind.isIdempotent
+    case "UNREPLICATED":
+      let countsDeadNode = settings.durability == .allReplicas && situation.hasDeadNode
+      return settings.durability != .async && exchange.kind != .read
+        && (lacksReplica || countsDeadNode)
+    case "NOREPLICAS":
+      return settings.minReplicasToWrite > 0 && lacksReplica && (mayGiveUp || isLateRejection)
+    case "LOADING": return situation.mayLoseMaster && (mayGiveUp || isLateRejection)
+    case "READONLY": return isDisturbed && isLateRejection
+    case "EXECABORT":
+      return isDisturbed || settings.minReplicasToWrite > 0 && lacksReplica
+    case "NOSCRIPT": return !isScriptKnown(exchange)
+    case Exchange.closed:
+      if exchange.kind == .subscribe { return isDisturbed || !situation.hasMaster }
+      // A client that blocks is closed where another would get UNCERTAIN.
+      return exchange.kind.isPop
+        && (situation.mayBreakConnections || isDisturbed && hasTimedOut(exchange))
+    default: return false
+    }
+  }
+
+  /// Whether `NOMASTER` may be immediate.
+  private func isFailoverImpossible(_ situation: Situation) -> Bool {
+    guard situation.hasMaster else { return true }
+    guard scenario.mode == .sentinel, situation.mayBreakConnections else { return false }
+    let isMasterDead = situation.faults.contains { $0.kind.losesMaster && $0.isPermanent }
+    let stopped = situation.faults.count {
+      $0.kind.impairsReplica && $0.kind.stopsNode && !$0.isPermanent
+    }
+    return situation.liveNodes - (isMasterDead ? 0 : 1) - stopped <= 0
+  }
+
+  /// Whether a retry could have reordered the command with a later write. A script can write to
+  /// any key.
+  private func isSuperseded(_ exchange: Exchange) -> Bool {
+    laterCommands(exchange).contains {
+      let mayShareKey =
+        $0.kind.isScript || exchange.kind.isScript || $0.kind == .set && exchange.kind == .read
+      return mayShareKey && $0.kind != .read && $0.effect != .notExecuted
+    }
+  }
+
+  /// Whether an app had already run this script through the daemon.
+  private func isScriptKnown(_ exchange: Exchange) -> Bool {
+    exchanges[..<exchange.command.token].contains {
+      $0.kind == .script && $0.succeeded && $0.answered ?? .max < exchange.sent
+        && $0.command.scriptVersion == exchange.command.scriptVersion
+    }
+  }
+}

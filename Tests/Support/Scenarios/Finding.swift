@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// A promise that a run has broken.
+package struct Finding: Sendable {
+  package enum Rule: Sendable {
+    /// An app saw an error that the manual does not allow in its situation.
+    case forbiddenError
+    /// A command ran twice, out of order or despite its error, or a reply was wrong.
+    case wrongResult
+    case lostWrite, lostJob
+    /// Service did not return although the servers could serve.
+    case noRecovery
+    /// A request waited although no failover was possible.
+    case uselessWait
+    case missedMessages
+    /// `holdfast status` disagreed with what the apps experienced.
+    case statusTooGood, statusTooBad
+
+    /// Whether a stall of the whole machine can cause such a finding.
+    package var dependsOnTiming: Bool { ![.wrongResult, .lostWrite, .lostJob].contains(self) }
+  }
+
+  package let rule: Rule
+  package let text: String
+  /// The exchange that shows the problem best.
+  let exchange: Exchange?
+
+  init(_ rule: Rule, _ text: String, _ exchange: Exchange? = nil) {
+    self.rule = rule
+    self.text = "\(rule): \(text)" + (exchange.map { ": \($0)" } ?? "")
+    self.exchange = exchange
+  }
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+import TestSupport
+import Testing
+
+/// Collects the findings of runs that are explained by a ``KnownFault``.
+package struct KnownFindings: Sendable {
+  private var examples: [KnownFault: [String]] = [:]
+
+  package init() {}
+
+  /// Keeps a run's known findings, and returns the others.
+  package mutating func sift(_ run: ScenarioRun) -> [Finding] {
+    var seen: Set<KnownFault> = []
+    return run.findings.filter { finding in
+      guard let fault = run.knownFault(behind: finding) else { return true }
+      if seen.insert(fault).inserted {
+        examples[fault, default: []].append("\(run.scenario): \(finding.text)")
+      }
+      return false
+    }
+  }
+
+  /// Records a known issue for each fault that was found.
+  ///
+  /// - Parameter certain: The faults that these runs always find until they are fixed.
+  package func record(certain: Set<KnownFault>) {
+    for fault in KnownFault.allCases where certain.contains(fault) || examples[fault] != nil {
+      fault.expect(examples[fault] ?? [], isIntermittent: !certain.contains(fault))
+    }
+  }
+}
+
+extension ScenarioRun {
+  /// Each signature is as narrow as possible, so that it hides no other fault.
+  package func knownFault(behind finding: Finding) -> KnownFault? {
+    guard let exchange = finding.exchange else { return nil }
+    let (code, isCluster) = (exchange.error?.code, scenario.mode == .cluster)
+    switch finding.rule {
+    case .forbiddenError: return knownFault(behindError: exchange)
+    case .lostJob where hadUnreplicatedPop(exchange): return .unreplicatedPopLosesJob
+    case .lostJob, .lostWrite:
+      let hadBoth = rounds.indices.contains {
+        let situation = situation(of: exchange.command.group, inRound: $0)
+        return situation.has(.openSlot) && situation.has(.switchover)
+      }
+      return hadBoth ? .switchoverWithOpenSlotLosesKeys : nil
+    case .noRecovery
+    where code == "UNREPLICATED" && scenario.settings.durability == .allReplicas
+      && situation(of: exchange).hasDeadNode:
+      return .deadReplicaBlocksDurableWrites
+    case .uselessWait where isCluster: return .lostShardMakesRequestsWait
+    case .missedMessages where isCluster && situation(of: exchange).has(.killMaster):
+      return .subscriberWaitsForDeadShard
+    case .statusTooGood where code == "UNREPLICATED": return .statusHealthyWhileWritesFail
+    default: return nil
+    }
+  }
+
+  private func hadUnreplicatedPop(_ push: Exchange) -> Bool {
+    exchanges.contains {
+      $0.kind.isPop && $0.command.group == push.command.group && $0.error?.code == "UNREPLICATED"
+    }
+  }
+
+  private func knownFault(behindError exchange: Exchange) -> KnownFault? {
+    let situation = situation(of: exchange)
+    let text = exchange.error?.text ?? ""
+    if text.contains("no connection to the master within 0 ms") { return .zeroWaitFailsWhenHealthy }
+    switch exchange.error?.code {
+    case "NOREPLICAS", "READONLY", "LOADING":
+      if exchange.kind.isScript, !situation.isCalm { return .scriptGetsTemporaryRejection }
+      if exchange.kind.isTransaction, scenario.settings.rewrites != .none {
+        return .rewritesAbortTransaction
+      }
+    case "NOMASTER" where text.contains("would reorder"):
+      let upToHere = exchanges[exchange.pipeline...exchange.command.token]
+      if upToHere.contains(where: { $0.kind == .cachedScript }), situation.isCalm {
+        return .knownScriptIsNotLoaded
+      }
+      if laterCommands(exchange).contains(where: { $0.error?.code == "NOSCRIPT" }) {
+        return .unknownScriptFailsEarlierWrite
+      }
+    case "MOVED", "ASK", "CLUSTERDOWN":
+      if exchange.kind.isScript { return .redirectReachesScript }
+    case "UNCERTAIN", Exchange.closed:
+      if scenario.mode == .cluster, situation.has(.switchover) {
+        return .clusterSwitchoverInterrupts
+      }
+    case "NOSCRIPT":
+      return exchange.kind.isTransaction ? .scriptMissingInTransaction : .knownScriptIsNotLoaded
+    default: break
+    }
+    return nil
+  }
+}

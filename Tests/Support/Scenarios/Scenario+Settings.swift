@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+import TestSupport
+
+extension Scenario {
+  /// The settings of the daemon and the servers. A new feature gets its option here.
+  package struct Settings: Sendable, CustomStringConvertible {
+    package enum Durability: Sendable { case async, allReplicas, oneReplica }
+    package enum Rewrites: Sendable { case none, expiry, tombstones }
+
+    package static let durabilityTimeoutMilliseconds: Int64 = 500
+
+    /// The number of replicas of each master.
+    package let replicas: Int
+    package let minReplicasToWrite: Int
+    package let durability: Durability
+    package let rewrites: Rewrites
+    package let waitMilliseconds: Int64
+    package let usesFastFailover: Bool
+    package let repointsReplicas: Bool
+
+    init(_ mode: Mode, _ random: inout SeededGenerator) {
+      replicas = random.pick(mode == .cluster ? [0, 1, 1, 1, 2, 2, 2] : [1, 2, 2])
+      minReplicasToWrite = replicas > 0 ? random.number(in: 0..<2) : 0
+      durability = replicas > 0 ? random.pick([.async, .async, .allReplicas, .oneReplica]) : .async
+      rewrites = random.pick([.none, .none, .expiry, .tombstones])
+      waitMilliseconds = random.pick([0, 1000, 5000, 15_000, 15_000])
+      usesFastFailover = mode != .address && random.oneIn(2)
+      repointsReplicas = mode == .sentinel && random.oneIn(2)
+    }
+
+    /// Whether a write can succeed only while the master has a replica.
+    var needsReplica: Bool { minReplicasToWrite > 0 || durability != .async }
+
+    package var description: String {
+      "\(replicas) replicas, min-replicas-to-write \(minReplicasToWrite), \(durability), "
+        + "rewrites \(rewrites), wait \(waitMilliseconds) ms"
+        + (usesFastFailover ? ", fast failover" : "") + (repointsReplicas ? ", repointing" : "")
+    }
+  }
+}

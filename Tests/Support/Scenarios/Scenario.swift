@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+import TestSupport
+
+/// The settings and faults of one run, drawn from a seed. The simulators and the tests on real
+/// processes run the same scenarios.
+///
+/// The faults of a round overlap. All of them end, except that one node of a scenario may stay
+/// dead. The next round begins when the servers have settled.
+package struct Scenario: Sendable, CustomStringConvertible {
+  package enum Mode: Sendable { case sentinel, cluster, address }
+
+  package let seed: UInt64
+  package let mode: Mode
+  package let settings: Settings
+  package private(set) var rounds: [[Fault]] = []
+
+  package init(seed: UInt64, mode: Mode) {
+    var random = SeededGenerator(seed: seed)
+    self.seed = seed
+    self.mode = mode
+    settings = Settings(mode, &random)
+    for _ in 0..<2 where (0..<shardCount).allSatisfy({ liveNodes(of: $0) > 0 }) {
+      rounds.append(drawRound(&random))
+    }
+  }
+
+  package var shardCount: Int { mode == .cluster ? 3 : 1 }
+  package var faults: [Fault] { rounds.flatMap { $0 } }
+
+  package var description: String {
+    "HOLDFAST_SEED=\(seed) (\(mode); \(settings); \(rounds))"
+  }
+
+  /// How many of a shard's nodes are left after the first `roundCount` rounds.
+  func liveNodes(of shard: Int, after roundCount: Int = .max) -> Int {
+    let dead = rounds.prefix(roundCount).joined().count {
+      $0.isPermanent && $0.shard == shard && $0.kind != .killSentinel
+    }
+    return 1 + settings.replicas - dead
+  }
+
+  private func drawRound(_ random: inout SeededGenerator) -> [Fault] {
+    // Only one shard loses its master, so that a cluster keeps the majority for its elections.
+    let mainShard = random.number(in: 0..<shardCount)
+    let count = random.pick([1, 2, 2, 3])
+    var round: [Fault] = []
+    for _ in 0..<100 where round.count < count {
+      let kind = random.pick(Fault.Kind.weighted(for: mode))
+      let isOnMain = kind.losesMaster || !random.oneIn(4)
+      var fault = Fault(
+        kind: kind, shard: isOnMain ? mainShard : random.number(in: 0..<shardCount),
+        index: random.number(in: 0..<(kind == .killSentinel ? 3 : 2)),
+        delayMilliseconds: Int64(random.number(in: 0..<1500)),
+        durationMilliseconds: random.pick([300, 1500, 5000]))
+      if random.oneIn(2), mayStayDead(fault, in: round) { fault.durationMilliseconds = nil }
+      if isPossible(fault, in: round) { round.append(fault) }
+    }
+    return round.sorted { $0.delayMilliseconds < $1.delayMilliseconds }
+  }
+
+  private func mayStayDead(_ fault: Fault, in round: [Fault]) -> Bool {
+    let earlier = faults + round
+    // Nothing replaces the master at a fixed address.
+    guard fault.kind.stopsNode, mode != .address || !fault.kind.losesMaster else { return false }
+    return !earlier.contains { $0.isPermanent || $0.kind == .openSlot && isMigrationFragile }
+  }
+
+  /// Whether a dead node would keep a slot migration from finishing.
+  private var isMigrationFragile: Bool { settings.replicas <= settings.minReplicasToWrite }
+
+  private func isPossible(_ fault: Fault, in round: [Fault]) -> Bool {
+    let earlier = faults + round
+    let replicas = liveNodes(of: fault.shard) - 1
+    guard !round.contains(where: { $0.kind == fault.kind }) else { return false }
+    switch fault.kind {
+    case .killMaster, .silenceMaster, .isolateMaster:
+      return !round.contains { $0.kind.losesMaster }
+    case .killReplica, .silenceReplica, .lagReplica:
+      return fault.index < replicas
+        && !round.contains { $0.kind.impairsReplica && $0.index == fault.index }
+    case .killSentinel:
+      return !earlier.contains { $0.kind == .killSentinel && $0.isPermanent }
+    case .switchover: return replicas > 0
+    case .openSlot:
+      return !earlier.contains { $0.kind == .openSlot || $0.isPermanent && isMigrationFragile }
+    case .cutHost, .resetConnections: return true
+    }
+  }
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+import TestSupport
+
+/// What happened in one run of a scenario. The oracles are extensions of this type, and see only
+/// what apps and operators can see. Times are in milliseconds.
+package struct ScenarioRun: Sendable {
+  package struct Round: Sendable {
+    package let start: Int64
+    /// When the master was killed, if it was.
+    package var masterKilled: Int64?
+    /// Whether the daemon requested a fast failover.
+    package var hadFastFailover = false
+    /// When the faults had ended and the servers agreed again.
+    package var settled = Int64.max
+    /// When the apps were served again, or the test stopped waiting for that.
+    package var end = Int64.max
+
+    package init(start: Int64) { self.start = start }
+  }
+
+  /// One run of `holdfast status`.
+  package struct StatusSample: Sendable {
+    let time: Int64
+    let isHealthy: Bool
+    let isServing: Bool
+
+    package init(time: Int64, isHealthy: Bool, isServing: Bool) {
+      self.time = time
+      self.isHealthy = isHealthy
+      self.isServing = isServing
+    }
+  }
+
+  package let scenario: Scenario
+  package var traffic: AppTraffic
+  package var rounds: [Round] = []
+  /// Empty in the simulators, which have no status command.
+  package var statusSamples: [StatusSample] = []
+  /// The tokens that each of the traffic's keys holds after the run.
+  package var data: [String: [Int]] = [:]
+
+  package init(_ scenario: Scenario) {
+    self.scenario = scenario
+    traffic = AppTraffic(scenario)
+  }
+
+  var exchanges: [Exchange] { traffic.exchanges }
+
+  /// The scenario and the times of its rounds, for a failure's message.
+  package var summary: String {
+    "\(scenario), rounds \(rounds.map { "\($0.start) settled \($0.settled) ended \($0.end)" })"
+  }
+
+  package var findings: [Finding] {
+    errorFindings + dataFindings + recoveryFindings + subscriberFindings + statusFindings
+  }
+
+  package var coverage: Coverage {
+    var coverage = Coverage()
+    for fault in scenario.faults {
+      coverage.count("fault \(fault.kind)")
+      if fault.isPermanent { coverage.count("node stayed dead") }
+    }
+    coverage.count("overlapping faults", times: scenario.rounds.count { $0.count > 1 })
+    coverage.count("fast failover", times: rounds.count { $0.hadFastFailover })
+    coverage.count("status sampled", times: statusSamples.count)
+    coverage.count("message delivered", times: traffic.messages.count)
+    for exchange in exchanges {
+      coverage.count(exchange.error?.code ?? "\(exchange.kind) succeeded")
+    }
+    return coverage
+  }
+
+  /// The outcomes that the runs of every mode must reach between them.
+  package static let basicOutcomes =
+    AppCommand.Kind.allCases.map { "\($0) succeeded" } + [
+      "node stayed dead", "overlapping faults", "message delivered",
+    ]
+}

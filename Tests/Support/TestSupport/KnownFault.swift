@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+import Testing
+
+/// A fault of the product that a test finds and that is not fixed yet. The raw value describes it.
+///
+/// A test reports such a fault as a known issue, and fails once it no longer finds it. The commit
+/// that fixes a fault therefore deletes its case, along with the code that recognizes it.
+package enum KnownFault: String, CaseIterable, Sendable {
+  case unreplicatedPopLosesJob = "UNREPLICATED replaces the reply to a pop, so the job is lost"
+  case deadReplicaBlocksDurableWrites = "durable writes fail for as long as a node stays dead"
+  case scriptGetsTemporaryRejection =
+    "a script gets Redis' temporary rejection if the rejection ends before its probe"
+  case rewritesAbortTransaction = "with rewrites, a rejected transaction fails instead of waiting"
+  case unknownScriptFailsEarlierWrite =
+    "an unknown EVALSHA turns a rejected earlier command of its pipeline into NOMASTER"
+  case statusHealthyWhileWritesFail = "holdfast status exits with 0 while writes fail"
+  case switchoverWithOpenSlotLosesKeys = "a switchover during a slot migration loses keys"
+  case redirectReachesScript = "a cluster's redirect reaches the caller of a script or function"
+  case clusterSwitchoverInterrupts =
+    "a cluster switchover returns UNCERTAIN or closes a blocked connection"
+  case lostShardMakesRequestsWait = "requests wait for a shard that has no node left"
+  case subscriberWaitsForDeadShard = "subscribers miss messages while one shard fails over"
+  case scriptMissingInTransaction = "EVALSHA in a transaction returns NOSCRIPT for a known script"
+  case knownScriptIsNotLoaded =
+    "EVALSHA of a known script fails on a master that lacks it, in a pipeline or with other callers"
+  case zeroWaitFailsWhenHealthy =
+    "with failover.waitMilliseconds 0, a request fails while its connection is being opened"
+  case clusterExceedsInFlightLimit =
+    "on a cluster, limits.inFlightTotal does not count the commands that wait for their shard"
+  case scriptExistsMissesEvaluatedScript = "SCRIPT EXISTS returns 0 after EVAL on one shard"
+  case publishCountsOneShard = "PUBLISH does not count the subscribers of other shards"
+  case clusterRestrictionsUndocumented =
+    "the manual omits that a cluster refuses FAILOVER, and SORT with BY or GET"
+  case redirectReachesSubscriber = "a RESP2 subscriber gets MOVED for a command with a key"
+  case malformedKeyCountIsMisrouted = "a malformed key count returns MOVED or CROSSSLOT"
+  case nestedWatchGetsOtherReply = "WATCH inside a watched MULTI returns CROSSSLOT or QUEUED"
+  case refusedWatchAbortsTransaction = "after a WATCH has returned CROSSSLOT, EXEC returns nil"
+  case subscriberRepliesOutOfOrder =
+    "the error for a malformed SUBSCRIBE overtakes a RESP3 subscriber's earlier reply"
+
+  /// The error of the issue that ``expect(_:isIntermittent:sourceLocation:)`` records.
+  package struct Occurrence: Error, CustomStringConvertible {
+    package let description: String
+  }
+
+  /// Records a known issue with the first of `examples`.
+  ///
+  /// - Parameter isIntermittent: Whether the test may miss the fault, because timing decides.
+  ///   Otherwise the test fails if there is no example, unless it replays a single seed.
+  package func expect(
+    _ examples: [String], isIntermittent: Bool = false,
+    sourceLocation: SourceLocation = #_sourceLocation
+  ) {
+    withKnownIssue(
+      "\(self): \(rawValue)", isIntermittent: isIntermittent || TestRun.seed != nil,
+      sourceLocation: sourceLocation
+    ) {
+      if let first = examples.first { throw Occurrence(description: first) }
+    }
+  }
+}
