@@ -2,6 +2,7 @@
 import Foundation
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 /// Runs each test case of a suite in a slot, prints how long it ran, and keeps the logs of a
@@ -43,6 +44,7 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
     let stallsBefore = stallCount()
     let failures = Mutex((excused: 0, recorded: 0))
     let filter = IssueHandlingTrait.filterIssues { issue in
+      if issue.error is KnownFault.Occurrence { return true }
       let isExcused = mayRerun && issue.error is MissedDeadline && stallCount() != stallsBefore
       failures.withLock { if isExcused { $0.excused += 1 } else { $0.recorded += 1 } }
       return !isExcused

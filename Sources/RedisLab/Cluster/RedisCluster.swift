@@ -105,6 +105,9 @@ package final class RedisCluster: Sendable {
     }
   }
 
+  /// The relay in front of a node's cluster bus, if the cluster is relayed.
+  package func busRelay(of node: Node) -> Relay? { members.first { $0.node === node }?.busRelay }
+
   /// How many elections replicas have won, according to the nodes' logs.
   package var failoverCount: Int { logLines(containing: "Failover election won") }
 

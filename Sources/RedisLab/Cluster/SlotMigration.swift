@@ -14,10 +14,12 @@ package struct SlotMigration: Sendable {
   }
 
   /// Moves the remaining keys and assigns the slots to the target.
-  package func finish() async throws {
+  /// - Parameter isReplacing: Whether to overwrite keys that both nodes have, as
+  ///   `redis-cli --cluster fix --cluster-replace` does.
+  package func finish(isReplacing: Bool = false) async throws {
     try await LabThread.run {
       let client = try source.connectBlocking()
-      for slot in slots { try drain(slot, through: client) }
+      for slot in slots { try drain(slot, through: client, isReplacing: isReplacing) }
     }
     let targetID = try await target.clusterID()
     // The target comes first. Otherwise the two nodes would redirect to each other.
@@ -38,24 +40,25 @@ package struct SlotMigration: Sendable {
   }
 
   /// Terminates because a migrating slot gets no new keys at its source.
-  private func drain(_ slot: HashSlot, through client: BlockingClient) throws {
+  private func drain(_ slot: HashSlot, through client: BlockingClient, isReplacing: Bool) throws {
     while true {
       let listed = try client.command(["CLUSTER", "GETKEYSINSLOT", "\(slot)", "20"])
       guard let keys = listed.elements?.compactMap(\.text) else {
         throw LabError.failed("\(source): CLUSTER GETKEYSINSLOT \(slot): \(listed)")
       }
       if keys.isEmpty { return }
-      if case .error(let text) = try client.command(migrateCommand(keys)) {
+      if case .error(let text) = try client.command(migrateCommand(keys, isReplacing: isReplacing))
+      {
         throw LabError.failed("\(source): MIGRATE from slot \(slot): \(text)")
       }
     }
   }
 
-  private func migrateCommand(_ keys: [String]) -> [String] {
+  private func migrateCommand(_ keys: [String], isReplacing: Bool = false) -> [String] {
     let credentials = cluster.options.password.map { ["AUTH", $0] } ?? []
     // With `tls-cluster`, `MIGRATE` uses TLS.
     let port = cluster.options.tls == nil ? target.serverPort : target.port
-    let destination = ["127.0.0.1", "\(port)", "", "0", "20000"]
+    let destination = ["127.0.0.1", "\(port)", "", "0", "20000"] + (isReplacing ? ["REPLACE"] : [])
     return ["MIGRATE"] + destination + credentials + ["KEYS"] + keys
   }
 }

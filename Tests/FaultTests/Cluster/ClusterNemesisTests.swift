@@ -8,14 +8,22 @@ import Testing
 /// stalled during the faults. A seed fixes the faults, but not their timing.
 @Suite("Random faults on a cluster", .faultTest)
 struct ClusterNemesisTests {
+  /// In these, a master that woke after a freeze acknowledged writes and lost them.
+  private static let regressions: [UInt64] = [89_665_638_684_053, 89_665_638_684_055]
   private static let explorationTime = TestRun.explorationTime("HOLDFAST_NEMESIS_SECONDS")
 
   @Test(
     "No write is duplicated, and only unreplicated writes are lost",
-    .enabled(if: explorationTime != nil || TestRun.seed != nil))
-  func mixtures() async throws {
-    let end = ContinuousClock.now + (TestRun.seed == nil ? Self.explorationTime ?? .zero : .zero)
-    var seed = TestRun.seed ?? TestRun.newSeed()
+    .enabled(if: TestRun.runsRandomFaults),
+    arguments: TestRun.seeds(1...1, regressions: regressions))
+  func mixtures(seed: UInt64) async throws {
+    try await ClusterNemesis(seed: seed).run()
+  }
+
+  @Test("New mixtures, for HOLDFAST_NEMESIS_SECONDS", .enabled(if: explorationTime != nil))
+  func newMixtures() async throws {
+    let end = ContinuousClock.now + (try #require(Self.explorationTime))
+    var seed = TestRun.newSeed()
     repeat {
       try await TestRun.naming(seed) { [seed] in try await ClusterNemesis(seed: seed).run() }
       seed &+= 1

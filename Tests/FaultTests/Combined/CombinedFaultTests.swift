@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+import RedisLab
+import Scenarios
+import TestSupport
+import Testing
+
+/// Random settings and overlapping faults on real processes. A seed fixes the settings and the
+/// faults, but not their timing. Between them, the fixed seeds cover every kind of fault.
+@Suite(.faultTest, .enabled(if: TestRun.runsRandomFaults))
+struct CombinedFaultTests {
+  private static let explorationTime = TestRun.explorationTime("HOLDFAST_NEMESIS_SECONDS")
+
+  @Test(arguments: TestRun.seeds([2, 5, 9, 10])) func sentinel(seed: UInt64) async throws {
+    let known: Set<KnownFault> = [.deadReplicaBlocksDurableWrites, .statusHealthyWhileWritesFail]
+    try await check(Scenario(seed: seed, mode: .sentinel), finding: seed == 2 ? known : [])
+  }
+
+  @Test(arguments: TestRun.seeds([6, 9, 21, 28, 33])) func cluster(seed: UInt64) async throws {
+    let known: Set<KnownFault> = [.lostShardMakesRequestsWait]
+    try await check(Scenario(seed: seed, mode: .cluster), finding: seed == 21 ? known : [])
+  }
+
+  @Test(arguments: TestRun.seeds([3, 7])) func address(seed: UInt64) async throws {
+    try await check(Scenario(seed: seed, mode: .address))
+  }
+
+  @Test(
+    .enabled(if: explorationTime != nil), arguments: [Scenario.Mode.sentinel, .cluster, .address])
+  func newSeeds(mode: Scenario.Mode) async throws {
+    let end = ContinuousClock.now + (try #require(Self.explorationTime))
+    var seed = TestRun.newSeed()
+    repeat {
+      try await check(Scenario(seed: seed, mode: mode))
+      seed += 1
+    } while ContinuousClock.now < end
+  }
+
+  /// - Parameter certain: The known faults that the scenario finds whatever its timing is.
+  private func check(_ scenario: Scenario, finding certain: Set<KnownFault> = []) async throws {
+    let run: ScenarioRun
+    do {
+      run = try await ScenarioLab.run(scenario)
+    } catch {
+      throw LabError.failed("\(scenario): \(error)")
+    }
+    var known = KnownFindings()
+    for finding in known.sift(run).prefix(5) {
+      let text = "\(run.summary)\n\(finding.text)"
+      if finding.rule.dependsOnTiming { expectInTime(false, text) } else { Issue.record("\(text)") }
+    }
+    known.record(certain: certain)
+    let coverage = run.coverage
+    let outcomes = ["status sampled", "message delivered", "function succeeded", "set succeeded"]
+    #expect(outcomes.filter { coverage[$0] == 0 } == [], "\(scenario)")
+  }
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import Scenarios
+import Synchronization
+import TestSupport
+
+/// Applies a scenario's faults to real servers.
+final class FaultInjector: Sendable {
+  /// A relay that drops the traffic from one source address.
+  private struct Cut {
+    let relay: Relay
+    let source: String
+
+    func isSame(as other: Cut) -> Bool { relay === other.relay && source == other.source }
+  }
+
+  private let servers: ScenarioServers
+  private let daemon: Daemon
+  /// Overlapping faults can hold the same cut, so it is listed once for each of them.
+  private let cuts = Mutex<[Cut]>([])
+
+  init(_ servers: ScenarioServers, _ daemon: Daemon) {
+    self.servers = servers
+    self.daemon = daemon
+  }
+
+  /// Starts the fault, and ends it after its duration. An open slot stays open.
+  func inject(_ fault: Scenario.Fault, master: Node, replicas: [Node]) async throws {
+    var node = fault.kind.impairsReplica ? replicas[fault.index] : master
+    if fault.kind == .killSentinel { node = servers.sentinels[fault.index] }
+    switch fault.kind {
+    case .killMaster, .killReplica, .killSentinel:
+      // The relays must refuse connections, as the dead process's host would.
+      for relay in relays(of: node) { relay.mode = .refuse }
+      await node.kill()
+      guard try await outlast(fault) else { return }
+      try await node.restart()
+      for relay in relays(of: node) { relay.mode = .pass }
+    case .silenceMaster, .silenceReplica:
+      node.freeze()
+      if try await outlast(fault) { node.thaw() }
+    case .isolateMaster:
+      let peers = (servers.shards.joined() + servers.sentinels).filter { $0 !== master }
+      let cuts = peers.flatMap { peer in
+        self.cuts(relays(of: master), from: peer.source)
+          + self.cuts(relays(of: peer), from: master.source)
+      }
+      try await hold(cuts, for: fault)
+    case .cutHost: try await hold(cuts([master.relay], from: Topology.clientSource), for: fault)
+    case .lagReplica: try await hold(cuts([master.relay], from: node.source), for: fault)
+    // The other faults of the round can make the following ones fail.
+    case .resetConnections: _ = try? await master.query(["CLIENT", "KILL", "TYPE", "normal"])
+    case .switchover:
+      let shard = servers.cluster == nil ? [] : ["--master", "\(master.endpoint)"]
+      _ = try? await runProgram(
+        Program.find("holdfast"), ["switchover", "--yes", "--socket", daemon.socketPath] + shard,
+        in: TestFolder())
+    case .openSlot:
+      try? await moveSomeKeys(fault)
+      _ = try await outlast(fault)
+    }
+  }
+
+  /// Completes the migration of an open slot, between the masters that its shards have now.
+  func closeSlot(_ fault: Scenario.Fault) async throws {
+    try await eventually("the end of the slot migration", every: 200) {
+      _ = try await self.servers.nodes(of: fault.shard)
+      try await self.openSlot(fault)?.finish(isReplacing: true)
+      return true
+    }
+  }
+
+  private func openSlot(_ fault: Scenario.Fault) async throws -> SlotMigration? {
+    let slot = AppCommand.slot(ofGroup: fault.shard)
+    let target = try await servers.nodes(of: fault.targetShard).master
+    guard let cluster = servers.cluster, try await cluster.owner(of: slot) !== target else {
+      return nil
+    }
+    return try await cluster.openSlots([slot], to: target)
+  }
+
+  private func moveSomeKeys(_ fault: Scenario.Fault) async throws {
+    guard let migration = try await openSlot(fault) else { return }
+    let slot = AppCommand.slot(ofGroup: fault.shard)
+    let keys = try await migration.source.query(["CLUSTER", "GETKEYSINSLOT", "\(slot)", "8"])
+    try await migration.move(keys: keys.elements?.compactMap(\.text) ?? [])
+  }
+
+  /// Waits for the fault's duration. Returns false immediately if the fault never ends.
+  private func outlast(_ fault: Scenario.Fault) async throws -> Bool {
+    guard let duration = fault.durationMilliseconds else { return false }
+    try await Task.sleep(for: .milliseconds(duration))
+    return true
+  }
+
+  private func relays(of node: Node) -> [Relay] {
+    [node.relay, servers.cluster?.busRelay(of: node)].compactMap { $0 }
+  }
+
+  private func cuts(_ relays: [Relay?], from source: String?) -> [Cut] {
+    relays.compactMap { relay in
+      relay.flatMap { relay in source.map { Cut(relay: relay, source: $0) } }
+    }
+  }
+
+  private func hold(_ added: [Cut], for fault: Scenario.Fault) async throws {
+    cuts.withLock { cuts in
+      cuts += added
+      for cut in added { cut.relay.cutSources.insert(cut.source) }
+    }
+    _ = try await outlast(fault)
+    cuts.withLock { cuts in
+      for cut in added {
+        if let index = cuts.firstIndex(where: cut.isSame) { cuts.remove(at: index) }
+        if !cuts.contains(where: cut.isSame) { cut.relay.cutSources.remove(cut.source) }
+      }
+    }
+  }
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import Scenarios
+import Synchronization
+
+/// Runs a ``Scenario`` on real processes.
+struct ScenarioLab: Sendable {
+  private let servers: ScenarioServers
+  private let daemon: Daemon
+  private let injector: FaultInjector
+  private let apps: ScenarioApps
+
+  static func run(_ scenario: Scenario) async throws -> ScenarioRun {
+    try await ScenarioServers.with(scenario) { servers in
+      let arguments = servers.arguments + scenario.settings.daemonArguments
+      return try await withDaemon(await Daemon.start(arguments: arguments)) { daemon in
+        try await eventually("the function library being loaded", every: 50) {
+          let load = ["FUNCTION", "LOAD", "REPLACE", AppCommand.functionLibrary]
+          return try await daemon.connect().command(load) == .text("app")
+        }
+        let lab = ScenarioLab(
+          servers: servers, daemon: daemon, injector: FaultInjector(servers, daemon),
+          apps: ScenarioApps(scenario, daemon))
+        return try await lab.runRounds(scenario.rounds)
+      }
+    }
+  }
+
+  private func runRounds(_ rounds: [[Scenario.Fault]]) async throws -> ScenarioRun {
+    try await apps.serve {
+      try await eventually("traffic", every: 100) { apps.run.withLock { $0.traffic.isWarm } }
+      for (index, faults) in rounds.enumerated() { try await runRound(faults, index) }
+    }
+    var run = apps.run.withLock { $0 }
+    run.data = try await servers.read(run.traffic.keys)
+    return run
+  }
+
+  private func runRound(_ faults: [Scenario.Fault], _ index: Int) async throws {
+    var targets: [(master: Node, replicas: [Node])] = []
+    for fault in faults { targets.append(try await servers.nodes(of: fault.shard)) }
+    let fastFailovers = fastFailoverCount
+    apps.run.withLock { $0.rounds.append(ScenarioRun.Round(start: apps.now)) }
+    try await withThrowingTaskGroup(of: Void.self) { tasks in
+      for (fault, target) in zip(faults, targets) {
+        tasks.addTask {
+          try await Task.sleep(for: .milliseconds(fault.delayMilliseconds))
+          if fault.kind == .killMaster {
+            apps.run.withLock { $0.rounds[index].masterKilled = apps.now }
+          }
+          try await injector.inject(fault, master: target.master, replicas: target.replicas)
+        }
+      }
+      try await tasks.waitForAll()
+    }
+    // A node that is importing a slot ignores the slot's new owner, so the views cannot agree yet.
+    for fault in faults where fault.kind == .openSlot { try await injector.closeSlot(fault) }
+    try await servers.settle()
+    let (settled, hadFastFailover) = (apps.now, fastFailoverCount > fastFailovers)
+    apps.run.withLock {
+      ($0.rounds[index].settled, $0.rounds[index].hadFastFailover) = (settled, hadFastFailover)
+    }
+    try await eventually("the end of the recovery", every: 250) {
+      apps.now > settled + ScenarioRun.recoveryMilliseconds || apps.run.withLock { $0 }.hasRecovered
+    }
+    apps.run.withLock { $0.rounds[index].end = apps.now }
+  }
+
+  private var fastFailoverCount: Int { daemon.log.ranges(of: "for a fast failover").count }
+}
+
+extension Scenario.Settings {
+  fileprivate var daemonArguments: [String] {
+    var arguments = setting(
+      "failover.waitMilliseconds=\(waitMilliseconds)", "failover.fastFailover=\(usesFastFailover)",
+      "failover.repointReplicas=\(repointsReplicas)")
+    if durability != .async {
+      arguments += setting(
+        "durability.mode=replicated",
+        "durability.replicas=\(durability == .allReplicas ? "all" : "1")",
+        "durability.timeoutMilliseconds=\(Self.durabilityTimeoutMilliseconds)")
+    }
+    switch rewrites {
+    case .none: break
+    case .expiry: arguments += setting("rewrites.ttlPrefixes=\(AppCommand.rewrittenPrefix)")
+    case .tombstones:
+      arguments += setting("rewrites.tombstonePrefixes=\(AppCommand.rewrittenPrefix)")
+    }
+    return arguments
+  }
+}
