@@ -260,8 +260,10 @@ enum DataPatterns {
     SCRIPT EXISTS digest...
     SCRIPT HELP
     EVAL value 0
-    FCALL group 1 string value
-    FCALL_RO group 0
+    FCALL function 1 string value
+    FCALL function 1 number integer
+    FCALL_RO function 0
+    FUNCTION LOAD [ REPLACE ] library
     FUNCTION LIST
     FUNCTION STATS
     FUNCTION HELP

@@ -9,6 +9,8 @@ struct ReplyCount {
   /// By the command that subscribes.
   private var subscriptions: [String: Set<[UInt8]>] = [:]
 
+  var isSubscribed: Bool { subscriptions.values.contains { !$0.isEmpty } }
+
   /// Takes the frames that answer a request, by `next`; fewer at the end of the stream.
   mutating func take(
     for request: Request, next: () throws -> [UInt8]?

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Scripts that both servers know from the start: the daemon remembers what was loaded through it,
-/// and a script of an earlier sequence would be known to one side alone.
+/// The scripts that sequences use. A sequence must start with the same ones loaded on both sides,
+/// including those that the daemon remembers from earlier sequences.
 struct Script: Sendable {
   let text: String
   /// Its SHA-1.
@@ -35,4 +35,15 @@ struct Script: Sendable {
     Script(text: "return {double = 3.5}", digest: "9201a11809adc22a7e31363449f8275630a55c6f"),
     Script(text: "return #KEYS + #ARGV", digest: "6e550ab7cf45e2ef5d2af047fbc92dd7594f4005"),
   ]
+
+  /// Two versions of one function library. It has a single function, because `FUNCTION LIST` has no
+  /// fixed order.
+  static let libraries = [1, 2].map { version in
+    """
+    #!lua name=sequences
+    redis.register_function('append', function(keys, args)
+      return {'version \(version)', redis.call('APPEND', keys[1], args[1])}
+    end)
+    """
+  }
 }

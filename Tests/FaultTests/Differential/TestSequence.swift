@@ -7,6 +7,8 @@ struct Request: Sendable, Equatable {
   var arguments: [[UInt8]]
   /// Sent as a line of words instead of an array.
   var isInline = false
+  /// Nil unless the daemon is in front of a cluster.
+  var cluster: ClusterExpectation?
 
   init(_ arguments: [[UInt8]], isInline: Bool = false) {
     self.arguments = arguments
@@ -21,6 +23,12 @@ struct Request: Sendable, Equatable {
     bytes.writeCommand(arguments)
     return bytes
   }
+
+  /// A request that the cluster must refuse is replaced with an unknown command. That also changes
+  /// no data and aborts a transaction, so both sides stay in the same state.
+  var bytesForPlainRedis: [UInt8] { cluster?.refusal == nil ? bytes : Request("REFUSED").bytes }
+
+  var isPublication: Bool { word(0).hasSuffix("PUBLISH") }
 
   /// An argument in capitals; empty where there is none.
   func word(_ index: Int) -> String {

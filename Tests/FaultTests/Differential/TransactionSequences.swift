@@ -44,6 +44,7 @@ enum TransactionSequences {
     INCR string
     PING
     ECHO value
+    PUBLISH channel value
     EXPIREAT string moment
     """)
 

@@ -10,6 +10,7 @@ enum Vocabulary {
     case "key": return key(&random)
     case "script": return Array(random.pick(Script.all).text.utf8)
     case "digest": return digest(&random)
+    case "library": return Array(random.pick(Script.libraries).utf8)
     case "dumped": return random.pick(dumps)
     case let word:
       if let name = keys[word] {
@@ -24,6 +25,12 @@ enum Vocabulary {
 
   /// What arguments are replaced with to see the error.
   static func oddValue(_ random: inout SeededGenerator) -> [UInt8] { random.pick(oddValues) }
+
+  /// Whether an argument is one of the usual keys, such as `list:2`.
+  static func isKey(_ argument: [UInt8]) -> Bool {
+    guard argument.count < 16, argument.dropLast().last == UInt8(ascii: ":") else { return false }
+    return argument.last != UInt8(ascii: "*") && keyPrefixes.contains(Array(argument.dropLast()))
+  }
 
   private static let keys: [String: [UInt8]] = Dictionary(
     uniqueKeysWithValues: [
@@ -91,6 +98,7 @@ enum Vocabulary {
     "encoding": ["u8", "i8", "u4", "i64", "u63", "u64", "i65"],
     "field": ["f1", "f2", "f3", "f4"],
     "float": ["1", "0.1", "-2.5", "1e3", "inf", "3.14159265358979"],
+    "function": ["append", "append", "append", "nosuch"],
     "group": ["g1", "g2"],
     "id": ["1-1", "1-2", "1-3", "2-1", "2", "3-0", "5-*", "0-0", "0-1"],
     "index": ["0", "1", "2", "-1", "-2", "5"],

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import TestSupport
+
+/// A plain Redis, and a cluster behind the daemon. Both get the same sequences.
+struct ClusterPair: Sendable {
+  /// What one or more sequences have shown.
+  struct Findings: Sendable {
+    var coverage = Coverage()
+    /// The first example of each known fault.
+    var known: [KnownFault: String] = [:]
+    var unexpected: [String] = []
+
+    static func += (left: inout Findings, right: Findings) {
+      left.coverage += right.coverage
+      left.known.merge(right.known) { first, _ in first }
+      left.unexpected += right.unexpected
+    }
+  }
+
+  let plain: Node
+  let masters: [Node]
+  let daemon: Endpoint
+
+  /// Runs one sequence, starting without keys. Call it on a thread that may block.
+  func compare(_ kind: SequenceKind, seed: UInt64, movedSlot: HashSlot?) throws -> Findings {
+    let direct = try plain.connectBlocking()
+    let nodes = try masters.map { try $0.connectBlocking() }
+    try reset([direct] + nodes, loadsScripts: seed.isMultiple(of: 2))
+    var placement = KeyPlacement(seed: seed, plain: direct)
+    let sequence = try placement.place(kind.sequence(seed: seed))
+    let referee = ClusterReferee(kind: kind, seed: seed, movedSlot: movedSlot)
+    var comparison = try SequenceComparison(
+      plain.endpoint, daemon, seed: seed, allows: referee.allows)
+    comparison.awaitDelivery = {
+      // After one reply a node has written to the cluster bus, and after the next it has read it.
+      for node in nodes + nodes { _ = try node.command(["PING"]) }
+    }
+    var findings = referee.finish(with: try comparison.firstDifference(in: sequence))
+    for (index, node) in nodes.enumerated() where try node.command(["DBSIZE"]) != .integer(0) {
+      findings.coverage.count("keys on master \(index)")
+    }
+    return findings
+  }
+
+  /// Gives every server the first version of the function library.
+  func loadFunctions() throws {
+    for node in [plain] + masters {
+      let client = try node.connectBlocking()
+      try Self.require(["FUNCTION", "LOAD", "REPLACE", Script.libraries[0]], of: client)
+    }
+  }
+
+  /// - Parameter loadsScripts: If false, each master learns scripts only through the sequence.
+  private func reset(_ servers: [BlockingClient], loadsScripts: Bool) throws {
+    // This makes the daemon forget its scripts too.
+    try Self.require(["SCRIPT", "FLUSH"], of: BlockingClient(daemon))
+    for server in servers {
+      try Self.require(["FLUSHALL"], of: server)
+      try Self.require(["SCRIPT", "FLUSH"], of: server)
+      guard loadsScripts else { continue }
+      for script in Script.all { try Self.require(["SCRIPT", "LOAD", script.text], of: server) }
+    }
+  }
+
+  private static func require(_ command: [String], of client: BlockingClient) throws {
+    if case .error(let text) = try client.command(command) {
+      throw LabError.failed("\(command.prefix(2).joined(separator: " ")): \(text)")
+    }
+  }
+}
