@@ -88,9 +88,15 @@ release_build=(
   -Xswiftc -file-prefix-map -Xswiftc "$project=." -Xcc "-ffile-prefix-map=$project=." -Xlinker --no-export-dynamic
 )
 
-# CI attaches no debugger, so it skips the debug information. The index must stay: SwiftPM discovers tests with it.
-debug_build=(swift build)
-[ "${CI:-}" != true ] || debug_build+=(-debug-info-format none)
+# The one debug build that the demo and the tests share; it takes the options of `swift build`. Other flags would
+# recompile everything. To save time it has no debug information, and indexes only Swift sources: SwiftPM needs that
+# index to discover tests.
+debug_build() {
+  local products
+  products=$(swift build --show-bin-path) || return
+  swift build -debug-info-format none --disable-index-store -Xswiftc -index-ignore-system-modules \
+    -Xswiftc -index-store-path -Xswiftc "$products/index/store" "$@"
+}
 
 # Runs the Swift tests that `swift build --build-tests` has built, with the --filter and --skip options of `swift test`.
 # `swift test` itself locks the build directory, so two of them cannot run at once. Where permitted, the tests get a

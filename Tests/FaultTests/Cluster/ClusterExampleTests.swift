@@ -5,7 +5,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("The example configuration and the demo for a cluster", .faultTest)
+@Suite("The example configuration for a cluster", .faultTest)
 struct ClusterExampleTests {
   private static func lines(of example: String) throws -> [String] {
     try Project.text("config/\(example).conf.example").split(separator: "\n").map(String.init)
@@ -64,19 +64,6 @@ struct ClusterExampleTests {
         for key in keys { try await app.expect("GET \(key)", .text("v")) }
         #expect(!rig.daemon.log.contains("NOPERM"))
       }
-    }
-  }
-
-  @Test("The demo survives its crash")
-  func demo() async throws {
-    try await withFolder { folder in
-      let (status, output) = try await runProgram(
-        Program.find("holdfast-lab"), ["demo", "--cluster", "--once", "--daemon", Daemon.find()],
-        in: folder, environment: ["HOLDFAST_REDIS_SERVER": RedisServer.find().executable])
-      #expect(output.contains("writes through Holdfast resume"), "\(output)")
-      // Replication is asynchronous, so the kill can lose a write, which the demo reports with 1.
-      #expect(status == .exited(0) || output.contains("  missing: "), "\(output)")
-      #expect(!output.contains("  error: "), "\(output)")
     }
   }
 }
