@@ -2,6 +2,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import PackageDescription
 
+// The cluster's API has `package` access, so the benchmarks are compiled as a member of Holdfast's
+// package. SwiftPM derives that package's name from its directory, as a lowercase C identifier.
+let holdfastPackageName: String = {
+  let directory = Context.packageDirectory.split(separator: "/").dropLast(2).last ?? ""
+  let identity = (directory.hasSuffix(".git") ? directory.dropLast(4) : directory).lowercased()
+  return String(
+    identity.enumerated().map { offset, character in
+      character.isLetter || character.isNumber && offset > 0 ? character : "_"
+    })
+}()
+
 // A package of its own, so that the main build never waits for it.
 let package = Package(
   name: "benchmarks",
@@ -18,7 +29,9 @@ let package = Package(
         .product(name: "RESP", package: "holdfast"),
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
+      packageAccess: false,
       swiftSettings: [
+        .unsafeFlags(["-package-name", holdfastPackageName]),
         .enableUpcomingFeature("ExistentialAny"),
         .enableUpcomingFeature("MemberImportVisibility"),
       ])

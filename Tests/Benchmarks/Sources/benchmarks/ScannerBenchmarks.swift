@@ -136,7 +136,7 @@ enum Sample {
     Array([[UInt8]](repeating: frame, count: count).joined())
   }
 
-  private static func command(_ arguments: [String]) -> [UInt8] {
+  static func command(_ arguments: [String]) -> [UInt8] {
     var frame: [UInt8] = []
     frame.writeCommand(arguments)
     return frame
