@@ -10,7 +10,7 @@ struct SequenceComparison {
   /// Other connections, which change keys and publish.
   private let others: (plain: ReplyStream, holdfast: ReplyStream)
   private var count = ReplyCount()
-  /// The last requests, for whoever looks for the cause.
+  /// The last requests, to help find the cause.
   private var history: [Request] = []
   private var tracking = TrackingPeriods()
   private var random: SeededGenerator
@@ -93,7 +93,7 @@ struct SequenceComparison {
     }
     guard allows(exchange) else { return ReplyDifference(exchange) }
     guard !tracking.hasBegunAnew else { return nil }
-    // Invalidations are compared where tracking begins anew, or else at the end.
+    // Invalidations are compared where tracking begins again, or else at the end.
     tracking.note(exchange)
     return tracking.hasBegunAnew ? compareInvalidations() : nil
   }
@@ -137,7 +137,7 @@ struct SequenceComparison {
 
 /// How often tracking has begun. Redis remembers what a connection has read beyond the end of
 /// its tracking (`tracking.c`, `disableTracking`), and tells of those keys in a later period. The
-/// client has no copy of them any more, and behind the daemon it may have another connection.
+/// client no longer has a copy of them, and behind the daemon it may have another connection.
 private struct TrackingPeriods {
   private var count = 0
   private var isOn = false

@@ -22,7 +22,19 @@ enum TransactionSequences {
       if isInDatabase1 { rounds[index].others.append(Request("SELECT", "1")) }
       rounds[index].others.append(DataSequences.request(of: random.pick(changes), &random))
     }
-    return rounds
+    return rounds + DataSequences.batches(of: wellFormed(subject, &random), &random)
+  }
+
+  /// Random requests seldom add up to a transaction that commits.
+  private static func wellFormed(_ subject: [CommandPattern], _ random: inout SeededGenerator)
+    -> [Request]
+  {
+    var requests = [Request("DISCARD"), Request("UNWATCH")]
+    for _ in 0..<8 {
+      let commands = (0..<2).map { _ in DataSequences.request(of: random.pick(subject), &random) }
+      requests += [commands[0], Request("MULTI"), commands[1], Request("EXEC")]
+    }
+    return requests
   }
 
   private static let control = CommandPattern.list(

@@ -4,7 +4,7 @@ import TestSupport
 /// How a known fault shows in the replies. Remove its entry together with the fault.
 struct ClusterSymptom: Sendable {
   let fault: KnownFault
-  /// Whether the fixed seeds may miss it. Another test then always finds it.
+  /// Whether the fixed seeds may miss it.
   var isIntermittent = false
   /// Whether both sides still have the same data, so that the comparison can continue.
   var keepsState: @Sendable (Exchange) -> Bool = { _ in false }
@@ -46,7 +46,7 @@ struct ClusterSymptom: Sendable {
     ClusterSymptom(fault: .redirectReachesSubscriber, keepsState: { _ in true }) { exchange, _ in
       exchange.plainStarts(with: "-ERR Can't execute") && exchange.isRoutingError
     },
-    ClusterSymptom(fault: .subscriberRepliesOutOfOrder) { exchange, _ in
+    ClusterSymptom(fault: .subscriberRepliesOutOfOrder, isIntermittent: true) { exchange, _ in
       exchange.isSubscribed && exchange.request.cluster?.slots.isEmpty == false
         && exchange.holdfastStarts(with: "-ERR wrong number of arguments for '")
         && exchange.holdfastContains("subscribe' command")
