@@ -39,6 +39,7 @@ final class SimulatedClient {
   private var isReplyInTransaction = false
   /// A command that the next `EXEC` depends on was rejected.
   private var isExecForbidden = false
+  private var isWatching = false
   private var wantsOtherDatabase = false
   private var mustSelectAgain = false
   /// Values of `SET` commands that were reported as not executed.
@@ -148,7 +149,7 @@ final class SimulatedClient {
     case "-BUSY" where usesLeases, "-READONLY" where usesLeases, "-EXECABORT" where usesLeases:
       outcome = .notExecuted
     // A connection that watches keys cannot block on another shard, as after its slot has moved.
-    case "-DENIED" where command == .pop && name.hasPrefix("{"): outcome = .notExecuted
+    case "-DENIED" where command == .pop && isWatching: outcome = .notExecuted
     default: outcome = .done
     }
     checkConnectionState(command, outcome, reply)
@@ -160,13 +161,14 @@ final class SimulatedClient {
   private func checkConnectionState(_ command: Command, _ outcome: Outcome, _ reply: String) {
     if command == .exec {
       if isExecForbidden, reply.hasPrefix("[") { problems.append("EXEC ran after a rejection") }
-      (isReplyInTransaction, isExecForbidden) = (false, false)
+      (isReplyInTransaction, isExecForbidden, isWatching) = (false, false, false)
       return
     }
     if isReplyInTransaction, outcome == .done {
       problems.append("\(command) ran outside of its transaction")
     }
     if command == .multi { isReplyInTransaction = true }
+    if command == .watch, outcome == .done { isWatching = true }
     guard outcome != .done else { return }
     if isReplyInTransaction || command == .watch { isExecForbidden = true }
     if command == .select { mustSelectAgain = true }

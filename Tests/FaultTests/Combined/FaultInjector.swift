@@ -74,9 +74,12 @@ final class FaultInjector: Sendable {
   private func openSlot(_ fault: Scenario.Fault) async throws -> SlotMigration? {
     let slot = AppCommand.slot(ofGroup: fault.shard)
     let target = try await servers.nodes(of: fault.targetShard).master
-    guard let cluster = servers.cluster, try await cluster.owner(of: slot) !== target else {
-      return nil
-    }
+    guard let cluster = servers.cluster else { return nil }
+    let source = try await cluster.owner(of: slot)
+    guard source !== target else { return nil }
+    // A node that is importing a slot does not learn of its owner's failover.
+    let sourceID = try await source.query(["CLUSTER", "MYID"]).text ?? ""
+    try await target.query(["CLUSTER", "SETSLOT", "\(slot)", "NODE", sourceID])
     return try await cluster.openSlots([slot], to: target)
   }
 

@@ -54,7 +54,7 @@ struct ScenarioLab: Sendable {
       }
       try await tasks.waitForAll()
     }
-    // A node that is importing a slot ignores the slot's new owner, so the views cannot agree yet.
+    // After a failover, the nodes cannot agree while a slot is open.
     for fault in faults where fault.kind == .openSlot { try await injector.closeSlot(fault) }
     try await servers.settle()
     let (settled, hadFastFailover) = (apps.now, fastFailoverCount > fastFailovers)
@@ -65,6 +65,8 @@ struct ScenarioLab: Sendable {
       apps.now > settled + ScenarioRun.recoveryMilliseconds || apps.run.withLock { $0 }.hasRecovered
     }
     apps.run.withLock { $0.rounds[index].end = apps.now }
+    // Errors in this time have no fault to excuse them.
+    try await Task.sleep(for: .milliseconds(300))
   }
 
   private var fastFailoverCount: Int { daemon.log.ranges(of: "for a fast failover").count }
@@ -76,10 +78,11 @@ extension Scenario.Settings {
       "failover.waitMilliseconds=\(waitMilliseconds)", "failover.fastFailover=\(usesFastFailover)",
       "failover.repointReplicas=\(repointsReplicas)")
     if durability != .async {
+      // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.
       arguments += setting(
         "durability.mode=replicated",
         "durability.replicas=\(durability == .allReplicas ? "all" : "1")",
-        "durability.timeoutMilliseconds=\(Self.durabilityTimeoutMilliseconds)")
+        "durability.timeoutMilliseconds=1500")
     }
     switch rewrites {
     case .none: break

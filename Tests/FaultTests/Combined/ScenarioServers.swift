@@ -82,7 +82,8 @@ struct ScenarioServers: Sendable {
     return (masters[0], live.filter { $0 !== masters[0] })
   }
 
-  /// Waits until the live servers agree. It repairs nothing.
+  /// Waits until the live servers agree. It speeds up their gossip, but neither restarts nor
+  /// removes a dead node.
   func settle() async throws {
     switch deployment {
     case .topology(let lab): try await lab.waitUntilAgreed()

@@ -137,7 +137,7 @@ extension ProxyConfiguration {
   fileprivate mutating func apply(_ settings: Scenario.Settings) {
     waitMilliseconds = settings.waitMilliseconds
     sparesMax = 2
-    let timeout = Scenario.Settings.durabilityTimeoutMilliseconds
+    let timeout: Int64 = 500
     durability =
       switch settings.durability {
       case .async: .async

@@ -61,7 +61,7 @@ package final class Rig {
   /// All that the shard has said and asked for, in order, for tests that compare two runs; nil: not
   /// kept.
   package var transcript: [String]?
-  /// All bytes for each client, by the order in which the clients connected; nil: not kept.
+  /// All bytes for each client, in the order of their connections. Not recorded if nil.
   package var replyLog: [[UInt8]]?
   private var digest = TranscriptDigest()
 

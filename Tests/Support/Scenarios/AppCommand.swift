@@ -82,10 +82,12 @@ package struct AppCommand: Sendable {
 
   var replyCount: Int { kind == .transaction ? 4 : kind == .scriptTransaction ? 3 : 1 }
 
-  /// Every other version validates its argument, as many real scripts do.
+  /// Every other version of the script validates its argument, as many real scripts do.
+  var canReturnErrors: Bool { scriptVersion % 2 != 0 }
+
   private var source: String {
     let check = "if not ARGV[1] then return redis.error_reply('no value') end "
-    return (scriptVersion % 2 == 0 ? "" : check)
+    return (canReturnErrors ? check : "")
       + "return redis.call('APPEND', KEYS[1], ARGV[1]) -- \(scriptVersion)"
   }
 

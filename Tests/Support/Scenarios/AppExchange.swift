@@ -2,7 +2,7 @@
 import RESP
 
 /// A command and what its app received. Times are in milliseconds.
-struct Exchange: Sendable, CustomStringConvertible {
+struct AppExchange: Sendable, CustomStringConvertible {
   /// What the app may conclude about the command.
   enum Effect { case executed, notExecuted, unknown }
 

@@ -29,7 +29,7 @@ package struct AppTraffic: Sendable {
   private static let scriptLifeMilliseconds: Int64 = 4000
 
   package private(set) var apps: [App] = []
-  private(set) var exchanges: [Exchange] = []
+  private(set) var exchanges: [AppExchange] = []
   /// The tokens of the messages that the subscriber has received.
   private(set) var messages: Set<Int> = []
   /// Replies to no request.
@@ -63,7 +63,7 @@ package struct AppTraffic: Sendable {
         kind: kind, app: app, group: apps[app].group, token: exchanges.count,
         scriptVersion: usesUnknownScript ? -1 : Int(now / Self.scriptLifeMilliseconds))
       apps[app].pending.append(exchanges.count)
-      exchanges.append(Exchange(command, pipeline: pipeline, sent: now))
+      exchanges.append(AppExchange(command, pipeline: pipeline, sent: now))
       for request in command.requests { bytes.writeCommand(request) }
     }
     return bytes

@@ -7,7 +7,9 @@ extension ScenarioRun {
   private static let replicationLagMilliseconds: Int64 = 500
 
   var dataFindings: [Finding] {
-    var findings = traffic.surplusReplies.map { Finding(.wrongResult, "\($0) answers nothing") }
+    var findings = traffic.surplusReplies.map {
+      Finding(.wrongResult, "\($0) is a reply to no request")
+    }
     let byKey = Dictionary(
       grouping: exchanges.filter { $0.command.group != nil }, by: \.command.key)
     for (key, exchanges) in byKey.sorted(by: { $0.key < $1.key }) {
@@ -24,7 +26,7 @@ extension ScenarioRun {
     return findings
   }
 
-  private func checkLog(_ writes: [Exchange], stored: [Int]) -> [Finding] {
+  private func checkLog(_ writes: [AppExchange], stored: [Int]) -> [Finding] {
     var findings = unexpected(stored, among: writes)
     if let (_, token) = zip(stored, stored.dropFirst()).first(where: { $0 >= $1 }) {
       findings.append(Finding(.wrongResult, "token \(token) ran twice or out of order", writes[0]))
@@ -35,10 +37,10 @@ extension ScenarioRun {
     return findings
   }
 
-  private func checkRegister(_ commands: [Exchange], stored: Int?) -> [Finding] {
+  private func checkRegister(_ commands: [AppExchange], stored: Int?) -> [Finding] {
     let writes = commands.filter { $0.kind == .set }
     var findings = unexpected(commands.compactMap(\.receivedToken) + [stored ?? -1], among: writes)
-    var latest: Exchange?
+    var latest: AppExchange?
     func check(_ token: Int?, _ source: String) {
       guard let latest, token ?? -1 < latest.command.token else { return }
       findings.append(Finding(.lostWrite, "\(source) has \(token ?? -1) after", latest))
@@ -54,7 +56,7 @@ extension ScenarioRun {
     return findings
   }
 
-  private func checkQueue(_ commands: [Exchange], stored: [Int]) -> [Finding] {
+  private func checkQueue(_ commands: [AppExchange], stored: [Int]) -> [Finding] {
     let (pushes, pops) = (commands.filter { !$0.kind.isPop }, commands.filter { $0.kind.isPop })
     let found = pops.compactMap(\.receivedToken) + stored
     var findings = unexpected(found, among: pushes)
@@ -71,13 +73,14 @@ extension ScenarioRun {
     let lostReplies = pops.count { $0.effect == .unknown && $0.error?.code != "UNREPLICATED" }
     let lost = pushes.filter { !present.contains($0.command.token) && mustSurvive($0) }
     if lost.count > lostReplies {
-      findings.append(Finding(.lostJob, "\(lost.count - lostReplies), such as", lost.last))
+      let count = lost.count - lostReplies
+      findings.append(Finding(.lostJob(count: count), "such as", lost.last))
     }
     return findings
   }
 
   /// Finds tokens that no write to this key may have stored.
-  private func unexpected(_ tokens: [Int], among writes: [Exchange]) -> [Finding] {
+  private func unexpected(_ tokens: [Int], among writes: [AppExchange]) -> [Finding] {
     let possible = Set(writes.filter { $0.effect != .notExecuted }.map(\.command.token))
     return Set(tokens).subtracting(possible).filter { $0 >= 0 }.sorted().prefix(3).map { token in
       Finding(
@@ -86,7 +89,7 @@ extension ScenarioRun {
     }
   }
 
-  private func mustSurvive(_ write: Exchange) -> Bool {
+  private func mustSurvive(_ write: AppExchange) -> Bool {
     guard write.succeeded, let time = write.answered else { return false }
     return !rounds.indices.contains {
       lossWindow(of: write.command.group, inRound: $0)?.contains(time) == true
@@ -97,9 +100,6 @@ extension ScenarioRun {
   private func lossWindow(of group: Int?, inRound index: Int) -> ClosedRange<Int64>? {
     let (round, lag) = (rounds[index], Self.replicationLagMilliseconds)
     let situation = situation(of: group, inRound: index)
-    let losesMaster = situation.mayLoseMaster
-    // Replicas do not know about open slots, so a crash can lose any key that has moved.
-    if losesMaster, situation.has(.openSlot) { return 0...round.end }
     // The master at a fixed address restarts with its append-only file.
     guard scenario.mode != .address else { return nil }
     switch scenario.settings.durability {
@@ -119,6 +119,6 @@ extension ScenarioRun {
     let isSwitchoverUnsafe =
       scenario.mode == .sentinel && kinds.contains(.switchover)
       && situation.has { $0.impairsReplica || $0 == .killSentinel }
-    return losesMaster || isSwitchoverUnsafe ? round.start - lag...round.end : nil
+    return situation.mayLoseMaster || isSwitchoverUnsafe ? round.start - lag...round.settled : nil
   }
 }

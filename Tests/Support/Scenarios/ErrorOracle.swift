@@ -17,16 +17,16 @@ extension ScenarioRun {
     }
   }
 
-  func hasTimedOut(_ exchange: Exchange) -> Bool {
+  func hasTimedOut(_ exchange: AppExchange) -> Bool {
     exchange.waited >= scenario.settings.waitMilliseconds - Self.toleranceMilliseconds
   }
 
   /// The commands that follow this one in its pipeline.
-  func laterCommands(_ exchange: Exchange) -> ArraySlice<Exchange> {
+  func laterCommands(_ exchange: AppExchange) -> ArraySlice<AppExchange> {
     exchanges[(exchange.command.token + 1)...].prefix { $0.pipeline == exchange.pipeline }
   }
 
-  private func isAllowed(_ exchange: Exchange, _ situation: Situation) -> Bool {
+  private func isAllowed(_ exchange: AppExchange, _ situation: Situation) -> Bool {
     guard let error = exchange.error else { return true }
     let settings = scenario.settings
     let isDisturbed = !situation.isCalm
@@ -54,9 +54,10 @@ extension ScenarioRun {
     case "LOADING": return situation.mayLoseMaster && (mayGiveUp || isLateRejection)
     case "READONLY": return isDisturbed && isLateRejection
     case "EXECABORT":
-      return isDisturbed || settings.minReplicasToWrite > 0 && lacksReplica
+      return mayLoseReplies || situation.has(.switchover) || isDisturbed && mayGiveUp
+        || settings.minReplicasToWrite > 0 && lacksReplica
     case "NOSCRIPT": return !isScriptKnown(exchange)
-    case Exchange.closed:
+    case AppExchange.closed:
       if exchange.kind == .subscribe { return isDisturbed || !situation.hasMaster }
       // A client that blocks is closed where another would get UNCERTAIN.
       return exchange.kind.isPop
@@ -78,16 +79,18 @@ extension ScenarioRun {
 
   /// Whether a retry could have reordered the command with a later write. A script can write to
   /// any key.
-  private func isSuperseded(_ exchange: Exchange) -> Bool {
+  private func isSuperseded(_ exchange: AppExchange) -> Bool {
     laterCommands(exchange).contains {
       let mayShareKey =
         $0.kind.isScript || exchange.kind.isScript || $0.kind == .set && exchange.kind == .read
-      return mayShareKey && $0.kind != .read && $0.effect != .notExecuted
+      // A script may have written before it failed.
+      let mayHaveRun = $0.effect != .notExecuted || $0.kind.isScript && $0.error?.code != "NOSCRIPT"
+      return mayShareKey && $0.kind != .read && mayHaveRun
     }
   }
 
   /// Whether an app had already run this script through the daemon.
-  private func isScriptKnown(_ exchange: Exchange) -> Bool {
+  private func isScriptKnown(_ exchange: AppExchange) -> Bool {
     exchanges[..<exchange.command.token].contains {
       $0.kind == .script && $0.succeeded && $0.answered ?? .max < exchange.sent
         && $0.command.scriptVersion == exchange.command.scriptVersion

@@ -7,7 +7,8 @@ package struct Finding: Sendable {
     case forbiddenError
     /// A command ran twice, out of order or despite its error, or a reply was wrong.
     case wrongResult
-    case lostWrite, lostJob
+    case lostWrite
+    case lostJob(count: Int)
     /// Service did not return although the servers could serve.
     case noRecovery
     /// A request waited although no failover was possible.
@@ -17,15 +18,20 @@ package struct Finding: Sendable {
     case statusTooGood, statusTooBad
 
     /// Whether a stall of the whole machine can cause such a finding.
-    package var dependsOnTiming: Bool { ![.wrongResult, .lostWrite, .lostJob].contains(self) }
+    package var dependsOnTiming: Bool {
+      switch self {
+      case .wrongResult, .lostWrite, .lostJob: false
+      default: true
+      }
+    }
   }
 
   package let rule: Rule
   package let text: String
   /// The exchange that shows the problem best.
-  let exchange: Exchange?
+  let exchange: AppExchange?
 
-  init(_ rule: Rule, _ text: String, _ exchange: Exchange? = nil) {
+  init(_ rule: Rule, _ text: String, _ exchange: AppExchange? = nil) {
     self.rule = rule
     self.text = "\(rule): \(text)" + (exchange.map { ": \($0)" } ?? "")
     self.exchange = exchange

@@ -31,19 +31,22 @@ package struct KnownFindings: Sendable {
 }
 
 extension ScenarioRun {
-  /// Each signature is as narrow as possible, so that it hides no other fault.
+  /// A signature that is too broad hides other faults.
   package func knownFault(behind finding: Finding) -> KnownFault? {
     guard let exchange = finding.exchange else { return nil }
     let (code, isCluster) = (exchange.error?.code, scenario.mode == .cluster)
     switch finding.rule {
     case .forbiddenError: return knownFault(behindError: exchange)
-    case .lostJob where hadUnreplicatedPop(exchange): return .unreplicatedPopLosesJob
+    case .lostJob(let count) where count <= unreplicatedPops(of: exchange):
+      return .unreplicatedPopLosesJob
     case .lostJob, .lostWrite:
-      let hadBoth = rounds.indices.contains {
-        let situation = situation(of: exchange.command.group, inRound: $0)
-        return situation.has(.openSlot) && situation.has(.switchover)
+      for index in rounds.indices where exchange.sent <= rounds[index].settled {
+        let situation = situation(of: exchange.command.group, inRound: index)
+        guard situation.has(.openSlot) else { continue }
+        if situation.mayLoseMaster { return .crashWithOpenSlotLosesKeys }
+        if situation.has(.switchover) { return .switchoverWithOpenSlotLosesKeys }
       }
-      return hadBoth ? .switchoverWithOpenSlotLosesKeys : nil
+      return nil
     case .noRecovery
     where code == "UNREPLICATED" && scenario.settings.durability == .allReplicas
       && situation(of: exchange).hasDeadNode:
@@ -56,16 +59,18 @@ extension ScenarioRun {
     }
   }
 
-  private func hadUnreplicatedPop(_ push: Exchange) -> Bool {
-    exchanges.contains {
+  private func unreplicatedPops(of push: AppExchange) -> Int {
+    exchanges.count {
       $0.kind.isPop && $0.command.group == push.command.group && $0.error?.code == "UNREPLICATED"
     }
   }
 
-  private func knownFault(behindError exchange: Exchange) -> KnownFault? {
+  private func knownFault(behindError exchange: AppExchange) -> KnownFault? {
     let situation = situation(of: exchange)
     let text = exchange.error?.text ?? ""
-    if text.contains("no connection to the master within 0 ms") { return .zeroWaitFailsWhenHealthy }
+    if text.contains("NOMASTER no connection to the master within 0 ms") {
+      return .zeroWaitFailsWhenHealthy
+    }
     switch exchange.error?.code {
     case "NOREPLICAS", "READONLY", "LOADING":
       if exchange.kind.isScript, !situation.isCalm { return .scriptGetsTemporaryRejection }
@@ -82,12 +87,16 @@ extension ScenarioRun {
       }
     case "MOVED", "ASK", "CLUSTERDOWN":
       if exchange.kind.isScript { return .redirectReachesScript }
-    case "UNCERTAIN", Exchange.closed:
+    case "UNCERTAIN", AppExchange.closed:
       if scenario.mode == .cluster, situation.has(.switchover) {
         return .clusterSwitchoverInterrupts
       }
     case "NOSCRIPT":
-      return exchange.kind.isTransaction ? .scriptMissingInTransaction : .knownScriptIsNotLoaded
+      if exchange.kind.isTransaction { return .scriptMissingInTransaction }
+      let isSimple =
+        !exchange.command.canReturnErrors && laterCommands(exchange).isEmpty
+        && !hasTimedOut(exchange)
+      return isSimple ? nil : .knownScriptIsNotLoaded
     default: break
     }
     return nil

@@ -58,7 +58,7 @@ extension ScenarioRun {
   }
 
   /// Whether the reply came from a working Redis.
-  private static func isAnswered(_ exchange: Exchange) -> Bool {
+  private static func isAnswered(_ exchange: AppExchange) -> Bool {
     exchange.succeeded || exchange.error?.code == "NOSCRIPT"
   }
 }

@@ -65,7 +65,7 @@ extension Scenario {
 
     package var description: String {
       "\(kind) \(shard)\(kind.impairsReplica ? ".\(index)" : "") at \(delayMilliseconds) "
-        + (durationMilliseconds.map { "for \($0)" } ?? "for good")
+        + (durationMilliseconds.map { "for \($0)" } ?? "permanently")
     }
   }
 }

@@ -7,8 +7,6 @@ extension Scenario {
     package enum Durability: Sendable { case async, allReplicas, oneReplica }
     package enum Rewrites: Sendable { case none, expiry, tombstones }
 
-    package static let durabilityTimeoutMilliseconds: Int64 = 500
-
     /// The number of replicas of each master.
     package let replicas: Int
     package let minReplicasToWrite: Int

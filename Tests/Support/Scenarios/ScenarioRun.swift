@@ -44,7 +44,7 @@ package struct ScenarioRun: Sendable {
     traffic = AppTraffic(scenario)
   }
 
-  var exchanges: [Exchange] { traffic.exchanges }
+  var exchanges: [AppExchange] { traffic.exchanges }
 
   /// The scenario and the times of its rounds, for a failure's message.
   package var summary: String {

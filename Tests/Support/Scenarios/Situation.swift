@@ -17,7 +17,13 @@ struct Situation {
   var mayStopNewMaster: Bool {
     has { $0.losesMaster || $0 == .switchover } && has { $0.impairsReplica && $0.stopsNode }
   }
-  var mayLoseMaster: Bool { has(\.losesMaster) || mayStopNewMaster }
+  /// A brief silence or partition ends before any server marks the master as down.
+  var mayLoseMaster: Bool {
+    mayStopNewMaster
+      || faults.contains {
+        $0.kind == .killMaster || $0.kind.losesMaster && $0.durationMilliseconds ?? .max > 300
+      }
+  }
   var mayBreakConnections: Bool { has(\.breaksConnections) || mayStopNewMaster }
 
   func has(_ kind: Scenario.Fault.Kind) -> Bool { faults.contains { $0.kind == kind } }
@@ -27,7 +33,7 @@ struct Situation {
 }
 
 extension ScenarioRun {
-  func situation(of exchange: Exchange) -> Situation {
+  func situation(of exchange: AppExchange) -> Situation {
     situation(of: exchange.command.group, during: exchange.sent...(exchange.answered ?? .max))
   }
 

@@ -7,13 +7,14 @@ extension ScenarioRun {
   private static let windowMilliseconds: Int64 = 4000
 
   var statusFindings: [Finding] {
-    let tooGood = windows(in: \.isHealthy).lazy.compactMap(failure(during:)).first.map {
-      Finding(.statusTooGood, "it exited with 0, but no write of a shard succeeded", $0)
-    }
+    var codes: Set<String?> = []
+    let tooGood = windows(in: \.isHealthy).compactMap(failure(during:))
+      .filter { codes.insert($0.error?.code).inserted }
+      .map { Finding(.statusTooGood, "it exited with 0, but no write of a shard succeeded", $0) }
     let tooBad = windows { !$0.isServing }.first(where: wasEveryoneServed(during:)).map {
       Finding(.statusTooBad, "it reported no master during \($0), but all requests succeeded")
     }
-    return [tooGood, tooBad].compactMap { $0 }
+    return tooGood + [tooBad].compactMap { $0 }
   }
 
   /// The shortest periods, one from each sample, that are long enough and have only matching
@@ -31,12 +32,13 @@ extension ScenarioRun {
   }
 
   /// Returns a failed or waiting write of a group in which no write succeeded.
-  private func failure(during window: ClosedRange<Int64>) -> Exchange? {
+  private func failure(during window: ClosedRange<Int64>) -> AppExchange? {
     let writes = overlapping(window).filter { $0.kind.storesToken }
     for group in 0..<scenario.shardCount {
       let own = writes.filter { $0.command.group == group && $0.error?.code != "NOSCRIPT" }
       guard !own.contains(where: { $0.succeeded && window.contains($0.answered ?? .max) }),
-        let example = own.first(where: { $0.error != nil }) ?? own.first
+        let example = own.last(where: { $0.error != nil && window.contains($0.answered ?? .max) })
+          ?? own.last
       else { continue }
       return example
     }
@@ -49,7 +51,7 @@ extension ScenarioRun {
       && requests.allSatisfy { ($0.succeeded || $0.error?.code == "NOSCRIPT") && $0.waited < 500 }
   }
 
-  private func overlapping(_ window: ClosedRange<Int64>) -> [Exchange] {
+  private func overlapping(_ window: ClosedRange<Int64>) -> [AppExchange] {
     exchanges.filter { $0.sent <= window.upperBound && $0.answered ?? .max >= window.lowerBound }
   }
 }

@@ -17,13 +17,16 @@ extension ScenarioRun {
       let isUnnoticed =
         situation.has { [.silenceMaster, .isolateMaster, .cutHost].contains($0) }
         || situation.mayStopNewMaster && situation.has(.silenceReplica)
-      let isAllowed = !situation.isCalm && (isUnnoticed || end - start <= Self.gapMillisecondsMax)
+      // While no message is accepted, none can be missed.
+      let times = missed.compactMap(\.answered)
+      let gap = zip(times, times.dropFirst()).reduce(0) { $0 + min($1.1 - $1.0, 200) }
+      let isAllowed = !situation.isCalm && (isUnnoticed || gap <= Self.gapMillisecondsMax)
       guard !isAllowed else { return nil }
       return Finding(.missedMessages, "\(missed.count) in \(end - start) ms, from", missed.first)
     }
   }
 
-  private func wasDelivered(_ publish: Exchange) -> Bool {
+  private func wasDelivered(_ publish: AppExchange) -> Bool {
     traffic.messages.contains(publish.command.token)
   }
 }

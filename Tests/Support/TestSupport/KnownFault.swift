@@ -15,6 +15,8 @@ package enum KnownFault: String, CaseIterable, Sendable {
     "an unknown EVALSHA turns a rejected earlier command of its pipeline into NOMASTER"
   case statusHealthyWhileWritesFail = "holdfast status exits with 0 while writes fail"
   case switchoverWithOpenSlotLosesKeys = "a switchover during a slot migration loses keys"
+  case crashWithOpenSlotLosesKeys =
+    "the manual omits that a crash during a slot migration loses keys, whatever the durability"
   case redirectReachesScript = "a cluster's redirect reaches the caller of a script or function"
   case clusterSwitchoverInterrupts =
     "a cluster switchover returns UNCERTAIN or closes a blocked connection"
