@@ -22,13 +22,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [core, compatibility, servers, drivers, conformance, systemd]
+        suite: [core, compatibility, servers, drivers, conformance, systemd, alerts, documentation]
     container:
       image: swift:6.3-bookworm
       # The tests create namespaces, mounts and cgroups as root, and need an init process that reaps orphans.
       options: --privileged --init
     env:
-      # Half the defaults. The core job runs several fuzzers and two kinds of fault injection for this long each.
+      # Half the defaults. The core job runs several fuzzers and several kinds of fault injection for this long each.
       HOLDFAST_FUZZ_SECONDS: 1800
       HOLDFAST_NEMESIS_SECONDS: 1800
     steps:

@@ -43,7 +43,7 @@ step() {
     result=FAILED
     step_failures+=("$name")
   fi
-  step_results+=("$(printf '%-14s %-8s %5d s' "$name" "$result" $((SECONDS - began)))")
+  step_results+=("$(printf '%-16s %-8s %5d s' "$name" "$result" $((SECONDS - began)))")
   [ "$result" != FAILED ]
 }
 
@@ -80,7 +80,7 @@ finish_steps() {
     done
     say "Summary"
     printf '%s\n' "${step_results[@]}"
-    printf '%-23s %5d s\n' total "$SECONDS"
+    printf '%-25s %5d s\n' total "$SECONDS"
     echo "Steps: $steps_passed passed, ${#step_failures[@]} failed, $steps_skipped skipped"
   } | tee "$step_logs/summary"
   exit $((${#step_failures[@]} > 0))
