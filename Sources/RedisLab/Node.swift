@@ -90,10 +90,15 @@ public final class Node: Sendable, CustomStringConvertible {
   /// Sends SIGKILL from any thread, without waiting.
   public func killNow() { _ = state.withLock { $0.process?.signal(SIGKILL) } }
 
-  /// SIGSTOP: connections stay open, nothing is answered.
+  /// Sends SIGSTOP: connections stay open, and nothing is answered.
+  ///
+  /// Redis is stopped between two iterations of its event loop. Within an iteration it may have
+  /// acknowledged a write without having sent it to its replicas, so a failover would lose that
+  /// write, with or without Holdfast.
   public func freeze() {
     state.withLock { state in
-      if state.process?.signal(SIGSTOP) == true { state.isFrozen = true }
+      guard let process = state.process else { return }
+      state.isFrozen = isSentinel ? process.signal(SIGSTOP) : process.stopWhileIdle()
     }
   }
 

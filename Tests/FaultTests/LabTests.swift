@@ -51,6 +51,37 @@ struct LabTests {
     }
   }
 
+  @Test("A frozen master has sent every acknowledged write to its replicas")
+  func freezeUnderLoad() async throws {
+    try await Topology.with(TopologyOptions { $0.downAfterMilliseconds = 60_000 }) { lab in
+      let (master, replica) = (lab.initialMaster, lab.nodes[1])
+      let acknowledged = HighestCount()
+      try await withThrowingTaskGroup(of: Void.self) { writers in
+        for _ in 0..<6 {
+          writers.addTask {
+            let client = try await LabClient.connect(master.endpoint)
+            while !Task.isCancelled {
+              let count = try #require(try await client.command("INCR", "n").integerValue)
+              acknowledged.record(count)
+            }
+          }
+        }
+        defer { writers.cancelAll() }
+        var count: Int64 = 0
+        for _ in 0..<150 {
+          try await eventually("more writes", every: 1) { [count] in acknowledged.value > count }
+          master.freeze()
+          defer { master.thaw() }
+          try await eventually("replication of all acknowledged writes", every: 1) {
+            let replicated = try await replica.query(["GET", "n"]).integerValue ?? 0
+            return replicated >= acknowledged.value
+          }
+          count = acknowledged.value
+        }
+      }
+    }
+  }
+
   @Test("A commanded failover")
   func commandedFailover() async throws {
     try await Topology.with { lab in
@@ -166,6 +197,14 @@ struct LabTests {
     }
     return lines
   }
+}
+
+private final class HighestCount: Sendable {
+  private let count = Mutex<Int64>(0)
+
+  var value: Int64 { count.withLock { $0 } }
+
+  func record(_ value: Int64) { count.withLock { $0 = max($0, value) } }
 }
 
 /// Also true of a zombie, whose parent is gone or slow to collect it.
