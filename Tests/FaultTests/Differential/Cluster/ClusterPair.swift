@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Glibc
 import RESP
 import RedisLab
 import TestSupport
@@ -33,10 +34,7 @@ struct ClusterPair: Sendable {
     let referee = ClusterReferee(kind: kind, seed: seed, movedSlot: movedSlot)
     var comparison = try SequenceComparison(
       plain.endpoint, daemon, seed: seed, allows: referee.allows)
-    comparison.awaitDelivery = {
-      // After one reply a node has written to the cluster bus, and after the next it has read it.
-      for node in nodes + nodes { _ = try node.command(["PING"]) }
-    }
+    comparison.awaitDelivery = { try Self.waitForPublishedMessages(on: nodes) }
     var findings = referee.finish(with: try comparison.firstDifference(in: sequence))
     for (index, node) in nodes.enumerated() where try node.command(["DBSIZE"]) != .integer(0) {
       findings.coverage.count("keys on master \(index)")
@@ -62,6 +60,27 @@ struct ClusterPair: Sendable {
       guard loadsScripts else { continue }
       for script in Script.all { try Self.require(["SCRIPT", "LOAD", script.text], of: server) }
     }
+  }
+
+  /// Waits until the nodes have received every message that they have published on the cluster bus.
+  private static func waitForPublishedMessages(on nodes: [BlockingClient]) throws {
+    let deadline = ContinuousClock.now + .seconds(30)
+    while try nodes.map(undeliveredMessageCount).reduce(0, +) > 0 {
+      guard ContinuousClock.now < deadline else {
+        throw LabError.failed("the cluster bus has not delivered a published message")
+      }
+      usleep(500)
+    }
+  }
+
+  /// Returns how many more published messages the node has sent than it has received.
+  private static func undeliveredMessageCount(at node: BlockingClient) throws -> Int {
+    let lines = try node.command(["CLUSTER", "INFO"]).text?.split(separator: "\r\n") ?? []
+    func count(_ direction: String) -> Int {
+      let prefix = "cluster_stats_messages_publish_\(direction):"
+      return lines.first { $0.hasPrefix(prefix) }.flatMap { Int($0.dropFirst(prefix.count)) } ?? 0
+    }
+    return count("sent") - count("received")
   }
 
   private static func require(_ command: [String], of client: BlockingClient) throws {
