@@ -9,7 +9,8 @@ import Testing
   /// These found tracker bugs, such as a return to the old master that relied on an answer from
   /// before a stall.
   private static let regressions: [UInt64] = [32, 85, 342, 11_326_416_536_090_908_427]
-  static let seeds = TestRun.seeds(1...20, regressions: regressions, exploring: 1000)
+  static let seeds = TestRun.seeds(
+    1...(TestRun.isFull ? 20 : 8), regressions: regressions, exploring: 1000)
 
   @Test(arguments: seeds) func invariantsHold(seed: UInt64) {
     var run = RandomRun(seed: seed)

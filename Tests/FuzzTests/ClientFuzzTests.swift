@@ -47,7 +47,7 @@ import Testing
 
   /// The same events give the same bytes, or a seed that failed would not fail again.
   @Test func aSeedSaysTheSameTwice() async {
-    for seed in TestRun.seeds(1...40) {
+    for seed in TestRun.seeds(1...(TestRun.isFull ? 40 : 10)) {
       await Task.yield()
       let runs = (0..<2).map { _ in
         let fuzz = ClientFuzz(seed: seed, isCompared: true)

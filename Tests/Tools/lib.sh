@@ -89,13 +89,14 @@ release_build=(
 )
 
 # The one debug build that the demo and the tests share; it takes the options of `swift build`. Other flags would
-# recompile everything. To save time it has no debug information, and indexes only Swift sources: SwiftPM needs that
-# index to discover tests.
+# recompile everything. To save time it has no debug information, skips the compiler's checks of its own output,
+# compiles in large batches, and indexes only Swift sources: SwiftPM needs that index to discover tests.
 debug_build() {
   local products
   products=$(swift build --show-bin-path) || return
   swift build -debug-info-format none --disable-index-store -Xswiftc -index-ignore-system-modules \
-    -Xswiftc -index-store-path -Xswiftc "$products/index/store" "$@"
+    -Xswiftc -index-store-path -Xswiftc "$products/index/store" -Xswiftc -driver-batch-size-limit -Xswiftc 100 \
+    -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify "$@"
 }
 
 # Runs the Swift tests that `swift build --build-tests` has built, with the --filter and --skip options of `swift test`.
