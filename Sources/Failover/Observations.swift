@@ -135,6 +135,10 @@ public struct ReplicaRecord: Hashable, Sendable {
   package var aliases: [NodeAddress] = []
   /// For how long its link to the master has been down, in milliseconds.
   package var linkDownMilliseconds: Int64 = 0
+  /// Whether it was a master when the sentinel last read its role. If it is a master at the next
+  /// reading too, the sentinel demotes it (`sentinel.c`, `sentinelRefreshInstanceInfo`), even if
+  /// another sentinel has promoted it in between.
+  package var isReportedAsMaster = false
 
   /// Creates a replica.
   public init(

@@ -53,6 +53,7 @@ extension ReplicaRecord {
     for replica in values.compactMap({ ReplicaRecord($0) }) {
       if let index = replica.runID.flatMap({ indices[$0] }) {
         all[index].aliases.append(replica.address)
+        if replica.isReportedAsMaster { all[index].isReportedAsMaster = true }
         continue
       }
       if let runID = replica.runID { indices[runID] = all.count }
@@ -74,6 +75,7 @@ extension ReplicaRecord {
     runID = fields["runid"]?.text.flatMap { $0.isEmpty ? nil : $0 }
     infoAgeMilliseconds = MasterRecord.infoAge(fields)
     linkDownMilliseconds = fields["master-link-down-time"]?.clampedInteger ?? 0
+    isReportedAsMaster = fields["role-reported"]?.text == "master"
   }
 }
 

@@ -21,6 +21,8 @@ struct HasteFaultTests {
       defer { recorder.stop() }
       let killed = Moment()
       let history = try await Load.on(daemon) { load in
+        // A kill between the master's writes to its two replicas would rule out a fast failover.
+        old.freeze()
         await old.kill()
         killed.mark()
         try await daemon.waitUntilServing(insteadOf: old)

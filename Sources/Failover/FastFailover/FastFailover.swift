@@ -95,7 +95,7 @@ struct FastFailover {
     guard case .refusing(let refusals, _) = state,
       input.now - refusals.since <= 2 * Self.explainMilliseconds
     else { return [] }
-    return ReplicaLists(input).preferred.map(\.address)
+    return ReplicaSelection(input).possible
   }
 
   /// Gathers evidence while the master refuses connections. Returns true if it requests a failover.
@@ -178,21 +178,23 @@ struct FastFailover {
     return Self.whyReplicasAreUnsafe(generation, since: since, input)
   }
 
-  /// Sentinel selects by priority and by offsets that are up to 10 s old. So every replica that it
-  /// might select needs all the writes that the master had at its last probe.
+  /// Every candidate needs the writes that the master had at its last probe, and the one that wins
+  /// must have as many as the one that Sentinel would have selected later.
   private static func whyReplicasAreUnsafe(
     _ generation: Generation, since: Int64, _ input: TrackerInput
   ) -> String? {
-    let (master, lists) = (generation.lastIdentity, ReplicaLists(input))
+    let (master, selection) = (generation.lastIdentity, ReplicaSelection(input))
     if let reason = whyInMaintenance(generation.address, master) { return reason }
     let silence = since - generation.identifiedAt
     if silence > identityAgeMillisecondsMax {
       return
         "the master was already silent for \(silence) ms, so its replicas may be missing writes"
     }
-    if lists.hasUnidentified { return "a replica with replica-announced no cannot be checked" }
-    if lists.preferred.isEmpty { return "no replica can be promoted" }
-    for replica in lists.preferred.map(\.address) {
+    if ReplicaLists(input).hasUnidentified {
+      return "a replica with replica-announced no cannot be checked"
+    }
+    if selection.candidates.isEmpty { return "no replica can be promoted" }
+    for replica in selection.candidates {
       guard let identity = input.nodes.identity(of: replica, since: since) else {
         return "replica \(replica) is unreachable"
       }
@@ -200,8 +202,23 @@ struct FastFailover {
       guard identity.role == "slave", !master.replicationID.isEmpty,
         identity.replicationID == master.replicationID, identity.offset >= master.offset
       else { return "replica \(replica) is missing writes" }
+      if selection.isReportedAsMaster(replica) {
+        return "a sentinel still lists replica \(replica) as a master, and might demote it"
+      }
     }
-    return nil
+    var offsets: [NodeAddress: UInt64] = [:]
+    // A dead replica cannot win. One that is only silent may have the most data.
+    for replica in selection.possible where !input.nodes.isRefusing(replica) {
+      guard let identity = input.nodes.identity(of: replica, since: since) else {
+        return "replica \(replica) is unreachable"
+      }
+      if !identity.isMaster, identity.replicationID == master.replicationID {
+        offsets[replica] = identity.offset
+      }
+    }
+    return selection.laggingChoice(offsets: offsets).map {
+      "a sentinel might select replica \($0), although another one has more data"
+    }
   }
 
   private static func whyInMaintenance(_ address: NodeAddress, _ node: NodeIdentity) -> String? {

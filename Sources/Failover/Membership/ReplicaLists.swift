@@ -58,12 +58,9 @@ struct ReplicaLists {
 
   var hasUnidentified: Bool { current.contains { $0.unidentifiedCount > 0 } }
 
-  /// The replicas that Sentinel would choose from: the promotable ones with the best priority.
-  var preferred: [ReplicaRecord] {
-    guard let list = Self.fullest(current), list.master == generation?.address else { return [] }
-    let eligible = list.replicas.filter(\.isPromotable)
-    let best = eligible.map(\.priority).min()
-    return eligible.filter { $0.priority == best }
+  /// Each sentinel's list of the replicas of the master in use.
+  var bySentinel: [[ReplicaRecord]] {
+    current.filter { $0.master == generation?.address }.map(\.replicas)
   }
 
   /// Why the replicas rule out a failover; nil if they do not.

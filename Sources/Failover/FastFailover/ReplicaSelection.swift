@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Predicts which replicas a forced failover may promote (`sentinel.c`, `sentinelSelectSlave`).
+///
+/// A sentinel ranks replicas by priority, and then by the offsets that it last read. In its own
+/// failover, it has read them after the crash. In a forced one they can be 10 s old, and each may
+/// or may not be read again before the selection.
+struct ReplicaSelection {
+  private let lists: [[ReplicaRecord]]
+
+  init(_ input: TrackerInput) { lists = ReplicaLists(input).bySentinel }
+
+  /// The candidates, and the replicas that would compete with them once a sentinel reconnects.
+  var possible: [NodeAddress] {
+    let worst = lists.flatMap(Self.candidates(in:)).map(\.priority).max() ?? 0
+    return Self.addresses(
+      lists.joined().filter {
+        $0.priority > 0 && $0.priority <= worst && !$0.flags.contains(.subjectivelyDown)
+      })
+  }
+
+  /// The replicas that some sentinel would choose from now.
+  var candidates: [NodeAddress] { Self.addresses(lists.flatMap(Self.candidates(in:))) }
+
+  /// Whether a sentinel might demote this replica right after its promotion.
+  func isReportedAsMaster(_ address: NodeAddress) -> Bool {
+    lists.joined().contains { $0.address == address && $0.isReportedAsMaster }
+  }
+
+  /// Returns a replica that a sentinel might select although another one has more data.
+  ///
+  /// - Parameter offsets: What the reachable replicas have, now that the master is dead.
+  func laggingChoice(offsets: [NodeAddress: UInt64]) -> NodeAddress? {
+    lists.lazy.compactMap { laggingChoice(among: Self.candidates(in: $0), offsets) }.first
+  }
+
+  private func laggingChoice(
+    among candidates: [ReplicaRecord], _ offsets: [NodeAddress: UInt64]
+  ) -> NodeAddress? {
+    guard let priority = candidates.first?.priority else { return nil }
+    let rivals = lists.joined().filter { $0.priority > 0 && $0.priority <= priority }
+    let highest = rivals.compactMap { offsets[$0.address] }.max() ?? 0
+    // The selected replica ranks at least this high, whichever records are read again.
+    let lowestWinning =
+      candidates.filter { offsets[$0.address] == highest }.map { min($0.offset, highest) }.max()
+    return candidates.first { candidate in
+      let offset = offsets[candidate.address] ?? 0
+      return offset < highest && max(offset, candidate.offset) >= lowestWinning ?? 0
+    }?.address
+  }
+
+  /// The promotable replicas with the best priority.
+  private static func candidates(in list: [ReplicaRecord]) -> [ReplicaRecord] {
+    let eligible = list.filter(\.isPromotable)
+    let best = eligible.map(\.priority).min()
+    return eligible.filter { $0.priority == best }
+  }
+
+  private static func addresses(_ replicas: [ReplicaRecord]) -> [NodeAddress] {
+    var seen: Set<NodeAddress> = []
+    return replicas.map(\.address).filter { seen.insert($0).inserted }
+  }
+}

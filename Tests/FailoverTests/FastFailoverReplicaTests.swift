@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Testing
+
+/// A forced failover selects by the sentinel's own records, which may be older than the crash.
+@Suite struct FastFailoverReplicaTests {
+  private static let (master, first, second) = (TrackerDriver.a, TrackerDriver.b, TrackerDriver.c)
+
+  /// Kills a master that was last probed at offset 1000.
+  ///
+  /// - Parameters:
+  ///   - offsets: What the two replicas have after the crash.
+  ///   - records: What a sentinel, from 1 to 3, lists for them.
+  private static func isFailoverRequested(
+    offsets: (UInt64, UInt64), firstReplica: TrackerDriver.Node? = nil,
+    records: (Int) -> [ReplicaRecord]
+  ) -> Bool {
+    var driver = TrackerDriver { $0.haste = .refused }
+    driver.downAfterMilliseconds = 5000
+    driver.nodes[master] = .master(at: 1000)
+    for number in 1...3 { driver.poll(number, names: master, replicas: records(number)) }
+    driver.pass(1000)
+    driver.nodes = [
+      master: .dead, first: firstReplica ?? .replica(at: offsets.0),
+      second: .replica(at: offsets.1),
+    ]
+    driver.report(.closed)
+    driver.pass(600, tick: 10) { driver in
+      guard driver.now % 60 < 20 else { return }
+      for number in 1...3 {
+        driver.poll(number, names: master, flags: .disconnected, replicas: records(number))
+      }
+    }
+    return !driver.commanded.isEmpty
+  }
+
+  private static func records(_ offsets: (UInt64, UInt64)) -> [ReplicaRecord] {
+    [
+      ReplicaRecord(address: first, offset: offsets.0),
+      ReplicaRecord(address: second, offset: offsets.1),
+    ]
+  }
+
+  @Test func equalReplicasAreSafeWhateverTheRecordsSay() {
+    #expect(Self.isFailoverRequested(offsets: (1500, 1500)) { _ in Self.records((700, 900)) })
+  }
+
+  /// The sentinel may refresh either record before it selects, so the complete replica's record
+  /// must also beat the lagging replica's real offset.
+  @Test(arguments: [(900, 900), (900, 950), (950, 900), (1200, 1100)] as [(UInt64, UInt64)])
+  func aLaggingReplicaThatMayWinPreventsIt(recorded: (UInt64, UInt64)) {
+    #expect(!Self.isFailoverRequested(offsets: (1500, 1200)) { _ in Self.records(recorded) })
+  }
+
+  @Test func aLaggingReplicaThatCannotWinIsHarmless() {
+    #expect(Self.isFailoverRequested(offsets: (1500, 1200)) { _ in Self.records((1201, 1100)) })
+  }
+
+  @Test func aReplicaThatLostItsDataMayWinByItsOldRecord() {
+    #expect(!Self.isFailoverRequested(offsets: (1500, 1200)) { _ in Self.records((1300, 1400)) })
+  }
+
+  /// Any sentinel may be the one that a host asks.
+  @Test(arguments: 1...3) func theRecordsOfEverySentinelCount(outdated: Int) {
+    let isRequested = Self.isFailoverRequested(offsets: (1500, 1200)) { number in
+      Self.records(number == outdated ? (900, 900) : (1500, 1200))
+    }
+    #expect(!isRequested)
+  }
+
+  /// By the time Sentinel acted on its own, it could have reconnected or discovered the replica.
+  @Test(arguments: 1...3, [false, true])
+  func aCompleteReplicaThatOneSentinelWouldSkipPreventsIt(sentinel: Int, isListed: Bool) {
+    let isRequested = Self.isFailoverRequested(offsets: (1500, 1200)) { number in
+      var records = Self.records((1500, 1200))
+      if number == sentinel { records[0].flags = .disconnected }
+      if number == sentinel, !isListed { records.removeFirst() }
+      return records
+    }
+    #expect(!isRequested)
+  }
+
+  @Test(arguments: [true, false]) func aSilentReplicaMayHaveMoreDataButADeadOneCannotWin(
+    isDead: Bool
+  ) {
+    let isRequested = Self.isFailoverRequested(
+      offsets: (1500, 1200), firstReplica: isDead ? .dead : .frozen
+    ) { _ in
+      var records = Self.records((900, 900))
+      records[0].flags = .disconnected
+      return records
+    }
+    #expect(isRequested == isDead)
+  }
+
+  /// That sentinel would see a master again after the promotion, and demote it.
+  @Test func aFormerMasterThatASentinelHasNotSeenAsAReplicaPreventsIt() {
+    let isRequested = Self.isFailoverRequested(offsets: (1500, 1500)) { number in
+      var records = Self.records((1500, 1500))
+      records[0].isReportedAsMaster = number == 3
+      return records
+    }
+    #expect(!isRequested)
+  }
+
+  /// Sentinel alone would promote the same replica.
+  @Test func theBetterPriorityWinsWhateverTheOffsets() {
+    let isRequested = Self.isFailoverRequested(offsets: (1500, 1200)) { _ in
+      [ReplicaRecord(address: Self.first), ReplicaRecord(address: Self.second, priority: 10)]
+    }
+    #expect(isRequested)
+  }
+}
