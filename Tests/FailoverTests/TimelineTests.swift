@@ -79,8 +79,9 @@ import Testing
     driver.pass(50, tick: 5)
     #expect(driver.view.address == Self.b)
     #expect(driver.timelines.last?.possiblyLostBytes == row.lost)
-    // The last row's replica has another past.
-    #expect(driver.timelines.last?.history == (index == 5 ? .broken : .continued))
+    // In row 1 the replica lacks writes from before the switchover. In row 5 it has another history.
+    let history: [Int: FailoverTimeline.History] = [1: .behind, 5: .broken]
+    #expect(driver.timelines.last?.history == history[index] ?? .continued)
   }
 
   /// The replica had just been restarted, with what it had saved.
@@ -96,6 +97,25 @@ import Testing
     driver.promoteB()
     #expect(driver.timelines.last?.possiblyLostBytes == 500)
     #expect(driver.timelines.last?.history == .behind)
+  }
+
+  /// The old master keeps answering in a switchover, so its last offset proves nothing. The offset
+  /// from before the switchover does.
+  @Test(arguments: [(Int64(1201), FailoverTimeline.History.behind), (1501, .continued)])
+  func aSwitchoverToAReplicaWithOldDataIsReported(offset: Int64, history: FailoverTimeline.History)
+  {
+    var driver = Driver.withReplicas()
+    driver.nodes[Self.a] = .master(at: 1500)
+    driver.pass(1500)
+    driver.announce(1, "+try-failover", FenceTests.aboutA)
+    driver.select()
+    driver.nodes[Self.a] = .master(at: 1700)
+    driver.pass(300)
+    driver.change(Self.b, to: .promoted("run-b2", at: offset))
+    driver.announce(1, "+promoted-slave", FenceTests.bOfA)
+    for number in 1...3 { driver.poll(number, names: Self.b, epoch: 2) }
+    #expect(driver.view.address == Self.b)
+    #expect(driver.timelines.last?.history == history)
   }
 
   /// Its leader slept, and tells of the promotion after this host has gone back.

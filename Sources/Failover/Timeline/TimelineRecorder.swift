@@ -14,6 +14,9 @@ struct TimelineRecorder {
   private var openedAt: Int64 = .min
   private var emitted: FailoverTimeline?
   private var firstSignAt: Int64?
+  /// The master as it was last probed before the current timeline's fence. In a switchover it keeps
+  /// answering, and its later offsets include messages that no promoted replica can have.
+  private var masterBeforeFence: Generation?
 
   /// Something suggests that the master is failing.
   mutating func sawSign(at now: Int64) { firstSignAt = firstSignAt ?? now }
@@ -53,6 +56,7 @@ struct TimelineRecorder {
     if input.promotion != nil, failover.master != input.generation?.address { return }
     begin(failover.isForced ? .planned : .crash, input, &effects)
     current?.fencedMilliseconds = input.now
+    masterBeforeFence = input.generation
   }
 
   mutating func replicaSelected(at now: Int64) {
@@ -155,9 +159,14 @@ struct TimelineRecorder {
       current?.fencedMilliseconds ?? now, current?.selectedMilliseconds ?? now,
       now - stalledAt < Self.falseAlarmMilliseconds ? stalledAt : now)
     if current?.possiblyLostBytes ?? 0 > 0, old.identifiedAt < cutoff { return .behind }
-    guard input.failover?.wasNoticedLate ?? true, let master = input.nodes[old.address]?.identity
+    if input.failover?.wasNoticedLate ?? true, let master = input.nodes[old.address]?.identity,
+      old.isConfirmed(by: master, at: old.address)
+    {
+      return .unfenced
+    }
+    guard let before = masterBeforeFence, before.number == old.number, before.identifiedAt < cutoff
     else { return nil }
-    return old.isConfirmed(by: master, at: old.address) ? .unfenced : nil
+    return identity.lostBytes(since: before.lastIdentity) ?? 0 > 0 ? .behind : nil
   }
 
   private mutating func cutOver(to generation: Generation, _ evidence: String, _ now: Int64) {
@@ -232,7 +241,7 @@ struct TimelineRecorder {
     current?.outcome = outcome
     current?.endedMilliseconds = now
     emit(&effects)
-    (current, firstSignAt) = (nil, nil)
+    (current, firstSignAt, masterBeforeFence) = (nil, nil, nil)
   }
 
   private mutating func emit(_ effects: inout Effects) {
