@@ -2,7 +2,7 @@
 
 import Platform
 public import Doctor
-public import Failover
+import Failover
 import Glibc
 import NIOCore
 import NIOSSL
@@ -74,7 +74,7 @@ extension SentinelMonitor {
     "client-output-buffer-limit", "port", "tls-auth-clients", "proto-max-bulk-len",
     "client-query-buffer-limit",
   ]
-  private static let askMilliseconds: Int64 = 3000
+  static let askMilliseconds: Int64 = 3000
   private static let subscribingMilliseconds: Int64 = 5000
   /// The maximum number of other nodes at which a node's `masterauth` is tested.
   private static let loginsMax = 4
@@ -164,52 +164,6 @@ extension SentinelMonitor {
       return "\(other): \(text)"
     }
     return nil
-  }
-
-  /// Sends `SENTINEL FAILOVER` to one sentinel after another until one accepts it. Returns their
-  /// reasons if none does.
-  ///
-  /// Only the leader knows about a failover, and two leaders may promote two nodes. So all hosts
-  /// use the same order, and stop after a sentinel that may have started one.
-  public func commandFailover() async -> Result<NodeAddress, FailoverRefusal> {
-    guard case .sentinels(_, let name) = configuration.mode else {
-      return .failure(
-        FailoverRefusal(reason: "there are no sentinels because redis.address is set"))
-    }
-    var reasons: [String] = []
-    for sentinel in status.sentinelsToCommand {
-      var dialer = Dialer(sentinel: sentinel.address, .operators, configuration, group)
-      let connection: RESPConnection
-      do throws(ConnectionError) {
-        connection = try await dialer.open()
-      } catch {
-        reasons.append("\(sentinel.address): \(error.failure.reason)")
-        continue
-      }
-      defer { connection.close() }
-      do throws(ConnectionError) {
-        let sentAt = Self.nowMilliseconds
-        let replies = try await connection.ask(
-          [["SENTINEL", "FAILOVER", name]], timeoutMilliseconds: Self.askMilliseconds)
-        guard case .error(let text)? = replies.first else {
-          inbox.post(.failoverAccepted(by: sentinel.address, sentAt: sentAt))
-          return .success(sentinel.address)
-        }
-        reasons.append("\(sentinel.address): \(text)")
-        if text.contains("INPROG") {
-          reasons = ["\(sentinel.address) reports that a failover is already in progress"]
-          break
-        }
-      } catch {
-        reasons = [
-          "\(sentinel.address) did not reply to SENTINEL FAILOVER: \(error.failure.reason)"
-        ]
-        break
-      }
-    }
-    return .failure(
-      FailoverRefusal(
-        reason: reasons.isEmpty ? "no sentinel is reachable" : reasons.joined(separator: "; ")))
   }
 
   private func ask(sentinel address: NodeAddress) async -> DeploymentFacts.Server {
@@ -318,10 +272,4 @@ extension SentinelMonitor {
     let replies = try await connection.ask(commands, timeoutMilliseconds: Self.askMilliseconds)
     return (replies, await connection.certificateEnd)
   }
-}
-
-/// Why no sentinel began a failover.
-public struct FailoverRefusal: Error, Sendable {
-  /// The sentinels' replies.
-  public let reason: String
 }

@@ -26,6 +26,7 @@ extension SentinelMonitor {
           ? "no promotable replica is connected to \(master)"
           : "no promotable replica is connected to \(master) and caught up within 2 s")
     }
+    if let problem = await clockProblem(among: [replica], master) { return Self.refusal(problem) }
     // Posted first, because a probe may see the promotion before the reply is read here.
     inbox.post(.switchoverRequested(replica: replica))
     let dialer = Dialer(node: replica, .operators, configuration, group)

@@ -38,7 +38,7 @@ struct Drill: ParsableCommand {
     let (load, last) = try format.withProgress("Switching over under test traffic") { progress in
       var load = DrillLoad(connection: try common.connect(timeoutSeconds: 60, progress: progress))
       try load.step()
-      let ended = try failover.start(progress) { try load.step() }
+      let ended = try failover.start(progress, wait: { try load.step() })
       progress?.step = "Checking that writes succeed again"
       try load.runUntilWritesFlow()
       // Waits are added to the report when they end, which can be after the failover has.

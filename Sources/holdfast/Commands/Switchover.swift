@@ -11,8 +11,9 @@ struct Switchover: ParsableCommand {
     abstract: "Promote a replica to master, for all hosts.",
     discussion: """
       Checks that a majority of the sentinels is reachable and that no promotable replica is \
-      lagging, asks for confirmation, and starts a Sentinel failover. Requests on every host wait \
-      briefly. To measure the impact, use 'holdfast drill' instead.
+      lagging or has a wrong clock, asks for confirmation, and starts a Sentinel failover. Soon \
+      after another failover, it first waits up to 35 s for the sentinels to catch up. Requests on \
+      every host wait briefly. To measure the impact, use 'holdfast drill' instead.
 
       On a cluster, name the shard with --master or --slot. Its most up-to-date replica receives a \
       plain CLUSTER FAILOVER, which loses no writes, even with --force.
@@ -69,7 +70,13 @@ struct Switchover: ParsableCommand {
     }
     if !yes { try PlannedFailover.confirm(old) }
     let ended: RESPValue = try format.withProgress("Starting the switchover") { progress in
-      try failover.start(progress) { usleep(20_000) }
+      try failover.start(progress) {
+        guard !force else { return nil }
+        return try PlannedFailover.replicaLag(
+          on: try common.connect(timeoutSeconds: 60, progress: progress))
+      } wait: {
+        usleep(20_000)
+      }
     }
     let isWritable: Bool = try format.withProgress("Checking that the master accepts writes") {
       progress in try failover.waitForReplica(progress)
@@ -88,6 +95,8 @@ struct Switchover: ParsableCommand {
 struct PlannedFailover {
   private static let secondsMax: Int64 = 60
   private static let replicaSecondsMax: Int64 = 20
+  /// Sentinel reads roles every 10 s: once or twice to demote a former master, and once afterward.
+  private static let settleSecondsMax: Int64 = 35
 
   private static let behind =
     "A test write did not reach every promotable replica within 2 s. Promoting a lagging replica "
@@ -149,7 +158,7 @@ struct PlannedFailover {
     }
   }
 
-  private static func replicaLag(on connection: DaemonConnection) throws -> String? {
+  fileprivate static func replicaLag(on connection: DaemonConnection) throws -> String? {
     _ = try connection.ask([
       "HOLDFAST.DURABILITY", "REPLICATED", "REPLICAS", "ALL", "TIMEOUT", "2000",
     ])
@@ -178,9 +187,13 @@ struct PlannedFailover {
   }
 
   /// Starts the failover and returns its final report. Calls `wait` between polls.
-  func start(_ progress: Progress?, _ wait: () throws -> Void) throws -> RESPValue {
+  ///
+  /// - Parameter currentLag: Repeats the caller's lag check if the start is delayed.
+  func start(
+    _ progress: Progress?, currentLag: () throws -> String? = { nil }, wait: () throws -> Void
+  ) throws -> RESPValue {
     let before = try latestNumber()
-    _ = try connection.ask(["HOLDFAST.DRILL", "PLANNED"])
+    try request(after: before, progress, currentLag)
     progress?.step = "Waiting for Sentinel to promote a replica"
     _ = try poll(last: 1, after: before, seconds: Self.secondsMax, progress, wait) { report in
       if !report.isNull("cut-over-ms") {
@@ -189,6 +202,33 @@ struct PlannedFailover {
       return report.text("outcome") != "underway"
     }
     return try self.last(after: before)
+  }
+
+  /// Requests the failover. Waits while the sentinels have not caught up with the previous one.
+  private func request(
+    after earlier: Int64, _ progress: Progress?, _ currentLag: () throws -> String?
+  ) throws {
+    let end = HostClock.uptimeMilliseconds + Self.settleSecondsMax * 1000
+    var lag: String?
+    while true {
+      do {
+        if let lag { throw Failure("\(lag) Nothing was changed.") }
+        _ = try connection.ask(["HOLDFAST.DRILL", "PLANNED"])
+        return
+      } catch {
+        let isTransient = lag != nil || "\(error)".contains(SwitchoverChecks.transientSuffix)
+        guard isTransient, HostClock.uptimeMilliseconds < end else { throw error }
+      }
+      progress?.step = "Waiting for the previous master to become a replica"
+      progress?.refresh()
+      sleep(1)
+      // The earlier checks are outdated, and the previous master may be in a full resync.
+      lag = try currentLag()
+      _ = try settledMaster()
+      guard try latestNumber() == earlier else {
+        throw Failure("Another failover or an outage has begun. Check 'holdfast failovers'.")
+      }
+    }
   }
 
   /// Whether the master has rejected a write for lack of replicas in the last two seconds. That
