@@ -55,7 +55,7 @@ import Testing
     (.continued, 2, "2 acknowledged writes possibly lost"),
     (.behind, 0, "missing at least 512 bytes"), (.broken, 0, "all writes to the old master"),
     (.unfenced, 0, "learned of the failover late"), (.unknown, 0, "data loss is unknown"),
-    (.restarted, 0, "reloaded its saved data"),
+    (.restarted, 0, "had not saved to disk are lost"),
   ])
   func whatIsLostIsToldAsFarAsItIsKnown(
     _ history: FailoverTimeline.History, _ writes: Int, _ words: String

@@ -100,7 +100,7 @@ public struct FailoverReport: Sendable, Equatable {
     case .unknown where timeline.shard != nil:
       "data loss is unknown because the new master has a different replication history"
     case .unknown: "data loss is unknown because this host missed intermediate failovers"
-    case .restarted: "Redis reloaded its saved data; any unsaved writes are lost"
+    case .restarted: "Redis restarted: all writes that it had not saved to disk are lost"
     }
   }
 

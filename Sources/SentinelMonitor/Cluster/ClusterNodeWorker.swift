@@ -13,6 +13,7 @@ struct ClusterNodeWorker {
   private let timeoutMilliseconds: Int64
   private let inbox: Inbox
   private var connection: KeptConnection
+  private var restart = RestartCheck(runID: nil)
   /// Whether the node's redirects use host names, and when that was determined.
   private var endpointType: (isHostname: Bool, at: Int64)?
 
@@ -46,6 +47,8 @@ struct ClusterNodeWorker {
     let replies = try await connection.ask(
       ClusterReply.commands(probe), timeoutMilliseconds: timeoutMilliseconds)
     var reply = try ClusterReply(probe, replies: replies, from: address, usesTLS: usesTLS)
+    reply.identity = try await restart.complete(
+      reply.identity, on: &connection, timeoutMilliseconds: timeoutMilliseconds)
     if let table = reply.topology?.table, try await prefersHostnames(table) {
       reply.topology?.table.preferHostnames()
     }

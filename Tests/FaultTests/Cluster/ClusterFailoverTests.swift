@@ -35,6 +35,18 @@ struct ClusterFailoverTests {
     }
   }
 
+  @Test("A master that restarts empty is reported as lost data")
+  func emptyRestart() async throws {
+    try await ClusterRig.with { rig in
+      let (app, shard) = (try await rig.connect(), rig.shards[0])
+      try await app.expect("SET \(try shard.key("k")) v", .okay)
+      try await shard.master.restart()
+      let report = try await rig.daemon.firstFailover()
+      #expect(report.text("kind") == "restart" && report.text("history") == "broken", "\(report)")
+      try await rig.daemon.waitForLog("data was lost")
+    }
+  }
+
   @Test("Five daemons turn one crash into one failover")
   func fiveDaemons() async throws {
     var options = RedisCluster.Options.slowToFailOver
