@@ -55,6 +55,21 @@ import Testing
     #expect(client.replies() == ["-\(ErrorReply.heldTooLong)"])
   }
 
+  /// A slow command has made a probe fail, and the next probe succeeds.
+  @Test func aReplyOutlastsAZeroWait() {
+    let master = FakeMaster()
+    let rig = Rig.serving(master) { $0.waitMilliseconds = 0 }
+    let client = rig.connect()
+    master.isHoldingReplies = true
+    rig.send(client, "INCR a")
+    rig.announce(.waiting(reason: "no answer"))
+    master.isHoldingReplies = false
+    rig.advance(300)
+    rig.announce(.serving(isProvisional: false))
+    rig.pump()
+    #expect(client.replies() == [":1"])
+  }
+
   @Test func aBlockingPopIsDelivered() {
     rig.send(client, "RPUSH q job")
     #expect(answerLate("BLPOP q 0") == ["[q job]"])

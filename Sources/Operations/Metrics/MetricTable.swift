@@ -171,7 +171,7 @@ extension Metric {
     .counter("holdfast_overloaded_total", "Commands that failed with OVERLOADED.") {
       $0.counts.overloaded
     },
-    .counter("holdfast_unreplicated_total", "Writes that failed with UNREPLICATED.") {
+    .counter("holdfast_unreplicated_total", "Writes that replicas did not confirm in time.") {
       $0.counts.unreplicated
     },
     .counter(

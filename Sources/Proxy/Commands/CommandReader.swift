@@ -50,6 +50,10 @@ struct CommandReader {
     }
   }
 
+  func replyContent(of command: [UInt8]) -> ReplyContent {
+    withArguments(command) { ReplyContent(of: table.find($0), $0, in: table) }
+  }
+
   /// Whether a command runs a script; `SCRIPT LOAD` does not.
   func isScript(_ command: [UInt8]) -> Bool {
     guard let facts = index(of: command).map(table.facts) else { return false }

@@ -15,7 +15,7 @@ extension DedicatedCommands {
       guard context.budget.admits(frame.count, configuration) else {
         return context.refuseOverload(client)
       }
-      client.pinned.queued(isWrite: true)
+      noteQueued(client, nil, arguments)
       upstream.send(client, frame, .client, on: link)
       return .done
     }
@@ -47,10 +47,17 @@ extension DedicatedCommands {
     guard context.budget.admits(frame.count, configuration) else {
       return context.refuseOverload(client)
     }
-    client.pinned.queued(isWrite: table.facts(index).isWrite)
+    noteQueued(client, index, arguments)
     if let result = handleUnqueueable(client, index, arguments) { return result }
     upstream.withRewrites(index, arguments, frame) { upstream.send(client, $0, .client, on: link) }
     return .done
+  }
+
+  /// - Parameter index: Nil for an unknown command, which counts as a write.
+  private func noteQueued(_ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments) {
+    client.pinned.queued(isWrite: index.map { table.facts($0).isWrite } ?? true)
+    guard client.durability.isReplicated else { return }
+    client.pinned.transactionContent.queued(index, arguments, table)
   }
 
   /// Answers a command that cannot be part of a transaction. Returns nil if it can be queued.

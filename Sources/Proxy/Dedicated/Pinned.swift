@@ -64,6 +64,8 @@ struct Pinned {
       updateIsPlain()
     }
   }
+  /// What the reply to the last transaction carries. Tracked only with replicated durability.
+  var transactionContent = TransactionContent()
   /// The position of its transaction's first command.
   private var firstPosition: UInt64 = 0
   /// How many times commands were requeued since the connection's last reply.
@@ -118,6 +120,7 @@ struct Pinned {
   /// - Parameter position: The position of the transaction's first command.
   mutating func began(at position: UInt64) {
     transaction = .open(isPoisoned: false, isWriting: false)
+    transactionContent = TransactionContent()
     firstPosition = position
   }
 

@@ -19,7 +19,7 @@ public struct FailoverFigures: Sendable, Equatable {
   public var noMaster = 0
   /// Commands answered `OVERLOADED`.
   public var overloaded = 0
-  /// Commands answered `UNREPLICATED`.
+  /// Writes that replicas did not confirm in time. Most are answered `UNREPLICATED`.
   public var unreplicated = 0
   /// Connections of queue consumers that were closed because a reply was lost.
   public var closedBlocked = 0

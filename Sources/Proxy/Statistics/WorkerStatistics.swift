@@ -32,7 +32,7 @@ public struct WorkerStatistics: Sendable, Equatable {
   public var noMaster: UInt64 = 0
   /// Commands answered `OVERLOADED`.
   public var overloaded: UInt64 = 0
-  /// Writes answered `UNREPLICATED`.
+  /// Writes that replicas did not confirm in time. Most are answered `UNREPLICATED`.
   public var unreplicated: UInt64 = 0
   /// Connections of queue consumers that were closed because a reply was lost.
   public var closedBlocked: UInt64 = 0

@@ -8,6 +8,10 @@ import Sessions
 // to be promoted has it; after a stall or an outage, until the master is verified; with
 // `replicated` durability, until enough replicas have it.
 extension Upstream {
+  /// How long a reply waits for the master's verification, even if `failover.waitMilliseconds` is
+  /// shorter. One slow command makes a probe fail, although the master is healthy.
+  private static let verificationMillisecondsMin: Int64 = 1000
+
   /// Returns the command that is being answered, if its reply may have to be held or recorded.
   func writeOfFirst(_ link: Link, isError: Bool) -> [UInt8]? {
     guard !isError, let entry = link.queue.entries.first else { return nil }
@@ -68,18 +72,40 @@ extension Upstream {
   ) {
     context.budget.charge(client, write.count)
     var replicas: Durability.Replicas?
-    var deadline = now + configuration.waitMilliseconds
+    var deadline =
+      now + max(configuration.waitMilliseconds, isFenced ? 0 : Self.verificationMillisecondsMin)
     if case .replicated(let wanted, let timeout) = client.durability {
       replicas = wanted
       deadline = now + timeout
     }
     // The meter has already counted a command that was in flight when the master was lost.
     let isWait = isFenced || stall.isCertain ?? !held.isMasterUnverified
-    held.append(
-      HeldReply(
-        due: due, purpose: .write, command: write, reply: Array(reply), generation: view.generation,
-        arrivedMilliseconds: now, replicas: replicas, deadlineMilliseconds: deadline,
-        isWait: isWait))
+    var item = HeldReply(
+      due: due, purpose: .write, command: write, reply: Array(reply), generation: view.generation,
+      arrivedMilliseconds: now, replicas: replicas, deadlineMilliseconds: deadline, isWait: isWait)
+    item.transactionContent = client.pinned.transactionContent.content
+    held.append(item)
+  }
+
+  private func content(of item: HeldReply) -> ReplyContent {
+    if item.due.kind == .transactionEnd { return item.transactionContent.narrowed(to: item.reply) }
+    guard item.due.kind == .client else { return .acknowledgement }
+    return reader.replyContent(of: item.command).narrowed(to: item.reply)
+  }
+
+  /// Whether a reply is delivered although its write is not confirmed.
+  private func mustDeliver(_ item: HeldReply) -> Bool {
+    switch content(of: item) {
+    case .acknowledgement: false
+    case .data: true
+    case .dataAndAcknowledgement:
+      item.replicas != nil && item.generation == view.generation && view.allowsLocks
+        && !held.isViewStale
+    }
+  }
+
+  private func deliver(_ client: Client, _ item: HeldReply) {
+    item.reply.withUnsafeBytes { complete(client, item.due, $0) }
   }
 
   func releaseHeld() { for item in held.takeCertain(view) { release(item) } }
@@ -91,7 +117,7 @@ extension Upstream {
       meter.waited(milliseconds: now - item.arrivedMilliseconds, for: .fence)
     }
     switch item.purpose {
-    case .write: item.reply.withUnsafeBytes { complete(client, item.due, $0) }
+    case .write: deliver(client, item)
     case .wait: answerWait(client, item)
     case .confirmation: delegate?.replicationConfirmed(client, item.due.position, isConfirmed: true)
     }
@@ -127,13 +153,14 @@ extension Upstream {
       case .wait: answerWait(client, item)
       case .confirmation:
         delegate?.replicationConfirmed(client, item.due.position, isConfirmed: false)
+      case .write where item.replicas == nil && mustDeliver(item): deliver(client, item)
       case .write where item.replicas == nil:
         // The hold has lasted too long, and the next master may or may not have the write.
         answerUncertain(client, item.due, ErrorReply.heldTooLong)
       case .write:
         meter.unreplicated()
-        if operation(of: item.due)?.answersUnconfirmed == true {
-          item.reply.withUnsafeBytes { complete(client, item.due, $0) }
+        if operation(of: item.due)?.answersUnconfirmed == true || mustDeliver(item) {
+          deliver(client, item)
           break
         }
         let text = ErrorReply.unreplicated(max(0, item.replicasReached))
@@ -175,7 +202,7 @@ extension Upstream {
   }
 
   /// Resolves the held replies of earlier masters. No client has seen them, so each write is
-  /// retried if that is safe, and is `UNCERTAIN` otherwise.
+  /// retried if that is safe. Otherwise it is `UNCERTAIN`, unless its reply carries data.
   func endHeldOfOldGenerations(_ writesBehind: [ClientID: WritesBehind]) {
     var behind = writesBehind
     let lost = held.take { $0.generation != view.generation }
@@ -198,6 +225,8 @@ extension Upstream {
         retries.deferCommand(
           item.due, item.command, of: client, on: link, isUnknown: true, isReplyLost: true,
           retryMilliseconds: now)
+      } else if mustDeliver(item) {
+        deliver(client, item)
       } else {
         answerUncertain(client, item.due)
       }

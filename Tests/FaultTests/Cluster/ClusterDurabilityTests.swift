@@ -43,6 +43,13 @@ struct ClusterDurabilityTests {
     try await app.expect("SET \(keys[0]) v", error: "UNREPLICATED")
     #expect(try await rig.shards[0].master.query(["GET", keys[0]]) == .text("v"))
     try await app.expect("MSET \(keys[1]) w \(keys[0]) w", error: "UNREPLICATED")
+    // An error would lose these jobs.
+    let queue = try rig.shards[0].key("queue")
+    try await app.expect("RPUSH \(queue) first second", error: "UNREPLICATED")
+    try await app.expect("BLPOP \(queue) 1", .array([.text(queue), .text("first")]))
+    try await app.expect("MULTI", .okay)
+    try await app.expect("LPOP \(queue)", .simple("QUEUED"))
+    try await app.expect("EXEC", .array([.text("second")]))
     try await app.expect("GET \(keys[0])", .text("w"))
   }
 

@@ -10,7 +10,7 @@ import Testing
     await simulate(
       .sentinel, seeds: [2, 5, 7, 9, 10, 11],
       finding: [
-        .unreplicatedPopLosesJob, .deadReplicaBlocksDurableWrites, .scriptGetsTemporaryRejection,
+        .deadReplicaBlocksDurableWrites, .scriptGetsTemporaryRejection,
         .rewritesAbortTransaction, .unknownScriptFailsEarlierWrite, .scriptMissingInTransaction,
         .zeroWaitFailsWhenHealthy,
       ])
@@ -20,7 +20,7 @@ import Testing
     await simulate(
       .cluster, seeds: [2, 3, 9, 21, 22, 30, 45],
       finding: [
-        .unreplicatedPopLosesJob, .deadReplicaBlocksDurableWrites, .switchoverWithOpenSlotLosesKeys,
+        .deadReplicaBlocksDurableWrites, .switchoverWithOpenSlotLosesKeys,
         .redirectReachesScript, .clusterSwitchoverInterrupts, .lostShardMakesRequestsWait,
         .subscriberWaitsForDeadShard, .scriptMissingInTransaction, .knownScriptIsNotLoaded,
       ])

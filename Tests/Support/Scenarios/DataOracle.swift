@@ -70,11 +70,10 @@ extension ScenarioRun {
       findings.append(Finding(.wrongResult, "a job was delivered twice", pushes.first))
     }
     // Each pop whose reply was lost may have taken one job with it.
-    let lostReplies = pops.count { $0.effect == .unknown && $0.error?.code != "UNREPLICATED" }
+    let lostReplies = pops.count { $0.effect == .unknown }
     let lost = pushes.filter { !present.contains($0.command.token) && mustSurvive($0) }
     if lost.count > lostReplies {
-      let count = lost.count - lostReplies
-      findings.append(Finding(.lostJob(count: count), "such as", lost.last))
+      findings.append(Finding(.lostJob, "\(lost.count - lostReplies), such as", lost.last))
     }
     return findings
   }

@@ -47,7 +47,7 @@ extension ScenarioRun {
       return isDisturbed && mayGiveUp || mayLoseReplies && !exchange.kind.isIdempotent
     case "UNREPLICATED":
       let countsDeadNode = settings.durability == .allReplicas && situation.hasDeadNode
-      return settings.durability != .async && exchange.kind != .read
+      return settings.durability != .async && exchange.kind != .read && !exchange.kind.isPop
         && (lacksReplica || countsDeadNode)
     case "NOREPLICAS":
       return settings.minReplicasToWrite > 0 && lacksReplica && (mayGiveUp || isLateRejection)

@@ -8,7 +8,7 @@ package struct Finding: Sendable {
     /// A command ran twice, out of order or despite its error, or a reply was wrong.
     case wrongResult
     case lostWrite
-    case lostJob(count: Int)
+    case lostJob
     /// Service did not return although the servers could serve.
     case noRecovery
     /// A request waited although no failover was possible.

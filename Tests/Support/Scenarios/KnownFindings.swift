@@ -37,8 +37,6 @@ extension ScenarioRun {
     let (code, isCluster) = (exchange.error?.code, scenario.mode == .cluster)
     switch finding.rule {
     case .forbiddenError: return knownFault(behindError: exchange)
-    case .lostJob(let count) where count <= unreplicatedPops(of: exchange):
-      return .unreplicatedPopLosesJob
     case .lostJob, .lostWrite:
       for index in rounds.indices where exchange.sent <= rounds[index].settled {
         let situation = situation(of: exchange.command.group, inRound: index)
@@ -56,12 +54,6 @@ extension ScenarioRun {
       return .subscriberWaitsForDeadShard
     case .statusTooGood where code == "UNREPLICATED": return .statusHealthyWhileWritesFail
     default: return nil
-    }
-  }
-
-  private func unreplicatedPops(of push: AppExchange) -> Int {
-    exchanges.count {
-      $0.kind.isPop && $0.command.group == push.command.group && $0.error?.code == "UNREPLICATED"
     }
   }
 

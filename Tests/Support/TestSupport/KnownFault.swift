@@ -3,10 +3,10 @@ import Testing
 
 /// A fault of the product that a test finds and that is not fixed yet. The raw value describes it.
 ///
-/// A test reports such a fault as a known issue, and fails once it no longer finds it. The commit
-/// that fixes a fault therefore deletes its case, along with the code that recognizes it.
+/// A test reports such a fault as a known issue. Unless timing decides whether the fault shows, the
+/// test fails once it no longer finds it. The commit that fixes a fault deletes its case, along
+/// with the code that recognizes it.
 package enum KnownFault: String, CaseIterable, Sendable {
-  case unreplicatedPopLosesJob = "UNREPLICATED replaces the reply to a pop, so the job is lost"
   case deadReplicaBlocksDurableWrites = "durable writes fail for as long as a node stays dead"
   case scriptGetsTemporaryRejection =
     "a script gets Redis' temporary rejection if the rejection ends before its probe"

@@ -25,6 +25,8 @@ struct HeldReply {
   let deadlineMilliseconds: Int64
   /// Whether the delay counts as a wait, as opposed to a brief check within this process.
   let isWait: Bool
+  /// For `EXEC`, what the commands of the transaction return.
+  var transactionContent = ReplyContent.acknowledgement
   /// How many replicas have the write, as far as is known.
   fileprivate(set) var replicasReached = -1
   /// The reply's number among all that were held: a barrier covers those with lower numbers.

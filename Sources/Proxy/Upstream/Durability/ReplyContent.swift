@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// What the reply to a write carries. That decides whether an error may replace the reply if the
+/// write cannot be confirmed.
+enum ReplyContent {
+  /// Nothing but the outcome of the write.
+  case acknowledgement
+  /// Data that the command has removed or only read, as in `LPOP` and `GETEX`. It is always
+  /// delivered. If the write is lost, Redis returns the same data again.
+  case data
+  /// Strings that may exist nowhere else, such as a script's result. The reply also acknowledges a
+  /// write, so it is delivered only while the master that has this write stays in use.
+  case dataAndAcknowledgement
+
+  /// The non-blocking commands whose reply is ``data`` whatever their arguments are.
+  static let dataCommands: Set = [
+    "GETDEL", "GETEX", "HGETDEL", "HGETEX", "LMOVE", "LMOVEM", "LMPOP", "LPOP", "RPOP", "RPOPLPUSH",
+    "SPOP", "XAUTOCLAIM", "XCLAIM", "XREADGROUP", "ZMOVE", "ZMPOP", "ZPOPMAX", "ZPOPMIN",
+  ]
+
+  /// What a write's reply can carry.
+  ///
+  /// - Parameter index: Nil for an unknown command, such as a module's.
+  init(of index: CommandIndex?, _ arguments: RequestArguments, in table: CommandTable) {
+    guard let index else {
+      self = .dataAndAcknowledgement
+      return
+    }
+    let (facts, name) = (table.facts(index), table[index].name)
+    let returnsOldValue =
+      name == "GETSET"
+      || name == "SET" && (3..<max(3, arguments.count)).contains { arguments.matches($0, "GET") }
+    if Self.dataCommands.contains(name) || facts.route == .pinned(.blocking)
+      || table.replayClass(of: index, arguments: arguments) == .read
+    {
+      self = .data
+    } else if returnsOldValue || facts.rule == .script && facts.keys == .countedAtTwo {
+      self = .dataAndAcknowledgement
+    } else {
+      self = .acknowledgement
+    }
+  }
+
+  /// What this particular reply carries. Numbers, statuses and nulls are not data.
+  func narrowed(to reply: [UInt8]) -> ReplyContent {
+    guard self == .dataAndAcknowledgement else { return self }
+    // No payload precedes the first string's header, so the reply need not be parsed.
+    let hasString = reply.lazy.split(separator: UInt8(ascii: "\n")).contains { line in
+      line.first == UInt8(ascii: "=")
+        || line.first == UInt8(ascii: "$") && !line.starts(with: "$-".utf8)
+    }
+    return hasString ? self : .acknowledgement
+  }
+}
+
+/// Finds out whether the reply to `EXEC` can carry data that its transaction has removed.
+struct TransactionContent: Equatable {
+  private var hasRead = false
+  private var returnsData = false
+  private var acknowledges = false
+
+  var content: ReplyContent {
+    !returnsData ? .acknowledgement : acknowledges ? .dataAndAcknowledgement : .data
+  }
+
+  mutating func queued(_ index: CommandIndex?, _ arguments: RequestArguments, _ table: CommandTable)
+  {
+    guard index.map({ table.facts($0).isWrite }) ?? true else { return hasRead = true }
+    let content = ReplyContent(of: index, arguments, in: table)
+    // A write may remove what was read before it, as in `LRANGE` and then `LTRIM`.
+    if hasRead || content != .acknowledgement { returnsData = true }
+    if content != .data { acknowledges = true }
+  }
+}
