@@ -79,7 +79,7 @@ import Testing
     driver.pass(50, tick: 5)
     #expect(driver.view.address == Self.b)
     #expect(driver.timelines.last?.possiblyLostBytes == row.lost)
-    // In row 1 the replica lacks writes from before the switchover. In row 5 it has another history.
+    // The replica lacks earlier writes in row 1, and has another history in row 5.
     let history: [Int: FailoverTimeline.History] = [1: .behind, 5: .broken]
     #expect(driver.timelines.last?.history == history[index] ?? .continued)
   }

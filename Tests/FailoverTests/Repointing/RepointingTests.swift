@@ -68,8 +68,8 @@ import Testing
   @Test func aReplicaThatIsAheadKeepsItsData() {
     let world = RepointingSimulation()
     world.sentinels[0].preferred = 1
-    // The master dies before a probe sees these writes, so nothing prevents the fast failover.
-    world.redis.nodes[2].writes += [-1, -2]
+    // The replica receives these writes late. Otherwise they would prevent the fast failover.
+    world.onPromotion = { [unowned world] _ in world.redis.nodes[2].writes += [-1, -2] }
     world.kill(0)
     expectSettled(world, on: 1)
     #expect(world.executed == [] && world.obstacles == ["it is 2 bytes ahead of the new master"])
