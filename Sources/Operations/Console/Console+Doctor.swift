@@ -96,7 +96,7 @@ extension Console {
           fields: [("HOLDFAST_SENTINEL", "\(sentinel)"), ("HOLDFAST_ASKED_BY", asker)]))
       return .simple("OK")
     case .failure(let refusal):
-      return .error("ERR no sentinel started a failover: \(refusal.reason)")
+      return .error("ERR cannot switch over: \(refusal.reason)")
     }
   }
 }
