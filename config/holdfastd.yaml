@@ -47,6 +47,8 @@ failover:
 durability:
   # Acknowledge a write only when the replicas have it. The default is async.
   #mode: replicated
+  # Keep accepting writes after the loss of a node. The default, all, counts dead replicas too.
+  #replicas: in-sync
 
 metrics:
   # Serve Prometheus metrics and the status page. Off by default.

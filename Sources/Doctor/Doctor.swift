@@ -5,7 +5,8 @@ public enum Doctor {
   /// All findings, the most severe first.
   public static func examine(_ facts: DeploymentFacts) -> [Finding] {
     let failoverChecks = facts.cluster == nil ? sentinelChecks + replicationChecks : clusterChecks
-    let checks = hostChecks + failoverChecks + memoryChecks + limitChecks + accessChecks
+    let checks =
+      hostChecks + failoverChecks + durabilityChecks + memoryChecks + limitChecks + accessChecks
     return together(checks.flatMap { $0(facts) }).enumerated()
       .sorted { left, right in
         left.element.severity == right.element.severity

@@ -205,6 +205,8 @@ public struct DeploymentFacts: Sendable, Equatable {
   package var repointsReplicas = false
   /// Whether writes are acknowledged only once replicas have them.
   public var isDurabilityReplicated = false
+  /// Nil for asynchronous durability and for a fixed number of replicas.
+  package var requiredReplicas: RequiredReplicas?
   /// Whether connections to Redis, and to sentinels, are encrypted.
   public var isRedisEncrypted = false
   /// Whether connections to Redis authenticate.

@@ -179,9 +179,7 @@ extension Doctor {
 
   private static let priorities: Check = { facts in
     guard !facts.replicas.isEmpty else { return [] }
-    let zero = facts.replicas.filter {
-      ($0.settings["replica-priority"] ?? $0.info["slave_priority"]) == "0"
-    }
+    let zero = facts.replicas.filter { $0.priority == 0 }
     if zero.count == facts.replicas.count {
       return [
         Finding(

@@ -45,6 +45,15 @@ public struct LinkReport: Hashable, Sendable {
   public var generation: UInt64
   /// What was seen.
   public var event: LinkEvent
+  /// Whether writes wait for a replica, so that the view of the replicas may be outdated. This is
+  /// not an event, because a new case in ``LinkEvent`` would break exhaustive switches.
+  package private(set) var isAwaitingReplica = false
+
+  package static func awaitingReplica(generation: UInt64) -> LinkReport {
+    var report = LinkReport(generation: generation, event: .ready)
+    report.isAwaitingReplica = true
+    return report
+  }
 
   /// Creates a report.
   public init(generation: UInt64, event: LinkEvent) {

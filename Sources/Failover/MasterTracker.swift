@@ -283,7 +283,7 @@ public struct MasterTracker: Tracker {
       effects.probe(generation.address, urgently: true)
       effects.becomeUrgent()
     case .wasQuiet: publisher.acknowledge(at: now)
-    case .ready: break
+    case .ready: if report.isAwaitingReplica { sentinels.refreshReplicaLists(at: now, &effects) }
     case .closed, .connectFailed, .timedOut, .readOnly, .notMaster, .loading, .busy, .runIDChanged,
       .authenticationFailed, .tlsFailed:
       guard let generation = election.generation, report.generation == generation.number else {

@@ -30,6 +30,10 @@ public struct MasterView: Sendable, Equatable {
   public var areReplicasAwaited: Bool
   /// Which replicas need a write for it to survive a failover; nil without Sentinel.
   package var roster: ReplicaRoster?
+  /// The same for a cluster's shard.
+  var shardReplicas: ShardReplicas?
+  /// How many promotable replicas were up and replicating when last checked; nil if unknown.
+  package var availableReplicaCount: Int?
   /// The ``FailoverTimeline/number`` of the current or last failover; 0 before the first.
   public var failoverNumber: UInt64
   /// When a worker last asked for an up-to-date view, in milliseconds of the monotonic clock. This

@@ -39,10 +39,12 @@ package struct RunningDaemon: Sendable {
     return gateway.refusedDatabases.filter { named.contains($0.number) }
   }
 
-  /// The recorded faults, and a rotated password that Redis rejects.
+  var replicaShortage: ReplicaShortage? { ReplicaShortage(monitor.status, live.current.durability) }
+
+  /// The recorded faults, a shortage of replicas, and a rotated password that Redis rejects.
   var currentTroubles: [Troubles.Trouble] {
     let part = "redis.passwordFile"
-    let recorded = troubles.all
+    let recorded = troubles.all + [replicaShortage?.trouble].compactMap { $0 }
     guard gateway.isPasswordRejected, !recorded.contains(where: { $0.part == part }) else {
       return recorded
     }

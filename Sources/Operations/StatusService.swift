@@ -28,15 +28,23 @@ package struct StatusService: Service {
     var last = ""
     var (waiting, rounds) = (0, 0)
     var announced: UInt64 = 0
+    var shortage: ReplicaShortage?
     for await _ in daemon.monitor.turns {
       // Files are checked even while nothing connects: a broken file must be known before a
       // failover.
       for one in files { one.look() }
+      logReplicaShortage(after: &shortage)
       await announce(after: &announced, waiting: waiting)
       let line = await statusLine(&waiting, &rounds)
       if line != last { Notify.status(line) }
       last = line
     }
+  }
+
+  private func logReplicaShortage(after last: inout ReplicaShortage?) {
+    let current = daemon.replicaShortage
+    if let event = ReplicaShortage.event(from: last, to: current) { daemon.events.post(event) }
+    last = current
   }
 
   /// Logs one line for each failover or outage that is over.

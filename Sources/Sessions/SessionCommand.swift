@@ -41,6 +41,9 @@ public final class SessionCommand: Sendable {
     }
   }
 
+  /// Whether it ends sessions.
+  package var isRevocation: Bool { kind == .destroy || kind == .kill || kind == .logoutAll }
+
   /// The command of this kind.
   public static func of(_ kind: Kind) -> SessionCommand { all[Int(kind.rawValue)] }
 

@@ -213,7 +213,8 @@ extension KeyTable {
       unit: "milliseconds",
       "How long a request waits for a master before failing with `NOMASTER`. 0 disables waiting.",
       details:
-        "Keep it above `down-after-milliseconds` plus 3 s, and below your web server's timeout."),
+        "Keep it above `down-after-milliseconds` plus 3 s, and below your web server's timeout. "
+        + "The reply to a write waits for at least 1 s while the master is being verified."),
     Field(
       "lostPops", \.gateway.proxy.areLostPopsClosed,
       .one(of: [("close", true), ("uncertain", false)]),
@@ -278,16 +279,28 @@ extension KeyTable {
       "mode", \.mode, .choice,
       "Acknowledge a write once the master has it (`async`), or once replicas have it too "
         + "(`replicated`).",
-      details: "A connection can override this with `HOLDFAST.DURABILITY`, except for locks."),
+      details: "A connection can override this with `HOLDFAST.DURABILITY`, except for locks. "
+        + "A reply that carries data, such as a popped element, is delivered even if the replicas "
+        + "do not confirm it."),
     Field(
-      "replicas", \.replicas, .allOr(1...1_000),
-      "Replicas that must confirm a write. `all` means every replica with a nonzero priority.",
-      details: "With fewer, Sentinel may promote a replica that lacks the write."),
+      "replicas", \.replicaChoice, .replicas(1...1_000),
+      "Replicas that must confirm a write. `in-sync` leaves out those that a failover would not "
+        + "prefer; `all` includes dead ones.",
+      details:
+        "`in-sync` requires Sentinel or a cluster. With a number, a failover may promote a replica "
+        + "that lacks the write."),
+    Field(
+      "minReplicas", \.minReplicas, .integer(0...1_000),
+      "With `in-sync`, the fewest replicas that must have a write. With fewer, writes wait and "
+        + "then fail before they are sent.",
+      details: "With 0, writes continue unprotected while no replica is in sync."),
     Field(
       "timeoutMilliseconds", \.timeoutMilliseconds, .milliseconds(1...600_000),
       unit: "milliseconds",
       "How long to wait for replicas before replying `UNREPLICATED`.",
-      details: "After a switchover, the time starts when the replicas follow the new master."),
+      details:
+        "After a switchover, the time starts when the replicas follow the new master. With "
+        + "`in-sync`, it applies only if fewer than `minReplicas` confirm the write."),
   ]
 
   static let replay: Field<ProxyConfiguration> =

@@ -170,8 +170,15 @@ extension Settings {
     public var mode = Mode.async
     /// How many replicas must have a write; nil for all that can be promoted.
     public var replicas: Int?
+    /// Whether a nil ``replicas`` means the in-sync set.
+    package var usesInSyncSet = false
+    /// The fewest replicas that the in-sync set must have.
+    package var minReplicas = 1
     /// How long replicas may take. After that the write is answered `UNREPLICATED`.
     public var timeoutMilliseconds: Int64 = 1000
+
+    /// Whether writes wait for the in-sync set, unless their connection chooses otherwise.
+    package var isInSync: Bool { mode == .replicated && replicas == nil && usesInSyncSet }
   }
 
   /// Which commands are allowed.

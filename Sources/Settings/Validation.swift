@@ -21,6 +21,15 @@ extension Reader {
     readEncryptionKeys()
     checkBounds(wrong)
     checkCommands()
+    checkDurability()
+  }
+
+  /// Behind a fixed address, nothing says which replica a failover would promote.
+  private mutating func checkDurability() {
+    guard settings.durability.usesInSyncSet, settings.redis.address != nil else { return }
+    complain(
+      about: "durability.replicas",
+      "in-sync requires Sentinel or a cluster; with redis.address, set it to all or a number")
   }
 
   /// An unknown command would silently allow nothing.

@@ -79,6 +79,9 @@ struct Wiring {
     var proxy = settings.gateway.proxy
     proxy.port = settings.tcp.address?.port ?? 0
     proxy.durability = durability(settings.durability)
+    proxy.usesInSyncSet = settings.durability.usesInSyncSet
+    proxy.minReplicas = settings.durability.minReplicas
+    proxy.knowsReplicas = settings.redis.address == nil
     if settings.cluster.isEnabled {
       proxy.cluster = ClusterOptions(foldsDatabases: settings.cluster.databases == .fold)
     }

@@ -152,6 +152,16 @@ struct DoctorTests {
       "priority-zero", .critical,
       { facts in for index in 1..<3 { facts.nodes[index].settings["replica-priority"] = "0" } }
     ),
+    ("durability-all", .warning, { $0.requiredReplicas = .all }),
+    ("durability-no-spare", .warning, { $0.requiredReplicas = .inSync(minReplicas: 2) }),
+    (
+      "durability-priorities", .warning,
+      {
+        $0.requiredReplicas = .inSync(minReplicas: 1)
+        $0.nodes[1].settings["replica-priority"] = "10"
+        $0.nodes[2].settings["replica-priority"] = "100"
+      }
+    ),
     ("priority-zero", .advice, { $0.nodes[1].settings["replica-priority"] = "0" }),
     ("replica-link-down", .warning, { $0.nodes[1].info["master_link_status"] = "down" }),
     ("replica-writable", .warning, { $0.nodes[1].settings["replica-read-only"] = "no" }),

@@ -31,7 +31,88 @@ import Testing
         value: ArraySlice("ip=\(host),port=6379,state=online,offset=\(offset),lag=0".utf8))
     }
     let roster = driver(replicas, unannounced: unannounced).view.roster
-    return roster?.missing(10, connected, includesDown: all).map(\.name)
+    return roster?.coverage(of: 10, connected, exempting: all ? .none : .down).missing.map(\.name)
+  }
+
+  /// The in-sync set's coverage of offset 10. A nil offset stands for a full synchronization.
+  private func inSync(_ driver: Driver, _ offsets: [NodeAddress: UInt64?]) -> ReplicaCoverage? {
+    driver.view.inSyncCoverage(
+      of: 10, offsets.map { ConnectedReplica(address: $0, offset: $1) }, earlierOffset: 0)
+  }
+
+  private func isSet(of other: ReplicaRecord, _ offset: UInt64??, only member: ReplicaRecord)
+    -> Bool
+  {
+    var offsets: [NodeAddress: UInt64?] = [member.address: 10]
+    offsets[other.address] = offset
+    return inSync(driver([member, other]), offsets) == ReplicaCoverage(holderCount: 1)
+  }
+
+  @Test func aSlowReplicaLeavesTheSetOnlyWhenTheSentinelsRankItLower() {
+    let slow = ReplicaRecord(address: c, offset: 3)
+    #expect(!isSet(of: slow, 5, only: ReplicaRecord(address: b, offset: 3)))
+    #expect(!isSet(of: slow, 5, only: ReplicaRecord(address: b, offset: 5)), "read again, it ties")
+    #expect(isSet(of: slow, 5, only: ReplicaRecord(address: b, offset: 6)))
+    #expect(!isSet(of: slow, 5, only: ReplicaRecord(address: b, priority: 200, offset: 6)))
+  }
+
+  @Test func aDisconnectedReplicaLeavesOnceItsFinalOffsetIsRecorded() {
+    let member = ReplicaRecord(address: b, offset: 6)
+    #expect(!isSet(of: ReplicaRecord(address: c, offset: 3), nil, only: member))
+    let unlinked = ReplicaRecord(address: c, isLinkedToMaster: false, offset: 3)
+    #expect(isSet(of: unlinked, nil, only: member))
+  }
+
+  @Test func aKilledReplicaLeavesBeforeItIsMarkedDown() {
+    var killed = ReplicaRecord(address: c, flags: .disconnected, offset: 8)
+    killed.runID = "run-c"
+    #expect(isSet(of: killed, nil, only: ReplicaRecord(address: b, offset: 3)))
+    #expect(!isSet(of: killed, 9, only: ReplicaRecord(address: b, offset: 3)))
+  }
+
+  @Test func aFullSynchronizationBlocksWritesOnlyIfTheReplicaWouldWin() {
+    let member = ReplicaRecord(address: b, offset: 3)
+    let returning = ReplicaRecord(address: c, isLinkedToMaster: false, offset: 8)
+    let diverged = ReplicaRecord(address: c, isLinkedToMaster: false, offset: 50)
+    #expect(isSet(of: returning, .some(nil), only: member))
+    #expect(!isSet(of: diverged, .some(nil), only: member))
+  }
+
+  @Test func theDefaultPriorityOfAnUnreachedNodeProvesNothing() {
+    var member = ReplicaRecord(address: b, priority: 200)
+    member.runID = "run-b"
+    #expect(isSet(of: ReplicaRecord(address: c, flags: .subjectivelyDown), nil, only: member))
+  }
+
+  @Test func outdatedListsExemptOnlyReplicasThatWereDown() {
+    for (flags, isExempt) in [(InstanceFlags.subjectivelyDown, true), ([], false)] {
+      var driver = driver([
+        ReplicaRecord(address: b, offset: 8), ReplicaRecord(address: c, flags: flags, offset: 3),
+      ])
+      for sentinel in Driver.sentinels.dropFirst() {
+        driver.send(.sentinelFailed(sentinel, .timedOut))
+      }
+      #expect(inSync(driver, [b: 10, c: 3])?.missing.isEmpty == isExempt)
+    }
+  }
+
+  @Test func onlyPromotableReplicasCountAsHolders() {
+    let driver = driver([ReplicaRecord(address: b, priority: 0)])
+    #expect(inSync(driver, [b: 10, c: 10]) == ReplicaCoverage(holderCount: 0))
+  }
+
+  @Test func aMinorityOfSentinelsCannotShrinkTheSet() {
+    var driver = driver([ReplicaRecord(address: b), ReplicaRecord(address: c)])
+    for sentinel in Driver.sentinels.dropFirst() {
+      driver.send(.sentinelFailed(sentinel, .timedOut))
+    }
+    let replicas = [b, c].map { ReplicaRecord(address: $0, flags: .subjectivelyDown) }
+    driver.send(
+      .sentinelPolled(
+        SentinelPoll(
+          address: Driver.sentinels[0], id: "id-1", record: MasterRecord(configEpoch: 1),
+          master: Driver.a, replicas: replicas)))
+    #expect(inSync(driver, [:])?.missing.isEmpty == false)
   }
 
   @Test func priorityZeroNeitherCountsNorBlocks() {

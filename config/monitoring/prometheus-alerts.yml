@@ -106,6 +106,18 @@ groups:
             replication and the log on each replica.
           runbook: "troubleshooting.md in the manual, section HoldfastNoReplica"
 
+      - alert: HoldfastWritesUnprotected
+        # Every failover leaves the new master without a replica for a moment.
+        expr: holdfast_trouble{part="durability.replicas"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: writes are acknowledged without a replica"
+          description: >-
+            No replica is in sync and durability.minReplicas is 0, so losing the master loses acknowledged writes.
+            `holdfast status` names the master. Restore a replica.
+          runbook: "troubleshooting.md in the manual, section HoldfastWritesUnprotected"
+
       - alert: HoldfastSlotsUnassigned
         # 0 means that no shard is known, which HoldfastNoMaster covers.
         expr: holdfast_cluster_slots_assigned > 0 and holdfast_cluster_slots_assigned < 16384
@@ -252,7 +264,7 @@ groups:
           runbook: "troubleshooting.md in the manual, section HoldfastClientsRefused"
 
       - alert: HoldfastTrouble
-        expr: holdfast_trouble > 0
+        expr: holdfast_trouble{part!="durability.replicas"} > 0
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -26,6 +26,7 @@ struct ShardPublisher {
     if masterID != nil { view.generation += 1 }
     (masterID, served, sinceMilliseconds) = (nil, nil, nil)
     (view.address, view.runID, view.replicaCount) = (nil, nil, 0)
+    (view.shardReplicas, view.availableReplicaCount) = (nil, nil)
     view.state = .waiting(reason: reason)
   }
 
@@ -52,6 +53,11 @@ struct ShardPublisher {
     let hasFormerMaster = followers.contains(where: \.isMaster) || input.table.hasUnplacedNode
     view.replicaCount = max(
       followers.count { !$0.isMaster && $0.allowsFailover }, hasFormerMaster ? 1 : 0)
+    let replicas = ShardReplicas(followers, probes)
+    view.shardReplicas = replicas
+    if let identity = probes.identity(of: master) {
+      view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)
+    }
     let isContinuing = wasServing && !isNewGeneration
     if let reason = obstacle(master, followers, probes, input.now, isContinuing: isContinuing) {
       view.state = .waiting(reason: reason)

@@ -19,6 +19,9 @@ struct ReplicaLists {
   /// The lists of the sentinels that report our master, or all lists until one does. If no sentinel
   /// is reachable, their last lists count.
   private let current: [List]
+  /// The last lists of the other sentinels that reported our master.
+  private let unreachable: [List]
+  private let majority: Int
 
   init(_ input: TrackerInput) {
     let all = input.sentinels.own.compactMap { sentinel -> List? in
@@ -39,6 +42,10 @@ struct ReplicaLists {
     let usable = reachable.isEmpty ? all : reachable
     let ours = usable.filter { $0.master == input.generation?.address }
     current = ours.isEmpty ? usable : ours
+    unreachable =
+      reachable.isEmpty
+      ? [] : all.filter { !$0.sentinel.isReachable && $0.master == input.generation?.address }
+    majority = input.sentinels.majority(input.votes)
   }
 
   /// The longest list, and then the newest: a sentinel that was just started or reset knows no
@@ -108,9 +115,20 @@ struct ReplicaLists {
   /// Nil until a sentinel has listed the replicas.
   var roster: ReplicaRoster? {
     guard let generation, !current.isEmpty else { return nil }
+    func isMajority(_ lists: [List]) -> Bool {
+      Set(lists.map(\.sentinel.id)).count >= majority
+    }
+    let evidence: ReplicaRoster.Evidence =
+      if isMajority(current.filter(\.sentinel.isReachable)) {
+        .current
+      } else if isMajority(current + unreachable) {
+        .outdated(unreachable.map { rosterList($0, generation) })
+      } else {
+        .minority
+      }
     return ReplicaRoster(
       lists: current.map { rosterList($0, generation) },
-      isFormerMasterJoining: isFormerMasterAwaited)
+      isFormerMasterJoining: isFormerMasterAwaited, evidence: evidence)
   }
 
   private func rosterList(_ list: List, _ generation: Generation) -> ReplicaRoster.List {
@@ -123,16 +141,22 @@ struct ReplicaLists {
       replicas.append(ReplicaRecord(address: former, isLinkedToMaster: false))
     }
     let downAfter = list.sentinel.report?.downAfterMilliseconds ?? 0
+    // Sentinel lists a node with the default priority until it has reached it, as after a failover.
+    let worstPriority = replicas.filter { $0.runID != nil }.map(\.priority).max() ?? 0
     let members = replicas.map { replica in
+      let isPriorityUnknown = replica.runID == nil && replica.priority == 100
       // `sentinel.c`, `sentinelSelectSlave`. The flag `disconnected` is ignored, because no event
       // reports when it is cleared.
       let isStale = downAfter > 0 && replica.linkDownMilliseconds > 10 * downAfter
       return ReplicaRoster.Member(
-        addresses: [replica.address] + replica.aliases, priority: replica.priority,
+        addresses: [replica.address] + replica.aliases,
+        priority: isPriorityUnknown ? max(100, worstPriority) : replica.priority,
         isDown: replica.flags.contains(.subjectivelyDown) || isStale,
         isEmpty: !replica.isLinkedToMaster && replica.offset <= 1,
         isFormerMaster: replica.address == generation.previous
-          || replica.runID != nil && replica.runID == generation.previousRunID)
+          || replica.runID != nil && replica.runID == generation.previousRunID,
+        isUnreachable: replica.flags.contains(.disconnected) && replica.runID != nil,
+        isLinked: replica.isLinkedToMaster, offset: replica.offset)
     }
     return ReplicaRoster.List(members: members, unidentifiedCount: list.unidentifiedCount)
   }

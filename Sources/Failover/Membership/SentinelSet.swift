@@ -68,9 +68,10 @@ struct SentinelSet {
   }
 
   /// How many sentinels a failover needs: the quorum for `o_down`, and a majority for the election.
-  func neededCount(_ votes: Votes) -> Int {
-    let total = max(knownIDs.count, (votes.median(\.otherSentinels) ?? 0) + 1)
-    return max(votes.median(\.quorum) ?? 1, total / 2 + 1)
+  func neededCount(_ votes: Votes) -> Int { max(votes.median(\.quorum) ?? 1, majority(votes)) }
+
+  func majority(_ votes: Votes) -> Int {
+    max(knownIDs.count, (votes.median(\.otherSentinels) ?? 0) + 1) / 2 + 1
   }
 
   /// Why too few sentinels are alive for a failover; nil if there are enough.
@@ -162,6 +163,13 @@ struct SentinelSet {
 
   mutating func stalled(_ effects: inout Effects) {
     for index in records.indices { records[index].isReplyStale = true }
+    effects.pollAll()
+  }
+
+  /// Reads the lists of replicas again, unless they were just read: every worker may ask.
+  mutating func refreshReplicaLists(at now: Int64, _ effects: inout Effects) {
+    guard !records.contains(where: { now - $0.replicasAt < 50 }) else { return }
+    expireReplicaLists()
     effects.pollAll()
   }
 

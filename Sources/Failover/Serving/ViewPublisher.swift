@@ -56,6 +56,9 @@ struct ViewPublisher {
       areReplicasAwaited: input.formerMaster == .awaited, failoverNumber: failoverNumber,
       heardMilliseconds: acknowledgedAt)
     next.roster = replicas.roster
+    if let roster = next.roster, let master = input.generation?.lastIdentity {
+      next.availableReplicaCount = min(roster.availableCount, master.replicaCount)
+    }
     guard next != view else { return }
     if let fence = next.fence, fence.number != view.fence?.number {
       effects.log(.fenceRaised(number: fence.number, reason: fence.reason))

@@ -23,6 +23,10 @@ extension DeploymentFacts {
     isHastened = settings.haste != .never
     repointsReplicas = settings.repointsReplicas
     isDurabilityReplicated = settings.durability.mode == .replicated
+    if isDurabilityReplicated, settings.durability.replicas == nil {
+      requiredReplicas =
+        settings.durability.isInSync ? .inSync(minReplicas: settings.durability.minReplicas) : .all
+    }
     isRedisEncrypted = settings.redis.tls.enabled
     isAuthenticated = settings.redis.passwordFile != nil
     descriptorsMax = OpenFiles.countMax

@@ -193,7 +193,7 @@ public final class Client {
   }
 
   var block: Block? { wait.block }
-  var durability: Durability { durabilitySetting.value }
+  var durability: WritePolicy { durabilitySetting.value }
   var isClosed: Bool { lifecycle != .open }
   var isAborted: Bool { lifecycle == .aborted }
   /// Whether it has no connection.

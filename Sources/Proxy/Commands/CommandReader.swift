@@ -35,6 +35,18 @@ struct CommandReader {
     index(of: command).map { table.facts($0).isWrite } ?? true
   }
 
+  func isRead(_ command: [UInt8]) -> Bool {
+    withArguments(command) { arguments in
+      table.find(arguments).map { isRead($0, arguments) } ?? false
+    }
+  }
+
+  /// Whether a command's purpose is to read, even if it also changes an expiry.
+  func isRead(_ index: CommandIndex, _ arguments: RequestArguments) -> Bool {
+    ["GETEX", "HGETEX"].contains(table[index].name)
+      || table.replayClass(of: index, arguments: arguments) == .read
+  }
+
   /// Whether a null reply proves that nothing was written. For other commands, null can be the old
   /// value or a script's result.
   func writesNothingWhereNull(_ command: [UInt8]) -> Bool {
@@ -42,11 +54,7 @@ struct CommandReader {
       guard let index = table.find(arguments), table.facts(index).rule != .script else {
         return false
       }
-      return switch table[index].name {
-      case "GETSET": false
-      case "SET": !(3..<max(3, arguments.count)).contains { arguments.matches($0, "GET") }
-      default: true
-      }
+      return !ReplyContent.returnsOldValue(table[index].name, arguments)
     }
   }
 

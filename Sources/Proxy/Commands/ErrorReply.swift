@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
 /// Holdfast's own errors: a stable code, the problem, whether the command ran, and the fix.
@@ -47,6 +48,16 @@ enum ErrorReply {
   static func unreplicated(_ count: Int) -> String {
     "\(ErrorWord.unreplicated) the master executed this command, but too few replicas confirmed "
       + "it in time (\(count) confirmed); it may be lost in a failover"
+  }
+
+  /// Why in-sync writes are not sent, given what the last check of the replicas found.
+  static func replicaShortage(_ coverage: ReplicaCoverage?, minReplicas: Int) -> String {
+    guard let coverage else { return "the replicas could not be checked; run holdfast doctor" }
+    let problem =
+      coverage.holderCount < minReplicas
+      ? "durability.minReplicas is \(minReplicas), but \(coverage.holderCount) are in sync"
+      : "a failover could promote a replica that is not in sync"
+    return problem + ReplicaCoverage.Missing.suffix(coverage.missing)
   }
 
   static let overtaken =

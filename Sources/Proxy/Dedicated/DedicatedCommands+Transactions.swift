@@ -31,9 +31,9 @@ extension DedicatedCommands {
       return .done
     case .pinnedOnly(.exec) where client.pinned.isPoisoned || client.pinned.rejected.watch != nil:
       return abortTransaction(client, link)
-    case .pinnedOnly(.exec) where upstream.isFenced && client.pinned.isWriting:
+    case .pinnedOnly(.exec) where upstream.pausesWrites(of: client) && client.pinned.isWriting:
       guard client.order.isSettled else { return .wait(.settle) }
-      let result = upstream.awaitFence(client)
+      let result = upstream.awaitWrites(client)
       // For the client, any reply to `EXEC` ends the transaction.
       if case .rejected = result { discard(client, link) }
       return result

@@ -48,8 +48,10 @@ struct DedicatedCommands: WorkerComponent {
     case .none: break
     }
     guard let link = client.lease.flatMap({ links[$0] }) else { return missingLease() }
-    if route(client).isFenced, writesOnLease(index, arguments) {
-      return route(client).awaitFence(client)
+    if route(client).isFenced && writesOnLease(index, arguments)
+      || route(client).awaitsReplicas(client, for: index, arguments)
+    {
+      return route(client).awaitWrites(client)
     }
     if index.map({ table.facts($0).isWrite }) ?? true { route(client).noteWrite(client) }
     if client.pinned.stream != .none,
@@ -102,7 +104,7 @@ struct DedicatedCommands: WorkerComponent {
       upstream.leases.setUp(link, client, ["MULTI"])
       return .wait(.setup)
     }
-    return upstream.isFenced ? upstream.awaitFence(client) : pin(client, index, arguments, frame)
+    return upstream.isFenced ? upstream.awaitWrites(client) : pin(client, index, arguments, frame)
   }
 
   private func writesOnLease(_ index: CommandIndex?, _ arguments: RequestArguments) -> Bool {

@@ -117,7 +117,7 @@ struct LocalCommands: WorkerComponent {
     admission.requirePassword(client)
     // A `SKIP` applies to this command's own reply (`networking.c`, `resetClient`).
     if client.replyMode == .off { client.replyMode = .on }
-    route(client).setDurability(client, configuration.durability)
+    route(client).setDurability(client, WritePolicy(configuration))
     client.hasOwnDurability = false
     client.version = .two
     client.database = configuration.database
@@ -252,14 +252,19 @@ struct LocalCommands: WorkerComponent {
     return .doneBefore(.settle)
   }
 
-  /// `HOLDFAST.DURABILITY [ASYNC | REPLICATED [REPLICAS ALL|n] [TIMEOUT ms]]`, for this connection.
+  /// `HOLDFAST.DURABILITY [ASYNC | REPLICATED [REPLICAS ALL|IN-SYNC|n] [TIMEOUT ms]]`.
   private func handleDurability(_ client: Client, _ arguments: RequestArguments) {
     if arguments.count > 1 {
       guard let wanted = parseDurability(arguments) else {
         return context.reply(client) {
           $0.writeError(
             "ERR syntax: HOLDFAST.DURABILITY ASYNC, or HOLDFAST.DURABILITY REPLICATED "
-              + "[REPLICAS ALL|n] [TIMEOUT milliseconds]")
+              + "[REPLICAS ALL|IN-SYNC|n] [TIMEOUT milliseconds]")
+        }
+      }
+      guard !wanted.isInSync || configuration.knowsReplicas else {
+        return context.reply(client) {
+          $0.writeError("ERR REPLICAS IN-SYNC requires Sentinel or a cluster; use ALL or a number")
         }
       }
       route(client).setDurability(client, wanted)
@@ -269,12 +274,12 @@ struct LocalCommands: WorkerComponent {
     context.reply(client) { $0.writeBulk(text) }
   }
 
-  private func parseDurability(_ arguments: RequestArguments) -> Durability? {
+  private func parseDurability(_ arguments: RequestArguments) -> WritePolicy? {
     if arguments.matches(1, "ASYNC") { return arguments.count == 2 ? .async : nil }
     guard arguments.matches(1, "REPLICATED") else { return nil }
-    var replicas = Durability.Replicas.all
+    var replicas = WritePolicy.Replicas.all
     var timeout: Int64 = 1_000
-    if case .replicated(let usual, let usualTimeout) = configuration.durability {
+    if case .replicated(let usual, let usualTimeout) = WritePolicy(configuration) {
       replicas = usual
       timeout = usualTimeout
     }
@@ -282,6 +287,8 @@ struct LocalCommands: WorkerComponent {
     while index + 1 < arguments.count {
       if arguments.matches(index, "REPLICAS"), arguments.matches(index + 1, "ALL") {
         replicas = .all
+      } else if arguments.matches(index, "REPLICAS"), arguments.matches(index + 1, "IN-SYNC") {
+        replicas = .inSync
       } else if arguments.matches(index, "REPLICAS"), let count = arguments.integer(index + 1),
         (1...1_000).contains(count)
       {

@@ -18,7 +18,8 @@ final class LockTracker: WorkerComponent {
   {
     let upstream = route(client)
     guard kind == .driverLock, !driverLocks.isEmpty, let link = upstream.sharedLink(of: client),
-      link.isReady, upstream.view.isServing, !upstream.isFenced, client.sessionLink == nil,
+      link.isReady, upstream.view.isServing, !upstream.pausesWrites(of: client),
+      client.sessionLink == nil,
       let name = lockName(Array(frame), client), driverLocks.hasWaiters(name)
     else { return nil }
     guard context.hasRoom(client, frame.count) else { return .wait(.inFlight) }

@@ -30,7 +30,7 @@ extension SessionRunner {
         guard upstream.view.isServing, upstream.sessionLink(of: client)?.isReady == true else {
           return upstream.awaitMaster(client, for: upstream.sessionGroup)
         }
-        if upstream.isFenced { return upstream.awaitFence(client) }
+        if upstream.isFenced { return upstream.awaitWrites(client) }
       }
       context.outbox.append(.pack(client.id, command: client.commandCount, data))
       return .wait(.compressing)
@@ -69,8 +69,7 @@ extension SessionRunner {
     // Revocations bypass the admission limits, as a client has only one in flight. That does
     // not limit them if clients keep disconnecting while their commands run.
     let isRevocation =
-      (kind == .destroy || kind == .kill || kind == .logoutAll)
-      && backlog.absent.count < configuration.clientsMax
+      operation.command.isRevocation && backlog.absent.count < configuration.clientsMax
     if operation.isWalk, !isRevocation, let result = limitScans(client) { return result }
     let step = operation.start(
       nowMilliseconds: now, isFenced: upstream.isFenced, hints: backlog.hints)
@@ -78,7 +77,7 @@ extension SessionRunner {
     if case .call(let call) = step {
       // Data that is only compared needs no write.
       let mayWrite = call.isWrite || operation.isChange && !call.acknowledgesWrite
-      if mayWrite, upstream.isFenced { return upstream.awaitFence(client) }
+      if mayWrite, upstream.isFenced { return upstream.awaitWrites(client) }
       guard let link, link.isReady, upstream.view.isServing else {
         return upstream.awaitMaster(client, for: upstream.sessionGroup)
       }

@@ -88,8 +88,10 @@ final class SessionRunner: WorkerComponent {
       return clusterCalls.send(call, of: run, client, position, backlog.context.keys)
     }
     guard let link = link ?? upstream.sessionLink(of: client), link.isReady,
-      upstream.view.isServing, !(upstream.isFenced && call.isWrite), client.deferred.count == 0
+      upstream.view.isServing, !(upstream.isFenced && call.isWrite), client.deferred.count == 0,
+      !upstream.awaitsReplicas(client, for: run)
     else {
+      if upstream.awaitsReplicas(client) { upstream.probeReplicas() }
       _ = context.deadline(of: client, position)
       backlog.wait(client, position)
       return
@@ -134,7 +136,8 @@ final class SessionRunner: WorkerComponent {
       client: client.id, position: position, kind: .sessionCall, isSilent: false, releasedBytes: 0)
     context.budget.charge(client, 0)
     // A cluster has no roster to tell replicas apart, and may promote any of them.
-    let replicas: Durability.Replicas = clusterCalls == nil ? .count(1) : .all
+    let replicas: WritePolicy.Replicas =
+      WritePolicy(configuration).isInSync ? .inSync : clusterCalls == nil ? .count(1) : .all
     upstream.held.append(
       HeldReply(
         due: due, purpose: .confirmation, command: [], reply: [],
@@ -185,7 +188,8 @@ final class SessionRunner: WorkerComponent {
         guard let call = run.call else { continue }
         guard now < context.deadline(of: client, position), !route(client).view.isHopeless else {
           if !client.isInternal || client.origin == .callLane { route(client).meter.noMaster() }
-          advance(client, position, .error(ErrorReply.noMaster(route(client).waitReason)))
+          let reason = route(client).pauseReason(of: client) ?? route(client).waitReason
+          advance(client, position, .error(ErrorReply.noMaster(reason)))
           continue
         }
         if run.isOutdated {
@@ -383,7 +387,7 @@ final class SessionRunner: WorkerComponent {
     }
 
     // An unreplicated lock could be granted twice. Revocations wait for a replica in any case.
-    if work == .locks { route(client).held.setDurability(client, configuration.durability) }
+    if work == .locks { route(client).held.setDurability(client, WritePolicy(configuration)) }
     client.hasOwnDurability = work != .locks
     if case .activations(let linkChoice) = work { client.linkChoice = linkChoice }
     backlog.ownClients[work] = client.id

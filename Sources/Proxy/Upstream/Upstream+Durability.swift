@@ -44,7 +44,11 @@ extension Upstream {
     // A pop that a replaced master answers is delivered twice. A hold that expires would lose it.
     let isBlockingPop = client.pinned.blocking != nil && due.position + 1 == client.order.issued
     let needsVerification = held.isViewStale || held.isMasterUnverified && !isBlockingPop
-    guard isFenced || needsVerification || client.durability.isReplicated,
+    // A read such as `GETEX` passes a closed gate, and need not wait for replicas that are missing.
+    let needsReplicas =
+      client.durability.isReplicated
+      && !(awaitsReplicas(client) && due.kind == .client && reader.isRead(write))
+    guard isFenced || needsVerification || needsReplicas,
       !hasWrittenNothing(due, reply, write)
     else { return complete(client, due, reply) }
     hold(client, due, reply, write)
@@ -71,7 +75,7 @@ extension Upstream {
     _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, _ write: [UInt8]
   ) {
     context.budget.charge(client, write.count)
-    var replicas: Durability.Replicas?
+    var replicas: WritePolicy.Replicas?
     var deadline =
       now + max(configuration.waitMilliseconds, isFenced ? 0 : Self.verificationMillisecondsMin)
     if case .replicated(let wanted, let timeout) = client.durability {
@@ -137,10 +141,14 @@ extension Upstream {
   /// held for clients that are gone are dropped.
   func expireHeld() {
     guard !held.isEmpty else { return }
-    let (began, wait) = (held.replicatingMilliseconds, configuration.waitMilliseconds)
-    endHeld {
-      $0.endMilliseconds(replicatingSince: began, waitMilliseconds: wait) <= now
-        || clients[$0.due.client] == nil
+    let wait = configuration.waitMilliseconds
+    held.closeGateIfOverdue(waitMilliseconds: wait, at: now)
+    endHeld { [held] item in
+      guard clients[item.due.client] != nil else { return true }
+      guard held.end(of: item, waitMilliseconds: wait) <= now else { return false }
+      // Such a reply is delivered even if unconfirmed, so it waits as long as a write can.
+      return !item.isInSyncWrite || content(of: item) != .dataAndAcknowledgement
+        || item.latestEnd(wait) <= now
     }
   }
 
@@ -163,8 +171,9 @@ extension Upstream {
           deliver(client, item)
           break
         }
-        let text = ErrorReply.unreplicated(max(0, item.replicasReached))
-        answerError(client, item.due, text + ReplicaRoster.Missing.suffix(item.missing))
+        let text = ErrorReply.unreplicated(max(0, item.progress.reachedCount))
+        let missing = ReplicaCoverage.Missing.suffix(item.progress.coverage.missing)
+        answerError(client, item.due, text + missing)
       }
       finishHeld(client)
     }
@@ -172,7 +181,7 @@ extension Upstream {
 
   private func answerWait(_ client: Client, _ item: HeldReply) {
     var bytes: [UInt8] = []
-    bytes.writeInteger(Int64(max(0, item.replicasReached)))
+    bytes.writeInteger(Int64(max(0, item.progress.reachedCount)))
     bytes.withUnsafeBytes { complete(client, item.due, $0) }
   }
 
@@ -185,9 +194,20 @@ extension Upstream {
   /// Handles a reply on the barrier connection.
   func receiveBarrierReply(_ kind: EntryKind, _ reply: UnsafeRawBufferPointer) {
     if kind == .barrierMark { return held.marked(reply) }
+    let wasGateClosed = held.gate.isClosed
     guard held.answered(reply, view, at: now) else { return }
+    if held.isReportDue { requestReplicaView() }
     releaseHeld()
+    if wasGateClosed, !held.gate.isClosed { resumeRequests() }
     askReplicas()
+  }
+
+  /// Asks the control plane whether a replica that writes wait for has left the in-sync set.
+  private func requestReplicaView() {
+    guard configuration.cluster != nil else {
+      return report(.awaitingReplica(generation: view.generation))
+    }
+    context.outbox.append(ClusterReport.staleView(shard: id.index))
   }
 
   /// Returns the unanswered writes that follow held ones, before their links are closed.
@@ -242,14 +262,14 @@ extension Upstream {
       return makeLinks()
     }
     guard link.isReady, view.isServing else { return }
-    let commands = held.ask(for: count, view, at: now)
+    let commands = held.ask(for: count, at: now)
     for (index, command) in commands.enumerated() {
       let kind: EntryKind = index == commands.count - 1 ? .barrier : .barrierMark
       command.withUnsafeBytes { enqueue($0, .nobody, 0, kind, on: link) }
     }
   }
 
-  func setDurability(_ client: Client, _ durability: Durability) {
+  func setDurability(_ client: Client, _ durability: WritePolicy) {
     held.setDurability(client, durability)
     if durability.isReplicated {
       makeBarrierLink()

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import RESP
+import Sessions
 
 // Clients that wait for the master, for the end of a fence or for a dedicated connection.
 extension Upstream {
@@ -18,14 +20,58 @@ extension Upstream {
     }
   }
 
-  /// Makes a write, and all later commands of its client, wait for the end of the fence.
-  func awaitFence(_ client: Client) -> Disposition {
-    guard view.isServing, let fence = view.fence else { return awaitMaster(client) }
+  /// Whether this client's writes must wait, for the end of a fence or for replicas.
+  @inline(__always) func pausesWrites(of client: Client) -> Bool {
+    isFenced || awaitsReplicas(client)
+  }
+
+  /// Whether the in-sync set could not confirm a write of this client now.
+  @inline(__always) func awaitsReplicas(_ client: Client) -> Bool {
+    held.gate.isClosed && client.durability.isInSync
+  }
+
+  /// Whether a command must wait for replicas.
+  ///
+  /// - Parameter index: Nil for an unknown command, which counts as a write.
+  func awaitsReplicas(_ client: Client, for index: CommandIndex?, _ arguments: RequestArguments)
+    -> Bool
+  {
+    awaitsReplicas(client)
+      && index.map { table.facts($0).isWrite && !reader.isRead($0, arguments) } ?? true
+  }
+
+  /// Whether a session command's call must wait for replicas. Sliding an expiry need not, and a
+  /// revocation must not: it takes effect on other hosts only once the master has it.
+  func awaitsReplicas(_ client: Client, for run: SessionRun?) -> Bool {
+    guard awaitsReplicas(client), let run, let call = run.call else { return false }
+    guard let operation = run.origin.operation else { return call.acknowledgesWrite }
+    let isChange = call.isWrite && operation.isChange && operation.command.kind != .touch
+    return (call.acknowledgesWrite || isChange) && !operation.command.isRevocation
+  }
+
+  /// Keeps the barrier checking for replicas while a write waits for them.
+  func probeReplicas() {
+    held.awaitGate(until: now + configuration.waitMilliseconds)
+    askReplicas()
+  }
+
+  /// Makes a write, and all later commands of its client, wait until writes are no longer paused.
+  func awaitWrites(_ client: Client) -> Disposition {
+    guard view.isServing else { return awaitMaster(client) }
     guard !client.isFailingFast else {
-      return context.rejectNoMaster(
-        client, "writes have been paused for \(configuration.waitMilliseconds) ms: \(fence.reason)")
+      return context.rejectNoMaster(client, pauseReason(of: client) ?? waitReason)
     }
+    if awaitsReplicas(client) { probeReplicas() }
     return .wait(.fence)
+  }
+
+  /// Why a verified master gets no writes from this client; nil if it does.
+  func pauseReason(of client: Client) -> String? {
+    guard view.isServing, pausesWrites(of: client) else { return nil }
+    let reason =
+      view.fence?.reason
+      ?? ErrorReply.replicaShortage(held.gate.coverage, minReplicas: held.minReplicas)
+    return "writes have been paused for \(configuration.waitMilliseconds) ms: \(reason)"
   }
 
   func awaitLease(_ client: Client) -> Disposition {
@@ -105,7 +151,7 @@ extension Upstream {
         continue
       }
       let isReady = view.isServing && isLinkReady(awaitedBy: client)
-      let mustWait = client.block == .fence && isFenced
+      let mustWait = client.block == .fence && pausesWrites(of: client)
       let group = client.awaitedGroup ?? client.group
       guard !mustWait, isReady || pool.databases.refusal(of: group) != nil else {
         context.waiting.keep(client, .master)

@@ -57,6 +57,7 @@ final class Upstream: WorkerComponent {
     self.id = id
     self.context = context
     pool = LinkPool(upstream: id, table: context.links)
+    held.minReplicas = context.configuration.minReplicas
     if context.configuration.cluster != nil { held.useBarrierKeys(in: []) }
   }
 
@@ -105,8 +106,8 @@ final class Upstream: WorkerComponent {
     }
     if !view.allowsLocks { meter.noteUnrest() }
     if !view.isServing, self.view.isServing { meter.lostMaster() }
+    held.follow(view, after: self.view, isStallSuspected: stall.isSuspected, at: now)
     self.view = view
-    held.follow(view, isStallSuspected: stall.isSuspected, at: now)
     if isNewGeneration {
       pool.databases.askAgain(now: now)
       let writesBehind = writesBehindHeld()
@@ -127,15 +128,20 @@ final class Upstream: WorkerComponent {
     switch view.state {
     case .serving:
       makeLinks()
-      wakeMasterWaiters()
-      for link in pool.all where link.isReady { retries.resendDue(link) }
-      delegate?.availabilityChanged()
+      resumeRequests()
     case .hopeless:
       failWaiters()
       delegate?.availabilityChanged()
     case .waiting: break
     }
     return true
+  }
+
+  /// Continues the requests that no longer have a reason to wait.
+  func resumeRequests() {
+    wakeMasterWaiters()
+    for link in pool.all where link.isReady { retries.resendDue(link) }
+    delegate?.availabilityChanged()
   }
 
   /// Marks a quiet period. Later effects on requests may belong to the next failover.
@@ -233,6 +239,7 @@ final class Upstream: WorkerComponent {
 
   var needsFrequentTicks: Bool {
     waiters.hasOthersThanForMaster || !held.isEmpty || !answers.askers.isEmpty
+      || held.gate.isWanted(at: now)
       || view.isServing && pool.all.contains { $0.state != .ready || !$0.deferred.isEmpty }
   }
 

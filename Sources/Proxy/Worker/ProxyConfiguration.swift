@@ -41,6 +41,12 @@ public struct ProxyConfiguration: Sendable {
   public var replay = ReplayPolicy.standard
   /// When a write is acknowledged, unless its connection chooses otherwise.
   public var durability = Durability.async
+  /// Whether ``Durability/Replicas/all`` means the in-sync set.
+  package var usesInSyncSet = false
+  /// The fewest replicas that the in-sync set must have.
+  package var minReplicas = 1
+  /// False for a fixed address, where nothing says which replica a failover would promote.
+  package var knowsReplicas = true
   /// The maximum number of clients.
   public var clientsMax = 10_000
   /// The size limits for requests.

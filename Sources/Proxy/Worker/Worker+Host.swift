@@ -140,7 +140,7 @@ extension Worker {
 
   /// Settings that may change while clients are connected take effect with their next commands.
   public func reconfigure(_ configuration: ProxyConfiguration) {
-    let former = self.configuration.durability
+    let former = WritePolicy(self.configuration)
     context.configuration = configuration.effective
     sessions.applyConfiguration()
     let needsGroups = configuration.access?.needsGroups ?? false
@@ -148,10 +148,13 @@ extension Worker {
       admission.applyRule(client, groups: needsGroups ? context.host.groupsOf(client.id) : [])
       if !client.admission.isRestricted { client.scanner.setLimits(configuration.requestLimits) }
     }
-    guard configuration.durability != former else { return }
+    for upstream in router.upstreams { upstream.held.minReplicas = configuration.minReplicas }
+    guard WritePolicy(configuration) != former else { return }
     for client in clients.all where !client.hasOwnDurability {
-      route(client).setDurability(client, configuration.durability)
+      route(client).setDurability(client, WritePolicy(configuration))
     }
+    for upstream in router.upstreams where upstream.view.isServing { upstream.resumeRequests() }
+    runResumeQueue()
   }
 
   /// The daemon stops: each client is handed over or closed once no reply to it is due.

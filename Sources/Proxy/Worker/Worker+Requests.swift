@@ -213,8 +213,8 @@ extension Worker {
     case .stopped(let taken): return taken
     case .unknown:
       guard !client.pinned.isInUse else { return nil }
-      if upstream.isFenced, index.map({ table.facts($0).isWrite }) ?? true {
-        return upstream.awaitFence(client)
+      if upstream.pausesWrites(of: client), index.map({ table.facts($0).isWrite }) ?? true {
+        return upstream.awaitWrites(client)
       }
       return dedicated.pin(client, index, arguments, frame)
     }
@@ -230,7 +230,10 @@ extension Worker {
     switch reader.route(of: index, facts, arguments, configuration) {
     case .pass:
       if facts.isWrite {
-        if upstream.isFenced { return upstream.awaitFence(client) }
+        if upstream.pausesWrites(of: client), upstream.isFenced || !reader.isRead(index, arguments)
+        {
+          return upstream.awaitWrites(client)
+        }
         upstream.noteWrite(client)
       } else if !context.budget.largeReads.isEmpty {
         if context.budget.largeReads.breaksConnection(frame, database: client.database, at: now) {
@@ -252,7 +255,11 @@ extension Worker {
     case .session(let kind): return sessions.handle(client, kind, arguments)
     case .pinned(let reason):
       guard context.checkArity(client, index, arguments) else { return .done }
-      if upstream.isFenced, dedicated.mayWrite(reason, facts) { return upstream.awaitFence(client) }
+      if upstream.isFenced && dedicated.mayWrite(reason, facts)
+        || upstream.awaitsReplicas(client, for: index, arguments)
+      {
+        return upstream.awaitWrites(client)
+      }
       if reason == .interrupt { return dedicated.interrupt(client, frame) }
       if let result = dedicated.handleAfterBrokenWatch(client, reason) { return result }
       return dedicated.pin(client, index, arguments, frame)
@@ -297,7 +304,7 @@ extension Worker {
       context.finish(client)
       return .done
     }
-    if upstream.isFenced { return upstream.awaitFence(client) }
+    if upstream.pausesWrites(of: client) { return upstream.awaitWrites(client) }
     upstream.noteWrite(client)
     return forward(client, frame, .client, to: upstream)
   }

@@ -168,7 +168,7 @@ struct PlannedFailover {
       throw Failure("Cannot check replication lag, because Redis is rejecting writes: \(text)")
     }
     guard case .error(let text) = answer else { return answer == .simple("OK") ? nil : behind }
-    let missing = ReplicaRoster.Missing.all(in: text)
+    let missing = ReplicaCoverage.Missing.all(in: text)
     // Any other error, such as `NOREPLICAS`, leaves open whether the replicas have the write.
     guard !missing.isEmpty else { return "\(behind) The write failed with: \(clean(text))" }
     let replicas = try connection.ask(["HOLDFAST.STATUS"]).dictionary?["replicas"]?.elements ?? []

@@ -20,6 +20,11 @@ struct CombinedFaultTests {
     try await check(Scenario(seed: seed, mode: .cluster), finding: seed == 21 ? known : [])
   }
 
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster], TestRun.seeds([9]))
+  func inSync(mode: Scenario.Mode, seed: UInt64) async throws {
+    try await check(Scenario(seed: seed, mode: mode, usesInSyncSet: true))
+  }
+
   @Test(arguments: TestRun.seeds([3, 7])) func address(seed: UInt64) async throws {
     try await check(Scenario(seed: seed, mode: .address))
   }
@@ -31,6 +36,7 @@ struct CombinedFaultTests {
     var seed = TestRun.newSeed()
     repeat {
       try await check(Scenario(seed: seed, mode: mode))
+      if mode != .address { try await check(Scenario(seed: seed, mode: mode, usesInSyncSet: true)) }
       seed += 1
     } while ContinuousClock.now < end
   }

@@ -79,10 +79,13 @@ extension Scenario.Settings {
       "failover.repointReplicas=\(repointsReplicas)")
     if durability != .async {
       // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.
-      arguments += setting(
-        "durability.mode=replicated",
-        "durability.replicas=\(durability == .allReplicas ? "all" : "1")",
-        "durability.timeoutMilliseconds=1500")
+      arguments += setting("durability.mode=replicated", "durability.timeoutMilliseconds=1500")
+    }
+    switch durability {
+    case .async, .allReplicas: break
+    case .oneReplica: arguments += setting("durability.replicas=1")
+    case .inSync(let count):
+      arguments += setting("durability.replicas=in-sync", "durability.minReplicas=\(count)")
     }
     switch rewrites {
     case .none: break

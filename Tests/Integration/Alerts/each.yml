@@ -42,6 +42,7 @@ tests:
       - {series: 'holdfast_denied_total{instance="refusing"}', values: '0+1x40'}
       - {series: 'holdfast_refused_clients_total{instance="refusing"}', values: '0x40'}
       - {series: 'holdfast_trouble{instance="trouble", part="metrics.listen"}', values: '1x40'}
+      - {series: 'holdfast_trouble{instance="unprotected", part="durability.replicas"}', values: '1x40'}
       - {series: 'holdfast_journal_dropped_total{instance="dropping"}', values: '0x8 5x32'}
       - {series: 'holdfast_settings_taken{instance="settings"}', values: '0x40'}
     promql_expr_test:
@@ -56,6 +57,7 @@ tests:
           - {labels: '{alertname="HoldfastQuorumLost", instance="quorum"}', value: 1}
           - {labels: '{alertname="HoldfastQuorumLost", instance="high-quorum"}', value: 1}
           - {labels: '{alertname="HoldfastNoReplica", instance="no-replica"}', value: 1}
+          - {labels: '{alertname="HoldfastWritesUnprotected", instance="unprotected"}', value: 1}
           - {labels: '{alertname="HoldfastWritesFenced", instance="fenced"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsWait", instance="waiting"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsFail", instance="failing"}', value: 1}

@@ -27,6 +27,16 @@ import Testing
   }
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
+  func inSync(mode: Scenario.Mode) async {
+    var known = KnownFindings()
+    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 24 : 3)), exploring: 500) {
+      await Task.yield()
+      _ = simulate(Scenario(seed: seed, mode: mode, usesInSyncSet: true), &known)
+    }
+    known.record(certain: [])
+  }
+
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func theGeneralPathGivesTheSameReplies(mode: Scenario.Mode) {
     let seeds = TestRun.seeds(TestRun.isFull ? [2, 9, 22, 38] : [38], exploring: 100)
     expectSameRepliesWithoutFastPaths(seeds: seeds) { seed, usesFastPaths in
@@ -44,18 +54,22 @@ import Testing
     var (coverage, known) = (Coverage(), KnownFindings())
     for seed in TestRun.seeds(seeds + (TestRun.isFull ? Array(1...50) : []), exploring: 500) {
       await Task.yield()
-      let simulation = ScenarioSimulation(Scenario(seed: seed, mode: mode))
-      simulation.runRounds()
-      let problems = simulation.problems + known.sift(simulation.run).map(\.text)
-      if !problems.isEmpty {
-        Issue.record("\(simulation.run.summary)\n\(problems.prefix(5).joined(separator: "\n"))")
-      }
-      coverage += simulation.run.coverage
+      coverage += simulate(Scenario(seed: seed, mode: mode), &known)
     }
     known.record(certain: finding)
     coverage.expectReached(
       ScenarioRun.basicOutcomes + Scenario.Fault.Kind.weighted(for: mode).map { "fault \($0)" }
         + ["fast failover", "NOMASTER", "UNCERTAIN", "UNREPLICATED"],
       by: "the combined simulator (\(mode))")
+  }
+
+  private func simulate(_ scenario: Scenario, _ known: inout KnownFindings) -> Coverage {
+    let simulation = ScenarioSimulation(scenario)
+    simulation.runRounds()
+    let problems = simulation.problems + known.sift(simulation.run).map(\.text)
+    if !problems.isEmpty {
+      Issue.record("\(simulation.run.summary)\n\(problems.prefix(5).joined(separator: "\n"))")
+    }
+    return simulation.run.coverage
   }
 }

@@ -141,9 +141,12 @@ extension ProxyConfiguration {
     durability =
       switch settings.durability {
       case .async: .async
-      case .allReplicas: .replicated(.all, timeoutMilliseconds: timeout)
+      case .allReplicas, .inSync: .replicated(.all, timeoutMilliseconds: timeout)
       case .oneReplica: .replicated(.count(1), timeoutMilliseconds: timeout)
       }
+    if case .inSync(let count) = settings.durability {
+      (usesInSyncSet, minReplicas) = (true, count)
+    }
     guard settings.rewrites != .none else { return }
     let prefixes = [Array(AppCommand.rewrittenPrefix.utf8)]
     repairs = Repairs()

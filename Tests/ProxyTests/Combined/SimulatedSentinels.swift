@@ -10,6 +10,8 @@ import TestSupport
 final class SimulatedSentinels: SimulatedDeployment {
   private let model: Cluster
   private let servers: [SimulatedRedis]
+  /// The manual says that writes wait for a failover whose leader has died, until their deadline.
+  private var leaderTimeoutEnd: Int64 = 0
 
   init(_ scenario: Scenario, _ configure: (inout ProxyConfiguration) -> Void) {
     let settings = scenario.settings
@@ -26,6 +28,7 @@ final class SimulatedSentinels: SimulatedDeployment {
   var fastFailoverCount: Int { model.coverage["failoverHastened"] }
 
   var isSettled: Bool {
+    if model.now < leaderTimeoutEnd, model.tracker.view.isFenced { return false }
     guard let master = model.master, master.isResponsive, master.isMaster else { return false }
     return model.nodes.allSatisfy {
       $0 === master || !$0.isResponsive || $0.master == master.port && $0.isInSync
@@ -72,6 +75,7 @@ final class SimulatedSentinels: SimulatedDeployment {
       return { node.isLagging = false }
     case .killSentinel:
       let sentinel = model.sentinels[fault.index]
+      if sentinel.step != nil { leaderTimeoutEnd = model.now + 15_000 }
       sentinel.kill()
       return { sentinel.restart() }
     case .resetConnections: for connection in node.server.readyConnections { connection.end() }

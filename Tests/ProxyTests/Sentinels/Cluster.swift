@@ -230,7 +230,12 @@ final class Cluster {
       if sentinel.beliefs[node.port]?.isDown == true { flags.insert(.subjectivelyDown) }
       if sentinel.beliefs[node.port]?.isPromoted == true { flags.insert(.promoted) }
       if !node.isAlive { flags.insert(.disconnected) }
-      return ReplicaRecord(address: node.address, flags: flags, offset: UInt64(node.offset))
+      let belief = sentinel.beliefs[node.port]
+      var record = ReplicaRecord(
+        address: node.address, flags: flags, isLinkedToMaster: belief?.isLinked ?? false,
+        offset: UInt64(belief?.offset ?? 0))
+      record.runID = belief?.informedAt == nil ? nil : node.server.runID
+      return record
     }
     return SentinelPoll(
       address: sentinel.address, id: sentinel.member.id, record: record,

@@ -170,6 +170,7 @@ final class ClusterSentinel {
           return
         }
         let (isMaster, follows, offset) = (node.isMaster, node.master, node.offset)
+        beliefs[node.port]?.isLinked = !isMaster && node.isInSync
         arrive { self.informed(node.port, isMaster, follows, offset) }
       }
     }

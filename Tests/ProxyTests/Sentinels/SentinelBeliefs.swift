@@ -32,6 +32,7 @@ extension ClusterSentinel {
     var reportedAt: Int64
     var follows: Int?
     var offset = 0
+    var isLinked = false
     /// When `INFO` was answered last; nil: never.
     var informedAt: Int64?
     var isAsked = false

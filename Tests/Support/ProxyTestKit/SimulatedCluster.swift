@@ -234,7 +234,8 @@ package final class SimulatedCluster {
       nodeID: self[index].id,
       identity: NodeIdentity(
         role: self[index].isMaster ? "master" : "slave", runID: runID(index), offset: node.offset,
-        replicationID: "history", isLinkedToMaster: isLinked(index)))
+        replicationID: "history", isLinkedToMaster: isLinked(index),
+        replicaCount: replicas(of: index).count { nodes[$0].condition != .dead }))
     if probe.withMaintenance { reply.maintenance = maintenance }
     guard probe.withTopology else { return .answered(address, reply) }
     var lines = node.lines

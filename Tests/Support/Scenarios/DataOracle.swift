@@ -104,6 +104,12 @@ extension ScenarioRun {
     switch scenario.settings.durability {
     case .allReplicas: return nil
     case .oneReplica where scenario.settings.replicas == 1: return nil
+    case .inSync(let minReplicas):
+      // A write is at risk only if every replica that has it fails, or none had to have it.
+      let impaired = situation.faults.count(where: \.kind.impairsReplica)
+      let before = 1 + scenario.settings.replicas - scenario.liveNodes(of: group ?? 0, after: index)
+      let isAnyLeft = impaired + before < scenario.settings.replicas
+      if isAnyLeft || minReplicas > 0 && impaired < 2 { return nil }
     case .oneReplica, .async: break
     }
     let kinds = Set(situation.faults.map(\.kind))

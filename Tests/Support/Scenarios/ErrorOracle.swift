@@ -47,6 +47,7 @@ extension ScenarioRun {
       return isDisturbed && mayGiveUp || mayLoseReplies && !exchange.kind.isIdempotent
     case "UNREPLICATED":
       let countsDeadNode = settings.durability == .allReplicas && situation.hasDeadNode
+      if case .inSync = settings.durability, !isDisturbed { return false }
       return settings.durability != .async && exchange.kind != .read && !exchange.kind.isPop
         && (lacksReplica || countsDeadNode)
     case "NOREPLICAS":

@@ -4,13 +4,16 @@ import TestSupport
 extension Scenario {
   /// The settings of the daemon and the servers. A new feature gets its option here.
   package struct Settings: Sendable, CustomStringConvertible {
-    package enum Durability: Sendable { case async, allReplicas, oneReplica }
+    package enum Durability: Sendable, Equatable {
+      case async, allReplicas, oneReplica
+      case inSync(minReplicas: Int)
+    }
     package enum Rewrites: Sendable { case none, expiry, tombstones }
 
     /// The number of replicas of each master.
     package let replicas: Int
     package let minReplicasToWrite: Int
-    package let durability: Durability
+    package private(set) var durability: Durability
     package let rewrites: Rewrites
     package let waitMilliseconds: Int64
     package let usesFastFailover: Bool
@@ -26,8 +29,15 @@ extension Scenario {
       repointsReplicas = mode == .sentinel && random.oneIn(2)
     }
 
+    /// Switches to in-sync durability. It draws nothing, so that a seed keeps its faults.
+    mutating func useInSyncSet(seed: UInt64) {
+      durability = .inSync(minReplicas: replicas == 0 || seed.isMultiple(of: 4) ? 0 : 1)
+    }
+
     /// Whether a write can succeed only while the master has a replica.
-    var needsReplica: Bool { minReplicasToWrite > 0 || durability != .async }
+    var needsReplica: Bool {
+      minReplicasToWrite > 0 || ![.async, .inSync(minReplicas: 0)].contains(durability)
+    }
 
     package var description: String {
       "\(replicas) replicas, min-replicas-to-write \(minReplicasToWrite), \(durability), "

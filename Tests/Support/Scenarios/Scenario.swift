@@ -14,11 +14,13 @@ package struct Scenario: Sendable, CustomStringConvertible {
   package let settings: Settings
   package private(set) var rounds: [[Fault]] = []
 
-  package init(seed: UInt64, mode: Mode) {
+  package init(seed: UInt64, mode: Mode, usesInSyncSet: Bool = false) {
     var random = SeededGenerator(seed: seed)
     self.seed = seed
     self.mode = mode
-    settings = Settings(mode, &random)
+    var settings = Settings(mode, &random)
+    if usesInSyncSet { settings.useInSyncSet(seed: seed) }
+    self.settings = settings
     for _ in 0..<2 where (0..<shardCount).allSatisfy({ liveNodes(of: $0) > 0 }) {
       rounds.append(drawRound(&random))
     }

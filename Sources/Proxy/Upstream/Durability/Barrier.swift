@@ -11,11 +11,13 @@ struct Barrier {
   struct Answer {
     /// How many replicas have every write that preceded the round.
     let count: Int
-    /// The master's offset at the start of the round, and its replicas at the end.
+    /// Whether `WAIT` found fewer replicas than it asked for.
+    let hasTimedOut: Bool
+    /// An offset that includes those writes and the round's own, and the replicas at its end.
     var progress: (offset: UInt64, replicas: [ConnectedReplica])?
   }
 
-  private enum Step { case offset, publish, wait, progress }
+  private enum Step { case publish, offset, wait, progress }
 
   /// The timeout of each `WAIT`.
   static let sliceMilliseconds = 50
@@ -30,6 +32,11 @@ struct Barrier {
   private(set) var isUnderWay = false
   /// The replica count and start time of the last round.
   private var asked: (count: Int, milliseconds: Int64) = (0, 0)
+  /// What the last successful `WAIT` returned.
+  private(set) var lastCount = 0
+  /// Whether every online replica acknowledged the last round. The next one then saves the `INFO`
+  /// that reads the offset, which matters only if some do not.
+  private var wasUnanimous = true
   /// A command failed. Without the `PUBLISH`, `WAIT` would succeed without checking anything.
   private var isVoid = false
   /// The commands whose replies are due, and what the earlier replies reported.
@@ -52,7 +59,10 @@ struct Barrier {
     self.coveredBelow = coveredBelow
     asked = (count, now)
     (isVoid, answer, offset) = (false, nil, nil)
-    steps = identifiesReplicas ? [.offset, .publish, .wait, .progress] : [.publish, .wait]
+    steps =
+      !identifiesReplicas
+      ? [.publish, .wait]
+      : wasUnanimous ? [.publish, .wait, .progress] : [.publish, .offset, .wait, .progress]
     return steps.map { step in
       var bytes: [UInt8] = []
       switch step {
@@ -81,10 +91,16 @@ struct Barrier {
     case .offset: offset = ReplicationProgress(reply)?.offset
     case .wait:
       let text = String(decoding: reply.dropFirst().dropLast(2), as: UTF8.self)
-      answer = Int(text).map { Answer(count: $0) }
+      answer = Int(text).map { Answer(count: $0, hasTimedOut: $0 < asked.count) }
     case .progress:
-      guard let offset, let progress = ReplicationProgress(reply) else { return isVoid = true }
-      answer?.progress = (offset, progress.replicas)
+      guard let progress = ReplicationProgress(reply), let count = answer?.count else {
+        return isVoid = true
+      }
+      let acknowledged = progress.replicas.compactMap(\.offset)
+      wasUnanimous = count >= acknowledged.count
+      // Exactly `count` replicas have the round's writes, so the lowest of their offsets has too.
+      let lowest = wasUnanimous ? acknowledged.min() : nil
+      answer?.progress = (offset ?? lowest ?? progress.offset, progress.replicas)
     case .publish, nil: break
     }
   }
@@ -99,7 +115,8 @@ struct Barrier {
       notBeforeMilliseconds = now + Int64(Self.sliceMilliseconds)
       return nil
     }
-    if answer.count < asked.count {
+    lastCount = answer.count
+    if answer.hasTimedOut {
       // Redis waits before it reports too few replicas. Do not busy-poll a server that does not.
       notBeforeMilliseconds = asked.milliseconds + Int64(Self.sliceMilliseconds)
     }

@@ -16,21 +16,4 @@ public enum Durability: Sendable, Equatable {
   /// A write is acknowledged when this many replicas have it, and `UNREPLICATED` if they do not
   /// have it within the timeout.
   case replicated(Replicas, timeoutMilliseconds: Int64)
-
-  var isReplicated: Bool {
-    switch self {
-    case .async: false
-    case .replicated: true
-    }
-  }
-
-  /// The syntax of `HOLDFAST.DURABILITY`.
-  var text: String {
-    switch self {
-    case .async: "ASYNC"
-    case .replicated(.all, let timeout): "REPLICATED REPLICAS ALL TIMEOUT \(timeout)"
-    case .replicated(.count(let count), let timeout):
-      "REPLICATED REPLICAS \(count) TIMEOUT \(timeout)"
-    }
-  }
 }

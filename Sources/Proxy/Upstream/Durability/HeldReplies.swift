@@ -3,80 +3,27 @@ import DequeModule
 import Failover
 import RESP
 
-/// A reply that is withheld from its client, because the write could still be lost.
-struct HeldReply {
-  enum Purpose: Equatable {
-    case write
-    /// `WAIT`: the answer is how many replicas there are.
-    case wait
-    /// A session command that asks whether its writes would survive a failover.
-    case confirmation
-  }
-
-  let due: DueReply
-  let purpose: Purpose
-  /// The command, in case it must be retried.
-  let command: [UInt8]
-  let reply: [UInt8]
-  let generation: UInt64
-  let arrivedMilliseconds: Int64
-  /// The replicas that must have the write, if any.
-  let replicas: Durability.Replicas?
-  let deadlineMilliseconds: Int64
-  /// Whether the delay counts as a wait, as opposed to a brief check within this process.
-  let isWait: Bool
-  /// For `EXEC`, what the commands of the transaction return.
-  var transactionContent = ReplyContent.acknowledgement
-  /// How many replicas have the write, as far as is known.
-  fileprivate(set) var replicasReached = -1
-  /// The reply's number among all that were held: a barrier covers those with lower numbers.
-  fileprivate(set) var number: UInt64 = 0
-  /// A replication offset that includes the write.
-  fileprivate(set) var offset: UInt64?
-  /// Whether the replicas that Sentinel could promote have the write, and which ones lack it.
-  fileprivate(set) var isOnPromotable = false
-  fileprivate(set) var missing: [ReplicaRoster.Missing] = []
-
-  /// Whether it matters which replicas have the write. An app's `WAIT` only counts them.
-  fileprivate func needsRoster(_ view: MasterView) -> Bool {
-    guard purpose != .wait, replicas != nil, !isOnPromotable, let roster = view.roster else {
-      return false
-    }
-    return purpose == .confirmation || replicas == .all || roster.hasUnpromotable
-  }
-
-  /// How many acknowledgements to wait for next; nil if the replicas have the write.
-  fileprivate func wantedCount(_ view: MasterView) -> Int? {
-    guard let replicas else { return nil }
-    let needed = purpose == .confirmation && view.roster != nil ? 0 : replicas.needed(view)
-    guard needsRoster(view) else { return replicasReached < needed ? needed : nil }
-    let expected = purpose == .confirmation ? view.roster?.expectedCount ?? 0 : 0
-    // If the wrong replicas satisfied the last `WAIT`, the next one must wait for more.
-    return max(needed, expected, min(replicasReached, Int(Int32.max)) + 1)
-  }
-
-  /// Returns when the hold ends. A planned failover is only a pause, so the timeout starts once the
-  /// replicas follow the new master. An app's `WAIT` keeps its own timeout.
-  func endMilliseconds(replicatingSince began: Int64, waitMilliseconds: Int64) -> Int64 {
-    guard purpose == .write, replicas != nil, began > arrivedMilliseconds else {
-      return deadlineMilliseconds
-    }
-    let timeout = deadlineMilliseconds - arrivedMilliseconds
-    return min(began + timeout, arrivedMilliseconds + max(timeout, waitMilliseconds))
-  }
-}
-
 /// The held replies, oldest first, and the barrier that confirms their writes.
 struct HeldReplies {
   /// A client's durability. Only ``HeldReplies`` changes it, because it counts these clients.
   struct Setting {
-    fileprivate(set) var value = Durability.async
+    fileprivate(set) var value = WritePolicy.async
   }
 
   private(set) var items: Deque<HeldReply> = []
   private var count: UInt64 = 0
   private var barrier = Barrier()
+  private var replication = ReplicationFacts()
+  private var lag = ReplicaLag()
+  private(set) var gate = ReplicaGate()
+  /// Whether the current round began while the gate was closed.
+  private var isProbing = false
+  /// Whether the last round calls for a fresh view of the replicas.
+  private(set) var isReportDue = false
+  /// `durability.minReplicas`.
+  var minReplicas = 1
   private(set) var replicatedClients = 0
+  private var inSyncClients = 0
   private(set) var provisional = ProvisionalWrites()
   /// Whether new writes and the replies to writes in flight must wait.
   private(set) var isFenced = false
@@ -91,7 +38,7 @@ struct HeldReplies {
   private var isViewUncertain = false
   /// When the replicas began to follow the master; `notYet` while a planned failover reconfigures
   /// them, or the master is provisional.
-  private(set) var replicatingMilliseconds: Int64 = .min
+  private var replicatingMilliseconds: Int64 = .min
   private static let notYet = Int64.max / 2
 
   var isEmpty: Bool { items.isEmpty }
@@ -102,7 +49,12 @@ struct HeldReplies {
   var isInspecting: Bool { isViewUncertain || replicatedClients > 0 }
   var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty }
 
-  mutating func follow(_ view: MasterView, isStallSuspected: Bool, at now: Int64) {
+  mutating func follow(
+    _ view: MasterView, after previous: MasterView, isStallSuspected: Bool, at now: Int64
+  ) {
+    replication.follow(view)
+    gate.follow(view, after: previous, minReplicas: minReplicas, at: now)
+    if view.generation != previous.generation { lag = ReplicaLag() }
     isFenced = view.isFenced
     if view.areReplicasAwaited || view.isProvisional {
       replicatingMilliseconds = Self.notYet
@@ -130,20 +82,54 @@ struct HeldReplies {
 
   mutating func take(where isOver: (HeldReply) -> Bool) -> [HeldReply] {
     var taken: [HeldReply] = []
+    // Replies usually end oldest first, which leaves the others in place.
+    while let first = items.first, isOver(first) { taken.append(items.removeFirst()) }
+    guard items.contains(where: isOver) else { return taken }
     var kept: Deque<HeldReply> = []
     for item in items { if isOver(item) { taken.append(item) } else { kept.append(item) } }
-    if !taken.isEmpty { items = kept }
+    items = kept
     return taken
   }
 
   mutating func takeCertain(_ view: MasterView) -> [HeldReply] {
     guard !isViewStale else { return [] }
-    return take { [isMasterUnverified] item in
-      guard item.generation == view.generation else { return false }
-      if item.wantedCount(view) != nil { return false }
-      guard let fence = view.fence else { return item.replicas != nil || !isMasterUnverified }
-      return item.purpose == .wait || item.arrivedMilliseconds < fence.coveredMilliseconds
+    let (generation, covered) = (view.generation, view.fence?.coveredMilliseconds)
+    return take { [isMasterUnverified, replication] item in
+      guard item.generation == generation, item.wantedCount(replication) == nil else {
+        return false
+      }
+      guard let covered else { return item.replicas != nil || !isMasterUnverified }
+      return item.purpose == .wait || item.arrivedMilliseconds < covered
     }
+  }
+
+  // MARK: Timeouts
+
+  /// Returns when a hold ends.
+  ///
+  /// For an in-sync write, the timeout applies only to a shortage of replicas. Otherwise the write
+  /// waits for a failover, or for a replica to leave the set, like any other request.
+  func end(of item: HeldReply, waitMilliseconds: Int64) -> Int64 {
+    item.isInSyncWrite && !gate.isClosed
+      ? item.latestEnd(waitMilliseconds)
+      : item.timeoutEnd(
+        replicatingSince: replicatingMilliseconds, waitMilliseconds: waitMilliseconds)
+  }
+
+  /// Closes the gate if an in-sync write is about to fail, so that later ones are not sent.
+  mutating func closeGateIfOverdue(waitMilliseconds: Int64, at now: Int64) {
+    guard !gate.isClosed else { return }
+    let isOverdue = items.contains { item in
+      guard item.isInSyncWrite, !item.progress.isOnPromotable else { return false }
+      let timeout = item.deadlineMilliseconds - item.arrivedMilliseconds
+      let end = item.timeoutEnd(
+        replicatingSince: replicatingMilliseconds, waitMilliseconds: waitMilliseconds)
+      // After a pause of the master itself, the replicas get a few more rounds.
+      let roundsMin = max(1, min(4, Int(timeout) / Barrier.sliceMilliseconds))
+      return now >= item.latestEnd(waitMilliseconds)
+        || now >= end && item.progress.shortRoundCount >= roundsMin
+    }
+    if isOverdue { gate.close() }
   }
 
   // MARK: Replicas
@@ -153,18 +139,30 @@ struct HeldReplies {
   /// A round covers only answered writes, because Redis keeps no order between connections. A
   /// provisional master's replicas prove nothing: they lose its writes too if it is abandoned.
   func wantedReplicas(_ view: MasterView, at now: Int64) -> Int? {
-    guard !items.isEmpty, !view.isProvisional, barrier.mayAsk(at: now) else { return nil }
-    func wanted(ofConfirmations: Bool) -> Int? {
-      items.lazy.filter {
-        $0.generation == view.generation && ($0.purpose == .confirmation) == ofConfirmations
-      }.compactMap { $0.wantedCount(view) }.max()
+    guard barrier.mayAsk(at: now), !items.isEmpty || isProbeDue(at: now), !view.isProvisional else {
+      return nil
+    }
+    let generation = view.generation
+    var (ofWrites, ofConfirmations): (Int?, Int?)
+    for item in items where item.generation == generation {
+      guard let count = item.wantedCount(replication) else { continue }
+      if item.purpose == .confirmation {
+        ofConfirmations = max(ofConfirmations ?? 0, count)
+      } else {
+        ofWrites = max(ofWrites ?? 0, count)
+      }
     }
     // A logout that waits for a stalled replica must not delay writes that need fewer replicas.
-    return wanted(ofConfirmations: false) ?? wanted(ofConfirmations: true)
+    if let count = ofWrites ?? ofConfirmations { return count }
+    guard isProbeDue(at: now) else { return nil }
+    return gate.coverage == nil ? max(minReplicas, 1) : barrier.lastCount + 1
   }
 
-  mutating func ask(for count: Int, _ view: MasterView, at now: Int64) -> [[UInt8]] {
-    let identifiesReplicas = items.contains { $0.needsRoster(view) }
+  private func isProbeDue(at now: Int64) -> Bool { inSyncClients > 0 && gate.isProbeDue(at: now) }
+
+  mutating func ask(for count: Int, at now: Int64) -> [[UInt8]] {
+    isProbing = inSyncClients > 0 && gate.isClosed
+    let identifiesReplicas = isProbing || items.contains { $0.needsIdentities(replication) }
     return barrier.ask(
       for: count, identifiesReplicas: identifiesReplicas, coveredBelow: self.count, at: now)
   }
@@ -175,33 +173,90 @@ struct HeldReplies {
   mutating func answered(
     _ reply: UnsafeRawBufferPointer, _ view: MasterView, at now: Int64
   ) -> Bool {
-    guard let answer = barrier.answered(reply, at: now) else { return false }
+    let answer = barrier.answered(reply, at: now)
+    if let progress = answer?.progress { lag.observe(offset: progress.offset, at: now) }
     var last: HeldReply?
+    var lacksReplica = false
+    // After a full synchronization, a replica takes a second or two to begin acknowledging.
+    let isAnyJoining = answer?.progress?.replicas.contains { $0.offset == 0 } ?? false
     for index in items.indices where items[index].number < barrier.coveredBelow {
-      items[index].replicasReached = max(items[index].replicasReached, answer.count)
-      guard let progress = answer.progress, let roster = view.roster,
-        items[index].needsRoster(view)
-      else { continue }
-      var item = items[index]
-      let offset = item.offset ?? progress.offset
-      item.offset = offset
-      if let last, last.offset == offset, last.purpose == item.purpose,
-        last.replicas == item.replicas
-      {
-        // Writes of the same round share their result.
-        (item.isOnPromotable, item.missing) = (last.isOnPromotable, last.missing)
-      } else if item.purpose == .confirmation || item.replicas == .all {
-        item.missing = roster.missing(
-          offset, progress.replicas, includesDown: item.purpose == .write)
-        item.isOnPromotable = item.missing.isEmpty
-      } else {
-        item.isOnPromotable = roster.isOnAnyPromotable(offset, progress.replicas)
+      var progress = items[index].progress
+      progress.reachedCount = max(progress.reachedCount, answer?.count ?? -1)
+      if let found = answer?.progress, items[index].needsIdentities(replication) {
+        progress.offset = progress.offset ?? found.offset
+        if let last, last.progress.offset == progress.offset, last.purpose == items[index].purpose,
+          last.replicas == items[index].replicas
+        {
+          // Writes of the same round share their result.
+          progress.isOnPromotable = last.progress.isOnPromotable
+          progress.coverage = last.progress.coverage
+          items[index].progress = progress
+        } else {
+          judge(&progress, of: items[index], found.replicas, view)
+          items[index].progress = progress
+          last = items[index]
+        }
       }
-      items[index] = item
-      last = item
+      if items[index].replicas == .inSync, !progress.isOnPromotable {
+        if answer == nil || progress.coverage.holderCount < minReplicas && !isAnyJoining {
+          progress.shortRoundCount += 1
+        }
+        lacksReplica = true
+      }
+      items[index].progress = progress
     }
-    return true
+    updateGate(answer, view, at: now)
+    // A round that ended early only needs to be repeated for more replicas.
+    isReportDue =
+      (lacksReplica || gate.isWanted(at: now)) && answer?.hasTimedOut == true
+      && lag.shouldReport(at: now)
+    return answer != nil
   }
+
+  private mutating func judge(
+    _ progress: inout HeldReply.Progress, of item: HeldReply, _ connected: [ConnectedReplica],
+    _ view: MasterView
+  ) {
+    guard let offset = progress.offset else { return }
+    if item.replicas == .inSync {
+      guard let coverage = inSyncCoverage(of: offset, connected, view) else { return }
+      // A revocation counts as confirmed only if a replica has it, or the master has none.
+      let fewest = item.purpose == .write ? minReplicas : min(1, replication.promotableCount)
+      progress.coverage = coverage
+      progress.isOnPromotable = coverage.isSufficient(minReplicas: fewest)
+      replication.inSyncCount =
+        progress.isOnPromotable
+        ? coverage.holderCount : min(replication.inSyncCount, connected.count)
+    } else if let roster = view.roster, item.purpose == .confirmation || item.replicas == .all {
+      progress.coverage = roster.coverage(
+        of: offset, connected, exempting: item.purpose == .write ? .none : .down)
+      progress.isOnPromotable = progress.coverage.missing.isEmpty
+    } else {
+      progress.isOnPromotable = view.roster?.isOnAnyPromotable(offset, connected) ?? false
+    }
+  }
+
+  private func inSyncCoverage(
+    of offset: UInt64, _ connected: [ConnectedReplica], _ view: MasterView
+  ) -> ReplicaCoverage? {
+    view.inSyncCoverage(of: offset, connected, earlierOffset: lag.earlierOffset)
+  }
+
+  private mutating func updateGate(_ answer: Barrier.Answer?, _ view: MasterView, at now: Int64) {
+    guard gate.isClosed, isProbing else {
+      guard let replicas = answer?.progress?.replicas else { return }
+      if replicas.count(where: { $0.offset != nil }) < minReplicas { gate.close() }
+      return
+    }
+    guard let found = answer?.progress,
+      let coverage = inSyncCoverage(of: gate.probeOffset ?? found.offset, found.replicas, view)
+    else { return gate.probeFailed(at: now) }
+    gate.probed(
+      offset: gate.probeOffset ?? found.offset, coverage, minReplicas: minReplicas, at: now)
+  }
+
+  /// A write waits at the closed gate, at most until this time.
+  mutating func awaitGate(until time: Int64) { if inSyncClients > 0 { gate.want(until: time) } }
 
   /// Makes the barrier work in a cluster, with keys in these slots of the master.
   mutating func useBarrierKeys(in slots: [HashSlot]) {
@@ -210,9 +265,10 @@ struct HeldReplies {
 
   mutating func barrierLost() { barrier.lost() }
 
-  mutating func setDurability(_ client: Client, _ durability: Durability) {
+  mutating func setDurability(_ client: Client, _ durability: WritePolicy) {
     replicatedClients +=
       (durability.isReplicated ? 1 : 0) - (client.durability.isReplicated ? 1 : 0)
+    inSyncClients += (durability.isInSync ? 1 : 0) - (client.durability.isInSync ? 1 : 0)
     client.durabilitySetting.value = durability
   }
 
@@ -226,15 +282,5 @@ struct HeldReplies {
   mutating func endProvisional() -> ProvisionalWrites {
     defer { provisional = ProvisionalWrites() }
     return provisional
-  }
-}
-
-extension Durability.Replicas {
-  /// `all` needs at least one replica, or it would guarantee nothing.
-  fileprivate func needed(_ view: MasterView) -> Int {
-    switch self {
-    case .all: max(1, view.replicaCount)
-    case .count(let count): count
-    }
   }
 }

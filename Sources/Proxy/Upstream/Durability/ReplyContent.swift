@@ -28,18 +28,22 @@ enum ReplyContent {
       return
     }
     let (facts, name) = (table.facts(index), table[index].name)
-    let returnsOldValue =
-      name == "GETSET"
-      || name == "SET" && (3..<max(3, arguments.count)).contains { arguments.matches($0, "GET") }
     if Self.dataCommands.contains(name) || facts.route == .pinned(.blocking)
       || table.replayClass(of: index, arguments: arguments) == .read
     {
       self = .data
-    } else if returnsOldValue || facts.rule == .script && facts.keys == .countedAtTwo {
+    } else if Self.returnsOldValue(name, arguments)
+      || facts.rule == .script && facts.keys == .countedAtTwo
+    {
       self = .dataAndAcknowledgement
     } else {
       self = .acknowledgement
     }
+  }
+
+  static func returnsOldValue(_ name: String, _ arguments: RequestArguments) -> Bool {
+    name == "GETSET"
+      || name == "SET" && (3..<max(3, arguments.count)).contains { arguments.matches($0, "GET") }
   }
 
   /// What this particular reply carries. Numbers, statuses and nulls are not data.

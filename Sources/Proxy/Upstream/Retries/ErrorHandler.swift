@@ -87,8 +87,9 @@ struct ErrorHandler: UpstreamComponent {
   /// Repeats the command that is being answered on its client's dedicated connection, so that
   /// watched keys stay watched.
   private func repeatLeased(_ link: Link, _ entry: InFlightEntry, behind load: [UInt8]) -> Bool {
-    guard !upstream.isFenced, link.queue.replyCount == 1, entry.kind == .client,
-      let client = clients[entry.client], let command = reader.first(of: link),
+    guard link.queue.replyCount == 1, entry.kind == .client,
+      let client = clients[entry.client], !upstream.pausesWrites(of: client),
+      let command = reader.first(of: link),
       let due = link.queue.takeReply()
     else { return false }
     context.refund(due)

@@ -38,7 +38,6 @@ extension Retries {
   }
 
   private func isHeldByFence(_ command: DeferredCommand) -> Bool {
-    upstream.isFenced
-      && (clients[command.due.client].map { isDeferredWrite(command, of: $0) } ?? false)
+    clients[command.due.client].map { isPaused(command, of: $0) } ?? false
   }
 }

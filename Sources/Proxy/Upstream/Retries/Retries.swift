@@ -59,11 +59,12 @@ struct Retries: UpstreamComponent {
       guard let client = clients[command.due.client] else { return true }
       let isDue =
         (isNew || command.retryMilliseconds <= now) && !mustWait.contains(client.id)
-        && !(upstream.isFenced && isDeferredWrite(command, of: client))
+        && !isPaused(command, of: client)
       if !isDue { mustWait.insert(client.id) }
       return isDue
     }
     for command in due { resend(command, on: link) }
+    if upstream.held.gate.isClosed, !link.deferred.isEmpty { upstream.probeReplicas() }
   }
 
   func resend(_ command: DeferredCommand, on link: Link) {
@@ -97,6 +98,15 @@ struct Retries: UpstreamComponent {
     upstream.meter.waited(
       milliseconds: now - (command.deadlineMilliseconds - configuration.waitMilliseconds),
       for: .master)
+  }
+
+  /// Whether a command is a write that must wait for the end of a fence or for replicas.
+  func isPaused(_ command: DeferredCommand, of client: Client) -> Bool {
+    guard upstream.pausesWrites(of: client) else { return false }
+    guard !upstream.isFenced else { return isDeferredWrite(command, of: client) }
+    return command.due.kind == .sessionCall
+      ? upstream.awaitsReplicas(client, for: client.sessionRuns[command.due.position])
+      : reader.isWrite(command.bytes) && !reader.isRead(command.bytes)
   }
 
   func isDeferredWrite(_ command: DeferredCommand, of client: Client) -> Bool {
@@ -211,7 +221,8 @@ struct Retries: UpstreamComponent {
       if let refusal = command.refusal, upstream.view.isServing, !command.isUnknown {
         endRefused(command, refusal)
       } else {
-        giveUp(command, ErrorReply.noMaster(upstream.waitReason))
+        let pause = clients[command.due.client].flatMap(upstream.pauseReason)
+        giveUp(command, ErrorReply.noMaster(pause ?? upstream.waitReason))
       }
     }
   }

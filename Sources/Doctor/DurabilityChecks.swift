@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Which replicas must confirm a write, with `durability.mode: replicated`.
+package enum RequiredReplicas: Sendable, Equatable {
+  case all
+  case inSync(minReplicas: Int)
+}
+
+// Whether replicated durability keeps accepting writes after the loss of one node.
+extension Doctor {
+  static let durabilityChecks: [Check] = [allReplicas, spareReplica, unequalPriorities]
+
+  private static let allReplicas: Check = { facts in
+    guard facts.requiredReplicas == .all, facts.masterName != nil || facts.cluster != nil else {
+      return []
+    }
+    return [
+      Finding(
+        .warning, "durability-all", "durability.replicas", "all counts dead replicas too",
+        "After any crash, every write returns UNREPLICATED until the node is back or removed. Set "
+          + "durability.replicas: in-sync.")
+    ]
+  }
+
+  private static let spareReplica: Check = { facts in
+    guard case .inSync(let minReplicas) = facts.requiredReplicas, minReplicas > 0 else { return [] }
+    var counts = facts.cluster?.shards.map { ($0.master, $0.replicas.count) } ?? []
+    if facts.cluster == nil, facts.areReplicasKnown, let master = facts.master {
+      counts = [(master.address, facts.nodes.count { $0.priority != 0 } - 1)]
+    }
+    return counts.filter { $0.1 <= minReplicas }.map { master, _ in
+      Finding(
+        .warning, "durability-no-spare", master,
+        "it has no replica beyond the \(minReplicas) that durability.minReplicas requires",
+        "Losing one node stops its writes until that node is back. Add a replica, or lower "
+          + "durability.minReplicas; with 0, writes continue unprotected.")
+    }
+  }
+
+  /// A master reports its priority too, because it becomes a replica after a failover.
+  private static let unequalPriorities: Check = { facts in
+    guard case .inSync = facts.requiredReplicas, facts.cluster == nil else { return [] }
+    let priorities = facts.nodes.compactMap(\.priority).filter { $0 > 0 }
+    guard Set(priorities).count > 1 else { return [] }
+    return [
+      Finding(
+        .warning, "durability-priorities", deployment, "the nodes differ in replica-priority",
+        "Sentinel promotes the replica with the lowest number even if it lacks writes, so that "
+          + "replica never leaves the in-sync set, and writes fail while it is down. Give all "
+          + "promotable nodes the same replica-priority.")
+    ]
+  }
+}
+
+extension DeploymentFacts.Server {
+  var priority: Int64? { number("replica-priority") ?? infoNumber("slave_priority") }
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// A replica as its master lists it in `INFO replication`.
+package struct ConnectedReplica: Hashable, Sendable {
+  /// The address that the replica announces. Sentinel discovers it at this address.
+  package var address: NodeAddress
+  /// The replication offset that it has acknowledged; nil during a full synchronization.
+  package var offset: UInt64?
+
+  package init(address: NodeAddress, offset: UInt64?) {
+    (self.address, self.offset) = (address, offset)
+  }
+
+  /// Parses a line such as `slave0:ip=...,port=...,state=online,offset=...`; nil for other lines.
+  package init?(name: ArraySlice<UInt8>, value: ArraySlice<UInt8>) {
+    guard name.starts(with: "slave".utf8), let last = name.last, (48...57).contains(last) else {
+      return nil
+    }
+    let fields = value.split(separator: UInt8(ascii: ","))
+    func field(_ prefix: String) -> String {
+      let found = fields.first { $0.starts(with: prefix.utf8) } ?? []
+      return String(decoding: found.dropFirst(prefix.utf8.count), as: UTF8.self)
+    }
+    guard let address = NodeAddress(host: field("ip="), portText: field("port=")) else {
+      return nil
+    }
+    self.address = address
+    offset = field("state=") == "online" ? UInt64(field("offset=")) ?? 0 : nil
+  }
+
+  /// Whether it is replicating and has acknowledged this offset.
+  func hasReached(_ target: UInt64) -> Bool { offset.map { $0 >= target } ?? false }
+}

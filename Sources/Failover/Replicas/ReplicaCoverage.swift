@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// How far a write has reached the replicas that a failover can promote.
+package struct ReplicaCoverage: Sendable, Equatable {
+  /// A replica that needs a write and has not acknowledged it.
+  package struct Missing: Sendable, Equatable {
+    /// Its address, or a description if the address is unknown.
+    package let name: String
+    /// A failover would not promote it now, but could once it is back.
+    package let isDown: Bool
+  }
+
+  /// How many of them have the write.
+  package var holderCount = 0
+  package var missing: [Missing] = []
+
+  package init(holderCount: Int = 0, missing: [Missing] = []) {
+    (self.holderCount, self.missing) = (holderCount, missing)
+  }
+}
+
+extension MasterView {
+  /// How far a write has reached the in-sync set; nil if the replicas are not known.
+  ///
+  /// The set is not stored. It follows from the servers' latest reports, so hosts need not agree.
+  ///
+  /// - Parameter earlierOffset: The master's offset a moment ago. In a cluster, a replica that has
+  ///   not reached it is lagging.
+  package func inSyncCoverage(
+    of offset: UInt64, _ connected: [ConnectedReplica], earlierOffset: UInt64
+  ) -> ReplicaCoverage? {
+    roster?.coverage(of: offset, connected, exempting: .outOfSync)
+      ?? shardReplicas?.coverage(of: offset, connected, earlierOffset: earlierOffset)
+  }
+}
+
+extension ReplicaCoverage.Missing {
+  private static let marker = " missing on "
+  private static let downMarker = " (down)"
+
+  /// The end of an `UNREPLICATED` error, which names the replicas.
+  package static func suffix(_ replicas: [Self]) -> String {
+    replicas.map { ";\(marker)\($0.name)\($0.isDown ? downMarker : "")" }.joined()
+  }
+
+  /// The replicas that an `UNREPLICATED` error names.
+  package static func all(in error: String) -> [Self] {
+    error.split(separator: ";").filter { $0.hasPrefix(marker) }.map { part in
+      let isDown = part.hasSuffix(downMarker)
+      let name = part.dropFirst(marker.count).dropLast(isDown ? downMarker.count : 0)
+      return Self(name: String(name), isDown: isDown)
+    }
+  }
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The replicas of a cluster's shard. Decides whether a write survives their election.
+///
+/// Replicas exchange their current offsets when the master fails, and the one with the highest
+/// offset stands for election first (`cluster.c`, `clusterGetSlaveRank`). A replica that lacks a
+/// write therefore loses to one that has it.
+struct ShardReplicas: Sendable, Equatable {
+  private struct Member: Equatable {
+    var address: NodeAddress?
+    var isPromotable: Bool
+    /// A majority of the masters has marked it as failed, or its process is gone.
+    var isDown: Bool
+    /// It is a former master, or a replica that reports a broken link.
+    var isDetached: Bool
+  }
+
+  private let members: [Member]
+
+  init(_ followers: [ClusterMember], _ probes: ClusterProbes) {
+    members = followers.map { follower in
+      Member(
+        address: follower.address, isPromotable: follower.allowsFailover,
+        isDown: follower.isFailed || probes.result(at: follower.address) == .failed(.refused),
+        isDetached: follower.isMaster
+          || probes.identity(of: follower).map { !$0.isMaster && !$0.isLinkedToMaster } == true)
+    }
+  }
+
+  /// How many replicas could be elected now, if they are connected to the master.
+  var availableCount: Int { members.count { $0.isPromotable && !$0.isDown } }
+
+  func coverage(
+    of offset: UInt64, _ connected: [ConnectedReplica], earlierOffset: UInt64
+  ) -> ReplicaCoverage {
+    let online = connected.filter { $0.offset != nil }
+    let holderCount = promotableCount(among: online.filter { $0.hasReached(offset) }, online)
+    // A replica that has disconnected may have won an election, or be on the other side of a
+    // partition. The master can also list it under another address.
+    let unknownCount = online.count { replica in !members.contains { $0.address == replica.address }
+    }
+    let absent = members.filter { member in
+      member.isPromotable && !member.isDown && !member.isDetached
+        && !online.contains { $0.address == member.address }
+    }
+    // Waiting for the replicas that keep up also covers the failure of the first election.
+    let awaited = online.filter { replica in
+      let member = members.first { $0.address == replica.address }
+      return !replica.hasReached(offset) && (holderCount == 0 || replica.hasReached(earlierOffset))
+        && member.map { $0.isPromotable && !$0.isDown } ?? true
+    }
+    let missing =
+      awaited.map { Optional($0.address) }
+      + (absent.count > unknownCount ? absent.map(\.address) : [])
+    return ReplicaCoverage(
+      holderCount: holderCount,
+      missing: missing.map { .init(name: $0?.description ?? "a replica", isDown: false) })
+  }
+
+  /// The master may list a replica under another address than the cluster announces. Such replicas
+  /// are indistinguishable, so the unpromotable ones are assumed to have acknowledged first.
+  private func promotableCount(among holders: [ConnectedReplica], _ online: [ConnectedReplica])
+    -> Int
+  {
+    let matched = members.filter { member in holders.contains { $0.address == member.address } }
+    let unmatched = members.filter { member in !online.contains { $0.address == member.address } }
+    let anonymous = holders.count - matched.count - unmatched.count { !$0.isPromotable }
+    return matched.count(where: \.isPromotable)
+      + max(0, min(anonymous, unmatched.count { $0.isPromotable && !$0.isDown }))
+  }
+}

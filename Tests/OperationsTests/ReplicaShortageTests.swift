@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Settings
+import Systemd
+import Testing
+
+@testable import Operations
+
+@Suite struct ReplicaShortageTests {
+  private func shortage(available: Int?, minReplicas: Int, isInSync: Bool = true)
+    -> ReplicaShortage?
+  {
+    var view = MasterView(
+      generation: 1, address: NodeAddress(host: "10.0.0.1", port: 6379), runID: "a",
+      state: .serving(isProvisional: false))
+    view.availableReplicaCount = available
+    var durability = Settings().durability
+    (durability.mode, durability.usesInSyncSet) = (.replicated, isInSync)
+    durability.minReplicas = minReplicas
+    return ReplicaShortage(TrackerStatus(view: view), durability)
+  }
+
+  @Test func itSaysWhatHappensToWritesAndNamesTheMaster() {
+    #expect(
+      shortage(available: 0, minReplicas: 0)?.trouble.text
+        == "writes are unprotected: no replica of 10.0.0.1:6379 is in sync")
+    #expect(shortage(available: 1, minReplicas: 2)?.trouble.part == "durability.minReplicas")
+    #expect(shortage(available: 1, minReplicas: 1) == nil)
+    #expect(shortage(available: 0, minReplicas: 1, isInSync: false) == nil)
+  }
+
+  @Test func onlyChangesAreLogged() {
+    let short = shortage(available: 0, minReplicas: 1)
+    #expect(ReplicaShortage.event(from: nil, to: short)?.priority == .warning)
+    #expect(ReplicaShortage.event(from: short, to: short) == nil)
+    #expect(ReplicaShortage.event(from: short, to: nil)?.priority == .info)
+  }
+}
