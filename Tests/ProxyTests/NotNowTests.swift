@@ -82,8 +82,8 @@ import Testing
     let rig = Rig.serving(master) { $0.waitMilliseconds = 60_000 }
     let client = rig.connect()
     master.scriptAnswer = { _ in Array("-\(error)\r\n".utf8) }
-    rig.send(client, "SCRIPT LOAD x")
-    rig.push(client, "EVALSHA \(FakeConnection.digest(of: "x")) 0")
+    rig.send(client, "SCRIPT LOAD error_reply")
+    rig.push(client, "EVALSHA \(FakeConnection.digest(of: "error_reply")) 0")
     rig.advance(30_000)
     #expect(client.replies() == ["-\(error)"])
     #expect(master.store.executed.count { $0.hasPrefix("EVALSHA") } == 1)
@@ -136,9 +136,11 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     master.scriptAnswer = { _ in Array("-\(Self.readOnly)\r\n".utf8) }
-    rig.send(client, "SCRIPT LOAD x")
+    rig.send(client, "SCRIPT LOAD error_reply")
     #expect(
-      rig.send(client, "EVALSHA \(FakeConnection.digest(of: "x")) 0") == ["-\(Self.readOnly)"])
+      rig.send(client, "EVALSHA \(FakeConnection.digest(of: "error_reply")) 0") == [
+        "-\(Self.readOnly)"
+      ])
     #expect(master.log.filter { $0.hasPrefix("EVALSHA") }.count == 1)
   }
 

@@ -227,20 +227,24 @@ extension InFlightQueue {
     #expect(table.all.count == 1)
   }
 
-  @Test func scriptsMakeRoomForNewOnes() {
+  @Test func scriptsMakeRoomForNewOnes() throws {
+    func digest(_ pair: String) throws -> ScriptDigest {
+      try #require(ScriptDigest(String(repeating: pair, count: 20)))
+    }
+    let (a, b, c, d, e) = try (digest("aa"), digest("bb"), digest("cc"), digest("dd"), digest("ee"))
     var memory = ScriptMemory()
     memory.countMax = 2
     memory.bytesMax = 10
-    memory.remember("AA", command: [1, 2])
-    memory.remember("aa", command: [9])
-    #expect(memory["aA"] == [1, 2])
-    memory.remember("bb", command: [3])
-    memory.remember("cc", command: [4])
-    #expect(memory["aa"] == nil && memory["bb"] == [3] && memory["cc"] == [4])
-    memory.remember("dd", command: [UInt8](repeating: 0, count: 10))
-    #expect(memory["bb"] == nil && memory["cc"] == nil && memory["dd"] != nil)
-    memory.remember("ee", command: [UInt8](repeating: 0, count: 11))
-    #expect(memory["ee"] == nil && memory["dd"] != nil, "too large for any room")
+    memory.remember(try digest("AA"), command: [1, 2])
+    memory.remember(a, command: [9])
+    #expect(memory[try digest("aA")] == [1, 2])
+    memory.remember(b, command: [3])
+    memory.remember(c, command: [4])
+    #expect(memory[a] == nil && memory[b] == [3] && memory[c] == [4])
+    memory.remember(d, command: [UInt8](repeating: 0, count: 10))
+    #expect(memory[b] == nil && memory[c] == nil && memory[d] != nil)
+    memory.remember(e, command: [UInt8](repeating: 0, count: 11))
+    #expect(memory[e] == nil && memory[d] != nil, "too large for any room")
   }
 
   @Test(arguments: [

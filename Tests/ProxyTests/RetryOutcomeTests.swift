@@ -50,12 +50,12 @@ import Testing
     let client = rig.connect()
     if isWatching { rig.send(client, "WATCH w") }
     master.fault = { line, _ in
-      line == "EVAL x 0" ? .bytes(Array("-\(Self.noReplicas)\r\n".utf8), isLast: true) : nil
+      line == "EVAL error 0" ? .bytes(Array("-\(Self.noReplicas)\r\n".utf8), isLast: true) : nil
     }
-    rig.push(client, "EVAL x 0")
+    rig.push(client, "EVAL error 0")
     rig.advance(2_000)
     #expect(client.replies() == ["-\(Self.noReplicas)"])
-    #expect(master.log.count { $0 == "EVAL x 0" } == 1)
+    #expect(master.log.count { $0 == "EVAL error 0" } == 1)
     rig.expectNothingHeld()
   }
 
@@ -64,9 +64,9 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     master.fault = { line, _ in
-      line == "SET k 1" ? .error(Self.noReplicas) : line == "EVAL x 1 k" ? .error(error) : nil
+      line == "SET k 1" ? .error(Self.noReplicas) : line == "EVAL error 1 k" ? .error(error) : nil
     }
-    rig.send(client, "SET k 1", "EVAL x 1 k")
+    rig.send(client, "SET k 1", "EVAL error 1 k")
     master.fault = nil
     rig.advance(1_000)
     #expect(!master.store.executed.contains("SET k 1"))

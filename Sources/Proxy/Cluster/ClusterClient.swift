@@ -38,6 +38,8 @@ final class ClusterClient {
   var lanes: [Lane] = []
   /// In the order of the client's commands. Finished parts are removed lazily.
   private(set) var parts: [ClusterPart] = []
+  /// Exists from the first redirect until no part is pending, because only redirects need it.
+  private(set) var index: PartIndex?
   private(set) var pendingCount = 0
   /// How many of the pending parts were not executed at their first attempt.
   private(set) var redirectedCount = 0
@@ -74,13 +76,20 @@ final class ClusterClient {
   }
 
   func add(_ part: ClusterPart, revision: UInt64) {
-    if parts.count > 2 * pendingCount + 64 { parts.removeAll(where: \.isDone) }
+    removeFinishedParts()
     if pendingCount == 0 { self.revision = revision }
     parts.append(part)
+    index?.add(part)
     pendingCount += 1
     guard let slot = part.target.slot else { return }
     hasKeyedParts = true
     if part.hasSeveralKeys { sharedSlots.insert(slot) }
+  }
+
+  private func removeFinishedParts() {
+    guard parts.count > 2 * pendingCount + 64 else { return }
+    parts.removeAll(where: \.isDone)
+    index?.replaceAll(with: parts)
   }
 
   func allowsDirect(revision: UInt64) -> Bool {
@@ -104,13 +113,23 @@ final class ClusterClient {
     if part.attempts == 0 { redirectedCount += 1 }
     part.attempts += 1
     part.state = state
+    if index == nil {
+      index = PartIndex()
+      index?.replaceAll(with: parts)
+    }
+    index?.noteChange(at: part.target)
   }
 
   func finish(_ part: ClusterPart) {
     part.state = .done
     if part.attempts > 0 { redirectedCount -= 1 }
     pendingCount -= 1
+    if redirectedCount > 0 {
+      index?.noteChange(at: part.target)
+      removeFinishedParts()
+    }
     guard pendingCount == 0 else { return }
+    index = nil
     parts.removeAll(keepingCapacity: parts.capacity <= 64)
     hasKeyedParts = false
     if !sharedSlots.isEmpty { sharedSlots = [] }

@@ -56,7 +56,12 @@ extension ClusterRouter {
         state.askedBlocking = (position: entry.position, shard: destination.shard)
       }
       let pause: Int64 = state.askedBlocking == nil ? Self.retryMilliseconds : 0
-      if link.upstream.leases.deferLeased(link, retryMilliseconds: now + pause) { return .requeued }
+      let isRejected = redirect == .clusterDown || redirect == .unassigned
+      if link.upstream.leases.deferLeased(
+        link, retryMilliseconds: now + pause, isRejected: isRejected)
+      {
+        return .requeued
+      }
       link.upstream.meter.noMaster()
       return .replaced(.error(ErrorReply.noMaster(redirect.reason)))
     }
@@ -77,7 +82,7 @@ extension ClusterRouter {
       deadline = earlier.deadlineMilliseconds
     }
     state.redirectedSubscription = (number: client.commandCount, deadlineMilliseconds: deadline)
-    guard now < deadline, let command = reader.first(of: link) else {
+    guard now < link.upstream.addingGrace(to: deadline), let command = reader.first(of: link) else {
       link.upstream.meter.noMaster()
       let error = [UInt8].error(ErrorReply.noMaster(redirect.reason))
       error.withUnsafeBytes { context.passPush(client, $0) }

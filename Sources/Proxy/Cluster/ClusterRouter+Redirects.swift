@@ -52,7 +52,7 @@ extension ClusterRouter {
   private func mayImitateRedirects(_ command: [UInt8], on lane: Lane) -> Bool {
     guard reader.isScript(command) else { return false }
     let source = reader.withArguments(command, lane.client.upstream.errorHandler.scriptSource(of:))
-    return source.map(ScriptProbe.mayImitateErrors) ?? true
+    return source?.mayImitateErrors ?? true
   }
 
   private func follow(
@@ -113,9 +113,10 @@ extension ClusterRouter {
   func mustRepeat(_ part: ClusterPart, of client: Client, _ state: ClusterClient) -> Bool {
     guard let command = part.command else { return false }
     let isLaterWrite = isWrite(part)
-    for earlier in state.parts {
+    for earlier in state.index?[part.target] ?? [] {
       if earlier === part { break }
-      guard earlier.target == part.target, earlier.attempts > 0, !earlier.isDone,
+      examinedPartCount &+= 1
+      guard earlier.attempts > 0, !earlier.isDone,
         isLaterWrite || isWrite(earlier), let other = earlier.command, mayShareKeys(command, other)
       else { continue }
       switch earlier.state {
@@ -166,25 +167,36 @@ extension ClusterRouter {
     delayedClients = []
     for id in ids {
       guard let client = clients[id], let state = client.cluster else { continue }
-      resendParked(of: client, isViewNew: isViewNew)
+      resendParked(among: state.parts, of: client, state, isViewNew: isViewNew)
       state.isListedAsDelayed = state.redirectedCount > 0
       if state.isListedAsDelayed { delayedClients.append(id) }
     }
   }
 
+  /// Sends the parked parts for which a client's latest replies may have cleared the way.
+  func resendParked(of client: Client) {
+    guard let state = client.cluster, let index = state.index else { return }
+    resendParked(among: index.takeChanged(), of: client, state, isViewNew: false)
+  }
+
   /// An app's commands for one slot are sent in order, to one lane, and only while none of them is
   /// in flight.
-  func resendParked(of client: Client, isViewNew: Bool = false) {
-    guard let state = client.cluster, state.redirectedCount > 0 else { return }
+  ///
+  /// - Parameter parts: All parts of one or more targets.
+  private func resendParked(
+    among parts: [ClusterPart], of client: Client, _ state: ClusterClient, isViewNew: Bool
+  ) {
+    guard state.redirectedCount > 0 else { return }
+    examinedPartCount &+= parts.count
     var blocked: Set<ClusterTarget> = []
-    for part in state.parts where part.isOrdered {
+    for part in parts where part.isOrdered {
       switch part.state {
       case .sent, .probing: blocked.insert(part.target)
       case .parked, .done: break
       }
     }
     var chosen: [ClusterTarget: ClusterPart.Destination] = [:]
-    for part in state.parts {
+    for part in parts {
       guard case .parked(let named, let retryMilliseconds, let reason) = part.state else {
         continue
       }

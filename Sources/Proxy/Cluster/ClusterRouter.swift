@@ -37,6 +37,8 @@ final class ClusterRouter: WorkerComponent {
   var keyspaceClients: [ClientID] = []
   /// When the control plane was last told that the view may be outdated.
   var staleReportMilliseconds = Int64.min / 2
+  /// How many parts were examined because of redirects, so that tests can check their cost.
+  var examinedPartCount = 0
 
   init(context: WorkerContext, router: Router) {
     self.context = context

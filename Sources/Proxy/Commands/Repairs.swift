@@ -76,6 +76,22 @@ public struct Repairs: Sendable, Equatable {
     }
   }
 
+  /// Returns the command that was rewritten to this script call, or nil for any other command.
+  func original(of call: RequestArguments) -> [UInt8]? {
+    guard call.matches(0, "EVAL"), call.count >= 8, Self.isSettling(call[1]) else { return nil }
+    let all = words(call)
+    var command: [UInt8] = []
+    if all[1] == Self.write {
+      command.writeCommand([all[6], all[3]] + all[7...])
+    } else {
+      guard let count = call.integer(call.count - 2), count > 0, count < call.count - 6 else {
+        return nil
+      }
+      command.writeCommand([all[call.count - 3]] + all[3..<3 + Int(count)])
+    }
+    return command
+  }
+
   private func words(_ arguments: RequestArguments) -> [[UInt8]] {
     (0..<arguments.count).map { Array(arguments[$0]) }
   }

@@ -8,7 +8,7 @@ struct ScriptProbe {
   enum Claim {
     case rejected(ServerReply.Rejection)
     /// The script is not loaded, and this command loads it.
-    case missing(load: [UInt8])
+    case missing(ScriptDigest, load: [UInt8])
   }
 
   let claim: Claim
@@ -16,13 +16,13 @@ struct ScriptProbe {
 
   /// Makes the probe for a call of `EVAL`, `EVALSHA`, `FCALL` or one of their `_RO` forms.
   ///
-  /// - Parameter source: Bytes that contain the script's source, if that is known.
-  init(_ claim: Claim, call: RequestArguments, source: [UInt8]?) {
+  /// - Parameter source: The script's source, if that is known.
+  init(_ claim: Claim, call: RequestArguments, source: ScriptSource?) {
     self.claim = claim
     let script = call.argument(1).map { Array($0) } ?? []
     switch claim {
     case .missing: command.writeCommand([Array("SCRIPT".utf8), Array("EXISTS".utf8), script])
-    case .rejected(let rejection) where rejection.isWritesOnly && !Self.mayPublish(call, source):
+    case .rejected(let rejection) where rejection.isWritesOnly && source?.mayPublish(call) == false:
       // Redis rejects a script's first write or none, so the script has had no effect if the node
       // rejects writes. The probe's TTL is invalid, so it never changes the key.
       command.writeCommand([Array("EXPIRE".utf8), Self.key(of: call), Array("never".utf8)])
@@ -43,28 +43,11 @@ struct ScriptProbe {
     }
   }
 
-  /// Whether a script can build an error reply: directly, or by returning decoded data.
-  static func mayImitateErrors(_ source: [UInt8]) -> Bool {
-    mentions(source, anyOf: ["err", "cjson", "cmsgpack"])
-  }
-
   /// Prefers the script's first key, which an ACL is known to allow.
   private static func key(of call: RequestArguments) -> [UInt8] {
     guard let count = call.integer(2), count > 0, let key = call.argument(3) else {
       return Array("holdfast:probe".utf8)
     }
     return Array(key)
-  }
-
-  /// A node that rejects writes still executes `PUBLISH`.
-  private static func mayPublish(_ call: RequestArguments, _ source: [UInt8]?) -> Bool {
-    guard let source else { return true }
-    return mentions(source, anyOf: ["publish"])
-      || (0..<call.count).contains { call.matches($0, "PUBLISH") || call.matches($0, "SPUBLISH") }
-  }
-
-  private static func mentions(_ source: [UInt8], anyOf words: [String]) -> Bool {
-    let lowercased = source.map { $0 | 0x20 }
-    return words.contains { lowercased.firstRange(of: Array($0.utf8)) != nil }
   }
 }

@@ -45,7 +45,7 @@ enum ServerReply: Equatable {
   /// Classifies a reply by its text.
   ///
   /// - Parameter isScript: Whether the command runs a script. A script can imitate any error, so
-  ///   the result is then only a claim, which a ``ScriptProbe`` must confirm.
+  ///   the result is then only a claim, which its source or a ``ScriptProbe`` must confirm.
   static func read(_ frame: UnsafeRawBufferPointer, isScript: Bool) -> ServerReply {
     guard let text = errorText(frame) else { return .passThrough }
     func begins(_ word: StaticString) -> Bool { starts(text, with: word) }
@@ -66,6 +66,18 @@ enum ServerReply: Equatable {
     guard let whole = errorText(frame) else { return nil }
     let text = isScript ? unwrapped(whole) : whole
     return rejections.first { starts(text, with: $0.prefix) }?.rejection
+  }
+
+  /// How the errors begin with which Redis declines to start a script (`eval.c`, `functions.c`).
+  private static let scriptRefusals: [StaticString] = [
+    "NOSCRIPT No matching script", "ERR Function not found", "ERR Error compiling script",
+    "ERR Number of keys can't be", "ERR Bad number of keys provided",
+  ]
+
+  /// Whether a script's error says that the script was not started.
+  static func isScriptNotStarted(_ frame: UnsafeRawBufferPointer) -> Bool {
+    guard let text = errorText(frame) else { return false }
+    return scriptRefusals.contains { starts(text, with: $0) }
   }
 
   static func isOutOfMemory(_ frame: UnsafeRawBufferPointer) -> Bool {

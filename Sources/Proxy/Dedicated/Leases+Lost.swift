@@ -43,7 +43,7 @@ extension Leases {
     guard let begin = lost.first, let end = lost.last, begin.due.kind == .transactionBegin,
       end.due.kind == .transactionEnd,
       begin.due.position + UInt64(lost.count) == client.order.issued,
-      lost.allSatisfy({ $0.due.isSeen && !isRepaired($0.bytes) }),
+      lost.allSatisfy(\.due.isSeen),
       !end.facts.wasSent || doAllRepeat(lost.dropFirst().dropLast().map(\.facts)),
       now < context.deadline(of: client, begin.due.position)
     else { return false }
@@ -63,10 +63,6 @@ extension Leases {
 
   private func doAllRepeat(_ commands: [Unanswered]) -> Bool {
     Replay.verdicts(commands, policy: configuration.replay).allSatisfy { $0 == .resend }
-  }
-
-  private func isRepaired(_ command: [UInt8]) -> Bool {
-    configuration.repairs != nil && reader.withArguments(command) { $0.matches(0, "EVAL") }
   }
 
   private static let invalidateAll = Array(">2\r\n$10\r\ninvalidate\r\n_\r\n".utf8)

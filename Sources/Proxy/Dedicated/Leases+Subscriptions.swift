@@ -108,7 +108,8 @@ extension Leases {
     guard !movers.isEmpty else { return noteMoves() }
     for id in movers {
       guard let client = clients[id], client.block == .moving else { continue }
-      let isOver = (client.pinned.moveDeadlineMilliseconds ?? now) <= now || context.drain.isActive
+      let deadline = client.pinned.moveDeadlineMilliseconds.map(upstream.addingGrace) ?? now
+      let isOver = deadline <= now || context.drain.isActive
       guard !isOver, upstream.pool.databases.refusal(of: client.group) == nil else {
         context.close(client)
         continue

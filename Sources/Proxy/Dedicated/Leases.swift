@@ -90,7 +90,9 @@ struct Leases: UpstreamComponent {
 
   /// Requeues a command that the node cannot execute right now. It must be the only command on its
   /// connection, or the first one of a transaction, which then restarts.
-  func deferLeased(_ link: Link, retryMilliseconds: Int64) -> Bool {
+  ///
+  /// - Parameter isRejected: False if the command was only redirected.
+  func deferLeased(_ link: Link, retryMilliseconds: Int64, isRejected: Bool = true) -> Bool {
     guard case .leased(let id) = link.purpose, let client = clients[id],
       let entry = link.queue.entries.first
     else { return false }
@@ -98,9 +100,7 @@ struct Leases: UpstreamComponent {
     let isQueued = entry.kind == .client && client.pinned.transaction != .none
     switch entry.kind {
     case .client where isQueued:
-      guard client.pinned.mayPostpone(at: position), configuration.repairs == nil else {
-        return false
-      }
+      guard client.pinned.mayPostpone(at: position) else { return false }
     case .client, .transactionBegin: guard link.queue.replyCount == 1 else { return false }
     case .own, .lead, .sessionCall, .driverLock, .driverRelease, .kill, .keysScan, .scriptLoad,
       .configSet, .keyspaceEvents, .question, .setup, .transactionEnd, .unwatch, .tracking,
@@ -109,7 +109,7 @@ struct Leases: UpstreamComponent {
     }
     // The client must have no later command.
     guard position + UInt64(link.queue.replyCount) == client.order.issued,
-      now < context.deadline(of: client, client.order.issued - 1)
+      context.mayRetry(client, client.order.issued - 1, isRejected: isRejected)
     else { return false }
     if isQueued { client.pinned.postponed() }
     if entry.kind == .transactionBegin { client.pinned.notBegun() }

@@ -15,14 +15,14 @@ struct AppScripts {
     (loaded, evaluated) = (memory, memory)
   }
 
-  var loadCommands: [[UInt8]] { loaded.commands + evaluated.commands }
+  var digests: [ScriptDigest] { loaded.order + evaluated.order }
 
-  func loadCommand(of digest: String) -> [UInt8]? { loaded[digest] ?? evaluated[digest] }
+  func loadCommand(of digest: ScriptDigest) -> [UInt8]? { loaded[digest] ?? evaluated[digest] }
 
   /// Remembers a script that an app runs by its text: the app may later name it by its digest.
   mutating func ran(_ text: UnsafeRawBufferPointer) { evaluated.note(text) }
 
-  mutating func loaded(_ digest: String, by command: [UInt8]) {
+  mutating func loaded(_ digest: ScriptDigest, by command: [UInt8]) {
     loaded.remember(digest, command: command)
   }
 }
@@ -31,16 +31,14 @@ struct AppScripts {
 struct ScriptMemory {
   var countMax = 256
   var bytesMax = 4 << 20
-  private var bodies: [String: [UInt8]] = [:]
-  private var order: [String] = []
+  private var bodies: [ScriptDigest: [UInt8]] = [:]
+  private(set) var order: [ScriptDigest] = []
   private var bytes = 0
   /// Hashes of the texts passed to ``note(_:)``, so that each digest is computed only once.
   private var noted: Set<Int> = []
   private static let notedMax = 4096
 
-  subscript(_ digest: String) -> [UInt8]? { bodies[digest.lowercased()] }
-
-  var commands: [[UInt8]] { order.compactMap { bodies[$0] } }
+  subscript(_ digest: ScriptDigest) -> [UInt8]? { bodies[digest] }
 
   /// Remembers a script by its text, as Redis does when it runs one (`EVAL`): clients name it by
   /// its digest from then on.
@@ -53,11 +51,10 @@ struct ScriptMemory {
     guard OwnChannel.within(text) == nil else { return }
     var command: [UInt8] = []
     command.writeCommand([Array("SCRIPT".utf8), Array("LOAD".utf8), Array(text)])
-    remember(Script.digest(of: text), command: command)
+    if let digest = ScriptDigest(Script.digest(of: text)) { remember(digest, command: command) }
   }
 
-  mutating func remember(_ digest: String, command: [UInt8]) {
-    let digest = digest.lowercased()
+  mutating func remember(_ digest: ScriptDigest, command: [UInt8]) {
     if let place = order.firstIndex(of: digest) {
       // The script is still in use.
       order.append(order.remove(at: place))

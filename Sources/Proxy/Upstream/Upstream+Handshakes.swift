@@ -66,7 +66,7 @@ extension Upstream {
       context.outbox.queue(link)
       // The group's other links have waited to see whether Redis allows the database.
       makeLinks()
-      loadScripts(on: link)
+      scriptLoader.loadAll(on: link)
       sendKeyspaceEvents(on: link)
       retries.retrySuspects(link)
       retries.resendDue(link, isNew: true)
@@ -75,13 +75,6 @@ extension Upstream {
     case .spare: leases.offer(link)
     case .barrier: askReplicas()
     case .leased: break
-    }
-  }
-
-  private func loadScripts(on link: Link) {
-    guard primed.needsScripts(for: view.generation) else { return }
-    for load in context.scripts.loadCommands {
-      load.withUnsafeBytes { enqueue($0, .nobody, 0, .own, on: link) }
     }
   }
 
@@ -131,15 +124,6 @@ extension Upstream {
     }
     for client in routedClients where client.database == key.database { client.link = nil }
     wakeMasterWaiters()
-  }
-
-  func rememberScript(_ link: Link, _ reply: UnsafeRawBufferPointer) {
-    guard
-      let value = RESPValue(reply: reply, limits: configuration.replyLimits),
-      let digest = value.text, digest.utf8.count == 40,
-      let command = link.queue.firstEntryBytes({ Array($0) })
-    else { return }
-    context.scripts.loaded(digest, by: command)
   }
 
   /// Remembers the keyspace events that a client has set, if Redis has accepted them.

@@ -46,6 +46,7 @@ extension Upstream {
       meter.lost(event)
     }
     retries.endUnconfirmed(link)
+    scriptLoads.connectionLost(link.id)
     let wasUsed = link.state == .ready
     if let event, !wasUsed { noteFailedAttempt(link, event) }
     if wasUsed || link.state == .handshake { rememberStaleConnection(link) }

@@ -5,6 +5,28 @@ import Sessions
 
 // Clients that wait for the master, for the end of a fence or for a dedicated connection.
 extension Upstream {
+  /// How long a request may take to reach a healthy master, however short
+  /// `failover.waitMilliseconds` is. Opening a connection, loading a script and following a
+  /// redirect are not waits for a master.
+  private static let reachMillisecondsMin: Int64 = 1_000
+
+  /// Extends a deadline that is based on `failover.waitMilliseconds`, while the master is healthy.
+  func addingGrace(to deadline: Int64) -> Int64 {
+    guard view.isServing, !isFenced, !context.drain.isLate(at: now) else { return deadline }
+    return deadline + max(0, Self.reachMillisecondsMin - configuration.waitMilliseconds)
+  }
+
+  /// Whether such a deadline is extended beyond the current time.
+  func hasGrace(after deadline: Int64) -> Bool { max(now, deadline) < addingGrace(to: deadline) }
+
+  /// Whether a client's wait for the master, a fence or a dedicated connection has timed out.
+  func isWaitOver(_ client: Client) -> Bool {
+    guard client.deadline.milliseconds <= now else { return false }
+    let isConnecting =
+      client.block == .master || client.block == .lease && !isAtLeaseLimit(client)
+    return !isConnecting || !hasGrace(after: client.deadline.milliseconds)
+  }
+
   /// Makes a client wait for the master, or rejects its command if none will come. `group` names
   /// the links that it needs, if not its own.
   func awaitMaster(_ client: Client, for group: LinkGroupKey? = nil) -> Disposition {
@@ -14,7 +36,7 @@ extension Upstream {
     switch view.state {
     case .hopeless(let reason): return context.rejectNoMaster(client, reason)
     case .serving, .waiting:
-      guard !client.isFailingFast else { return context.rejectNoMaster(client, waitReason) }
+      guard !context.hasTimedOut(client) else { return context.rejectNoMaster(client, waitReason) }
       client.awaitedGroup = group
       return .wait(.master)
     }
@@ -75,14 +97,15 @@ extension Upstream {
   }
 
   func awaitLease(_ client: Client) -> Disposition {
-    guard !client.isFailingFast else {
-      guard pool.leasedCount >= configuration.leasesMax || isShareLeased(client) else {
-        return context.rejectNoMaster(client, waitReason)
-      }
+    if client.isFailingFast, isAtLeaseLimit(client) {
       meter.overloaded()
       return context.reject(client, .overloaded, ErrorReply.noLease)
     }
-    return .wait(.lease)
+    return context.hasTimedOut(client) ? context.rejectNoMaster(client, waitReason) : .wait(.lease)
+  }
+
+  private func isAtLeaseLimit(_ client: Client) -> Bool {
+    pool.leasedCount >= configuration.leasesMax || isShareLeased(client)
   }
 
   /// Delays a read whose last reply was very large. Returns nil if it may be sent.

@@ -48,6 +48,9 @@ final class Upstream: WorkerComponent {
   var waiters = WaitLists()
   var held = HeldReplies()
   var primed = PrimedState()
+  var scriptLoads = ScriptLoads()
+  /// When the master last rejected a command, or replaced another master.
+  var unsteadyMilliseconds = Int64.min / 2
   var answers = MasterAnswers()
   var rotation = PasswordRotation()
   var meter = UpstreamMeter()
@@ -63,6 +66,7 @@ final class Upstream: WorkerComponent {
 
   var retries: Retries { Retries(upstream: self) }
   var errorHandler: ErrorHandler { ErrorHandler(upstream: self) }
+  var scriptLoader: ScriptLoader { ScriptLoader(upstream: self) }
   var leases: Leases { Leases(upstream: self) }
   var reauthenticator: Reauthenticator { Reauthenticator(upstream: self) }
   var keysScanner: KeysScanner { KeysScanner(upstream: self) }
@@ -110,6 +114,8 @@ final class Upstream: WorkerComponent {
     self.view = view
     if isNewGeneration {
       pool.databases.askAgain(now: now)
+      scriptLoads = ScriptLoads()
+      if hadMaster { unsteadyMilliseconds = now }
       let writesBehind = writesBehindHeld()
       for link in pool.all where link.state != .idle && link.generation != view.generation {
         closeLink(link, event: nil)
@@ -212,6 +218,7 @@ final class Upstream: WorkerComponent {
   /// the compiler copy `held`.
   @inline(never) func batchDelivered(on link: Link) {
     if !link.isReady { retries.retrySuspects(link) }
+    if link.deferred.hasDueCommand { retries.resendAfterBatch(link) }
     if !held.isEmpty { askReplicas() }
   }
 

@@ -94,14 +94,14 @@ extension Worker {
     if !link.deferred.isEmpty {
       if upstream.errorHandler.mustReadAgain(link) { return }
       if kind == .own { upstream.errorHandler.receiveProbeReply(link, reply) }
-      // A script may have written before it failed.
-      if !isRefused || upstream.errorHandler.isAppScriptFirst(link) {
+      if !isRefused || upstream.errorHandler.mayScriptHaveRun(link, reply) {
         upstream.retries.endSuperseded(link)
       }
     }
     var driver: [UInt8]?
     switch kind {
     case .own:
+      upstream.scriptLoads.answered(on: link.id, number: link.queue.answeredCount)
       if upstream.reauthenticator.isAuthReplyDue(link) {
         upstream.reauthenticator.receiveAuthReply(link, reply)
       }
@@ -109,7 +109,7 @@ extension Worker {
       .unwatch, .interrupt, .marker, .move, .unblock, .keyspaceEvents, .question, .barrierMark,
       .barrier:
       break
-    case .scriptLoad: upstream.rememberScript(link, reply)
+    case .scriptLoad: upstream.scriptLoader.remember(link, reply)
     case .configSet: upstream.rememberKeyspaceEvents(link, reply)
     case .tracking: upstream.leases.noteTracking(link, reply)
     case .driverLock:

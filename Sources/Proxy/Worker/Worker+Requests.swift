@@ -179,10 +179,35 @@ extension Worker {
     {
       return result
     }
+    if let index, table.facts(index).rule == .script {
+      return dispatchScript(client, index, arguments, frame)
+    }
+    return dispatchByState(client, index, arguments, frame)
+  }
+
+  @inline(never) private func dispatchScript(
+    _ client: Client, _ index: CommandIndex, _ arguments: RequestArguments,
+    _ frame: UnsafeRawBufferPointer
+  ) -> Disposition {
+    let upstream = route(client)
     // This follows the access check, so that a refused script cannot be run by its digest.
     if index == reader.eval || index == reader.evalReadOnly, let text = arguments.argument(1) {
       context.scripts.ran(text)
+    } else if let result = upstream.scriptLoader.prepare(client, arguments) {
+      return result
     }
+    let result = dispatchByState(client, index, arguments, frame)
+    if result == .done, table.facts(index).isWrite, table.facts(index).keys == .countedAtTwo {
+      upstream.errorHandler.probeAhead(client, arguments)
+    }
+    return result
+  }
+
+  /// Dispatches a command according to the state of its client's connection.
+  @inline(__always) private func dispatchByState(
+    _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments,
+    _ frame: UnsafeRawBufferPointer
+  ) -> Disposition {
     if !client.pinned.isPlain {
       if let result = dedicated.handleAfterRejection(client, index, arguments) { return result }
       if client.pinned.isInUse { return dedicated.handle(client, index, arguments, frame) }

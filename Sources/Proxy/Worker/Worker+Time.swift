@@ -52,7 +52,7 @@ extension Worker {
     if context.meter.notes.isPoolExhausted || upstream.waiters.count(.lease) > 0 {
       upstream.notePool()
     }
-    for client in upstream.takeWaiters(where: { $0.deadline.milliseconds <= now }) {
+    for client in upstream.takeWaiters(where: upstream.isWaitOver) {
       context.noteWait(client)
       failFast(client)
     }
@@ -109,7 +109,8 @@ extension Worker {
     }
     for id in upstream.answers.takeAskers() {
       guard let client = clients[id], client.block == .answer else { continue }
-      if client.deadline.milliseconds <= now { failFast(client) } else { upstream.answers.wait(id) }
+      let isOver = upstream.addingGrace(to: client.deadline.milliseconds) <= now
+      if isOver { failFast(client) } else { upstream.answers.wait(id) }
     }
   }
 }

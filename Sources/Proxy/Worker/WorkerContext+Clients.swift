@@ -31,9 +31,9 @@ extension WorkerContext {
   /// Schedules a quick retry for something that arrives soon or never. Returns false after the
   /// timeout.
   func waitsBriefly(_ client: Client) -> Bool {
-    let deadline = deadline(of: client, client.order.issued)
+    let deadline = masterDeadline(of: client, client.order.issued)
     let waited = now - (deadline - configuration.waitMilliseconds)
-    guard waited < Self.timeoutMilliseconds, !client.isFailingFast else { return false }
+    guard waited < Self.timeoutMilliseconds, !hasTimedOut(client) else { return false }
     client.retryMilliseconds = now + 20
     return true
   }
@@ -121,12 +121,30 @@ extension WorkerContext {
       for: reason)
   }
 
-  /// Returns a command's deadline, which spans all its waits and retries. A client's later commands
-  /// share it, but the daemon's own commands are independent.
+  /// Whether a client's next command must fail instead of waiting for a connection or a script.
+  func hasTimedOut(_ client: Client) -> Bool {
+    client.isFailingFast && !client.upstream.hasGrace(after: client.deadline.milliseconds)
+  }
+
+  /// Whether there is time left to retry a command.
+  ///
+  /// - Parameter isRejected: Whether it would wait for Redis to stop rejecting it.
+  func mayRetry(_ client: Client, _ position: UInt64, isRejected: Bool) -> Bool {
+    now < (isRejected ? masterDeadline(of: client, position) : deadline(of: client, position))
+  }
+
+  /// Returns when a command fails: at its ``masterDeadline(of:_:sentMicroseconds:)``, or later
+  /// while the master is healthy.
+  func deadline(of client: Client, _ position: UInt64) -> Int64 {
+    client.upstream.addingGrace(to: masterDeadline(of: client, position))
+  }
+
+  /// Returns when a command stops waiting for a master, which spans all its waits and retries. A
+  /// client's later commands share this deadline, but the daemon's own commands are independent.
   ///
   /// - Parameter sentMicroseconds: When the command was sent, or 0. If the master went silent, the
   ///   wait began long before the connection was abandoned.
-  func deadline(of client: Client, _ position: UInt64, sentMicroseconds: Int64 = 0) -> Int64 {
+  func masterDeadline(of client: Client, _ position: UInt64, sentMicroseconds: Int64 = 0) -> Int64 {
     // A run keeps its own copy, because the shared deadline changes once its first command is
     // answered.
     let run = client.sessionRuns[position]
@@ -194,7 +212,8 @@ extension WorkerContext {
   /// because each insertion moves the remaining input.
   func requeue(_ client: Client, _ commands: [(due: DueReply, bytes: [UInt8])]) {
     var bytes: [UInt8] = []
-    for (due, command) in commands {
+    for (due, sent) in commands {
+      let command = withoutRewrites(sent)
       client.order.withdrawLast()
       client.commandCount &-= 1
       meter.withdrew(reader.index(of: command))
@@ -211,6 +230,17 @@ extension WorkerContext {
     budget.inputChanged(client)
     // The data being compressed belongs to a later command, which is dispatched again after these.
     if client.block == nil || client.block == .compressing { waiting.end(client) }
+  }
+
+  /// Returns a command as its client sent it. Access rules must not see the rewritten form.
+  private func withoutRewrites(_ command: [UInt8]) -> [UInt8] {
+    guard let repairs = configuration.repairs,
+      let original = reader.withArguments(command, repairs.original(of:)),
+      let name = reader.name(of: original),
+      // An app may have sent the same script itself, with other arguments.
+      reader.withArguments(original, { repairs.repaired(name, $0) }) == command
+    else { return command }
+    return original
   }
 
   private static let skipReply = [UInt8].command(["CLIENT", "REPLY", "SKIP"])

@@ -9,20 +9,16 @@ import Testing
   @Test func sentinel() async {
     await simulate(
       .sentinel, seeds: [2, 5, 7, 9, 10, 11],
-      finding: [
-        .deadReplicaBlocksDurableWrites, .scriptGetsTemporaryRejection,
-        .rewritesAbortTransaction, .unknownScriptFailsEarlierWrite, .scriptMissingInTransaction,
-        .zeroWaitFailsWhenHealthy,
-      ])
+      finding: [.deadReplicaBlocksDurableWrites])
   }
 
   @Test func cluster() async {
     await simulate(
-      .cluster, seeds: [2, 3, 9, 21, 22, 30, 45],
+      .cluster, seeds: [2, 3, 9, 21, 22, 30, 45] + (TestRun.isFull ? [1043] : []),
       finding: [
         .deadReplicaBlocksDurableWrites, .switchoverWithOpenSlotLosesKeys,
         .redirectReachesScript, .clusterSwitchoverInterrupts, .lostShardMakesRequestsWait,
-        .subscriberWaitsForDeadShard, .scriptMissingInTransaction, .knownScriptIsNotLoaded,
+        .subscriberWaitsForDeadShard,
       ])
   }
 

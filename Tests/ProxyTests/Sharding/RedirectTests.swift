@@ -64,6 +64,24 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test(arguments: [false, true])
+  func redirectsInALargeCommandCostLinearWork(_ isClusterDown: Bool) throws {
+    let client = rig.connect()
+    rig.send(client, "MSET {a}1 x {a}2 y")
+    cluster.open(slotOf: "{a}", to: 0)
+    cluster.migrate("{a}1")
+    cluster.isDown = isClusterDown
+    let keys = ["{a}1", "{a}2"] + (0..<2_000).map { "key:\($0)" }
+    #expect(rig.send(client, "MGET " + keys.joined(separator: " ")) == [])
+    cluster.isDown = false
+    cluster.close(slotOf: "{a}")
+    rig.advance(20)
+    let values = try #require(client.values().first?.elements)
+    #expect(values == [.text("x"), .text("y")] + Array(repeating: .null, count: 2_000))
+    #expect(try #require(rig.shard.cluster).examinedPartCount <= 5 * keys.count)
+    rig.expectNothingHeld()
+  }
+
   @Test func aMissingScriptIsLoadedAtTheImportingShard() {
     let client = rig.connect()
     rig.send(client, "SCRIPT LOAD s")

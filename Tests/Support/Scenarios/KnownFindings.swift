@@ -59,36 +59,13 @@ extension ScenarioRun {
 
   private func knownFault(behindError exchange: AppExchange) -> KnownFault? {
     let situation = situation(of: exchange)
-    let text = exchange.error?.text ?? ""
-    if text.contains("NOMASTER no connection to the master within 0 ms") {
-      return .zeroWaitFailsWhenHealthy
-    }
     switch exchange.error?.code {
-    case "NOREPLICAS", "READONLY", "LOADING":
-      if exchange.kind.isScript, !situation.isCalm { return .scriptGetsTemporaryRejection }
-      if exchange.kind.isTransaction, scenario.settings.rewrites != .none {
-        return .rewritesAbortTransaction
-      }
-    case "NOMASTER" where text.contains("would reorder"):
-      let upToHere = exchanges[exchange.pipeline...exchange.command.token]
-      if upToHere.contains(where: { $0.kind == .cachedScript }), situation.isCalm {
-        return .knownScriptIsNotLoaded
-      }
-      if laterCommands(exchange).contains(where: { $0.error?.code == "NOSCRIPT" }) {
-        return .unknownScriptFailsEarlierWrite
-      }
     case "MOVED", "ASK", "CLUSTERDOWN":
       if exchange.kind.isScript { return .redirectReachesScript }
     case "UNCERTAIN", AppExchange.closed:
       if scenario.mode == .cluster, situation.has(.switchover) {
         return .clusterSwitchoverInterrupts
       }
-    case "NOSCRIPT":
-      if exchange.kind.isTransaction { return .scriptMissingInTransaction }
-      let isSimple =
-        !exchange.command.canReturnErrors && laterCommands(exchange).isEmpty
-        && !hasTimedOut(exchange)
-      return isSimple ? nil : .knownScriptIsNotLoaded
     default: break
     }
     return nil

@@ -8,11 +8,6 @@ import Testing
 /// with the code that recognizes it.
 package enum KnownFault: String, CaseIterable, Sendable {
   case deadReplicaBlocksDurableWrites = "durable writes fail for as long as a node stays dead"
-  case scriptGetsTemporaryRejection =
-    "a script gets Redis' temporary rejection if the rejection ends before its probe"
-  case rewritesAbortTransaction = "with rewrites, a rejected transaction fails instead of waiting"
-  case unknownScriptFailsEarlierWrite =
-    "an unknown EVALSHA turns a rejected earlier command of its pipeline into NOMASTER"
   case statusHealthyWhileWritesFail = "holdfast status exits with 0 while writes fail"
   case switchoverWithOpenSlotLosesKeys = "a switchover during a slot migration loses keys"
   case crashWithOpenSlotLosesKeys =
@@ -22,11 +17,6 @@ package enum KnownFault: String, CaseIterable, Sendable {
     "a cluster switchover returns UNCERTAIN or closes a blocked connection"
   case lostShardMakesRequestsWait = "requests wait for a shard that has no node left"
   case subscriberWaitsForDeadShard = "subscribers miss messages while one shard fails over"
-  case scriptMissingInTransaction = "EVALSHA in a transaction returns NOSCRIPT for a known script"
-  case knownScriptIsNotLoaded =
-    "EVALSHA of a known script fails on a master that lacks it, in a pipeline or with other callers"
-  case zeroWaitFailsWhenHealthy =
-    "with failover.waitMilliseconds 0, a request fails while its connection is being opened"
   case clusterExceedsInFlightLimit =
     "on a cluster, limits.inFlightTotal does not count the commands that wait for their shard"
   case scriptExistsMissesEvaluatedScript = "SCRIPT EXISTS returns 0 after EVAL on one shard"

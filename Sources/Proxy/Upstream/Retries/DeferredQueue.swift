@@ -13,6 +13,8 @@ struct DeferredCommand {
   /// killed.
   let isUnknown: Bool
   let deadlineMilliseconds: Int64
+  /// Whether it waits for Redis to stop rejecting it, and not just for a connection or a script.
+  let isPaused: Bool
   fileprivate(set) var retryMilliseconds: Int64
   /// Set for a script that was answered with a rejection.
   fileprivate(set) var probe: ScriptProbe?
@@ -28,50 +30,92 @@ struct UnconfirmedError {
 }
 
 /// One link's commands that wait for a retry, in order for each client.
+///
+/// Thousands of clients can wait at a time, so what runs for each reply looks at only one client.
 struct DeferredQueue {
-  private(set) var commands: [DeferredCommand] = []
+  /// An emptied list stays until the next ``take(where:)``, so that `clients` has no duplicates.
+  private var lists: [ClientID: [DeferredCommand]] = [:]
+  /// The keys of `lists`, in arrival order.
+  private var clients: [ClientID] = []
+  /// The client whose script waits for each probe.
+  private var probes: [UInt64: ClientID] = [:]
+  private(set) var count = 0
+  /// Whether a command became due during the current batch of replies.
+  var hasDueCommand = false
+  /// How many commands were examined for removal, so that tests can check the cost of retries.
+  private(set) var examinedCount = 0
 
-  var isEmpty: Bool { commands.isEmpty }
-  var count: Int { commands.count }
+  var isEmpty: Bool { count == 0 }
+
+  var commands: some Sequence<DeferredCommand> {
+    clients.lazy.flatMap { [lists] in lists[$0] ?? [] }
+  }
+
+  func commands(of client: ClientID) -> [DeferredCommand] { lists[client] ?? [] }
 
   /// - Parameter isLast: Whether it follows all queued commands of the same client.
   mutating func add(_ command: DeferredCommand, isLast: Bool) {
-    guard !isLast else { return commands.append(command) }
+    let client = command.due.client
+    if lists[client] == nil { clients.append(client) }
     // A returning command goes before its client's later commands.
-    let later = commands.firstIndex {
-      $0.due.client == command.due.client && $0.due.position > command.due.position
-    }
-    commands.insert(command, at: later ?? commands.endIndex)
+    let later = isLast ? nil : lists[client]?.firstIndex { $0.due.position > command.due.position }
+    let index = later ?? lists[client]?.count ?? 0
+    lists[client, default: []].insert(command, at: index)
+    if let error = command.unconfirmed { probes[error.probeNumber] = client }
+    count += 1
   }
 
   mutating func take(where isOver: (DeferredCommand) -> Bool) -> [DeferredCommand] {
-    guard !commands.isEmpty else { return [] }
+    guard !clients.isEmpty else { return [] }
+    var taken: [DeferredCommand] = []
+    var remaining: [ClientID] = []
+    for client in clients {
+      taken += take(of: client, where: isOver)
+      if commands(of: client).isEmpty { lists[client] = nil } else { remaining.append(client) }
+    }
+    clients = remaining
+    if isEmpty { (lists, probes) = ([:], [:]) }
+    return taken
+  }
+
+  mutating func take(of client: ClientID, where isOver: (DeferredCommand) -> Bool)
+    -> [DeferredCommand]
+  {
     var taken: [DeferredCommand] = []
     var kept: [DeferredCommand] = []
-    for command in commands {
+    for command in commands(of: client) {
       if isOver(command) { taken.append(command) } else { kept.append(command) }
     }
-    if !taken.isEmpty { commands = kept }
+    examinedCount &+= taken.count + kept.count
+    guard !taken.isEmpty else { return [] }
+    lists[client] = kept
+    count -= taken.count
+    for command in taken {
+      if let error = command.unconfirmed { probes[error.probeNumber] = nil }
+    }
     return taken
   }
 
   func script(awaiting probeNumber: UInt64) -> DeferredCommand? {
-    commands.first { $0.unconfirmed?.probeNumber == probeNumber }
+    guard let client = probes[probeNumber] else { return nil }
+    return commands(of: client).first { $0.unconfirmed?.probeNumber == probeNumber }
   }
 
   mutating func confirm(_ probeNumber: UInt64) {
-    for index in commands.indices where commands[index].unconfirmed?.probeNumber == probeNumber {
-      commands[index].unconfirmed = nil
-    }
+    guard let client = probes.removeValue(forKey: probeNumber),
+      let index = lists[client]?.firstIndex(where: { $0.unconfirmed?.probeNumber == probeNumber })
+    else { return }
+    lists[client]?[index].unconfirmed = nil
   }
 
-  func firstPosition(of client: ClientID) -> UInt64? {
-    commands.lazy.filter { $0.due.client == client }.map(\.due.position).min()
-  }
+  func firstPosition(of client: ClientID) -> UInt64? { lists[client]?.first?.due.position }
 
   mutating func retryLocks(_ retryMilliseconds: (DeferredCommand) -> Int64) {
-    for index in commands.indices where commands[index].due.kind == .driverLock {
-      commands[index].retryMilliseconds = retryMilliseconds(commands[index])
+    for client in clients {
+      for (index, command) in commands(of: client).enumerated()
+      where command.due.kind == .driverLock {
+        lists[client]?[index].retryMilliseconds = retryMilliseconds(command)
+      }
     }
   }
 }
@@ -89,6 +133,9 @@ struct DeferredSummary {
   /// never reported as not executed. They are parsed again and may get new positions, which is why
   /// this is a bound and not part of `uncertainAttempts`.
   private(set) var mayHaveRunBefore: UInt64 = 0
+  /// The position after the last call of a script that was unknown when the call was sent. Such a
+  /// call keeps its `NOSCRIPT` even if another client has run the script since.
+  var unknownScriptsEnd: UInt64 = 0
   /// Allocated on first use, because most clients never have a deferred command.
   private var details: Details?
 

@@ -2,8 +2,11 @@
 import DequeModule
 import RESP
 
-// An app's script is retried only after a probe has confirmed that Redis rejected it.
+// An app's script is retried only if its source or a probe shows that Redis rejected it.
 extension ErrorHandler {
+  /// How long scripts are sent with their probes after a rejection or a change of the master.
+  private static let probeAheadMilliseconds: Int64 = 2_000
+
   /// Whether the reply that is due may have been made by an app's script. Inside `MULTI` it cannot:
   /// the script is only queued.
   func isAppScriptFirst(_ link: Link) -> Bool {
@@ -22,6 +25,36 @@ extension ErrorHandler {
     }
   }
 
+  /// Whether the script that is being answered may have written before it failed with `error`.
+  func mayScriptHaveRun(_ link: Link, _ error: UnsafeRawBufferPointer) -> Bool {
+    isAppScriptFirst(link) && !ServerReply.isScriptNotStarted(error)
+      && (configuration.cluster == nil || Redirect(error) == nil)
+  }
+
+  /// Whether the script that is being answered can neither have made up its rejection nor have had
+  /// an effect before it. Unlike a probe, this still holds once the rejection has ended.
+  func isProvenBySource(
+    _ link: Link, _ rejection: ServerReply.Rejection, _ reply: UnsafeRawBufferPointer
+  ) -> Bool {
+    guard let command = reader.first(of: link) else { return false }
+    return reader.withArguments(command) {
+      scriptSource(of: $0)?.proves(rejection, in: reply, to: $0) ?? false
+    }
+  }
+
+  /// Sends a probe right behind the script that a client has just sent, if Redis may be about to
+  /// stop rejecting writes. A probe that is sent after the script's reply would then come too late.
+  func probeAhead(_ client: Client, _ call: RequestArguments) {
+    guard now - upstream.unsteadyMilliseconds < Self.probeAheadMilliseconds, client.lease == nil,
+      let link = client.link, let last = link.queue.entries.last, last.client == client.id,
+      last.position + UInt64(last.count) == client.order.issued
+    else { return }
+    let source = scriptSource(of: call)
+    if let source, !source.mayImitateErrors, !source.mayPublish(call) { return }
+    let probe = ScriptProbe(.rejected(.noReplicas), call: call, source: source)
+    sendOwn(probe.command, for: client, on: link)
+  }
+
   /// Defers the script that is being answered and sends its probe. Returns false if the script
   /// cannot be retried, so that its client gets `reply`.
   ///
@@ -31,15 +64,18 @@ extension ErrorHandler {
     refusal: UnsafeRawBufferPointer?, retryMilliseconds: Int64
   ) -> Bool {
     guard let entry = link.queue.entries.first, let client = clients[entry.client],
-      link.isShared || mayRetryOnLease(client, link), let command = reader.first(of: link),
+      link.isShared || mayRetryOnLease(client, link, at: retryMilliseconds),
+      let command = reader.first(of: link),
       var due = link.queue.takeReply()
     else { return false }
     let probe = reader.withArguments(command) {
       ScriptProbe(claim, call: $0, source: scriptSource(of: $0))
     }
     var probeNumber = link.queue.answeredCount
-    // A retried script is already followed by its probe.
-    if link.queue.firstKind != .own || reader.first(of: link) != probe.command {
+    // The script may already be followed by its probe.
+    if link.queue.firstKind != .own || reader.first(of: link) != probe.command
+      || link.deferred.script(awaiting: probeNumber) != nil
+    {
       probeNumber = link.queue.countAtEnd
       sendOwn(probe.command, for: client, on: link)
     }
@@ -58,13 +94,18 @@ extension ErrorHandler {
     guard let script = link.deferred.script(awaiting: number) else { return }
     guard let probe = script.probe, probe.isConfirmed(by: reply),
       let client = clients[script.due.client], link.isShared || !client.isClosed
-    else { return upstream.retries.endUnconfirmed(link, probeNumber: number) }
-    if case .missing(let load) = probe.claim { sendOwn(load, for: client, on: link) }
+    else {
+      return upstream.retries.endUnconfirmed(link, of: script.due.client, probeNumber: number)
+    }
     guard !link.isShared else {
+      if case .missing(let digest, let load) = probe.claim {
+        upstream.scriptLoader.load(digest, by: load, on: link)
+      }
       link.deferred.confirm(number)
-      if script.retryMilliseconds <= now { upstream.retries.resendDue(link) }
+      if script.retryMilliseconds <= now { link.deferred.hasDueCommand = true }
       return
     }
+    if case .missing(_, let load) = probe.claim { sendOwn(load, for: client, on: link) }
     // A leased connection may be gone by the time of the retry, so the script is handled as new.
     _ = link.deferred.take { _ in true }
     upstream.retries.releaseBudget(script)
@@ -74,10 +115,11 @@ extension ErrorHandler {
   }
 
   /// On a leased connection, only the client's last command can be requeued.
-  private func mayRetryOnLease(_ client: Client, _ link: Link) -> Bool {
+  private func mayRetryOnLease(_ client: Client, _ link: Link, at time: Int64) -> Bool {
     guard link.queue.replyCount == 1, let entry = link.queue.entries.first else { return false }
     let position = entry.position + UInt64(entry.answered)
-    return position + 1 == client.order.issued && now < context.deadline(of: client, position)
+    guard position + 1 == client.order.issued else { return false }
+    return context.mayRetry(client, position, isRejected: time > now)
   }
 
   /// On a leased connection the entry names the client, so that its reply can end the lease.
@@ -87,11 +129,12 @@ extension ErrorHandler {
     }
   }
 
-  /// Bytes that contain the source of the script that a command runs, if that is known.
-  func scriptSource(of call: RequestArguments) -> [UInt8]? {
-    guard let script = call.argument(1) else { return nil }
-    if call.matches(0, "EVAL") || call.matches(0, "EVAL_RO") { return Array(script) }
-    guard call.matches(0, "EVALSHA") || call.matches(0, "EVALSHA_RO") else { return nil }
-    return context.scripts.loadCommand(of: String(decoding: script, as: UTF8.self))
+  /// The source of the script that a command runs, if that is known.
+  func scriptSource(of call: RequestArguments) -> ScriptSource? {
+    if call.matches(0, "EVAL") || call.matches(0, "EVAL_RO") {
+      return call.argument(1).map { ScriptSource($0) }
+    }
+    let load = ScriptDigest(calledBy: call).flatMap(context.scripts.loadCommand(of:))
+    return load.map { ScriptSource($0) }
   }
 }

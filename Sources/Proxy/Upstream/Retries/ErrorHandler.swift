@@ -28,12 +28,15 @@ struct ErrorHandler: UpstreamComponent {
     let isScript = isAppScript || entry.kind == .sessionCall || isRepairScriptFirst(link)
     noteTrouble(reply, isScript: isScript)
     let rejection = ServerReply.rejection(reply, isScript: isScript)
+    if rejection != nil { upstream.unsteadyMilliseconds = now }
     func deferRejected(refusal: UnsafeRawBufferPointer?, pause: Int64) -> Bool {
       guard isAppScript, let rejection else {
         return deferFirst(link, refusal: refusal, retryMilliseconds: now + pause)
       }
-      return deferScript(
-        link, .rejected(rejection), reply, refusal: refusal, retryMilliseconds: now + pause)
+      return isProvenBySource(link, rejection, reply)
+        && deferFirst(link, refusal: refusal, retryMilliseconds: now + pause)
+        || deferScript(
+          link, .rejected(rejection), reply, refusal: refusal, retryMilliseconds: now + pause)
     }
     switch ServerReply.read(reply, isScript: isScript) {
     case .passThrough: return ServerReply.isOutOfMemory(reply) && endUncertainRetry(link, entry)
@@ -70,15 +73,19 @@ struct ErrorHandler: UpstreamComponent {
     -> Bool
   {
     guard entry.kind.hasPosition, entry.tries < Self.scriptTriesMax || entry.kind == .sessionCall,
-      let load = scriptOfFirst(link)
+      let script = scriptOfFirst(link)
     else { return false }
-    if isAppScriptFirst(link), ScriptProbe.mayImitateErrors(load) {
-      return deferScript(
-        link, .missing(load: load), reply, refusal: reply,
-        retryMilliseconds: entry.tries == 0 ? now : now + 100)
+    // If the script is being loaded, it is known to be missing, and a probe would come too late.
+    if !upstream.scriptLoads.isLoading(script.digest, on: link.id) {
+      let load = script.load()
+      if isAppScriptFirst(link), ScriptSource(load).mayImitateErrors {
+        return deferScript(
+          link, .missing(script.digest, load: load), reply, refusal: reply,
+          retryMilliseconds: entry.tries == 0 ? now : now + 100)
+      }
+      if case .leased = link.purpose { return repeatLeased(link, entry, behind: load) }
+      upstream.scriptLoader.load(script.digest, by: load, on: link)
     }
-    if case .leased = link.purpose { return repeatLeased(link, entry, behind: load) }
-    load.withUnsafeBytes { upstream.enqueue($0, .nobody, 0, .own, on: link) }
     // Retry immediately, or after a pause if loading the script has not helped.
     let isFirst = !hasLoaded(entry)
     return deferFirst(link, refusal: reply, retryMilliseconds: isFirst ? now : now + 100)
@@ -112,27 +119,20 @@ struct ErrorHandler: UpstreamComponent {
     return client.sessionRuns[entry.position]?.loadedGeneration == upstream.view.generation
   }
 
-  /// The `SCRIPT LOAD` for the `EVALSHA` that is being answered, if an app once loaded that script
-  /// here.
-  private func scriptOfFirst(_ link: Link) -> [UInt8]? {
-    guard let entry = link.queue.entries.first, let command = reader.first(of: link) else {
-      return nil
-    }
+  /// The script of the `EVALSHA` that is being answered, if it is known, and its `SCRIPT LOAD`.
+  private func scriptOfFirst(_ link: Link) -> (digest: ScriptDigest, load: () -> [UInt8])? {
+    guard let entry = link.queue.entries.first, let command = reader.first(of: link),
+      let digest = reader.withArguments(command, ScriptDigest.init(calledBy:))
+    else { return nil }
     if entry.kind == .sessionCall {
       guard let script = clients[entry.client]?.sessionRuns[entry.position]?.call?.script else {
         return nil
       }
-      let load = [UInt8].command(["SCRIPT", "LOAD", script.source])
-      return load
+      return (digest, { .command(["SCRIPT", "LOAD", script.source]) })
     }
-    // A client that may flush scripts must see that they are gone.
-    guard !configuration.opened.contains("SCRIPT|FLUSH") else { return nil }
-    return reader.withArguments(command) { arguments in
-      arguments.argument(1).flatMap {
-        let digest = String(decoding: $0, as: UTF8.self)
-        return context.scripts.loadCommand(of: digest)
-      }
-    }
+    let position = entry.position + UInt64(entry.answered)
+    guard position >= clients[entry.client]?.deferred.unknownScriptsEnd ?? 0 else { return nil }
+    return upstream.scriptLoader.loadCommand(of: digest).map { load in (digest, { load }) }
   }
 
   /// Defers the rejected command that is being answered. The client's later reads are repeated too,
@@ -155,14 +155,7 @@ struct ErrorHandler: UpstreamComponent {
     upstream.retries.deferCommand(
       due, command, of: client, on: link, isUnknown: false, refusal: refusal.map { Array($0) },
       retryMilliseconds: retryMilliseconds, deadlineMilliseconds: deadlineMilliseconds)
-    let deadline =
-      client.sessionRuns[due.position]?.deadlineMilliseconds ?? client.deadline.milliseconds
-    // If its client has other commands in flight, it has to wait for them in any case.
-    if client.deferred.last.retryMilliseconds <= now, link.queue.entries.first?.client != client.id,
-      now < deadline
-    {
-      upstream.retries.resendDue(link)
-    }
+    if client.deferred.last.retryMilliseconds <= now { link.deferred.hasDueCommand = true }
     return true
   }
 

@@ -29,12 +29,13 @@ struct Retries: UpstreamComponent {
     if isUnknown || due.position < client.deferred.mayHaveRunBefore && isIdempotentWrite {
       client.deferred.noteUncertainAttempt(at: due.position, answered: client.order.answered)
     }
+    let retryMilliseconds = client.deferred.retry(retryMilliseconds)
     let command = DeferredCommand(
       due: due, bytes: bytes, facts: facts, refusal: refusal, isReplyLost: isReplyLost,
       isUnknown: client.deferred.hasUncertainAttempt(at: due.position),
       deadlineMilliseconds: deadlineMilliseconds
-        ?? context.deadline(of: client, due.position, sentMicroseconds: due.sentMicroseconds),
-      retryMilliseconds: client.deferred.retry(retryMilliseconds), probe: probe,
+        ?? context.masterDeadline(of: client, due.position, sentMicroseconds: due.sentMicroseconds),
+      isPaused: retryMilliseconds > now, retryMilliseconds: retryMilliseconds, probe: probe,
       unconfirmed: unconfirmed)
     link.deferred.add(command, isLast: client.deferred.add(command))
     if due.kind.hasPosition { context.budget.charge(client, bytes.count) }
@@ -67,6 +68,13 @@ struct Retries: UpstreamComponent {
     if upstream.held.gate.isClosed, !link.deferred.isEmpty { upstream.probeReplicas() }
   }
 
+  /// Sends the commands that a batch of replies has made due. This looks at every deferred command,
+  /// so it must not run for each reply.
+  func resendAfterBatch(_ link: Link) {
+    link.deferred.hasDueCommand = false
+    resendDue(link)
+  }
+
   func resend(_ command: DeferredCommand, on link: Link) {
     guard let client = clients[command.due.client] else { return releaseBudget(command) }
     client.deferred.removeOne()
@@ -81,6 +89,9 @@ struct Retries: UpstreamComponent {
       releaseBudget(command)
       upstream.delegate?.sessionCallOutdated(client, command.due.position)
       return
+    }
+    if command.due.kind != .sessionCall {
+      reader.withArguments(command.bytes) { upstream.scriptLoader.loadAhead(of: $0, on: link) }
     }
     command.bytes.withUnsafeBytes {
       upstream.enqueue(
@@ -132,9 +143,9 @@ struct Retries: UpstreamComponent {
     else { return }
     var behind = WritesBehind()
     behind.add(write, .uncertain)
-    endSuperseded(link, by: [client.id: behind], before: [client.id: position])
+    endSuperseded(link, of: client, by: behind, before: position)
     client.deferred.forgetKeys()
-    for command in link.deferred.commands where command.due.client == client.id {
+    for command in link.deferred.commands(of: client.id) {
       client.deferred.note(command.facts.keys)
     }
   }
@@ -174,31 +185,42 @@ struct Retries: UpstreamComponent {
   func endSuperseded(
     _ link: Link, by writes: [ClientID: WritesBehind], before positions: [ClientID: UInt64]
   ) {
+    for (id, position) in positions.sorted(by: { $0.key.slot < $1.key.slot }) {
+      guard let client = clients[id], let behind = writes[id] else { continue }
+      endSuperseded(link, of: client, by: behind, before: position)
+    }
+  }
+
+  private func endSuperseded(
+    _ link: Link, of client: Client, by writes: WritesBehind, before position: UInt64
+  ) {
+    guard client.origin.keepsOrder else { return }
     var writes = writes
     var decisions: [Bool] = []
-    for command in link.deferred.commands.reversed() {
-      let id = command.due.client
-      let isSuperseded =
-        command.due.position < positions[id] ?? 0
-        && clients[id]?.origin.keepsOrder == true
-        && writes[id]?.supersedes(command.facts) == true
+    for command in link.deferred.commands(of: client.id).reversed() {
+      let isSuperseded = command.due.position < position && writes.supersedes(command.facts)
       if isSuperseded, command.isUnknown || command.unconfirmed != nil {
-        writes[id]?.add(command.facts, .uncertain)
+        writes.add(command.facts, .uncertain)
       }
       decisions.append(isSuperseded)
     }
-    for command in link.deferred.take(where: { _ in decisions.removeLast() }) {
+    for command in link.deferred.take(of: client.id, where: { _ in decisions.removeLast() }) {
       giveUp(command, ErrorReply.overtaken)
     }
   }
 
-  /// Answers scripts with their own error, because no probe has confirmed it as a rejection.
-  ///
-  /// - Parameter probeNumber: Selects the script that waits for this probe; nil selects all.
-  func endUnconfirmed(_ link: Link, probeNumber: UInt64? = nil) {
-    let scripts = link.deferred.take { command in
-      command.unconfirmed.map { probeNumber == nil || $0.probeNumber == probeNumber } ?? false
-    }
+  /// Answers all scripts that wait for a probe with their own errors.
+  func endUnconfirmed(_ link: Link) {
+    endUnconfirmed(link.deferred.take { $0.unconfirmed != nil }, on: link)
+  }
+
+  /// Answers a script with its own error, because its probe has not confirmed it as a rejection.
+  func endUnconfirmed(_ link: Link, of client: ClientID, probeNumber: UInt64) {
+    let scripts = link.deferred.take(of: client) { $0.unconfirmed?.probeNumber == probeNumber }
+    endUnconfirmed(scripts, on: link)
+  }
+
+  private func endUnconfirmed(_ scripts: [DeferredCommand], on link: Link) {
     for script in scripts {
       endSuperseded(link, byExecuted: script.facts, at: script.due.position)
       if let error = script.unconfirmed { endRefused(script, error.reply) }
@@ -212,7 +234,10 @@ struct Retries: UpstreamComponent {
   }
 
   func expire(_ link: Link, all: Bool = false) {
-    expire(link) { all || $0.deadlineMilliseconds <= now }
+    expire(link) { command in
+      let deadline = command.deadlineMilliseconds
+      return all || deadline <= now && (command.isPaused || !upstream.hasGrace(after: deadline))
+    }
   }
 
   func expire(_ link: Link, where isOver: (DeferredCommand) -> Bool) {
@@ -238,6 +263,12 @@ struct Retries: UpstreamComponent {
   /// - Parameter text: The error, unless the command may have been executed.
   private func giveUp(_ command: DeferredCommand, _ text: String) {
     if let error = command.unconfirmed { return endRefused(command, error.reply) }
+    // Client libraries recover from `NOSCRIPT`, and the master is not at fault.
+    if let refusal = command.refusal, command.due.kind != .sessionCall, !command.isUnknown,
+      upstream.view.isServing, refusal.withUnsafeBytes(ServerReply.isScriptNotStarted)
+    {
+      return endRefused(command, refusal)
+    }
     end(command, command.isUnknown ? .uncertain : .unexecuted(text))
   }
 

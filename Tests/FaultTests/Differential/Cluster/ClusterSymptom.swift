@@ -12,12 +12,6 @@ struct ClusterSymptom: Sendable {
   let matches: @Sendable (Exchange, [Request]) -> Bool
 
   static let all = [
-    ClusterSymptom(fault: .scriptMissingInTransaction, isIntermittent: true) { exchange, executed in
-      exchange.request.name == "EXEC" && lacksScript(exchange, executed)
-    },
-    ClusterSymptom(fault: .knownScriptIsNotLoaded, isIntermittent: true) { exchange, executed in
-      exchange.request.name != "EXEC" && lacksScript(exchange, executed)
-    },
     ClusterSymptom(fault: .scriptExistsMissesEvaluatedScript, keepsState: { _ in true }) {
       exchange, _ in
       exchange.request.name == "SCRIPT|EXISTS" && differs(exchange, plain: "1", holdfast: "0")
@@ -69,13 +63,6 @@ struct ClusterSymptom: Sendable {
         && exchange.isHoldfastNil
     },
   ]
-
-  private static func lacksScript(_ exchange: Exchange, _ executed: [Request]) -> Bool {
-    let error = Array("-NOSCRIPT ".utf8)
-    func count(_ frames: [[UInt8]]) -> Int { Array(frames.joined()).ranges(of: error).count }
-    return executed.contains { $0.name.hasPrefix("EVALSHA") }
-      && count(exchange.holdfast) > count(exchange.plain)
-  }
 
   /// Whether the replies differ only in having one digit in place of another.
   private static func differs(
