@@ -36,6 +36,27 @@ import Testing
     }
   }
 
+  @Test(arguments: [3, 130]) func repliesCountOnlyLiveSessions(live: Int) async throws {
+    try await withSessions { _, runner in
+      for _ in 0..<live { _ = try runner.create("a", "USER", "u") }
+      try Self.addExpired(runner, to: runner.keys.index(ofUser: bytes("u")), "s", score: "9e12")
+      let kept = try runner.create("a", "USER", "u")
+      let largest: RESPValue = live < 100 ? .null : .integer(Int64(live + 1))
+      #expect(try runner.run("STATS", "ACTIVE")["largest_user"] == largest)
+      let logout = try runner.run([bytes("LOGOUTALL"), bytes("u"), bytes("EXCEPT"), kept])
+      #expect(logout["count"] == .integer(Int64(live)))
+      #expect(try runner.run("LOGOUTALL", "u")["count"] == .integer(1), "before the cleanup")
+    }
+  }
+
+  @Test func aVeryLargeIndexIsSampled() async throws {
+    try await withSessions({ $0.perUserMax = 5000 }) { _, runner in
+      for _ in 0..<1400 { _ = try runner.create("a", "USER", "u") }
+      #expect(try runner.run("STATS", "ACTIVE")["largest_user"] == .integer(1400))
+      #expect(runner.calls.reduce(0) { $0 + $1.leadCount + 1 } < 1400)
+    }
+  }
+
   @Test func listFillsItsPageWithLiveSessions() async throws {
     try await withSessions { _, runner in
       for _ in 0..<3 { _ = try runner.create("a", "USER", "u") }

@@ -32,6 +32,9 @@ extension SessionContext {
 /// session is given that epoch first. Before the reply, the first page of sessions is replaced with
 /// tombstones, and all attached keys are deleted.
 struct UserLogout: Procedure {
+  /// Bounds how long counting delays the reply.
+  private static let countedMax: Int64 = 10_000
+
   var flow: Flow<Self>
   private let user: [UInt8]
   private let nonce: [UInt8]
@@ -39,8 +42,10 @@ struct UserLogout: Procedure {
   /// The index entry of the attached key to keep.
   private let spared: [UInt8]
   private var tries = 0
-  /// Revoked sessions that have no tombstone yet.
+  /// The index entries beyond the first page, whose sessions have no tombstone yet.
   private var left: Int64 = 0
+  /// How many of those sessions were live.
+  private var liveLeft: Int64 = 0
   /// Nil until the epoch has changed.
   private var denial: PendingDenial?
   private(set) var pendingDenials: [PendingDenial] = []
@@ -129,8 +134,19 @@ struct UserLogout: Procedure {
       // Only sessions of the former epoch count.
       work.flow.epochs.ofUser = former
       return work.end(page.filter { $0.member != work.spared }, revocation) { work, _ in
-        work.detach(work.user, sparing: work.spared) { $0.detachFromIndex(after: page) }
+        work.countLeft { work in
+          work.detach(work.user, sparing: work.spared) { $0.detachFromIndex(after: page) }
+        }
       }
+    }
+  }
+
+  /// An index entry outlives a session that expires by idle time, so the entries are examined.
+  private mutating func countLeft(then next: @escaping Next) -> SessionStep {
+    guard left > 0 else { return next(&self) }
+    return countLive(of: user, except: except?.member, sampleMax: Self.countedMax) { work, count in
+      work.liveLeft = count
+      return next(&work)
     }
   }
 
@@ -177,7 +193,7 @@ struct UserLogout: Procedure {
       work.confirmRevocation { work, isReplicated in
         let isConfirmed = isReplicated && !work.mayHaveLostDeletions
         if !isConfirmed { work.deny() }
-        let count = work.left.addingClamped(Int64(work.flow.revoked.all.count))
+        let count = work.liveLeft.addingClamped(Int64(work.flow.revoked.all.count))
         return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed && !hasEvicted))
       }
     }

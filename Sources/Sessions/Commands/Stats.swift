@@ -80,6 +80,10 @@ extension RESPValue {
 
 /// `SESSION.STATS ACTIVE`: the number of unexpired sessions, and the most that one user has.
 struct ActiveCount: Procedure {
+  /// Every host polls this command for its metrics. The limit is slightly above the default of
+  /// `sessions.perUserMax`.
+  private static let countedMax: Int64 = 1100
+
   var flow: Flow<Self>
 
   mutating func begin() -> SessionStep {
@@ -95,13 +99,31 @@ struct ActiveCount: Procedure {
       let sizes = users.map {
         RedisCall.command("ZCARD", movable: [work.keys.index(ofUser: $0)]).optional
       }
-      return work.send(sizes) { _, sizes in
-        let most = sizes.compactMap(\.clampedInteger).max() ?? 0
-        return .reply(
-          .map([
-            ("active", active), ("largest_user", most > 0 ? .integer(most) : .null),
-            ("layout", replies[2]),
-          ]))
+      return work.send(sizes) { work, sizes in
+        let indexes = zip(users, sizes).map { (user: $0, size: $1.clampedInteger ?? 0) }
+        return work.findLargest(in: indexes.sorted { $0.size > $1.size }[...], above: 0) {
+          _, most in
+          let isCrowded = most >= StatisticsScript.crowdedFrom
+          return .reply(
+            .map([
+              ("active", active), ("largest_user", isCrowded ? .integer(most) : .null),
+              ("layout", replies[2]),
+            ]))
+        }
+      }
+    }
+  }
+
+  /// Counts live sessions, from the largest index down, until no index can have more than `most`.
+  private mutating func findLargest(
+    in indexes: ArraySlice<(user: [UInt8], size: Int64)>, above most: Int64,
+    then next: @escaping Then<Int64>
+  ) -> SessionStep {
+    guard let index = indexes.first, index.size > most, index.size >= StatisticsScript.crowdedFrom
+    else { return next(&self, most) }
+    return readEpochs(of: index.user) { work, _ in
+      work.countLive(of: index.user, sampleMax: Self.countedMax) { work, count in
+        work.findLargest(in: indexes.dropFirst(), above: max(most, count), then: next)
       }
     }
   }

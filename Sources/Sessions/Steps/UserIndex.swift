@@ -90,6 +90,15 @@ struct IndexTally: Sendable {
   fileprivate var pages = 0
 }
 
+/// The progress of ``Procedure/countLive(of:except:sampleMax:then:)``.
+private struct LiveCount: Sendable {
+  let user: [UInt8]
+  let spared: [UInt8]?
+  let sampleMax: Int64
+  var examined: Int64 = 0
+  var live: Int64 = 0
+}
+
 // Steps that examine and revoke a user's sessions, a page at a time.
 extension Procedure {
   /// Bounds a scan, whatever Redis returns.
@@ -235,8 +244,7 @@ extension Procedure {
     of user: [UInt8], prunes: Bool, pauseMilliseconds: Int64 = 0, from cursor: [UInt8] = bytes(0),
     _ tally: IndexTally = IndexTally(), then next: @escaping Then<IndexTally>
   ) -> SessionStep {
-    let page = [cursor, bytes("COUNT"), bytes(Fragment.pageEntries)]
-    return send([.command("ZSCAN", movable: [keys.index(ofUser: user)], page)]) { work, replies in
+    send([scanning(user, from: cursor)]) { work, replies in
       guard let parts = replies[0].elements, parts.count == 2, let cursor = parts[0].bulk else {
         return .unexpected
       }
@@ -260,6 +268,48 @@ extension Procedure {
           return work.pause(milliseconds: pauseMilliseconds, then: nextPage)
         }
       }
+    }
+  }
+
+  /// Counts a user's sessions that are live under ``Flow/epochs``, and changes nothing. After
+  /// `sampleMax` entries, the count is extrapolated to the whole index.
+  mutating func countLive(
+    of user: [UInt8], except spared: [UInt8]? = nil, sampleMax: Int64,
+    then next: @escaping Then<Int64>
+  ) -> SessionStep {
+    let count = LiveCount(user: user, spared: spared, sampleMax: sampleMax)
+    return send([scanning(user, from: bytes(0))]) { $0.countLive(count, in: $1[0], then: next) }
+  }
+
+  private func scanning(_ user: [UInt8], from cursor: [UInt8]) -> RedisCall {
+    let page = [cursor, bytes("COUNT"), bytes(Fragment.pageEntries)]
+    return .command("ZSCAN", movable: [keys.index(ofUser: user)], page)
+  }
+
+  /// Examines a page of the index, and requests the next page in the same round trip.
+  private mutating func countLive(
+    _ earlier: LiveCount, in page: RESPValue, then next: @escaping Then<Int64>
+  ) -> SessionStep {
+    guard let parts = page.elements, parts.count == 2, let cursor = parts[0].bulk else {
+      return .unexpected
+    }
+    let entries = IndexEntry.all(in: parts[1])
+    let sessions = entries.filter { $0.stored != nil && $0.member != earlier.spared }
+    let examined = earlier.examined + Int64(max(1, entries.count))
+    let (isComplete, isSampled) = (cursor == bytes(0), examined >= earlier.sampleMax)
+    var calls = sessions.map { peeking($0, of: earlier.user, false) }
+    if !isComplete {
+      let size = RedisCall.command("ZCARD", movable: [keys.index(ofUser: earlier.user)])
+      calls.append(isSampled ? size : scanning(earlier.user, from: cursor))
+    }
+    return send(calls) { work, replies in
+      var count = earlier
+      count.examined = examined
+      count.live += Int64(zip(sessions, replies).count { EntryStatus($0, $1).isLive })
+      guard !isComplete, let last = replies.last else { return next(&work, count.live) }
+      guard isSampled else { return work.countLive(count, in: last, then: next) }
+      let size = min(max(last.clampedInteger ?? 0, examined), 1 << 32)
+      return next(&work, count.live * size / examined)
     }
   }
 
