@@ -88,15 +88,20 @@ let package = Package(
       swiftSettings: strict),
     .target(name: "Resolver", dependencies: nio, swiftSettings: strict),
     .target(
+      name: "TLSClient", dependencies: [.product(name: "NIOCore", package: "swift-nio"), nioTLS],
+      swiftSettings: strict),
+    .target(
       name: "SentinelMonitor",
-      dependencies: ["Doctor", "Failover", "Platform", "RESP", "RESPClient", "Resolver", nioTLS]
-        + nio,
+      dependencies: [
+        "Doctor", "Failover", "Platform", "RESP", "RESPClient", "Resolver", "TLSClient", nioTLS,
+      ] + nio,
       swiftSettings: strict),
     .systemLibrary(name: "CLinux"),
     .target(
       name: "Gateway",
       dependencies: [
-        "CLinux", "Failover", "Platform", "Proxy", "RESP", "Resolver", "Sessions", nioTLS,
+        "CLinux", "Failover", "Platform", "Proxy", "RESP", "Resolver", "Sessions", "TLSClient",
+        nioTLS,
         .product(name: "NIOTLS", package: "swift-nio"),
       ] + nio,
       swiftSettings: strict),

@@ -9,6 +9,7 @@ import NIOSSL
 import NIOTLS
 import Proxy
 import Resolver
+import TLSClient
 
 /// Terminates TLS on NIO channels. Each connection is relayed through a socket pair, so its worker
 /// sees only plaintext.
@@ -44,8 +45,6 @@ struct TLSRelay: Sendable {
     ended: @escaping @Sendable (LinkEvent) -> Void
   ) -> EventLoopFuture<CInt> {
     let literal = try? SocketAddress(ipAddress: address.host, port: address.port)
-    // The certificate is verified against the name, or against the address if there is no name.
-    let serverName = tls.serverName ?? (literal == nil ? address.host : nil)
     let loop = group.next()
     let agreed = loop.makePromise(of: CInt.self)
     let bootstrap = ClientBootstrap(group: loop)
@@ -57,10 +56,9 @@ struct TLSRelay: Sendable {
       .channelOption(.tcpOption(.init(rawValue: TCP_KEEPCNT)), value: 3)
       .channelInitializer { [handshakeLimit, linger] channel in
         channel.eventLoop.makeCompletedFuture {
-          let pipeline = channel.pipeline.syncOperations
-          try pipeline.addHandler(
-            NIOSSLClientHandler(context: tls.context(), serverHostname: serverName))
-          try pipeline.addHandler(
+          try TLSClient.addHandlers(
+            to: channel, context: tls.context(), host: address.host, serverName: tls.serverName)
+          try channel.pipeline.syncOperations.addHandler(
             OuterHandler(
               agreed: agreed, handshakeLimit: handshakeLimit, linger: linger, ended: ended))
         }
@@ -184,7 +182,9 @@ private final class OuterHandler: ChannelInboundHandler {
   }
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    if error is NIOSSLError || error is BoringSSLError || error is NIOSSLExtraError {
+    if let error = error as? CertificateError {
+      failure = .tlsFailed(error.description)
+    } else if error is NIOSSLError || error is BoringSSLError || error is NIOSSLExtraError {
       failure = .tlsFailed(TLSFailure.text("\(error)"))
     }
     if !isAgreed { agreed.fail(TLSRelayError(event: failure)) }

@@ -17,6 +17,7 @@ package struct RunningDaemon: Sendable {
   let troubles: Troubles
   let samples = SessionSamples()
   let recorder = TrafficRecorder()
+  let certificates = CertificateWatch()
   let version: String
   private let started = ContinuousClock.now
 
@@ -79,6 +80,7 @@ package struct RunningDaemon: Sendable {
     snapshot.activeSessions = samples.active
     snapshot.largestUserSessions = samples.largestUser
     snapshot.keysWithoutTTL = samples.withoutTTL
+    snapshot.certificateEnds = certificates.ends
     return snapshot
   }
 

@@ -47,6 +47,8 @@ struct Snapshot: Sendable {
   var largestUserSessions: Int64?
   /// Session keys without a TTL, or nil before the first scan.
   var keysWithoutTTL: Int64?
+  /// When certificates expire, in seconds since 1970, by setting or server address.
+  var certificateEnds: [String: Int] = [:]
   /// Whether the last reload succeeded.
   var areSettingsTaken: Bool { !troubles.contains { $0.part == Reloader.part } }
 

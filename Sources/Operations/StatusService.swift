@@ -21,7 +21,13 @@ package struct StatusService: Service {
 
   /// Follows the monitor until the daemon stops.
   package func run() async throws {
-    await cancelWhenGracefulShutdown { await follow() }
+    await cancelWhenGracefulShutdown {
+      await withTaskGroup(of: Void.self) { tasks in
+        tasks.addTask { await daemon.certificates.watch(daemon.monitor, daemon.live) }
+        await follow()
+        tasks.cancelAll()
+      }
+    }
   }
 
   private func follow() async {

@@ -5,9 +5,7 @@ public import Doctor
 import Failover
 import Glibc
 import NIOCore
-import NIOSSL
 import RESP
-import Synchronization
 
 extension DeploymentFacts.Server {
   init(_ address: NodeAddress) { self.init(host: address.host, port: address.port) }
@@ -232,26 +230,6 @@ extension SentinelMonitor {
         end: await refusedCertificateEnd(error, address, configuration.redisTLS))
     }
     return report
-  }
-
-  /// The expiry of the certificate that made a connection fail; nil after other failures. The TLS
-  /// library does not say why it rejects a certificate, and expiry is the most common cause.
-  private func refusedCertificateEnd(
-    _ error: ConnectionError, _ address: NodeAddress, _ tls: TLS?
-  ) async -> Int? {
-    guard case .tls = error.failure, let tls else { return nil }
-    let end = Mutex<Int?>(nil)
-    let connection = try? await RESPConnection.connect(
-      to: address, tls: tls, names: configuration.names,
-      timeoutMilliseconds: Self.askMilliseconds, group: group,
-      verify: { certificates, verdict in
-        end.withLock { $0 = certificates.first?.notValidAfter }
-        verdict.succeed(.failed)
-      })
-    // The handshake fails, so nothing is sent.
-    _ = try? await connection?.ask([["PING"]], timeoutMilliseconds: Self.askMilliseconds)
-    connection?.close()
-    return end.withLock { $0 }
   }
 
   /// Whether a node answers without a password; nil if unknown.

@@ -8,6 +8,7 @@ import NIOSSL
 import RESP
 import RESPClient
 import Resolver
+import TLSClient
 
 /// Why a connection gave no answer.
 struct ConnectionError: Error {
@@ -63,14 +64,14 @@ struct RESPConnection: Sendable {
       .channelOption(.tcpOption(.tcp_nodelay), value: 1)
       .channelInitializer { channel in
         channel.eventLoop.makeCompletedFuture {
-          if let tls {
-            let name = tls.serverName ?? (literal == nil ? address.host : nil)
-            let context = tls.context()
+          if let tls, let verify {
+            let name = TLSClient.indication(for: tls.serverName ?? address.host)
             try channel.pipeline.syncOperations.addHandler(
-              verify.map {
-                try NIOSSLClientHandler(
-                  context: context, serverHostname: name, customVerificationCallback: $0)
-              } ?? NIOSSLClientHandler(context: context, serverHostname: name))
+              NIOSSLClientHandler(
+                context: tls.context(), serverHostname: name, customVerificationCallback: verify))
+          } else if let tls {
+            try TLSClient.addHandlers(
+              to: channel, context: tls.context(), host: address.host, serverName: tls.serverName)
           }
           try setup.prepare(channel)
         }
@@ -169,6 +170,7 @@ struct RESPConnection: Sendable {
     case NIOSSLError.handshakeFailed(.sslError(let stack))
     where stack.contains(.eofDuringHandshake):
       .unreachable("the connection was closed")
+    case let error as CertificateError: .tls(error.description)
     case is NIOSSLError, is BoringSSLError, is NIOSSLExtraError:
       .tls(TLSFailure.text("\(error)"))
     case let error where isRefusal(error): .refused

@@ -156,10 +156,11 @@ extension KeyTable {
       "Private key for the client certificate (PEM). Defaults to the credential `tls-key`."),
     Field(
       "serverName", \.serverName, .optional(.word("a host name", bytesMax: 253)),
-      "Name expected in server certificates, by default the host being connected to.",
+      "Name or IP address expected in server certificates, by default the host being connected to.",
       details:
         "Sentinel reports IP addresses, so certificates that list only names need this setting or "
-        + "`resolve-hostnames yes` on the sentinels."
+        + "`resolve-hostnames yes` on the sentinels. An IP address, or a name with an underscore, "
+        + "must equal a subject alternative name; wildcards do not match it."
     ),
     Field(
       "verify", \.verify, .choice,

@@ -7,32 +7,50 @@ import Testing
 struct Certificates: Sendable {
   let folder: String
 
+  private static let newKey = [
+    "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+  ]
+  private static let new = ["req", "-x509", "-days", "2"] + newKey
+
   init(in folder: TestFolder) async throws {
     self.folder = folder.path
-    let new = [
-      "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2",
-    ]
     for authority in ["ca", "other-ca"] {
       try await Self.openssl(
-        ["req", "-x509"] + new + [
+        Self.new + [
           "-subj", "/CN=\(authority)", "-keyout", "\(authority).key", "-out", "\(authority).pem",
         ], folder)
     }
     let subjects = [
       ("addressed", "IP:127.0.0.1"), ("named", "DNS:redis.test"), ("localhost", "DNS:localhost"),
     ]
-    for (name, alternative) in subjects {
-      try await Self.openssl(
-        ["req", "-x509"] + new + [
-          "-CA", "ca.pem", "-CAkey", "ca.key", "-subj", "/CN=\(name)",
-          "-addext", "subjectAltName=\(alternative)", "-addext", "basicConstraints=CA:FALSE",
-          "-keyout", "\(name).key", "-out", "\(name).pem",
-        ], folder)
-    }
+    for (name, alternatives) in subjects { try await issue(name, alternatives, in: folder) }
+  }
+
+  func issue(_ name: String, _ alternatives: String, in folder: TestFolder) async throws {
+    try await Self.openssl(
+      Self.new + [
+        "-CA", "ca.pem", "-CAkey", "ca.key", "-subj", "/CN=\(name)",
+        "-addext", "subjectAltName=\(alternatives)", "-addext", "basicConstraints=CA:FALSE",
+        "-keyout", "\(name).key", "-out", "\(name).pem",
+      ], folder)
+  }
+
+  /// Issues a certificate for 127.0.0.1 that expires in the same second.
+  func issueExpired(_ name: String, in folder: TestFolder) async throws {
+    try await Self.openssl(
+      ["req", "-new"] + Self.newKey + [
+        "-subj", "/CN=\(name)", "-addext", "subjectAltName=IP:127.0.0.1",
+        "-keyout", "\(name).key", "-out", "\(name).csr",
+      ], folder)
+    try await Self.openssl(
+      [
+        "x509", "-req", "-days", "0", "-copy_extensions", "copy", "-CA", "ca.pem",
+        "-CAkey", "ca.key", "-in", "\(name).csr", "-out", "\(name).pem",
+      ], folder)
   }
 
   private static func openssl(_ arguments: [String], _ folder: TestFolder) async throws {
-    let files = ["-keyout", "-out", "-CA", "-CAkey"]
+    let files = ["-in", "-keyout", "-out", "-CA", "-CAkey"]
     var all: [String] = []
     for argument in arguments {
       let isFile = all.last.map { files.contains($0) } ?? false

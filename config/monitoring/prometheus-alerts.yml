@@ -200,6 +200,19 @@ groups:
             +select.
           runbook: "troubleshooting.md in the manual, section HoldfastDatabaseRefused"
 
+      - alert: HoldfastCertificateExpires
+        expr: (holdfast_certificate_expiry_timestamp_seconds - time()) / 86400 < 14
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: the certificate of {{ $labels.certificate }}
+            {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ printf "%.1f" $value }} days{{ end }}
+          description: >-
+            New TLS connections fail with an expired certificate, including those after a failover. Renew it; `holdfast
+            doctor` shows how to load the new one.
+          runbook: "troubleshooting.md in the manual, section HoldfastCertificateExpires"
+
       - alert: HoldfastPasswordsGuessed
         expr: rate(holdfast_wrong_passwords_total[5m]) > 1
         for: 5m

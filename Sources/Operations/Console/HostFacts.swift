@@ -3,7 +3,6 @@ import Doctor
 import Failover
 import Gateway
 import Glibc
-import NIOSSL
 import Proxy
 import Sessions
 import Settings
@@ -37,21 +36,12 @@ extension DeploymentFacts {
     replyBytesMax = settings.gateway.proxy.outputBytesPerClientMax
     backlogMax = HostLimits.backlogMax
     backlogNeeded = settings.listen.backlog
-    let (redis, sentinel, tcp) = (settings.redis.tls, settings.sentinel.tls, settings.tcp)
+    let (redis, sentinel) = (settings.redis.tls, settings.sentinel.tls)
     readableSecrets = settings.readableSecrets.map { NamedFile(key: $0.key, path: $0.path) }
     unverifiedTLS = [("redis.tls.verify", redis), ("sentinel.tls.verify", sentinel)]
       .filter { $0.1.enabled && $0.1.verify == .none }.map(\.0)
-    certificates = [
-      ("redis.tls.certificateFile", redis.certificateFile), ("redis.tls.caFile", redis.caFile),
-      ("sentinel.tls.certificateFile", sentinel.certificateFile),
-      ("sentinel.tls.caFile", sentinel.caFile), ("tcp.certificateFile", tcp.certificateFile),
-      ("metrics.certificateFile", settings.metrics.certificateFile),
-    ].compactMap { key, path in
-      // A file with many authorities often has one that expires; others replace it.
-      guard let path,
-        let ends = try? NIOSSLCertificate.fromPEMBytes(PEMFile(path).bytes).map(\.notValidAfter),
-        let end = key.hasSuffix("caFile") ? ends.max() : ends.min()
-      else { return nil }
+    certificates = settings.certificateFiles.compactMap { key, path in
+      guard let end = CertificateWatch.end(ofFile: path, key: key) else { return nil }
       return NamedFile(key: key, path: path, daysLeft: Self.daysLeft(until: end, now: time(nil)))
     }
   }

@@ -58,6 +58,12 @@ extension Metric {
       help: "1 for each degraded component, such as an unreadable certificate."
     ) { $0.troubles.map { Sample(1, ("part", $0.part)) } },
     Metric(
+      name: "holdfast_certificate_expiry_timestamp_seconds", kind: .gauge,
+      help: "Expiry of each certificate file and of each server's certificate, in Unix time."
+    ) { snapshot in
+      snapshot.certificateEnds.sorted { $0.key < $1.key }.map { Sample($1, ("certificate", $0)) }
+    },
+    Metric(
       name: "holdfast_events_total", kind: .counter, help: "Log events, including suppressed ones."
     ) { snapshot in
       // Zeros are exported too, because Prometheus sees no increase in a series that starts at 1.

@@ -28,6 +28,8 @@ tests:
       - {series: 'holdfast_nomaster_total{instance="failing"}', values: '0x40'}
       - {series: 'holdfast_overloaded_total{instance="failing"}', values: '0x40'}
       - {series: 'holdfast_uncertain_total{instance="failing"}', values: '0x32 1x8'}
+      - {series: 'holdfast_certificate_expiry_timestamp_seconds{instance="expiring", certificate="a"}', values: '864000x40'}
+      - {series: 'holdfast_certificate_expiry_timestamp_seconds{instance="expiring", certificate="b"}', values: '8640000x40'}
       - {series: 'holdfast_possibly_lost_writes_total{instance="lost"}', values: '0x8 2x32'}
       - {series: 'holdfast_failovers_lossy_total{instance="lossy"}', values: '0x8 1x32'}
       - {series: 'holdfast_master_refuses{instance="refuses"}', values: '1x40'}
@@ -61,6 +63,7 @@ tests:
           - {labels: '{alertname="HoldfastWritesFenced", instance="fenced"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsWait", instance="waiting"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsFail", instance="failing"}', value: 1}
+          - {labels: '{alertname="HoldfastCertificateExpires", instance="expiring"}', value: 1}
           - {labels: '{alertname="HoldfastPossiblyLostWrites", instance="lost"}', value: 1}
           - {labels: '{alertname="HoldfastPossiblyLostWrites", instance="lossy"}', value: 1}
           - {labels: '{alertname="HoldfastRedisRefuses", instance="refuses"}', value: 1}
