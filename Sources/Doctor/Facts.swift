@@ -146,6 +146,8 @@ public struct DeploymentFacts: Sendable, Equatable {
 
   /// The present outage; nil while a master is used.
   public var outage: Outage?
+  /// Why the apps' requests are failing now. Each part is the host or node concerned.
+  package var failingRequests: [Trouble] = []
   /// How many files the daemon may have open; nil if unknown.
   public var descriptorsMax: Int?
   /// How many files it has open when as many clients are connected as the settings allow.

@@ -3,7 +3,8 @@
 // The daemon itself, and the host that it runs on.
 extension Doctor {
   static let hostChecks: [Check] = [
-    notServing, troubles, descriptors, memory, stopTimeout, backlog, unseenClients, secrets,
+    notServing, failingRequests, troubles, descriptors, memory, stopTimeout, backlog, unseenClients,
+    secrets,
     certificates, serverCertificates, unverified, crowdedUser, formerKeys,
   ]
 
@@ -44,6 +45,12 @@ extension Doctor {
       advice += "network, credentials and settings."
     }
     return Finding(.critical, "not-serving", "this host", title, "\(impact) \(advice)")
+  }
+
+  private static let failingRequests: Check = { facts in
+    facts.failingRequests.map {
+      Finding(.critical, "requests-failing", $0.part, $0.text, $0.advice)
+    }
   }
 
   private static let troubles: Check = { facts in

@@ -107,10 +107,13 @@ extension Doctor {
         ("aof_last_write_status", "the append-only file cannot be written"),
       ].filter { node.info[$0.0].map { $0 != "ok" } ?? false }.map(\.1)
       guard !failed.isEmpty else { return nil }
+      let canSwitch = node.role == "master" && (facts.masterName != nil || facts.cluster != nil)
+      let shard = facts.cluster == nil ? "" : " --master \(node.address)"
+      let switchover = " To keep writes working, run `holdfast switchover\(shard)`."
       return Finding(
         .critical, "saving-fails", node.address, failed.joined(separator: ", "),
         "Redis may reject writes (MISCONF) or lose them in a restart. Check its log for a full "
-          + "disk or a failed fork (vm.overcommit_memory)."
+          + "disk or a failed fork (vm.overcommit_memory)." + (canSwitch ? switchover : "")
       )
     }
   }

@@ -33,6 +33,7 @@ package struct StatusService: Service {
   private func follow() async {
     var last = ""
     var (waiting, rounds) = (0, 0)
+    var failing: [FailureCause] = []
     var announced: UInt64 = 0
     var shortage: ReplicaShortage?
     for await _ in daemon.monitor.turns {
@@ -41,7 +42,7 @@ package struct StatusService: Service {
       for one in files { one.look() }
       logReplicaShortage(after: &shortage)
       await announce(after: &announced, waiting: waiting)
-      let line = await statusLine(&waiting, &rounds)
+      let line = await statusLine(&waiting, &failing, &rounds)
       if line != last { Notify.status(line) }
       last = line
     }
@@ -97,22 +98,28 @@ package struct StatusService: Service {
     return trouble.lasts(atMilliseconds: now) && now - ended < 16_000
   }
 
-  private func statusLine(_ waiting: inout Int, _ rounds: inout Int) async -> String {
+  private func statusLine(
+    _ waiting: inout Int, _ failing: inout [FailureCause], _ rounds: inout Int
+  ) async -> String {
     var status = daemon.monitor.status
     // Counting wakes every worker, so it is done on every round only while requests are likely
     // to be waiting.
     let isLikely =
-      !status.view.isServing || status.view.fence != nil || waiting > 0
+      !status.view.isServing || status.view.fence != nil || waiting > 0 || !failing.isEmpty
       || daemon.gateway.areLinksFailing || !daemon.refusedDatabases.isEmpty
     rounds += 1
     if isLikely || rounds % 8 == 0 {
       let counts = try? await daemon.gateway.statistics()
       waiting = counts?.waiting ?? 0
+      failing =
+        counts?.recent.failing(atMilliseconds: SentinelMonitor.nowMilliseconds).map(\.cause) ?? []
       status = status.including(counts?.connectionProblem)
     }
-    return Self.line(
-      status, waiting: waiting, refusedDatabases: daemon.refusedDatabases.map(\.number),
-      isFixed: daemon.live.current.redis.address != nil)
+    let failures = failing.map { "requests failing with \($0.rawValue), " }.joined()
+    return failures
+      + Self.line(
+        status, waiting: waiting, refusedDatabases: daemon.refusedDatabases.map(\.number),
+        isFixed: daemon.live.current.redis.address != nil)
   }
 
   /// What `systemctl status` shows.

@@ -210,6 +210,10 @@ struct DoctorTests {
     ("failover-command-missing", .warning, { $0.nodes[2].absentCommands = ["SLAVEOF"] }),
     ("tls-unverified", .warning, { $0.unverifiedTLS = ["redis.tls.verify"] }),
     ("sentinel-channel-open", .warning, { $0.nodes[1].mayPublishAsSentinel = true }),
+    (
+      "requests-failing", .critical,
+      { $0.failingRequests = [.init(part: "this host", text: "writes failed", advice: "Fix it.")] }
+    ),
     ("not-serving", .critical, { $0.outage = .init(reason: "connection refused", seconds: 12) }),
     (
       "descriptors-few", .warning,

@@ -34,6 +34,31 @@ struct StatusPageTests {
     }
   }
 
+  @Test func aRejectedDatabaseIsNotGreen() {
+    var snapshot = Self.serving()
+    snapshot.refusedDatabases = [(5, "ERR DB index is out of range")]
+    #expect(Self.page(snapshot).contains(#"<h1 class="bad">Redis rejects a database</h1>"#))
+  }
+
+  @Test(arguments: [("uncertain", "2 UNCERTAIN"), ("closed", "2 blocked connections closed")])
+  func aFailoverWithErrorsIsNotGreen(counter: String, text: String) {
+    let report = RESPValue.fields([
+      ("outcome", .text("switched")), ("history", .text("continued")), (counter, .integer(2)),
+    ])
+    let card = FailoverCard(report: Fields(report), wallMilliseconds: 0).html.markup
+    #expect(card.contains("badge warning") && card.contains(text))
+  }
+
+  @Test func aFullDiskNamesItsNodeAndSuggestsASwitchover() {
+    var snapshot = Self.serving()
+    snapshot.counts.trouble = MasterTrouble(text: "MISCONF Errors writing", atMilliseconds: 0)
+    snapshot.counts.trouble?.node = "10.0.0.7:6379"
+    #expect(Self.page(snapshot).contains("Redis at 10.0.0.7:6379 replies: MISCONF"))
+    #expect(Self.page(snapshot).contains("holdfast switchover"))
+    snapshot.settings.redis.address = Self.address(7)
+    #expect(!Self.page(snapshot).contains("holdfast switchover"), "one address has no replica")
+  }
+
   @Test func theDiagramStatesEachRoleAndConditionInWords() {
     var snapshot = Self.serving()
     snapshot.monitor.replicas = [

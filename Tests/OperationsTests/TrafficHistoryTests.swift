@@ -9,6 +9,7 @@ struct TrafficHistoryTests {
   private struct Feed {
     var history = TrafficHistory()
     var traffic = Traffic(commandCount: 0)
+    var counts = WorkerStatistics()
     var now: Int64 = 0
     var paused: Int64 = 0
 
@@ -16,12 +17,13 @@ struct TrafficHistoryTests {
 
     mutating func answer(_ count: Int, _ kind: TrafficClass = .read, microseconds: Int64) {
       for _ in 0..<count { traffic.answered(kind, microseconds: microseconds, isError: false) }
+      counts.replies += UInt64(count)
     }
 
     mutating func read(after milliseconds: Int64 = 5000) {
       now += milliseconds
       traffic.rotate(nowMilliseconds: now)
-      history.add(.init(traffic, at: now, pausedMilliseconds: paused))
+      history.add(.init(traffic, counts, at: now, pausedMilliseconds: paused))
     }
   }
 
@@ -32,7 +34,21 @@ struct TrafficHistoryTests {
       feed.answer(100, microseconds: 150)
       feed.read(after: length)
     }
-    #expect(feed.history.intervals.map(\.requestsPerSecond) == [20, 5])
+    #expect(feed.history.intervals.map(\.completedPerSecond) == [20, 5])
+  }
+
+  @Test func failedRequestsAreDrawnSeparately() throws {
+    var feed = Feed()
+    feed.answer(100, .write, microseconds: 150)
+    feed.counts.failed[.unreplicated] = 100
+    feed.read()
+    let interval = try #require(feed.history.intervals.last)
+    #expect(interval.completedPerSecond == 0 && interval.failedPerSecond == 20)
+    var snapshot = Snapshot()
+    (snapshot.history, snapshot.nowMilliseconds) = (feed.history, feed.now)
+    let chart = TrafficChart.rate(snapshot).html.markup
+    #expect(chart.contains(#"<path class="line failed" d="M100 0h0"/>"#))
+    #expect(chart.contains(#"<path class="line solid" d="M100 100h0"/>"#))
   }
 
   @Test func latencyCoversOnlyItsOwnInterval() {
@@ -52,7 +68,7 @@ struct TrafficHistoryTests {
     feed.answer(5, .pinned, microseconds: 4_000_000)
     feed.read()
     let interval = try #require(feed.history.intervals.last)
-    #expect(interval.requestsPerSecond == 2 && interval.p99Microseconds?.rounded() == 199)
+    #expect(interval.completedPerSecond == 2 && interval.p99Microseconds?.rounded() == 199)
   }
 
   @Test func latencyAboveTheLastBucketIsShownAsItsBound() {
@@ -81,10 +97,10 @@ struct TrafficHistoryTests {
 
   @Test func countersAndClocksThatGoBackwardDoNotTrap() {
     var history = TrafficHistory()
-    history.add(.init(milliseconds: 1000, requests: 50, timed: 50))
-    history.add(.init(milliseconds: 1000, requests: 60, timed: 60))
+    history.add(.init(milliseconds: 1000, completed: 50, timed: 50))
+    history.add(.init(milliseconds: 1000, completed: 60, timed: 60))
     history.add(.init(milliseconds: 2000))
-    #expect(history.intervals.map(\.requestsPerSecond) == [0])
+    #expect(history.intervals.map(\.completedPerSecond) == [0])
   }
 
   @Test func theChartLeavesAGapForAnIdleIntervalAndShadesAPause() {

@@ -104,6 +104,7 @@ struct ScreenTests {
     #expect(!StatusScreen.isHealthy(full))
     let silent = StatusScreen().text(Self.status([("unanswered-ms", .integer(2300))]))
     #expect(silent.hasPrefix("SERVING, but Redis has not replied for 2.3 s\n"))
+    #expect(!StatusScreen.isHealthy(Self.status([("unanswered-ms", .integer(2300))])))
     let quick = StatusScreen().text(Self.status([("unanswered-ms", .integer(20))]))
     #expect(quick.hasPrefix("SERVING\n"))
     let fenced = StatusScreen().text(Self.status([("fence", .text("a failover"))]))

@@ -151,16 +151,30 @@ groups:
             `holdfast clients`, or raise pool.leasedPerWorker.
           runbook: "troubleshooting.md in the manual, section HoldfastRequestsWait"
 
+      - alert: HoldfastErrorRate
+        expr: holdfast_requests_failing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: requests keep failing with {{ $labels.code }}"
+          description: >-
+            `holdfast status` names the node and the fix. UNREPLICATED or NOREPLICAS: restore a replica. OOM: raise
+            maxmemory. MISCONF: free disk space, or switch over. NOPERM: check ACL LOG. OVERLOADED: find the app with
+            `holdfast clients`.
+          runbook: "troubleshooting.md in the manual, section HoldfastErrorRate"
+
       - alert: HoldfastRequestsFail
+        # The other lines are for hosts whose release does not export holdfast_failed_requests_total.
         expr: >-
-          rate(holdfast_nomaster_total[5m]) + rate(holdfast_overloaded_total[5m]) + rate(holdfast_uncertain_total[5m]) > 0
-          or rate(holdfast_unreplicated_total[5m]) > 0
+          rate(holdfast_failed_requests_total[5m]) > 0
+          or (rate(holdfast_nomaster_total[5m]) + rate(holdfast_overloaded_total[5m]) + rate(holdfast_uncertain_total[5m]) > 0
+          or rate(holdfast_unreplicated_total[5m]) > 0) unless ignoring (code) holdfast_failed_requests_total
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: requests are failing"
+          summary: "{{ $labels.instance }}: some requests failed{{ with $labels.code }} with {{ . }}{{ end }}"
           description: >-
-            Apps received NOMASTER, OVERLOADED, UNCERTAIN or UNREPLICATED. `holdfast status` counts each error, and
-            `holdfast events` shows the cause.
+            Apps received errors in the last five minutes. `holdfast status` counts each error code, and `holdfast
+            events` shows the cause.
           runbook: "troubleshooting.md in the manual, section HoldfastRequestsFail"
 
       - alert: HoldfastPossiblyLostWrites
@@ -185,8 +199,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the Redis master is rejecting commands"
           description: >-
-            `holdfast status` shows the error. OOM: raise maxmemory. MISCONF: check the master's disk. NOREPLICAS:
-            restore a replica. BUSY: run SCRIPT KILL.
+            `holdfast status` shows the error and the node. OOM: raise maxmemory. MISCONF: free disk space, or run
+            `holdfast switchover`. NOREPLICAS: restore a replica. BUSY: run SCRIPT KILL.
           runbook: "troubleshooting.md in the manual, section HoldfastRedisRefuses"
 
       - alert: HoldfastDatabaseRefused

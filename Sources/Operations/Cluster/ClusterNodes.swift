@@ -4,7 +4,9 @@ import Wording
 
 extension ClusterStatus {
   /// The rows of the status page's node table: each master, followed by its replicas.
-  var nodes: [Node] { shards.flatMap { [$0.masterNode] + $0.replicaNodes } }
+  func nodes(failingAt failing: Set<String>) -> [Node] {
+    shards.flatMap { [$0.masterNode(failingAt: failing)] + $0.replicaNodes }
+  }
 
   /// The whole cluster as one box of the topology diagram.
   func node(_ health: Health) -> Node {
@@ -15,10 +17,14 @@ extension ClusterStatus {
 }
 
 extension ClusterStatus.Shard {
-  fileprivate var masterNode: Node {
-    Node(
-      role: "Shard \(index) master", name: view.address?.description ?? "Unknown",
-      tone: view.isServing ? .good : .bad, state: view.isServing ? "Serving" : "Unavailable",
+  fileprivate func masterNode(failingAt failing: Set<String>) -> Node {
+    let name = view.address?.description ?? "Unknown"
+    let (tone, state): (Tone, String) =
+      !view.isServing
+      ? (.bad, "Unavailable")
+      : failing.contains(name) ? (.bad, "Requests failing") : (.good, "Serving")
+    return Node(
+      role: "Shard \(index) master", name: name, tone: tone, state: state,
       details: reason ?? "\(counted(slots.slotCount, "slot")), epoch \(epoch)")
   }
 

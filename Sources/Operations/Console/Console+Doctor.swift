@@ -21,7 +21,9 @@ extension Console {
       facts.stopMilliseconds = Int64(milliseconds)
       words = words.dropFirst(2)
     }
-    var problem = try? await daemon.gateway.statistics().connectionProblem
+    let snapshot = try? await daemon.snapshot()
+    facts.failingRequests = snapshot.map(Self.failingRequests) ?? []
+    var problem = snapshot?.counts.connectionProblem
     // A rejected database has its own finding.
     if problem?.sinceMilliseconds == nil { problem = nil }
     facts.outage = Self.outage(daemon.monitor.status.including(problem))
@@ -55,6 +57,17 @@ extension Console {
       ("title", .text(Doctor.scope(facts))), ("advice", .text("")), ("exit-code", .integer(0)),
     ])
     return .array(Doctor.examine(facts).map(Self.row) + [scope])
+  }
+
+  private static func failingRequests(_ snapshot: Snapshot) -> [DeploymentFacts.Trouble] {
+    var found = snapshot.failingRequests.map {
+      DeploymentFacts.Trouble(part: "this host", text: $0.text, advice: $0.advice)
+    }
+    if let trouble = snapshot.trouble, let advice = snapshot.troubleAdvice {
+      let text = "Redis is rejecting commands: \(trouble.text)"
+      found.append(.init(part: trouble.node ?? "the master", text: text, advice: advice))
+    }
+    return found
   }
 
   /// The reply to `SESSION.STATS ACTIVE`, or nothing if there is no master.

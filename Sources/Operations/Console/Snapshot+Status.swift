@@ -58,7 +58,8 @@ extension Snapshot {
       ("awaited", monitor.awaited.map { .text($0) } ?? .null),
       ("risk", monitor.risk.map { .text($0) } ?? .null),
     ]
-    return facts + waits + (monitor.cluster?.fields(nowMilliseconds: nowMilliseconds) ?? [])
+    return facts + waits + failures
+      + (monitor.cluster?.fields(nowMilliseconds: nowMilliseconds) ?? [])
   }
 
   private var mode: String {
@@ -84,6 +85,19 @@ extension Snapshot {
       ("refuses", trouble.map { .text($0.text) } ?? .null),
       ("refuses-ms", age(trouble?.sinceMilliseconds)),
       ("refusals", trouble.map { .count($0.count) } ?? .null),
+    ]
+  }
+
+  /// Why requests are failing now, and how many have failed since startup.
+  private var failures: [(String, RESPValue)] {
+    let totals = FailureCause.allCases.map { cause -> (String, RESPValue) in
+      (cause.rawValue.lowercased(), .integer(Int64(clamping: counts.failed[cause] ?? 0)))
+    }
+    return [
+      ("refuses-node", trouble?.node.map { .text($0) } ?? .null),
+      ("refuses-advice", troubleAdvice.map { .text($0) } ?? .null),
+      ("failing", .array(failingRequests.map { $0.value(nowMilliseconds: nowMilliseconds) })),
+      ("failed-requests", .fields(totals)),
     ]
   }
 

@@ -164,6 +164,21 @@ extension Metric {
   ]
 
   private static let failures: [Metric] = [
+    Metric(
+      name: "holdfast_failed_requests_total", kind: .counter,
+      help: "Errors that apps received from Holdfast or Redis, excluding the apps' own mistakes."
+    ) { snapshot in
+      FailureCause.allCases.map { Sample(snapshot.counts.failed[$0] ?? 0, ("code", $0.rawValue)) }
+    },
+    Metric(
+      name: "holdfast_requests_failing", kind: .gauge,
+      help: "1 while a noticeable share of requests fails with this error code."
+    ) { snapshot in
+      let causes = snapshot.failingRequests.map(\.failing.cause)
+      return FailureCause.allCases.map {
+        Sample(causes.contains($0) ? 1 : 0, ("code", $0.rawValue))
+      }
+    },
     .counter("holdfast_commands_total", "Commands received from clients.") { $0.counts.commands },
     .counter("holdfast_replayed_total", "Commands retried after a Redis connection was lost.") {
       $0.counts.resent

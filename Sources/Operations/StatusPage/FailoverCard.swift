@@ -46,10 +46,11 @@ struct FailoverCard {
 
   private var outcome: (Tone, String) {
     let after = Self.time(Double(report.number("duration-ms")))
+    let served: Tone = failures.isEmpty ? .good : .warning
     return switch report.text("outcome") {
     case "underway": (.warning, "In progress")
-    case "switched": (mayHaveLostWrites ? .warning : .good, "Completed in \(after)")
-    case "returned": (.good, "Recovered after \(after)")
+    case "switched": (mayHaveLostWrites ? .warning : served, "Completed in \(after)")
+    case "returned": (served, "Recovered after \(after)")
     case "aborted": (.warning, "Aborted after \(after)")
     case "abandoned": (.bad, "Promotion abandoned")
     case "unfinished": (.warning, "holdfastd stopped first")
@@ -73,12 +74,18 @@ struct FailoverCard {
     return facts.map { name, value -> HTML in "<dt>\(name)</dt><dd>\(value)</dd>" }
   }
 
-  private var requests: String {
-    let failed = ["nomaster", "uncertain", "overloaded", "unreplicated"]
+  /// The errors that apps received, such as `3 UNCERTAIN`.
+  private var failures: [String] {
+    let errors = ["nomaster", "uncertain", "overloaded", "unreplicated"]
       .filter { report.number($0) > 0 }.map { "\(report.text($0)) \($0.uppercased())" }
+    guard report.number("closed") > 0 else { return errors }
+    return errors + ["\(report.counted("closed", "blocked connection")) closed"]
+  }
+
+  private var requests: String {
     let longest = report.number("waited") > 0 ? " (longest \(report.duration("wait-max-ms")))" : ""
     return "\(report.text("waited")) waited\(longest), \(report.text("resent")) retried, "
-      + (failed.isEmpty ? "0 failed" : failed.joined(separator: ", "))
+      + (failures.isEmpty ? "0 failed" : failures.joined(separator: ", "))
   }
 
   private var steps: [Step] {

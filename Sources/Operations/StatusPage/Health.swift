@@ -34,6 +34,7 @@ struct Health {
     let view = snapshot.monitor.view
     let address = view.address.map { "\($0)" }
     let isCluster = snapshot.monitor.cluster != nil
+    let failing = snapshot.failingRequests
     var details: [String] = []
     switch view.state {
     case .serving(let isProvisional):
@@ -42,7 +43,13 @@ struct Health {
         isCluster ? "Every shard has a master." : "Master: \(address ?? "unknown")\(age).")
       if let trouble = snapshot.trouble {
         (headline, tone, master) = ("Redis is rejecting commands", .bad, "Rejecting commands")
-        details.append("Redis replies: \(trouble.text)")
+        details.append("Redis\(trouble.node.map { " at \($0)" } ?? "") replies: \(trouble.text)")
+        if let advice = snapshot.troubleAdvice { details.append(advice) }
+      } else if !failing.isEmpty {
+        let subject = failing.allSatisfy(\.failing.isWritesOnly) ? "Writes" : "Requests"
+        (headline, tone, master) = ("\(subject) are failing", .bad, "\(subject) failing")
+      } else if !snapshot.refusedDatabases.isEmpty {
+        (headline, tone, master) = ("Redis rejects a database", .bad, "Rejects a database")
       } else if let fence = view.fence {
         (headline, tone, master) = ("Writes paused", .warning, "Writes paused")
         details.append("Paused for \(status.duration("fenced-ms")): \(fence.reason).")
@@ -67,7 +74,7 @@ struct Health {
       details.append("Cause: \(reason).")
       if let awaited = snapshot.monitor.awaited { details.append("Waiting for \(awaited).") }
     }
-    self.details = details
+    self.details = details + failing.map { "\($0.text). \($0.advice)" }
     warnings = Self.warnings(snapshot)
   }
 

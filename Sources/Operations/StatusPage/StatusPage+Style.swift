@@ -52,12 +52,14 @@ extension StatusPage {
     .legend{font-size:.85rem;color:var(--dim);align-items:center;justify-content:start}
     .key{display:inline-block;width:1.2rem;margin-right:.35rem;vertical-align:middle}
     .key.solid{border-top:3px solid var(--blue)}.key.dashed{border-top:3px dotted var(--violet)}
+    .key.failed{border-top:3px dashed var(--bad)}
     .key.pause{height:.8rem;background:#f2bb4b59}rect.pause{fill:#f2bb4b59;shape-rendering:crispEdges}
     .chart{flex:1;min-height:6rem;margin:.9rem .9rem 1.4rem 3.5rem}
     .chart,.waterfall>div{position:relative}.chart>svg,.waterfall svg{position:absolute;height:100%}
     .line{fill:none;stroke:var(--blue);stroke-width:.15rem;stroke-linecap:round;
     stroke-linejoin:round;vector-effect:non-scaling-stroke}
     .line.dashed{stroke:var(--violet);stroke-dasharray:.2rem .3rem}
+    .line.failed{stroke:var(--bad);stroke-dasharray:.5rem .3rem}
 
     .failover{display:grid;grid-template-columns:minmax(0,34rem) minmax(50%,1fr);gap:.7rem 1.7rem}
     h3{font-size:1.1rem;display:flex;flex-wrap:wrap;align-items:center;gap:.2rem .7rem}

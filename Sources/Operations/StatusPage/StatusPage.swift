@@ -68,13 +68,12 @@ struct StatusPage {
 
   private var tiles: HTML {
     let (counts, last) = (snapshot.counts, snapshot.history.intervals.last)
-    let failed = counts.noMaster + counts.uncertain + counts.overloaded + counts.unreplicated
     let tiles: [(name: String, value: String?)] = [
-      ("Requests per second", last.map { Format.count($0.requestsPerSecond) }),
+      ("Completed per second", last.map { Format.count($0.completedPerSecond) }),
       ("p99 latency", last?.p99Microseconds.map { Format.time(microseconds: $0) }),
       ("Clients", String(counts.clients)), ("Clients waiting", String(counts.waiting)),
       ("Commands in flight", String(counts.inFlight)),
-      ("Failed since startup", Format.count(Double(failed))),
+      ("Failed since startup", Format.count(Double(counts.failedTotal))),
     ]
     let items = tiles.map { tile -> HTML in
       let value: String = tile.value ?? "–"
@@ -93,7 +92,7 @@ struct StatusPage {
   }
 
   private var nodes: HTML {
-    let shards = snapshot.monitor.cluster?.nodes
+    let shards = snapshot.monitor.cluster?.nodes(failingAt: snapshot.failingNodes)
     let title: String = shards == nil ? "Replicas and sentinels" : "Shards"
     let rows = (shards ?? snapshot.replicaNodes + snapshot.sentinelNodes).map { node -> HTML in
       """

@@ -21,7 +21,10 @@ struct TrafficChart {
   static func rate(_ snapshot: Snapshot) -> TrafficChart {
     TrafficChart(
       title: "Requests per second",
-      series: [Series(name: "Completed", style: "solid") { $0.requestsPerSecond }],
+      series: [
+        Series(name: "Completed", style: "solid") { $0.completedPerSecond },
+        Series(name: "Failed", style: "failed") { $0.failedPerSecond },
+      ],
       label: { Format.count($0) }, history: snapshot.history,
       nowMilliseconds: snapshot.nowMilliseconds)
   }

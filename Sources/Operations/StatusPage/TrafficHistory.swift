@@ -11,8 +11,9 @@ struct TrafficHistory: Sendable {
   struct Reading: Sendable {
     /// The time on the monotonic clock.
     var milliseconds: Int64
-    /// Commands that Redis replied to.
-    var requests: UInt64 = 0
+    /// The apps' requests that were answered and did not fail.
+    var completed: UInt64 = 0
+    var failed: UInt64 = 0
     /// The commands whose latency counts. Blocking commands are slow by design, and are excluded.
     var timed: UInt64 = 0
     /// How many of those took no longer than each of `Traffic.boundsMicroseconds`.
@@ -25,7 +26,8 @@ struct TrafficHistory: Sendable {
   struct Interval: Sendable, Equatable {
     let startMilliseconds: Int64
     let endMilliseconds: Int64
-    let requestsPerSecond: Double
+    let completedPerSecond: Double
+    let failedPerSecond: Double
     /// Nil if no request completed.
     let medianMicroseconds: Double?
     let p99Microseconds: Double?
@@ -46,7 +48,8 @@ struct TrafficHistory: Sendable {
     intervals.append(
       Interval(
         startMilliseconds: previous.milliseconds, endMilliseconds: reading.milliseconds,
-        requestsPerSecond: Self.increase(reading.requests, previous.requests) / seconds,
+        completedPerSecond: Self.increase(reading.completed, previous.completed) / seconds,
+        failedPerSecond: Self.increase(reading.failed, previous.failed) / seconds,
         medianMicroseconds: Self.quantile(0.5, of: timed, in: buckets),
         p99Microseconds: Self.quantile(0.99, of: timed, in: buckets),
         wasPaused: reading.pausedMilliseconds > previous.pausedMilliseconds))
@@ -76,11 +79,14 @@ struct TrafficHistory: Sendable {
 }
 
 extension TrafficHistory.Reading {
-  init(_ traffic: Traffic, at milliseconds: Int64, pausedMilliseconds: Int64) {
-    self.init(milliseconds: milliseconds, pausedMilliseconds: pausedMilliseconds)
-    for (kind, totals) in zip(TrafficClass.allCases, traffic.classes) {
-      requests += totals.count
-      guard kind != .pinned else { continue }
+  init(
+    _ traffic: Traffic, _ counts: WorkerStatistics, at milliseconds: Int64,
+    pausedMilliseconds: Int64
+  ) {
+    self.init(
+      milliseconds: milliseconds, completed: counts.completed, failed: counts.failedTotal,
+      pausedMilliseconds: pausedMilliseconds)
+    for (kind, totals) in zip(TrafficClass.allCases, traffic.classes) where kind != .pinned {
       timed += totals.count
       cumulative = zip(cumulative, totals.cumulative).map { $0 + $1 }
     }

@@ -14,11 +14,13 @@ final class TrafficRecorder: Sendable {
   func record(_ gateway: Gateway, _ monitor: SentinelMonitor) async {
     // Sleeping first keeps the initial search for a master from being drawn as a pause.
     while (try? await Task.sleep(for: .milliseconds(TrafficHistory.intervalMilliseconds))) != nil {
-      guard let traffic = try? await gateway.traffic() else { continue }
+      guard let traffic = try? await gateway.traffic(),
+        let counts = try? await gateway.statistics()
+      else { continue }
       let now = SentinelMonitor.nowMilliseconds
       let availability = monitor.status.availability
       let paused = availability.withoutMaster(at: now) + availability.fenced(at: now)
-      let reading = TrafficHistory.Reading(traffic, at: now, pausedMilliseconds: paused)
+      let reading = TrafficHistory.Reading(traffic, counts, at: now, pausedMilliseconds: paused)
       state.withLock { $0.add(reading) }
     }
   }

@@ -24,6 +24,7 @@ struct HostCommands: WorkerComponent {
 
   func handleConsole(_ client: Client, _ arguments: RequestArguments) -> Disposition {
     guard client.order.isSettled else { return .wait(.settle) }
+    if client.isApp { context.meter.askedConsole() }
     context.outbox.append(.console(beginHostAsk(client, arguments)))
     return .doneBefore(.settle)
   }

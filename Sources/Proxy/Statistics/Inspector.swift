@@ -23,6 +23,7 @@ struct Inspector: WorkerComponent {
     result.oldestSentMilliseconds = links.all.filter(\.isShared).compactMap {
       $0.queue.entries.first { $0.kind.hasPosition }?.sentMicroseconds
     }.min().map { $0 / 1000 }
+    for client in clients.all where client.isApp { result.replies += client.order.answered }
     return result
   }
 
@@ -61,7 +62,17 @@ struct Inspector: WorkerComponent {
   /// The counters of this worker and its upstreams, with the gauges that are cheap to compute.
   private var totals: WorkerStatistics {
     var result = context.meter.counts
-    for upstream in router.upstreams { result += upstream.meter.counts }
+    result.recent = context.meter.recentRequests(at: now)
+    for upstream in router.upstreams {
+      var counts = upstream.meter.counts
+      if let address = upstream.view.address {
+        counts.trouble?.node = address.description
+        for (cause, time) in upstream.meter.causeMilliseconds {
+          result.recent.addNode(address.description, for: cause, seenMilliseconds: time)
+        }
+      }
+      result += counts
+    }
     result.connectionProblem = router.connectionProblem
     result.clients = connectedCount
     result.blocked = clients.all.count { $0.pinned.blocking != nil }

@@ -15,6 +15,8 @@ public struct MasterTrouble: Sendable, Equatable {
   public internal(set) var lastMilliseconds: Int64
   /// The number of rejections.
   public internal(set) var count = 1
+  /// The master's address, if known.
+  package var node: String?
 
   /// Creates a fault from its first rejection.
   public init(text: String, atMilliseconds now: Int64) {

@@ -13,6 +13,11 @@ struct Meter {
 
   var notes = LogThrottle()
 
+  private var sampler = RequestSampler()
+  private static let sampleMilliseconds: Int64 = 500
+  /// The class of the last command that Redis answered with an error.
+  private var lastErrorClass = TrafficClass.read
+
   init(commandCount: Int) { traffic = Traffic(commandCount: commandCount) }
 
   mutating func replaceTraffic(_ new: Traffic) { traffic = new }
@@ -25,6 +30,11 @@ struct Meter {
   mutating func denied() { counts.denied += 1 }
   mutating func refusedCommand() { counts.refusedCommands += 1 }
   mutating func mismatchedBinding() { counts.bindingMismatches += 1 }
+
+  /// Keeps the reply count of a client that is being removed.
+  mutating func removed(_ client: Client) {
+    if client.isApp { counts.replies += client.order.answered }
+  }
 
   mutating func refusedPassword() -> UInt64 {
     counts.wrongPasswords += 1
@@ -50,6 +60,7 @@ struct Meter {
 
   mutating func answered(_ due: DueReply, isError: Bool, count: UInt32 = 1) {
     guard let kind = due.traffic else { return }
+    if isError { lastErrorClass = kind }
     let microseconds = nowMicroseconds - due.sentMicroseconds
     traffic.answered(kind, microseconds: microseconds, isError: isError, count: count)
   }
@@ -60,5 +71,33 @@ struct Meter {
 
   mutating func loggedIn(isGood: Bool) { traffic.noteLogin(isGood: isGood) }
 
-  mutating func rotate(nowMilliseconds now: Int64) { traffic.rotate(nowMilliseconds: now) }
+  mutating func rotate(nowMilliseconds now: Int64) {
+    traffic.rotate(nowMilliseconds: now)
+    if now - sampler.sampledMilliseconds >= Self.sampleMilliseconds { sampleRequests(at: now) }
+  }
+
+  // MARK: What apps receive
+
+  /// Counts an operator's command, which is not part of the apps' traffic.
+  mutating func askedConsole() { counts.consoleCommands += 1 }
+
+  mutating func failed(_ cause: FailureCause, at now: Int64) {
+    // Sampling first keeps earlier requests from looking like a recovery.
+    if now > sampler.sampledMilliseconds { sampleRequests(at: now) }
+    // An ACL can deny only the writes, or only the scripts of session commands.
+    let isWrite = cause.affectsOnlyWrites || cause == .noPermission && lastErrorClass != .read
+    counts.failed[cause, default: 0] += 1
+    counts.recent.addFailure(cause, isWrite: isWrite, at: now)
+  }
+
+  /// The recent requests, including those since the last sample.
+  func recentRequests(at now: Int64) -> RecentRequests {
+    var (sampler, recent) = (sampler, counts.recent)
+    sampler.sample(traffic.commands, into: &recent, at: now)
+    return recent
+  }
+
+  private mutating func sampleRequests(at now: Int64) {
+    sampler.sample(traffic.commands, into: &counts.recent, at: now)
+  }
 }

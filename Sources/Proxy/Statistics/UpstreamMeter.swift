@@ -24,6 +24,8 @@ struct UpstreamMeter {
   /// Until this time, a new master is expected to lack replicas.
   private var replicasDueMilliseconds: Int64 = .min
   private var isTroubleLogged = false
+  /// When each cause of failures last occurred at this master, even if no app received the error.
+  private(set) var causeMilliseconds: [FailureCause: Int64] = [:]
 
   /// Covers a full resync, which Redis delays by 5 s (`repl-diskless-sync-delay`).
   private static let replicaGraceMilliseconds: Int64 = 10_000
@@ -48,6 +50,7 @@ struct UpstreamMeter {
   /// Counts a rejection caused by a server fault. Returns whether to log the fault, which happens
   /// once. `NOREPLICAS` from a new master is normal, so it is logged only if it persists.
   mutating func refused(_ text: String, atMilliseconds now: Int64) -> Bool {
+    if let cause = FailureCause(error: text.utf8) { saw(cause) }
     if let trouble = counts.trouble, trouble.text == text, trouble.isRecent(atMilliseconds: now) {
       counts.trouble?.count += 1
       counts.trouble?.lastMilliseconds = now
@@ -74,9 +77,12 @@ struct UpstreamMeter {
   /// The master was replaced or restarted, and its replicas have yet to connect.
   mutating func awaitReplicas(nowMilliseconds now: Int64) {
     replicasDueMilliseconds = now + Self.replicaGraceMilliseconds
+    counts.recent.endFailover(at: now)
   }
 
   // MARK: Effects on requests
+
+  mutating func saw(_ cause: FailureCause) { causeMilliseconds[cause] = nowMicroseconds / 1000 }
 
   mutating func resent(_ count: Int = 1) {
     counts.resent += UInt64(count)
@@ -84,11 +90,13 @@ struct UpstreamMeter {
   }
 
   mutating func uncertain() {
+    saw(.uncertain)
     counts.uncertain += 1
     failover.uncertain += 1
   }
 
   mutating func noMaster() {
+    saw(.noMaster)
     counts.noMaster += 1
     failover.noMaster += 1
   }
@@ -99,6 +107,7 @@ struct UpstreamMeter {
   }
 
   mutating func unreplicated() {
+    saw(.unreplicated)
     counts.unreplicated += 1
     failover.unreplicated += 1
   }
@@ -154,6 +163,7 @@ struct UpstreamMeter {
   mutating func endFailover(nowMilliseconds now: Int64) {
     isEnding = true
     endedMilliseconds = now
+    counts.recent.endFailover(at: now)
   }
 
   /// The master is down, fenced or unconfirmed, so waits count toward a failover again.

@@ -53,6 +53,18 @@ public struct WorkerStatistics: Sendable, Equatable {
   /// Lost connections to Redis.
   public var linkLosses = LinkLosses()
 
+  /// Replies to the clients' commands, from Redis or from the daemon.
+  var replies: UInt64 = 0
+  /// Commands such as `HOLDFAST.STATUS`.
+  var consoleCommands: UInt64 = 0
+  /// Errors that apps received and could not have avoided.
+  package internal(set) var failed: [FailureCause: UInt64] = [:]
+  package internal(set) var recent = RecentRequests()
+
+  package var failedTotal: UInt64 { failed.values.reduce(0, +) }
+  /// The apps' requests that were answered and did not fail.
+  package var completed: UInt64 { replies - min(replies, consoleCommands + failedTotal) }
+
   /// The last server fault, if any.
   public var trouble: MasterTrouble?
   /// Why requests cannot be served although there is a verified master.
@@ -86,6 +98,10 @@ public struct WorkerStatistics: Sendable, Equatable {
     left.closedBlocked += right.closedBlocked
     left.denied += right.denied
     left.refusedCommands += right.refusedCommands
+    left.replies += right.replies
+    left.consoleCommands += right.consoleCommands
+    left.failed.merge(right.failed, uniquingKeysWith: +)
+    left.recent += right.recent
     left.waits += right.waits
     left.linkLosses += right.linkLosses
     left.refusedClients += right.refusedClients

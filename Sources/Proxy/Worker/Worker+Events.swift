@@ -100,6 +100,7 @@ extension Worker {
   }
 
   private func remove(_ client: Client) {
+    context.meter.removed(client)
     route(client).held.setDurability(client, .async)
     if !sessions.keepUntilFinished(client) {
       cluster?.removeLanes(of: client)

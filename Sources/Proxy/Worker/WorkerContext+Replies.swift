@@ -42,6 +42,7 @@ extension WorkerContext {
   func answer(
     _ client: Client, _ position: UInt64, _ reply: UnsafeRawBufferPointer, count: UInt32 = 1
   ) {
+    if reply.first == UInt8(ascii: "-") { countError(reply, to: client) }
     client.activeMilliseconds = now
     outbox.provideBuffer(to: client)
     let isLargeAndDue = reply.count >= [UInt8].largeBytes && position == client.order.answered
@@ -62,6 +63,7 @@ extension WorkerContext {
 
   /// Gives a client bytes that answer none of its commands, such as a message.
   func passPush(_ client: Client, _ reply: UnsafeRawBufferPointer) {
+    if reply.first == UInt8(ascii: "-") { countError(reply, to: client) }
     // An invalidation must not overtake the old value, which a client's cache would then keep.
     let isKept =
       !client.order.isSettled

@@ -9,8 +9,8 @@ struct Top: ParsableCommand {
     abstract: "Show live request rates, latencies and clients.",
     discussion: """
       Latencies cover the last 10 to 20 seconds, from sending a request to Redis until its reply. \
-      Errors are totals since the daemon started. Each of Holdfast's own error codes, such as \
-      NOMASTER, gets a separate row. The class 'stateful' covers transactions, subscriptions and \
+      Errors are totals since the daemon started. Each code of failed requests, such as \
+      NOMASTER or OOM, gets a row. The class 'stateful' covers transactions, subscriptions and \
       blocking commands. Press q to quit.
       """)
 

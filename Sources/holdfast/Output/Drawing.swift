@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import RESP
 import Wording
 
 /// A text style, as an ANSI code.
@@ -82,6 +83,18 @@ func timestamp(_ milliseconds: Int64, isPrecise: Bool = false) -> String {
 /// The error codes that Holdfast itself returns, by the names of their counters.
 enum OwnErrors {
   static let names = ["nomaster", "uncertain", "overloaded", "unreplicated", "denied"]
+
+  /// The errors that apps have received since startup, by code, without zeros. An older daemon
+  /// reports only its own errors.
+  static func received(_ reply: Fields, own: Fields) -> [(code: String, count: Int64)] {
+    guard let failed = reply["failed-requests"].dictionary else {
+      return names.map { ($0.uppercased(), own.number($0)) }.filter { $0.1 > 0 }
+    }
+    let others = failed.keys.filter { !names.contains($0) }.sorted()
+    return (names + others).map { name in
+      (clean(name.uppercased()), failed[name]?.integerValue ?? own.number(name))
+    }.filter { $0.1 > 0 }
+  }
 
   /// The nonzero counts, such as `3 NOMASTER`.
   static func counts(_ counters: Fields) -> [String] {

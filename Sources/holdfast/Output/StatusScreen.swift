@@ -45,7 +45,8 @@ struct StatusScreen {
   /// Whether requests are being served and the master could be replaced if it failed.
   static func isHealthy(_ status: Fields) -> Bool {
     isServing(status) && ["fence", "refuses", "risk"].allSatisfy { status.isNull($0) }
-      && status.list("refused-databases").isEmpty
+      && ["failing", "refused-databases"].allSatisfy { status.list($0).isEmpty }
+      && !status.isRedisSilent
   }
 
   /// Whether requests get through and, if they do not, why and for how long.
@@ -58,7 +59,19 @@ struct StatusScreen {
     }
     guard Self.isServing(status) else { return ("NO MASTER" + cause("reason", "state-ms"), .bad) }
     if !status.isNull("refuses") {
-      return ("SERVING, but Redis is rejecting commands" + cause("refuses", "refuses-ms"), .bad)
+      let node = status.isNull("refuses-node") ? "" : " (at \(status.text("refuses-node")))"
+      return (
+        "SERVING, but Redis is rejecting commands" + cause("refuses", "refuses-ms") + node, .bad
+      )
+    }
+    if let failing = status.list("failing").first {
+      return (
+        "SERVING, but \(failing.text("scope")) are failing "
+          + "(\(failing.duration("failing-ms")) so far): \(failing.text("text"))", .bad
+      )
+    }
+    if let database = status.list("refused-databases").first {
+      return ("SERVING, but Redis rejects database \(database.text("database"))", .bad)
     }
     if !status.isNull("fence") {
       return ("SERVING, but writes are paused" + cause("fence", "fenced-ms"), .warning)
@@ -95,10 +108,24 @@ struct StatusScreen {
       + "it fails with NOMASTER in \(status.duration("fails-in-ms"))\(past)"
   }
 
+  /// Each reason why requests are failing or being rejected, and its fix, as labeled lines.
+  func failures(_ status: Fields) -> [(label: String, text: String)] {
+    let headline = state(status).0
+    var lines = status.isNull("refuses-advice") ? [] : [("Fix", status.text("refuses-advice"))]
+    for failing in status.list("failing") {
+      if !headline.hasSuffix(failing.text("text")) {
+        lines.append(("FAILING", failing.text("text")))
+      }
+      lines.append(("Fix", failing.text("advice")))
+    }
+    return lines
+  }
+
   private func head(_ status: Fields) -> String {
     let (word, tone) = state(status)
     let isServing = Self.isServing(status)
     var text = drawing.paint(word, tone) + "\n"
+    for (label, line) in failures(status) { text += drawing.field(label, line) }
     if let waits = waits(status) { text += drawing.field(isServing ? "Writes" : "Requests", waits) }
     if !status.isNull("awaited") { text += drawing.field("Waiting for", status.text("awaited")) }
     text += ShardScreen(status, drawing)?.head ?? master(status)
@@ -216,7 +243,7 @@ struct StatusScreen {
     let connections = status.list("links")
     let ready = connections.count { $0.text("state") == "ready" }
     let waiting = status.number("waiting")
-    var errors = OwnErrors.counts(counters)
+    var errors = OwnErrors.received(status, own: counters).map { "\($0.count) \($0.code)" }
     if counters.number("refused-clients") > 0 {
       errors.append("\(counters.counted("refused-clients", "client")) rejected by a limit")
     }

@@ -68,7 +68,7 @@ struct Timeline {
   private func impact(_ report: Fields) -> String {
     let isBad =
       report.text("history") != "continued"
-      || ["uncertain", "nomaster", "overloaded", "possibly-lost-writes"]
+      || ["uncertain", "nomaster", "overloaded", "unreplicated", "closed", "possibly-lost-writes"]
         .contains { report.number($0) > 0 }
     let tone: Tone = isBad ? .warning : .good
     var requests = "\(report.text("waited")) waited"
@@ -78,7 +78,10 @@ struct Timeline {
         " (p50 \(report.duration("wait-p50-ms")), p99 \(report.duration("wait-p99-ms")), "
         + "max \(report.duration("wait-max-ms")))"
     }
-    let errors = OwnErrors.counts(report)
+    var errors = OwnErrors.counts(report)
+    if report.number("closed") > 0 {
+      errors.append("\(report.counted("closed", "blocked connection")) closed")
+    }
     return drawing.field("  Requests", "\(requests), \(report.text("resent")) retried", tone)
       + drawing.field("  Errors", errors.isEmpty ? "none" : errors.joined(separator: ", "), tone)
       + drawing.field("  Data", report.text("loss"), tone) + lostWrites(report)

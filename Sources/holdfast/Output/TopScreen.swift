@@ -21,6 +21,9 @@ struct TopScreen {
     let isServing = StatusScreen.isServing(now)
     let waiting = now.number("waiting")
     var text = drawing.line(drawing.paint(state, tone), indent: 2)
+    for (label, line) in status.failures(now) {
+      text += drawing.line("\(label): \(line)", indent: 2)
+    }
     if let waits = status.waits(now) {
       text += drawing.line("\(isServing ? "Writes" : "Requests"): \(waits)", indent: 2)
     }
@@ -56,15 +59,15 @@ struct TopScreen {
       ]
     }
     let heading = ["CLASS", "PER SECOND", "ERRORS", "p50 µs", "p99 µs", "p99.9 µs", "MAX µs"]
-    return drawing.table([heading] + rows + ownErrors(now, former, seconds))
+    return drawing.table([heading] + rows + errors(now, former, seconds))
   }
 
-  /// One row for each error code that Holdfast has returned itself.
-  private func ownErrors(_ now: Fields, _ former: Fields, _ seconds: Double) -> [[String]] {
-    let (counts, before) = (Fields(now["own-errors"]), Fields(former["own-errors"]))
-    return OwnErrors.names.filter { counts.number($0) > 0 }.map { code -> [String] in
-      let rate = Self.rate(counts.number(code) - before.number(code), seconds)
-      return [code.uppercased(), rate, counts.text(code), "-", "-", "-", "-"]
+  /// One row for each error code with which requests have failed.
+  private func errors(_ now: Fields, _ former: Fields, _ seconds: Double) -> [[String]] {
+    let before = OwnErrors.received(former, own: Fields(former["own-errors"]))
+    return OwnErrors.received(now, own: Fields(now["own-errors"])).map { code, count -> [String] in
+      let rate = Self.rate(count - (before.first { $0.code == code }?.count ?? 0), seconds)
+      return [code, rate, "\(count)", "-", "-", "-", "-"]
     }
   }
 

@@ -28,6 +28,12 @@ tests:
       - {series: 'holdfast_nomaster_total{instance="failing"}', values: '0x40'}
       - {series: 'holdfast_overloaded_total{instance="failing"}', values: '0x40'}
       - {series: 'holdfast_uncertain_total{instance="failing"}', values: '0x32 1x8'}
+      - {series: 'holdfast_requests_failing{instance="full-memory", code="OOM"}', values: '0x24 1x16'}
+      - {series: 'holdfast_failed_requests_total{instance="full-memory", code="OOM"}', values: '0x24 9+9x16'}
+      # Pops that replicas did not confirm were delivered without an error.
+      - {series: 'holdfast_unreplicated_total{instance="popping"}', values: '0+5x40'}
+      - {series: 'holdfast_failed_requests_total{instance="popping", code="UNREPLICATED"}', values: '0x40'}
+      - {series: 'holdfast_failed_requests_total{instance="popping", code="OOM"}', values: '0x40'}
       - {series: 'holdfast_certificate_expiry_timestamp_seconds{instance="expiring", certificate="a"}', values: '864000x40'}
       - {series: 'holdfast_certificate_expiry_timestamp_seconds{instance="expiring", certificate="b"}', values: '8640000x40'}
       - {series: 'holdfast_possibly_lost_writes_total{instance="lost"}', values: '0x8 2x32'}
@@ -63,6 +69,8 @@ tests:
           - {labels: '{alertname="HoldfastWritesFenced", instance="fenced"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsWait", instance="waiting"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsFail", instance="failing"}', value: 1}
+          - {labels: '{alertname="HoldfastRequestsFail", instance="full-memory"}', value: 1}
+          - {labels: '{alertname="HoldfastErrorRate", instance="full-memory"}', value: 1}
           - {labels: '{alertname="HoldfastCertificateExpires", instance="expiring"}', value: 1}
           - {labels: '{alertname="HoldfastPossiblyLostWrites", instance="lost"}', value: 1}
           - {labels: '{alertname="HoldfastPossiblyLostWrites", instance="lossy"}', value: 1}
