@@ -2,7 +2,6 @@
 import Failover
 import Settings
 import Systemd
-import Wording
 
 /// The masters that have too few replicas for `durability.replicas: in-sync`.
 struct ReplicaShortage: Equatable {
@@ -20,11 +19,17 @@ struct ReplicaShortage: Equatable {
     if masters.isEmpty { return nil }
   }
 
-  var stopsWrites: Bool { minReplicas > 0 }
+  private var place: String { masters.map(\.description).joined(separator: ", ") }
+
+  /// Why writes wait; nil if they continue unprotected.
+  var pauseReason: String? {
+    guard minReplicas > 0 else { return nil }
+    let count = minReplicas == 1 ? "no replica is" : "fewer than \(minReplicas) replicas are"
+    return "\(count) in sync with \(place)"
+  }
 
   var trouble: Troubles.Trouble {
-    let place = masters.map(\.description).joined(separator: ", ")
-    guard stopsWrites else {
+    guard let pauseReason else {
       return Troubles.Trouble(
         part: "durability.replicas",
         text: "writes are unprotected: no replica of \(place) is in sync",
@@ -32,8 +37,7 @@ struct ReplicaShortage: Equatable {
     }
     return Troubles.Trouble(
       part: "durability.minReplicas",
-      text: "writes wait for replicas, and then fail: fewer than "
-        + "\(counted(minReplicas, "replica")) in sync with \(place)",
+      text: "writes wait for replicas, and then fail: \(pauseReason)",
       advice: "Restore a replica. To accept the risk meanwhile, lower durability.minReplicas and "
         + "run `holdfast reload`.")
   }
@@ -44,4 +48,9 @@ struct ReplicaShortage: Equatable {
     guard let new else { return JournalEvent(.replicaChanged, "the shortage of replicas is over") }
     return JournalEvent(.replicaChanged, new.trouble.text, priority: .warning)
   }
+}
+
+extension Snapshot {
+  /// Why the shortage of replicas makes writes wait; nil if it does not.
+  var replicaPause: String? { ReplicaShortage(monitor, settings.durability)?.pauseReason }
 }

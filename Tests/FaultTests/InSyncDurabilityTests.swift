@@ -107,6 +107,8 @@ import Testing
       try await shard.replica.kill()
       try await rig.daemon.waitForLog("writes wait for replicas")
 
+      let status = try await app.ask("HOLDFAST.STATUS").dictionary
+      #expect(status?["fence"]?.text == "no replica is in sync with \(shard.master.endpoint)")
       let refusal = try await app.ask("SET \(key) refused")
       #expect(refusal.errorWord == "NOMASTER" && "\(refusal)".contains("durability.minReplicas"))
       try await app.expect("SESSION.SET \(id) data", error: "NOMASTER")

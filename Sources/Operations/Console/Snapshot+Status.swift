@@ -51,7 +51,7 @@ extension Snapshot {
       ("generation", .integer(Int64(view.generation))),
       ("epoch", .integer(Int64(monitor.configEpoch))),
       ("maintenance", .boolean(monitor.isMaintained)),
-      ("fence", view.fence.map { .text($0.reason) } ?? .null),
+      ("fence", (view.fence?.reason ?? replicaPause).map { .text($0) } ?? .null),
       ("state-ms", age(sinceMilliseconds)), ("master-ms", age(monitor.masterSinceMilliseconds)),
       ("verified-ms", age(monitor.verifiedMilliseconds)),
       ("fenced-ms", age(view.fence?.sinceMilliseconds)),

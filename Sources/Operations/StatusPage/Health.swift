@@ -53,6 +53,8 @@ struct Health {
       } else if let fence = view.fence {
         (headline, tone, master) = ("Writes paused", .warning, "Writes paused")
         details.append("Paused for \(status.duration("fenced-ms")): \(fence.reason).")
+      } else if snapshot.replicaPause != nil {
+        (headline, tone, master) = ("Writes wait for replicas", .warning, "Writes paused")
       } else if status.isRedisSilent {
         (headline, tone, master) = ("Redis is not responding", .warning, "Not responding")
         details.append("The oldest request was sent \(status.duration("unanswered-ms")) ago.")

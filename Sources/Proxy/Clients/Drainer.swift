@@ -68,18 +68,17 @@ struct Drainer: WorkerComponent {
     let upstream = route(client)
     let count = client.deferred.count
     guard count > 0, client.order.outstanding == count else { return }
-    func isIts(_ command: DeferredCommand) -> Bool { command.due.client == client.id }
     let mayLeave = upstream.pool.all.allSatisfy { link in
-      link.deferred.commands.allSatisfy { command in
-        !isIts(command)
-          || command.due.kind == .client && command.unconfirmed == nil
-            && !(command.isUnknown && upstream.retries.isDeferredWrite(command, of: client))
+      link.deferred.commands(of: client.id).allSatisfy { command in
+        command.due.kind == .client && command.unconfirmed == nil
+          && !(command.isUnknown && upstream.retries.isDeferredWrite(command, of: client))
       }
     }
     guard mayLeave else { return }
-    let commands = upstream.pool.all.flatMap { $0.deferred.take(where: isIts) }.sorted {
-      $0.due.position < $1.due.position
-    }
+    let commands = upstream.pool.all.flatMap { $0.deferred.take(of: client.id) { _ in true } }
+      .sorted {
+        $0.due.position < $1.due.position
+      }
     for command in commands {
       upstream.retries.releaseBudget(command)
       client.deferred.removeOne()

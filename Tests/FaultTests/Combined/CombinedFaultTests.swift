@@ -11,8 +11,7 @@ struct CombinedFaultTests {
   private static let explorationTime = TestRun.explorationTime("HOLDFAST_NEMESIS_SECONDS")
 
   @Test(arguments: TestRun.seeds([2, 5, 9, 10])) func sentinel(seed: UInt64) async throws {
-    let known: Set<KnownFault> = [.deadReplicaBlocksDurableWrites, .statusHealthyWhileWritesFail]
-    try await check(Scenario(seed: seed, mode: .sentinel), finding: seed == 2 ? known : [])
+    try await check(Scenario(seed: seed, mode: .sentinel))
   }
 
   @Test(arguments: TestRun.seeds([6, 9, 21, 28, 33])) func cluster(seed: UInt64) async throws {

@@ -9,14 +9,14 @@ import Testing
   @Test func sentinel() async {
     await simulate(
       .sentinel, seeds: [2, 5, 7, 9, 10, 11],
-      finding: [.deadReplicaBlocksDurableWrites])
+      finding: [])
   }
 
   @Test func cluster() async {
     await simulate(
       .cluster, seeds: [2, 3, 9, 21, 22, 30, 45] + (TestRun.isFull ? [1043] : []),
       finding: [
-        .deadReplicaBlocksDurableWrites, .switchoverWithOpenSlotLosesKeys,
+        .switchoverWithOpenSlotLosesKeys,
         .redirectReachesScript, .clusterSwitchoverInterrupts, .lostShardMakesRequestsWait,
         .subscriberWaitsForDeadShard,
       ])

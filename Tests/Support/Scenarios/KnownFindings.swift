@@ -34,7 +34,7 @@ extension ScenarioRun {
   /// A signature that is too broad hides other faults.
   package func knownFault(behind finding: Finding) -> KnownFault? {
     guard let exchange = finding.exchange else { return nil }
-    let (code, isCluster) = (exchange.error?.code, scenario.mode == .cluster)
+    let isCluster = scenario.mode == .cluster
     switch finding.rule {
     case .forbiddenError: return knownFault(behindError: exchange)
     case .lostJob, .lostWrite:
@@ -45,14 +45,9 @@ extension ScenarioRun {
         if situation.has(.switchover) { return .switchoverWithOpenSlotLosesKeys }
       }
       return nil
-    case .noRecovery
-    where code == "UNREPLICATED" && scenario.settings.durability == .allReplicas
-      && situation(of: exchange).hasDeadNode:
-      return .deadReplicaBlocksDurableWrites
     case .uselessWait where isCluster: return .lostShardMakesRequestsWait
     case .missedMessages where isCluster && situation(of: exchange).has(.killMaster):
       return .subscriberWaitsForDeadShard
-    case .statusTooGood where code == "UNREPLICATED": return .statusHealthyWhileWritesFail
     default: return nil
     }
   }

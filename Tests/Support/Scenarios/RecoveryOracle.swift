@@ -28,6 +28,8 @@ extension ScenarioRun {
       return Finding(.uselessWait, "the shard has no node left", last)
     }
     let canServe = situation.hasReplica || !scenario.settings.needsReplica
+    // `durability.replicas: all` is documented to count a dead node.
+    if scenario.settings.durability == .allReplicas, situation.hasDeadNode { return nil }
     guard canServe, !isServed(app, inRound: index) else { return nil }
     let example = own.last { $0.sent >= round.settled && !Self.isAnswered($0) } ?? own.last
     return Finding(.noRecovery, "the \(traffic.apps[app].role) after round \(index)", example)

@@ -7,8 +7,6 @@ import Testing
 /// test fails once it no longer finds it. The commit that fixes a fault deletes its case, along
 /// with the code that recognizes it.
 package enum KnownFault: String, CaseIterable, Sendable {
-  case deadReplicaBlocksDurableWrites = "durable writes fail for as long as a node stays dead"
-  case statusHealthyWhileWritesFail = "holdfast status exits with 0 while writes fail"
   case switchoverWithOpenSlotLosesKeys = "a switchover during a slot migration loses keys"
   case crashWithOpenSlotLosesKeys =
     "the manual omits that a crash during a slot migration loses keys, whatever the durability"
