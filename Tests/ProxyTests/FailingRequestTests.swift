@@ -151,6 +151,21 @@ import Testing
     #expect(rig.shard.statistics.completed == 600)
   }
 
+  @Test(arguments: [false, true]) func rejectedAppsAreReportedIfItRecurs(needsPassword: Bool) {
+    let rig = Rig.serving {
+      $0.clientsMax = 1
+      if needsPassword { $0.guarded = [.tcp] }
+    }
+    _ = rig.connect(nil, .tcp)
+    for _ in 0..<3 {
+      #expect(Self.failing(rig).isEmpty)
+      rig.advance(1000)
+      _ = rig.connect(nil, .tcp)
+    }
+    #expect(rig.shard.statistics.refusedClients == 3)
+    #expect(Self.failing(rig).map(\.cause) == (needsPassword ? [] : [.tooManyClients]))
+  }
+
   @Test func theShareCoversAllWorkers() {
     var (one, other) = (RecentRequests(), RecentRequests())
     one.addRequests(1, writes: 1, at: 1000)

@@ -9,7 +9,7 @@ package enum FailureCause: String, CaseIterable, Sendable {
   case uncertain = "UNCERTAIN"
   case overloaded = "OVERLOADED"
   case unreplicated = "UNREPLICATED"
-  /// `ERR max number of clients reached`, which has no code of its own.
+  /// `ERR max number of clients reached`, which has only the generic code.
   case tooManyClients = "MAXCLIENTS"
   case outOfMemory = "OOM"
   case diskError = "MISCONF"

@@ -120,7 +120,9 @@ package struct RecentRequests: Sendable, Equatable {
     let start = last - Self.windowMilliseconds
     let failed = known.series.counts(after: start).reduce(0, +)
     let total = max(failed, comparable.counts(after: start).reduce(0, +))
-    guard isRecurring || failed * 100 >= total * Self.noticeablePercent else { return nil }
+    // A rejected connection has no known number of requests, and therefore no share.
+    let hasShare = cause != .tooManyClients && failed * 100 >= total * Self.noticeablePercent
+    guard isRecurring || hasShare else { return nil }
     return Failing(
       cause: cause, failedCount: failed, totalCount: total, isWritesOnly: known.isWritesOnly,
       sinceMilliseconds: known.sinceMilliseconds, nodes: known.nodes.sorted())

@@ -2,7 +2,7 @@
 import Sessions
 
 /// Derives the numbers of requests and writes from ``Traffic/commands``, so that a successful
-/// request needs no counter of its own.
+/// request needs no separate counter.
 struct RequestSampler {
   private enum Kind {
     /// Answered without Redis, so it says nothing about Redis' health.
