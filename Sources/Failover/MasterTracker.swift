@@ -122,7 +122,7 @@ public struct MasterTracker: Tracker {
   /// Returns the first of the ways to a new master that applies.
   private mutating func decide(_ input: TrackerInput) -> Decision? {
     election.reportedMaster(input) ?? earlyCutOver.promotedReplica(input)
-      ?? earlyCutOver.rollBack(input)
+      ?? earlyCutOver.rollBack(input) ?? earlyCutOver.oldMasterForReads(input)
       ?? election.restartedMaster(input, mayBeReplaced: fastFailover.mayBeUnderway(input))
   }
 
@@ -136,6 +136,7 @@ public struct MasterTracker: Tracker {
     }
     timeline.switched(to: new, decision, stalledAt: publisher.stallLoggedAt, before, &effects)
     fence.masterChanged(to: new)
+    if let leader = decision.pendingLeader { fence.resumeFailover(of: new, by: leader, before) }
     earlyCutOver.masterChanged(decision.promotion)
     publisher.masterChanged()
     formerMaster = .settled

@@ -46,6 +46,9 @@ struct EarlyCutOverMachine {
   private static let gossipMilliseconds: Int64 = 3000
   /// Sentinels check roles every 10 s, and revert an unexpected promotion once it is 8 s old.
   private static let revertedMilliseconds: Int64 = 20_000
+  /// A leader checks the promoted node every second. If it has not seen the promotion for this
+  /// long, the node is silent to the leader too.
+  private static let unseenMilliseconds: Int64 = 2500
   private static let abandonedMax = 8
 
   /// The promotion of the master in use, until it is confirmed.
@@ -215,6 +218,30 @@ struct EarlyCutOverMachine {
       evidence:
         "still reported by \(supporters.count) of \(known.count) sentinels and verified with ROLE; "
         + "the promotion of \(generation.address) was not completed")
+  }
+
+  /// The old master, for reads only, if the promoted node has failed before its leader saw the
+  /// promotion. The leader waits for that node until `failover-timeout` and completes the promotion
+  /// if it comes back, so writes must stay fenced and the promotion is not abandoned.
+  func oldMasterForReads(_ input: TrackerInput) -> Decision? {
+    guard let promotion, !promotion.canReturn, input.failover == nil,
+      let generation = input.generation, let old = generation.previous,
+      case .failed(let failure) = input.nodes.result(of: generation.address),
+      let since = input.promotionFence?.sinceMilliseconds,
+      let identity = input.verifiedMaster(old, since: since),
+      identity.runID == generation.previousRunID,
+      let leader = input.sentinels[promotion.leader], leader.isReachable,
+      let report = leader.report, report.isReplacingMaster,
+      report.receivedAt >= since + (failure == .refused ? 0 : Self.unseenMilliseconds),
+      input.votes.allSatisfy({ $0.master == old && !$0.isMasterDown })
+    else { return nil }
+    let supporters = input.votes.supporting(old, since: since)
+    guard supporters.count * 2 > input.sentinels.aliveIDs.count else { return nil }
+    return Decision(
+      claim: Claim(address: old, epoch: supporters.map(\.epoch).max() ?? 0), identity: identity,
+      evidence: "still reported by the sentinels and verified with ROLE; "
+        + "\(generation.address) failed after its promotion (\(failure.reason))",
+      pendingLeader: leader.address)
   }
 
   /// Whether the leader cannot complete the promotion: it died, aborted, or stalled for too long.

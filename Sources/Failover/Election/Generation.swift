@@ -44,4 +44,6 @@ struct Decision {
   let evidence: String
   /// Set if no majority of the sentinels reports the node yet.
   var promotion: UnconfirmedPromotion?
+  /// Set if this sentinel is still replacing the node, which may then serve only reads.
+  var pendingLeader: NodeAddress?
 }

@@ -25,6 +25,8 @@ struct PendingFailover {
   var isContested = false
   /// Whether its first report already had the new master, so that writes were not fenced in time.
   var wasNoticedLate = false
+  /// Whether the selected replica was in use and failed, so that reads went back to the master.
+  var isRolledBack = false
   var selection: Selection?
   /// Consecutive replies in which the leader reported no failover. A sentinel has one poll in
   /// flight at a time, so the second one was certainly sent after the fence was raised.

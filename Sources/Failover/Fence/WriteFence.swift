@@ -188,6 +188,19 @@ struct WriteFence {
     lift(except: generation.address, "the new master took over (generation \(generation.number))")
   }
 
+  /// Fences an old master that is in use again while its failover is still in progress.
+  mutating func resumeFailover(
+    of generation: Generation, by leader: NodeAddress, _ input: TrackerInput
+  ) {
+    failover = PendingFailover(
+      fenceNumber: nextNumber(), master: generation.address, startedAt: input.now, leader: leader,
+      isForced: input.sentinels[leader]?.report?.flags.isForced ?? false, isRolledBack: true,
+      selection: generation.previous.map {
+        PendingFailover.Selection(
+          replica: $0, leader: leader, selectedAt: input.now, wasPromoted: true)
+      })
+  }
+
   mutating func promotionConfirmed(_ master: NodeAddress) {
     lift(except: master, "the sentinels confirmed \(master)")
   }
@@ -286,8 +299,11 @@ struct WriteFence {
       // After an early cut-over it may replicate another node, because the old master may be dead.
       if input.promotion != nil || replica.isReplica(of: generation.address, master) { return true }
     }
-    // The selected replica may never answer again, so a majority is enough after the timeout.
-    return input.now - since >= input.configuration.leaderTimeoutMilliseconds
+    // The selected replica may never answer again, so a majority is enough after the timeout. There
+    // is nothing to wait for if that replica has failed and the leader itself reports the end.
+    let isOver =
+      failover.idleReplyCount >= 2 && (failover.isRolledBack || input.nodes.isRefusing(selected))
+    return (isOver || input.now - since >= input.configuration.leaderTimeoutMilliseconds)
       && input.nodes[selected]?.identity?.isMaster != true
       && supporters.count * 2 > input.sentinels.aliveIDs.count
   }
