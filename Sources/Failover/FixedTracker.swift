@@ -6,7 +6,7 @@ public struct FixedTracker: Tracker {
   public struct Configuration: Sendable {
     /// The probe interval while the node is healthy.
     public var probeMilliseconds: Int64 = 1500
-    /// The probe interval while the node is unusable.
+    /// The probe interval while the node is unusable or writes are paused.
     public var urgentProbeMilliseconds: Int64 = 100
 
     /// The defaults.
@@ -28,6 +28,7 @@ public struct FixedTracker: Tracker {
   /// The last answer of the node in use while it was master.
   private var lastMaster: NodeIdentity?
   private var startedAt: Int64?
+  private var addressFence = AddressFence()
 
   /// Creates a tracker for the node at this address.
   public init(address: NodeAddress, configuration: Configuration = Configuration()) {
@@ -65,6 +66,10 @@ public struct FixedTracker: Tracker {
         publish(next, into: &actions)
       } else if report.generation == view.generation, report.event != .ready {
         wantsProbe = true
+        if case .runIDChanged = report.event, view.isServing {
+          addressFence.raise(.otherProcess, at: nowMilliseconds)
+          publish(view, into: &actions)
+        }
       }
     case .tick, .nodeProbed, .nodeFailed, .nodeClosed, .sentinelPolled, .sentinelFailed,
       .subscribed, .subscriptionLost, .announced, .waitChanged:
@@ -105,6 +110,7 @@ public struct FixedTracker: Tracker {
       if view.generation > 0 {
         beginOutage(move?.evidence ?? "Redis was restarted", &next, now, into: &actions)
       }
+      addressFence.lift()
       next.generation += 1
       next.address = address
       next.runID = identity.runID
@@ -118,6 +124,12 @@ public struct FixedTracker: Tracker {
               ? "set by redis.address and verified with ROLE"
               : move?.evidence ?? "restarted (new run_id)")))
     } else {
+      if let doubt = identity.doubt {
+        if !view.isFenced { wantsProbe = true }
+        addressFence.raise(doubt, at: now)
+      } else {
+        addressFence.confirm(probedAt: lastProbeAt ?? now)
+      }
       next.state = .serving(isProvisional: false)
       if !view.isServing {
         endOutage(restartedAs: nil, identity, now, into: &actions)
@@ -141,9 +153,17 @@ public struct FixedTracker: Tracker {
   }
 
   private mutating func publish(_ next: MasterView, into actions: inout [TrackerAction]) {
+    var next = next
+    next.fence = addressFence.fence
     guard next != view else { return }
-    view = next
     actions.append(.publish(next))
+    if let fence = next.fence, !view.isFenced {
+      actions.append(.note(.fenceRaised(number: fence.number, reason: fence.reason)))
+    } else if let fence = view.fence, !next.isFenced {
+      let reason = "redis.address leads to the master of generation \(next.generation)"
+      actions.append(.note(.fenceLifted(number: fence.number, reason: reason)))
+    }
+    view = next
   }
 
   /// Opens a timeline. At startup, the node first gets a moment to answer.
@@ -186,14 +206,15 @@ public struct FixedTracker: Tracker {
   }
 
   private mutating func schedule(_ now: Int64, into actions: inout [TrackerAction]) {
-    let nextPace: PollPace = view.isServing && !wantsProbe ? .stable : .urgent
+    let isHealthy = view.isServing && !view.isFenced
+    let nextPace: PollPace = isHealthy && !wantsProbe ? .stable : .urgent
     if nextPace != pace {
       pace = nextPace
       actions.append(.setPace(nextPace))
     }
     guard !isProbing else { return }
     let interval =
-      view.isServing ? configuration.probeMilliseconds : configuration.urgentProbeMilliseconds
+      isHealthy ? configuration.probeMilliseconds : configuration.urgentProbeMilliseconds
     let due =
       lastProbeAt.map { $0 + (wantsProbe ? NodeSet.probeSpacingMilliseconds : interval) } ?? now
     guard now >= due else { return }

@@ -283,6 +283,8 @@ public struct NodeIdentity: Hashable, Sendable {
   public var maintenance: Maintenance
   /// Set if this node has replaced another one behind `redis.address`.
   package var move: AddressMove?
+  /// Set if `redis.address` may lead to another master than this one.
+  package var doubt: AddressDoubt?
 
   /// Creates an identity.
   public init(

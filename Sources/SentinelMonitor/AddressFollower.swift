@@ -8,7 +8,8 @@ import Resolver
 ///
 /// An open connection outlives a change of DNS or of a proxy's backend, so each regular probe also
 /// resolves the name and opens a new connection. The node in use is kept as long as the address
-/// still leads to it, and data connections are pinned to its IP address.
+/// still leads to it, and data connections are pinned to its IP address. While the address may
+/// mean another master, each result carries an ``AddressDoubt``.
 struct AddressFollower {
   private struct Node {
     let endpoint: SocketAddress
@@ -22,17 +23,18 @@ struct AddressFollower {
     case current(Node)
     /// Only other nodes answer. This is a master if any of them is.
     case other(Node)
+    /// The name has lost the IP address in use, and has one that was never tried.
+    case newAddress(SocketAddress)
     /// The IP address in use is still valid, but a new connection to it failed.
     case inconclusive(ConnectionError)
     case failed(ConnectionError)
   }
 
-  /// Limits new connections while failing data connections trigger many probes.
-  private static let verifyMilliseconds: Int64 = 250
   /// How long a failing IP address that the name still has is preferred to the name's other ones.
   private static let graceMilliseconds: Int64 = 3000
   /// Consecutive searches that must miss the node in use before it is given up.
   private static let missesToMove = 4
+  private static let seenEndpointsMax = 64
 
   private let address: NodeAddress
   private let configuration: MonitorConfiguration
@@ -45,7 +47,14 @@ struct AddressFollower {
   /// Whether the node in use last answered as a master; nil if it has stopped answering.
   private var isStillMaster: Bool?
   private var answeredAt = Int64.min / 2
+  /// When the last search began, if it left no doubt about the master in use.
   private var verifiedAt = Int64.min / 2
+  /// Whether the last result carried a doubt, so that writes are paused.
+  private var isInDoubt = false
+  /// Another master that answered at the IP address in use. Only a new connection can rule it out.
+  private var doubtAtEndpoint: AddressDoubt?
+  /// The IP addresses that the name has had. Some names rotate among several for one node.
+  private var seenEndpoints: Set<SocketAddress> = []
   /// Closed connections by address. They remember rejected credentials, which limits attempts.
   private var failed: [SocketAddress: KeptConnection] = [:]
 
@@ -60,13 +69,11 @@ struct AddressFollower {
   mutating func probe() async throws(ConnectionError) -> NodeIdentity {
     let identity = try await findNode()
     guard var connection = kept else { return identity }
-    kept = nil
+    defer { kept = connection.isOpen ? connection : nil }
     do throws(ConnectionError) {
-      let completed = try await restart.complete(
+      return try await restart.complete(
         identity, on: &connection,
         timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
-      kept = connection
-      return completed
     } catch {
       connection.failed(error)
       throw error
@@ -75,25 +82,48 @@ struct AddressFollower {
 
   private mutating func findNode() async throws(ConnectionError) -> NodeIdentity {
     let known = try await askKept()
-    if let known, now - verifiedAt < Self.verifyMilliseconds { return known }
-    verifiedAt = now
+    let startedAt = now
+    if let known, startedAt - verifiedAt < AddressDoubt.checkMilliseconds { return known }
+    verifiedAt = .min / 2
+    let identity = try await checkAddress(known: known)
+    isInDoubt = identity.doubt != nil
+    if identity.isMaster, !isInDoubt { verifiedAt = startedAt }
+    return identity
+  }
+
+  /// Finds out where the address leads. A new doubt is returned before it is investigated, so that
+  /// writes pause meanwhile.
+  ///
+  /// - Parameter known: The answer of the master in use on its open connection.
+  private mutating func checkAddress(
+    known: NodeIdentity?
+  ) async throws(ConnectionError) -> NodeIdentity {
     var misses = 0
+    var doubt: AddressDoubt?
     while true {
       switch await search(isCurrentAlive: known != nil) {
-      case .current(let node): return adopt(node)
+      case .current(let node): return adopt(node).with(doubt)
+      case .newAddress(let endpoint):
+        if let known { return known.with(.newAddress(nodeAddress(endpoint))) }
       case .inconclusive(let error):
         guard let known else { throw error }
-        return known
+        configuration.names.pin(address.host, to: current?.endpoint)
+        return known.with(doubt ?? doubtAtEndpoint)
       case .failed(let error):
-        close()
         configuration.names.pin(address.host, to: nil)
         throw error
       case .other(let node):
         misses += 1
         let isMaster = node.identity.isMaster
-        if let known, returnDelay.holdsBack(node.identity.runID, at: now) {
+        let isHeldBack = known != nil && returnDelay.holdsBack(node.identity.runID, at: now)
+        if isMaster {
+          let rival = nodeAddress(node.endpoint)
+          doubt = isHeldBack ? .previousMaster(rival) : .otherMaster(rival)
+          if node.endpoint == current?.endpoint { doubtAtEndpoint = doubt }
+        }
+        if let known, isHeldBack || isMaster && !isInDoubt {
           Self.discard(node)
-          return known
+          return known.with(doubt)
         }
         if isMaster, misses >= Self.missesToMove { return adopt(node) }
         Self.discard(node)
@@ -105,23 +135,31 @@ struct AddressFollower {
     }
   }
 
+  mutating func reauthenticate() async { await kept?.reauthenticate() }
+
   mutating func close() {
     kept?.close()
     kept = nil
   }
 
-  /// Returns the answer on the open connection if it comes from the master in use.
+  /// Returns the answer on the open connection if it comes from the master in use. A node that
+  /// stays silent or busy returns nil, so that it cannot hide a move.
   private mutating func askKept() async throws(ConnectionError) -> NodeIdentity? {
-    guard var connection = kept else { return nil }
-    kept = nil
+    guard var connection = kept, !connection.isOverdue else { return nil }
+    defer { kept = connection.isOpen ? connection : nil }
     isStillMaster = nil
-    var identity = try await ask(&connection).identity
+    var identity: NodeIdentity
+    do throws(ConnectionError) {
+      identity = try await ask(&connection).identity
+    } catch {
+      guard case .busy = error.failure else { throw error }
+      return nil
+    }
     if identity.runID == current?.runID { (isStillMaster, answeredAt) = (identity.isMaster, now) }
     guard isStillMaster == true else {
       connection.close()
       return nil
     }
-    kept = connection
     identity.move = current?.move
     return identity
   }
@@ -133,6 +171,12 @@ struct AddressFollower {
       endpoints = try await resolve()
     } catch {
       return .inconclusive(ConnectionError(failure: .unreachable("\(error)")))
+    }
+    let unseen = endpoints.first { !seenEndpoints.contains($0) }
+    if seenEndpoints.count > Self.seenEndpointsMax, unseen != nil { seenEndpoints = [] }
+    seenEndpoints.formUnion(endpoints)
+    if isCurrentAlive, let unseen, !endpoints.contains(where: { $0 == current?.endpoint }) {
+      return .newAddress(unseen)
     }
     failed = failed.filter { endpoints.contains($0.key) }
     var other: Node?
@@ -195,18 +239,18 @@ struct AddressFollower {
     dialer.endpoint = endpoint
     var connection =
       failed.removeValue(forKey: endpoint)
-      ?? KeptConnection(dialer: dialer, handshake: NodeIdentity.handshake)
+      ?? KeptConnection(dialer: dialer, group: group, handshake: NodeIdentity.handshake)
     do throws(ConnectionError) {
       let (identity, uptime) = try await ask(&connection)
       return Node(
         endpoint: endpoint, identity: identity, uptimeSeconds: uptime, connection: connection)
     } catch {
+      connection.close()
       failed[endpoint] = connection
       throw error
     }
   }
 
-  /// Closes the connection if it throws.
   private func ask(
     _ connection: inout KeptConnection
   ) async throws(ConnectionError) -> (identity: NodeIdentity, uptimeSeconds: Int64) {
@@ -226,6 +270,7 @@ struct AddressFollower {
     var identity = node.identity
     identity.move = current?.move
     returnDelay.foundCurrent()
+    doubtAtEndpoint = nil
     if let current, current.runID != identity.runID {
       returnDelay.moved(from: current.runID, at: now)
       // A restarted process has the same address and is younger than the old one's last answer.
@@ -253,5 +298,13 @@ struct AddressFollower {
   private static func discard(_ node: Node?) {
     var connection = node?.connection
     connection?.close()
+  }
+}
+
+extension NodeIdentity {
+  fileprivate func with(_ doubt: AddressDoubt?) -> NodeIdentity {
+    var identity = self
+    identity.doubt = doubt
+    return identity
   }
 }

@@ -1,31 +1,61 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import Failover
+import NIOCore
 import RESP
 import Synchronization
 
 /// A persistent connection that reconnects when needed.
+///
+/// A server may serve its open connections and still refuse new ones, for example at `maxclients`.
+/// A connection whose reply is late is therefore set aside instead of closed. It is used again once
+/// that reply arrives, unless a new connection has answered first.
 struct KeptConnection {
+  private struct Open {
+    let connection: RESPConnection
+    /// The dialer that opened it, which knows its credentials.
+    var dialer: Dialer
+    /// Nil until the server has answered the handshake without an error.
+    var handshakeReplies: [RESPValue]?
+    let use: Use
+  }
+
+  /// Shared with the close callback, and with the task that waits for a reply.
+  private final class Use: Sendable {
+    /// Only the loss of an idle connection is reported.
+    let isIdle = Atomic(false)
+    let isReplyDue = Atomic(false)
+  }
+
+  /// How long a connection that was set aside waits for its reply.
+  private static let overdueMillisecondsMax: Int64 = 600_000
+
   private var dialer: Dialer
+  private let loop: any EventLoop
+  private let executor: LoopExecutor
   /// Commands whose replies are constant for a connection, so they are sent only once.
   private let handshake: [[String]]
   /// Called when the server closes the connection while it is idle.
   private let onLost: @Sendable () -> Void
-  /// Called when the server has accepted a changed password on the open connection.
-  var onNewPassword: @Sendable () -> Void = {}
-  private var current: (connection: RESPConnection, handshakeReplies: [RESPValue], use: Use)?
-
-  /// Shared with the close callback, which reports only the loss of an idle connection.
-  private final class Use: Sendable {
-    let isIdle = Atomic(false)
-  }
+  private var current: Open?
+  private var overdue: Open?
 
   init(
-    dialer: Dialer, handshake: [[String]], onLost: @escaping @Sendable () -> Void = {}
+    dialer: Dialer, group: any EventLoopGroup, handshake: [[String]],
+    onLost: @escaping @Sendable () -> Void = {}
   ) {
     self.dialer = dialer
+    loop = group.next()
+    executor = LoopExecutor(loop)
     self.handshake = handshake
     self.onLost = onLost
   }
+
+  /// Whether it has a connection, including one that was set aside.
+  var isOpen: Bool { current != nil || overdue != nil }
+
+  /// Whether the reply that timed out is still missing, so that a request needs a new connection.
+  var isOverdue: Bool { overdue?.use.isReplyDue.load(ordering: .relaxed) ?? false }
 
   /// Sends commands, reconnecting up to twice if the open connection turns out to be closed. A
   /// promotion closes connections, and is exactly what a probe needs to detect.
@@ -34,6 +64,7 @@ struct KeptConnection {
   mutating func ask(
     _ commands: [[String]], timeoutMilliseconds: Int64
   ) async throws(ConnectionError) -> [RESPValue] {
+    if current == nil, !isOverdue { swap(&current, &overdue) }
     var triesLeft = current == nil ? 0 : 2
     while true {
       do {
@@ -49,35 +80,96 @@ struct KeptConnection {
   private mutating func askOnce(
     _ commands: [[String]], timeoutMilliseconds: Int64
   ) async throws(ConnectionError) -> [RESPValue] {
-    if let current {
-      current.use.isIdle.store(false, ordering: .relaxed)
-      if try await dialer.reauthenticate(current.connection) { onNewPassword() }
-      let replies = try await current.connection.ask(
-        commands, timeoutMilliseconds: timeoutMilliseconds)
-      current.use.isIdle.store(true, ordering: .relaxed)
-      return current.handshakeReplies + replies
+    if let current, let handshakeReplies = current.handshakeReplies {
+      return handshakeReplies + (try await exchange(commands, on: current, timeoutMilliseconds))
     }
+    Self.close(&current)
     let use = Use()
     let connection = try await dialer.open(onClose: { [onLost] in
       if use.isIdle.load(ordering: .relaxed) { onLost() }
     })
-    current = (connection, [], use)
-    let replies = try await connection.ask(
-      handshake + commands, timeoutMilliseconds: timeoutMilliseconds)
-    current = (connection, Array(replies.prefix(handshake.count)), use)
+    let open = Open(connection: connection, dialer: dialer, use: use)
+    current = open
+    let replies = try await exchange(handshake + commands, on: open, timeoutMilliseconds)
+    let handshakeReplies = Array(replies.prefix(handshake.count))
+    for case .error in handshakeReplies { return replies }
+    current?.handshakeReplies = handshakeReplies
+    Self.close(&overdue)
+    return replies
+  }
+
+  /// Sends commands and returns their replies. A timeout leaves the connection open, and the late
+  /// replies are discarded.
+  private func exchange(
+    _ commands: [[String]], on open: Open, _ timeoutMilliseconds: Int64
+  ) async throws(ConnectionError) -> [RESPValue] {
+    let (connection, use, loop) = (open.connection, open.use, loop)
+    let timedOut = ConnectionError(failure: .timedOut)
+    // A promise keeps the first of two outcomes.
+    let outcome = loop.makePromise(of: Result<[RESPValue], ConnectionError>.self)
+    use.isIdle.store(false, ordering: .relaxed)
+    use.isReplyDue.store(true, ordering: .relaxed)
+    Task(executorPreference: executor) {
+      let timer = loop.scheduleTask(in: .milliseconds(timeoutMilliseconds)) {
+        // A reply that was read in the same iteration of the event loop goes first.
+        loop.execute { outcome.succeed(.failure(timedOut)) }
+      }
+      let result: Result<[RESPValue], ConnectionError>
+      do throws(ConnectionError) {
+        result = .success(
+          try await connection.ask(commands, timeoutMilliseconds: Self.overdueMillisecondsMax))
+      } catch {
+        result = .failure(error)
+      }
+      timer.cancel()
+      use.isReplyDue.store(false, ordering: .relaxed)
+      outcome.succeed(result)
+    }
+    let result = await withTaskCancellationHandler {
+      try? await outcome.futureResult.get()
+    } onCancel: {
+      connection.close()
+    }
+    let replies = try (result ?? .failure(timedOut)).get()
     use.isIdle.store(true, ordering: .relaxed)
     return replies
   }
 
-  /// Closes the connection after an error.
+  /// Authenticates again if the password has changed, and returns whether the server accepted it.
+  ///
+  /// Call this right after a reply. An `AUTH` that times out closes the connection, so it must not
+  /// be the command that meets a stalled server.
+  @discardableResult mutating func reauthenticate() async -> Bool {
+    guard var open = current else { return false }
+    do throws(ConnectionError) {
+      let isAccepted = try await open.dialer.reauthenticate(open.connection)
+      current = open
+      return isAccepted
+    } catch {
+      Self.close(&current)
+      return false
+    }
+  }
+
+  /// Closes the connection after an error, unless the server is merely slow or busy.
   mutating func failed(_ error: ConnectionError) {
-    close()
     dialer.recordRejection(error)
+    guard current?.handshakeReplies != nil else { return Self.close(&current) }
+    switch error.failure {
+    case .timedOut: (overdue, current) = (current, nil)
+    case .busy: break
+    case .refused, .unreachable, .tls, .authentication, .malformed: Self.close(&current)
+    }
   }
 
   mutating func close() {
-    current?.use.isIdle.store(false, ordering: .relaxed)
-    current?.connection.close()
-    current = nil
+    Self.close(&current)
+    Self.close(&overdue)
+  }
+
+  private static func close(_ open: inout Open?) {
+    open?.use.isIdle.store(false, ordering: .relaxed)
+    open?.connection.close()
+    open = nil
   }
 }

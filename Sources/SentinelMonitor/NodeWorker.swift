@@ -18,7 +18,7 @@ struct NodeWorker: Sendable {
   func run() async {
     if case .fixed = configuration.mode { return await followAddress() }
     var connection = KeptConnection(
-      dialer: Dialer(node: address, .monitor, configuration, group),
+      dialer: Dialer(node: address, .monitor, configuration, group), group: group,
       handshake: NodeIdentity.handshake,
       onLost: { [inbox, address] in inbox.post(.nodeClosed(address)) })
     var restart = RestartCheck(runID: knownRunID)
@@ -31,6 +31,7 @@ struct NodeWorker: Sendable {
           try NodeIdentity(replies: replies), on: &connection,
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
         inbox.post(.nodeProbed(address, identity))
+        await connection.reauthenticate()
       } catch {
         connection.failed(error)
         inbox.post(.nodeFailed(address, error.failure))
@@ -44,6 +45,7 @@ struct NodeWorker: Sendable {
     for await _ in requests {
       do throws(ConnectionError) {
         inbox.post(.nodeProbed(address, try await follower.probe()))
+        await follower.reauthenticate()
       } catch {
         inbox.post(.nodeFailed(address, error.failure))
       }

@@ -34,10 +34,8 @@ struct SentinelWorker: Sendable {
 
   private func pollWhenAsked() async {
     var connection = KeptConnection(
-      dialer: Dialer(sentinel: address, .monitor, configuration, group),
+      dialer: Dialer(sentinel: address, .monitor, configuration, group), group: group,
       handshake: SentinelPoll.handshake)
-    // A subscribed connection cannot send AUTH. Polls cover the moment in which it is replaced.
-    connection.onNewPassword = { [subscription] in subscription.close() }
     for await request in requests {
       do throws(ConnectionError) {
         let replies = try await connection.ask(
@@ -45,6 +43,8 @@ struct SentinelWorker: Sendable {
           timeoutMilliseconds: configuration.timings.queryTimeoutMilliseconds)
         let poll = try SentinelPoll(address: address, replies: replies)
         inbox.post(.sentinelPolled(poll))
+        // A subscribed connection cannot send AUTH. Polls cover the moment in which it is replaced.
+        if await connection.reauthenticate() { subscription.close() }
       } catch {
         connection.failed(error)
         if !Task.isCancelled { inbox.post(.sentinelFailed(address, error.failure)) }

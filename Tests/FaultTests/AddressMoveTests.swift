@@ -44,6 +44,42 @@ struct AddressMoveTests {
     }
   }
 
+  @Test(
+    "A name that moves back loses no write while its answer could still be stale",
+    .enabled(if: Namespace.isAllowed, Namespace.comment))
+  func nameMovesBack() async throws {
+    try await Self.withName(at: Self.first) { host, daemon, first, second in
+      try host.set(["redis.test": Self.second])
+      _ = try await Self.waitForMove(daemon)
+      let client = try await daemon.connect()
+      @Sendable func connectionCount() async throws -> Int {
+        let stats = try await first.command("INFO", "stats")
+        return try #require(stats.infoField("total_connections_received").flatMap { Int($0) })
+      }
+      let before = try await connectionCount()
+      try host.set(["redis.test": Self.first])
+      // The second connection follows the report of what the first one found.
+      try await eventually("two checks of the name", every: 10) {
+        try await connectionCount() >= before + 2
+      }
+      #expect(try await client.command("SET", "late", "v") == .simple("OK"))
+      #expect(try await first.command("GET", "late") == .text("v"))
+      #expect(try await second.command("EXISTS", "late") == .integer(0))
+    }
+  }
+
+  @Test(
+    "A name that moves away from a silent node is followed",
+    .enabled(if: Namespace.isAllowed, Namespace.comment))
+  func nameLeavesSilentNode() async throws {
+    try await Self.withName(at: Self.first) { host, daemon, old, _ in
+      try await old.command("CLIENT", "PAUSE", "120000")
+      try await daemon.waitForLog("timed out")
+      try host.set(["redis.test": Self.second])
+      #expect(try await Self.waitForMove(daemon)["new"]?.text?.hasPrefix(Self.second) == true)
+    }
+  }
+
   @Test("A new node behind the same address is followed while old connections stay open")
   func sameAddress() async throws {
     let port = try Listener.freePort()

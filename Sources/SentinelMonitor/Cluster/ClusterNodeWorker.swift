@@ -26,7 +26,7 @@ struct ClusterNodeWorker {
     usesTLS = configuration.redisTLS != nil
     timeoutMilliseconds = configuration.timings.probeTimeoutMilliseconds
     connection = KeptConnection(
-      dialer: Dialer(node: address, .monitor, configuration, group),
+      dialer: Dialer(node: address, .monitor, configuration, group), group: group,
       handshake: NodeIdentity.handshake, onLost: { inbox.post(.cluster(.closed(address))) })
   }
 
@@ -35,6 +35,7 @@ struct ClusterNodeWorker {
     for await probe in requests {
       do throws(ConnectionError) {
         inbox.post(.cluster(.answered(address, try await ask(probe))))
+        await connection.reauthenticate()
       } catch {
         connection.failed(error)
         inbox.post(.cluster(.failed(address, error.failure)))
