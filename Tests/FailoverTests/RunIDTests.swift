@@ -50,6 +50,20 @@ import Testing
     #expect(driver.isServing)
   }
 
+  @Test func aProcessThatRanBesideTheMasterIsNotItsRestart() {
+    var driver = Driver()
+    poll(&driver, runID: "run-a")
+    driver.pass(8000)
+    var other = NodeIdentity(role: "master", runID: "other")
+    other.uptimeMilliseconds = 5000
+    driver.nodes[Driver.a] = .says(other)
+    driver.report(.closed)
+    poll(&driver, runID: "run-a", age: 8000)
+    #expect(!driver.views.contains { $0.runID == "other" })
+    for _ in 0..<2 { poll(&driver, runID: "other") }
+    #expect(driver.isServing && driver.view.runID == "other")
+  }
+
   @Test func anOpenConnectionToTheOldProcessIsGivenUpWhenTheNameMoves() {
     var driver = Driver()
     poll(&driver, runID: "run-a")

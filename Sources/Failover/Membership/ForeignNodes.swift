@@ -5,6 +5,8 @@
 extension TrackerInput {
   /// Allows for the delay of a sentinel's reply, and for an uptime in whole seconds.
   private static let runIDMarginMilliseconds: Int64 = 2000
+  /// Redis subtracts whole seconds, so the uptime that it reports can be this much too long.
+  private static let uptimeErrorMilliseconds: Int64 = 1000
 
   func isForeign(_ address: NodeAddress) -> Bool { whyForeign(address) != nil }
 
@@ -22,7 +24,7 @@ extension TrackerInput {
     guard differing.count > agreeing, let expected = differing.first else { return nil }
     let startedBy = node.process?.startedBy ?? node.checkedAt
     let proofs = differing.count { $0.observedAt - Self.runIDMarginMilliseconds > startedBy }
-    if proofs <= agreeing, mayHaveRestarted(address, identity) { return nil }
+    if proofs <= agreeing, mayHaveRestarted(address, identity, startedBy) { return nil }
     return "\(address) is not the Redis that the sentinels monitor: its run id is "
       + "\(identity.runID.prefix(8)), but they report \(expected.runID.prefix(8)); "
       + "check that this address leads to the same server from this host and from the sentinels"
@@ -30,10 +32,16 @@ extension TrackerInput {
 
   /// Whether the node replaces the master in use, continues its replication history, or has one of
   /// the deployment's replicas.
-  private func mayHaveRestarted(_ address: NodeAddress, _ identity: NodeIdentity) -> Bool {
+  private func mayHaveRestarted(
+    _ address: NodeAddress, _ identity: NodeIdentity, _ startedBy: Int64
+  ) -> Bool {
     if let generation {
       let history = generation.lastIdentity.replicationID
-      if address == generation.address { return true }
+      if address == generation.address {
+        // A process that was running while the master in use still answered is not its restart.
+        return identity.runID == generation.runID
+          || startedBy + Self.uptimeErrorMilliseconds >= generation.identifiedAt
+      }
       if !history.isEmpty, identity.secondReplicationID == history { return true }
     }
     return identity.replicas.contains { sentinels.listsReplica($0.address) }
