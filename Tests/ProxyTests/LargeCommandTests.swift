@@ -38,6 +38,28 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test(arguments: [3 << 20, 8 << 20, 60 << 20])
+  func itsBufferGrowsWithWhatWasAnnouncedAndSent(announced: Int) throws {
+    let rig = Rig.serving()
+    let client = rig.connect()
+    rig.push(client, Array("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$\(announced)\r\n".utf8))
+    let piece = [UInt8](repeating: 0, count: 64 << 10)
+    for _ in 0..<48 { rig.push(client, piece) }
+    let capacity = try #require(rig.shard.clients[client.id]?.input.capacity)
+    #expect(capacity <= min(2 * announced, 12 << 20))
+    if announced <= 12 << 20 { #expect(capacity > announced, "the rest needs no copy") }
+  }
+
+  @Test func aGrowingReplyReservesAtMostTwiceItsSize() {
+    var reply: [UInt8] = []
+    let piece = [UInt8](repeating: 0, count: 64 << 10)
+    for _ in 0..<80 {
+      reply.makeRoom(for: piece.count)
+      reply += piece
+      #expect(reply.capacity <= 2 * reply.count + (128 << 10))
+    }
+  }
+
   @Test func othersGoAroundIt() {
     let rig = Rig.serving { $0.linksPerGroup = 2 }
     let clients = (0..<3).map { _ in rig.connect() }

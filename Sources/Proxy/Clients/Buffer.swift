@@ -5,9 +5,6 @@ import RESP
 // unused capacity is not counted by `Budget`.
 extension [UInt8] {
   static var largeBytes: Int { 64 << 10 }
-  /// A buffer that grows beyond this size reserves the maximum immediately. The kernel commits only
-  /// the pages that are written.
-  private static var copiedBytesMax: Int { 2 << 20 }
   private static var reservedBytesMax: Int { 64 << 20 }
   /// The capacity that a buffer keeps for reuse. A larger command takes over its buffer.
   static var keptBytesMax: Int { 256 << 10 }
@@ -16,8 +13,13 @@ extension [UInt8] {
   mutating func makeRoom(for byteCount: Int) {
     let needed = count + Swift.min(byteCount, Self.reservedBytesMax)
     guard needed > capacity, needed >= Self.largeBytes else { return }
-    let least = count > Self.copiedBytesMax ? Self.reservedBytesMax : 0
-    reserveCapacity(Swift.max(needed, least, 2 * capacity) + Self.largeBytes)
+    reserveCapacity(Swift.max(needed, 2 * capacity) + Self.largeBytes)
+  }
+
+  /// Reserves the size that a client has announced once a quarter of it has arrived, which avoids
+  /// the largest copies. An announcement alone must not use up the address space.
+  mutating func makeRoom(forAnnounced totalBytes: Int) {
+    if totalBytes > count, count >= totalBytes / 4 { makeRoom(for: totalBytes - count) }
   }
 
   /// Like `removeFirst`, but a large buffer also frees the memory.

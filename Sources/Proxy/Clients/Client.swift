@@ -233,6 +233,8 @@ public final class Client {
     } else if inputOffset > 64 << 10 && inputOffset > input.count / 2 {
       input.releaseFirst(inputOffset)
       inputOffset = 0
+    } else if input.count >= [UInt8].largeBytes {
+      input.makeRoom(forAnnounced: inputOffset + scanner.bytesNeeded)
     }
   }
 
