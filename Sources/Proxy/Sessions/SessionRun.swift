@@ -37,6 +37,8 @@ final class SessionRun {
   var arguments: [[UInt8]] = []
   var call: RedisCall?
   var wait = Wait.reply
+  /// Whether its last call needs the link for large calls.
+  var isIsolated = false
   /// Bytes of arguments that are kept for a later call.
   var keptBytes = 0
   /// How many of the reads before the call are answered; nil once the call was retried without

@@ -11,6 +11,8 @@ final class SessionRunner: WorkerComponent {
   private(set) var backlog: SessionBacklog
   /// In a cluster, this sends the calls, except for those that are already on a lane.
   let clusterCalls: ClusterCalls?
+  /// Whether any call has been large. Until then, no call has to be ordered against such a call.
+  private var hasLargeCalls = false
 
   init(context: WorkerContext, backgroundUpstream: Upstream, cluster: ClusterRouter? = nil) {
     clusterCalls = cluster.map(ClusterCalls.init)
@@ -87,7 +89,11 @@ final class SessionRunner: WorkerComponent {
       run.call?.forgetFrame()
       return clusterCalls.send(call, of: run, client, position, backlog.context.keys)
     }
-    guard let link = link ?? upstream.sessionLink(of: client), link.isReady,
+    if call.byteCount > RequestLimits.smallestBytes { hasLargeCalls = true }
+    let chosen =
+      hasLargeCalls
+      ? linkAmongLargeCalls(client, position, run, call) : link ?? upstream.sessionLink(of: client)
+    guard let link = chosen, link.isReady,
       upstream.view.isServing, !(upstream.isFenced && call.isWrite), client.deferred.count == 0,
       !upstream.awaitsReplicas(client, for: run)
     else {

@@ -19,4 +19,6 @@ public struct LinkID: Hashable, Sendable {
 struct LinkGroupKey: Hashable {
   let database: Int
   let version: RESPVersion
+  /// Whether the group carries only session calls that may exceed Redis' request limits.
+  var isForLargeCalls = false
 }
