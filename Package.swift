@@ -140,7 +140,9 @@ let package = Package(
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
         .product(name: "Logging", package: "swift-log"),
       ] + nio,
-      swiftSettings: strict),
+      swiftSettings: strict,
+      // A shared libdispatch must find the replacement in ThreadPriority.swift.
+      linkerSettings: [.unsafeFlags(["-Xlinker", "--export-dynamic-symbol=setpriority"])]),
 
     // `holdfast init`: checks a deployment and writes a configuration file for it.
     .target(
