@@ -73,6 +73,8 @@ public struct GatewayConfiguration: Sendable {
   /// The maximum number of processes watched for exit. Locks held by unwatched processes expire by
   /// their TTL.
   public var processesMax = 10_000
+  /// Whether clients are refused before they use up the process's file descriptors.
+  package var reservesDescriptors = false
   /// The directory that preserves unconfirmed revocations across a restart, or nil to keep them
   /// only in memory.
   public var stateDirectory: String?

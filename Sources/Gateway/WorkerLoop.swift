@@ -178,6 +178,13 @@ final class WorkerLoop: ReactorWork {
   }
 
   private func accept(_ descriptor: CInt, _ entrance: Entrance) {
+    guard !shared.descriptors.isAmongLast(descriptor) else {
+      _ = worker.refuseConnection().withUnsafeBytes {
+        send(descriptor, $0.baseAddress, $0.count, CInt(MSG_NOSIGNAL))
+      }
+      close(descriptor)
+      return
+    }
     let place = shared.placement.chooseWorker(acceptedBy: index)
     if place == index {
       serve(descriptor, entrance)
@@ -194,7 +201,10 @@ final class WorkerLoop: ReactorWork {
     let connection = ClientConnection(
       descriptor, entrance, worker: self, poller: poller, buffer: buffer)
     guard let id = connection.id else { return shared.placement.clientGone(index) }
-    guard var state else { return }
+    guard var state else {
+      if shared.descriptors.contains(descriptor) { worker.clientUsesReservedDescriptor(id) }
+      return
+    }
     _ = connection.write(&state.output)
     worker.clientTakenOver(id, state, nowMilliseconds: nowMilliseconds)
   }

@@ -148,6 +148,7 @@ struct Daemon {
   ) -> GatewayConfiguration {
     var configuration = configuration
     configuration.names = names
+    configuration.reservesDescriptors = true
     configuration.stateDirectory = Surroundings.stateDirectory
     configuration.proxy.connectionName = "\(Surroundings.connectionName):link"
     configuration.note = { events.post(JournalEvent($0)) }

@@ -18,11 +18,13 @@ final class Handshakes: Sendable {
 
   private let state = NIOLockedValueBox(State())
   private let openMax: Int
+  private let reserve: DescriptorReserve?
   private let tell: @Sendable (Int) -> Void
 
   /// `tell` receives the total number of failed handshakes, at most once per `tellEvery`.
-  init(openMax: Int, tell: @escaping @Sendable (Int) -> Void) {
+  init(openMax: Int, reserve: DescriptorReserve? = nil, tell: @escaping @Sendable (Int) -> Void) {
     self.openMax = openMax
+    self.reserve = reserve
     self.tell = tell
   }
 
@@ -31,10 +33,11 @@ final class Handshakes: Sendable {
 
   /// Registers a new handshake and returns its ID.
   func begin(_ channel: any Channel) -> UInt64 {
+    let lacksDescriptors = reserve?.isFullForHandshakes ?? false
     let (id, crowdedOut) = state.withLockedValue { state -> (UInt64, (any Channel)?) in
       state.last += 1
       state.open[state.last] = channel
-      guard state.open.count > openMax else { return (state.last, nil) }
+      guard state.open.count > openMax || lacksDescriptors else { return (state.last, nil) }
       while state.open[state.oldest] == nil { state.oldest += 1 }
       return (state.last, state.open.removeValue(forKey: state.oldest))
     }

@@ -35,6 +35,7 @@ final class ProcessWatch: Sendable {
   private let epoll: CInt
   private let wakeUp: CInt
   private let countMax: Int
+  private let reserve: DescriptorReserve?
   private let onExit: @Sendable (UInt64) -> Void
   private let thread = NIOThreadPool(numberOfThreads: 1)
 
@@ -42,8 +43,11 @@ final class ProcessWatch: Sendable {
   private static let stop: UInt64 = 0
 
   /// `onExit` is called on the watcher's thread with the key of each process that exits.
-  init(countMax: Int, onExit: @escaping @Sendable (UInt64) -> Void) {
+  init(
+    countMax: Int, reserve: DescriptorReserve? = nil, onExit: @escaping @Sendable (UInt64) -> Void
+  ) {
     self.countMax = countMax
+    self.reserve = reserve
     self.onExit = onExit
     epoll = epoll_create1(CInt(EPOLL_CLOEXEC))
     wakeUp = eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
@@ -53,7 +57,8 @@ final class ProcessWatch: Sendable {
   }
 
   /// Returns a key that identifies the process for its lifetime. Returns nil if the process is in
-  /// another pid namespace (pid 0) or has exited, or if too many processes are being watched.
+  /// another pid namespace (pid 0) or has exited, if too many processes are being watched, or if
+  /// descriptors are short.
   func key(of pid: pid_t) -> UInt64? {
     guard pid > 0 else { return nil }
     return state.withLockedValue { state in
@@ -74,7 +79,7 @@ final class ProcessWatch: Sendable {
       guard descriptor >= 0 else { return nil }
       state.lastKey += 1
       let key = state.lastKey
-      guard add(descriptor, key) else {
+      guard reserve?.contains(descriptor) != true, add(descriptor, key) else {
         close(descriptor)
         return nil
       }

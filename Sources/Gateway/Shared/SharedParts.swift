@@ -25,6 +25,8 @@ struct SharedParts: Sendable {
   /// Shared so that clients see a single daemon in `INFO`, in client IDs and in the limit on wrong
   /// passwords.
   let figures: HostFigures
+  /// Shared because the open file limit applies to the whole process.
+  let descriptors: DescriptorReserve
 
   /// - Parameter group: The event loops that handle TLS.
   init(
@@ -35,10 +37,13 @@ struct SharedParts: Sendable {
     reports = HostReports(directory)
     denials = HostDenials(directory, countMax: configuration.proxy.denialsMax, note: note)
     self.locks = locks
-    processes = ProcessWatch(countMax: configuration.processesMax) { locks.processGone($0) }
+    descriptors = DescriptorReserve(configuration)
+    processes = ProcessWatch(countMax: configuration.processesMax, reserve: descriptors) {
+      locks.processGone($0)
+    }
     relay = TLSRelay(
       group: group,
-      handshakes: Handshakes(openMax: configuration.handshakesMax) {
+      handshakes: Handshakes(openMax: configuration.handshakesMax, reserve: descriptors) {
         note(.handshakesUnfinished($0))
       }, handshakeLimit: .milliseconds(configuration.handshakeMilliseconds),
       linger: .milliseconds(configuration.lingerMilliseconds))

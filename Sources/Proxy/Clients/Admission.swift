@@ -13,6 +13,8 @@ final class Admission: WorkerComponent {
     fileprivate(set) var isRestricted: Bool
     /// Whether the client is over the connection limit, and may send only operators' commands.
     fileprivate(set) var isReserved = false
+    /// Whether its file descriptor belongs to the daemon's reserve, so that it is never promoted.
+    fileprivate var usesReservedDescriptor = false
     fileprivate(set) var restrictedMilliseconds: Int64
     /// The access rule; nil allows everything except administration.
     @Rare fileprivate(set) var rule: AccessPolicy.Rule?
@@ -40,7 +42,8 @@ final class Admission: WorkerComponent {
   /// How long a client may stay unauthenticated or on a reserved connection.
   private static let restrictedMilliseconds: Int64 = 10_000
 
-  private static let isFull = "ERR max number of clients reached"
+  static let isFull = "ERR max number of clients reached"
+  static let descriptorLimit = "the open file limit (LimitNOFILE= or ulimit -n)"
 
   func admitWithinLimits(_ client: Client) {
     counts.connected(client)
@@ -55,6 +58,15 @@ final class Admission: WorkerComponent {
     }
     guard isOverfull(client.entrance), !makeRoom(for: client) else { return }
     guard client.entrance == .socket else { return evict(client) }
+    admitAsReserved(client)
+  }
+
+  /// Refuses a client that holds a reserved file descriptor, unless it may be an operator.
+  func restrictForDescriptor(_ client: Client) {
+    client.admission.usesReservedDescriptor = true
+    guard client.entrance == .socket else { return evict(client) }
+    guard !client.admission.isReserved else { return }
+    counts.count(client, for: nil)
     admitAsReserved(client)
   }
 
@@ -75,7 +87,8 @@ final class Admission: WorkerComponent {
   }
 
   private func isOverLimit(_ client: Client) -> Bool {
-    isOverfull(client.entrance) || client.admission.rule.map(counts.isFull) ?? false
+    client.admission.usesReservedDescriptor || isOverfull(client.entrance)
+      || client.admission.rule.map(counts.isFull) ?? false
   }
 
   /// Evicts unauthenticated clients until there is room. Returns false if there are too few.
@@ -123,7 +136,8 @@ final class Admission: WorkerComponent {
   func refuseAsFull(_ client: Client) {
     counts.removeReserved(client.id)
     counts.markLeaving(client.id)
-    context.noteClientRefused(client, "limits.clients")
+    context.noteClientRefused(
+      client, client.admission.usesReservedDescriptor ? Self.descriptorLimit : "limits.clients")
     context.reply(client) { $0.writeError(Self.isFull) }
   }
 
