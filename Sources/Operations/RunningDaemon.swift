@@ -50,7 +50,7 @@ package struct RunningDaemon: Sendable {
       return recorded
     }
     let rejected = Troubles.Trouble(
-      part: part, text: "\(part): Redis rejects the new password, so new connections fail",
+      part: part, text: "\(part): Redis rejects the new password, so no failover can be followed",
       advice: "Correct the file, or add the password in Redis, before you remove the old one.")
     return recorded + [rejected]
   }

@@ -23,6 +23,22 @@ struct OpenConnectionTests {
     }
   }
 
+  @Test func newDataConnectionsUseTheLastAcceptedToken() async throws {
+    let folder = try TestFolder()
+    try await Self.withMaster("address", folder) { master, daemon, key in
+      let (client, admin) = (try await daemon.connect(), try await Self.connect(master))
+      try await Self.refuseConnections(.rejectedToken, admin, daemon, client, key, folder)
+      let links = (try await admin.command("CLIENT", "LIST").text ?? "").split(separator: "\n")
+        .filter { $0.contains(":link ") }
+      try #require(!links.isEmpty)
+      for link in links {
+        let id = link.dropFirst("id=".count).prefix { $0 != " " }
+        try await admin.command("CLIENT", "KILL", "ID", String(id))
+      }
+      #expect(try await client.command("GET", key) == .text("1"))
+    }
+  }
+
   @Test("After a long script", arguments: ["address", "sentinel", "cluster"])
   func busyScript(mode: String) async throws {
     let folder = try TestFolder()

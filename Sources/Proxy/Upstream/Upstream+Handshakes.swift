@@ -5,9 +5,12 @@ import RESP
 // Verifying a new connection, and priming a new master with scripts and keyspace events.
 extension Upstream {
   func connected(_ link: Link, credentials: Credentials?) {
-    link.credentials = credentials
     rotation.update(credentials)
-    startHandshake(link, credentials: credentials, isReset: false)
+    // While Redis rejects the new password, attempts alternate with the last accepted one, because
+    // either may be the one that works by now.
+    let isFallback = rotation.rejection != nil && link.failureCount.isMultiple(of: 2)
+    link.credentials = isFallback ? rotation.accepted ?? credentials : credentials
+    startHandshake(link, credentials: link.credentials, isReset: false)
   }
 
   func startHandshake(_ link: Link, credentials: Credentials?, isReset: Bool) {
