@@ -247,6 +247,9 @@ public final class Gateway: Sendable {
     for worker in workers { worker.eventLoop.execute { answered() } }
   }
 
+  /// How many file descriptors the daemon needs for everything except clients.
+  package var reservedDescriptorCount: Int { shared.descriptors.wantedCount }
+
   /// The number of clients that have failed to complete a TLS handshake since startup.
   public var unfinishedHandshakes: Int { shared.relay.handshakes.unfinishedCount }
 

@@ -17,7 +17,8 @@ struct DescriptorReserve: Sendable {
   /// How many combinations of database and protocol version are assumed to be in use.
   private static let groupCount = 4
 
-  private let wantedCount: Int
+  /// How many descriptors are reserved if the open file limit allows it.
+  let wantedCount: Int
 
   init(_ configuration: GatewayConfiguration) {
     let proxy = configuration.proxy

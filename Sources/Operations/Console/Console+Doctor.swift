@@ -15,7 +15,8 @@ extension Console {
   /// stop timeout and allowed networks, which the daemon cannot see from inside its sandbox.
   func doctor(_ words: [String]) async -> RESPValue {
     var facts = await daemon.monitor.examine()
-    facts.look(at: daemon.live.current)
+    facts.look(
+      at: daemon.live.current, reservedDescriptorCount: daemon.gateway.reservedDescriptorCount)
     var words = words[...]
     if words.first?.uppercased() == "STOP", let milliseconds = words.dropFirst().first {
       facts.stopMilliseconds = Int64(milliseconds)

@@ -8,11 +8,8 @@ import Sessions
 import Settings
 
 extension DeploymentFacts {
-  /// Descriptors for everything except clients: Redis, sentinels, logs and certificates.
-  private static let otherDescriptors = 200
-
   /// Adds the facts from this host's settings, files and limits.
-  mutating func look(at settings: Settings) {
+  mutating func look(at settings: Settings, reservedDescriptorCount: Int) {
     let usesSentinel = settings.redis.address == nil && !settings.cluster.isEnabled
     masterName = usesSentinel ? settings.sentinel.master : nil
     seedCount = Set(settings.sentinel.addresses).count
@@ -29,7 +26,7 @@ extension DeploymentFacts {
     isRedisEncrypted = settings.redis.tls.enabled
     isAuthenticated = settings.redis.passwordFile != nil
     descriptorsMax = OpenFiles.countMax
-    descriptorsNeeded = settings.gateway.proxy.clientsMax + Self.otherDescriptors
+    descriptorsNeeded = settings.gateway.proxy.clientsMax + reservedDescriptorCount
     memoryBytesMax = HostLimits.memoryBytesMax
     memoryBytesNeeded = settings.memoryBytesNeeded
     requestBytesMax = settings.gateway.proxy.requestBytesMax
