@@ -6,7 +6,8 @@ extension ErrorWord {
   /// When the daemon replies with this code, in Markdown.
   var meaning: String {
     switch self {
-    case .noMaster: "No usable master within `failover.waitMilliseconds`."
+    case .noMaster:
+      "No usable master, or too few in-sync replicas for a write, within `failover.waitMilliseconds`."
     case .uncertain: "The reply was lost, and the command could not be retried safely or in time."
     case .unreplicated: "Replicas did not confirm a write in time (`durability.mode: replicated`)."
     case .overloaded: "A limit on requests, bytes, connections or locks was reached."

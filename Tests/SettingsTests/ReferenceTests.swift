@@ -92,7 +92,7 @@ struct ReferenceTests {
     "failover.provisionalMilliseconds": "777", "failover.hasten": "refused",
     "failover.hopeless": "wait", "failover.repointReplicas": "true",
     "failover.lostPops": "uncertain",
-    "durability.mode": "replicated",
+    "durability.mode": "replicated", "durability.minReplicas": "2",
     "durability.replicas": "7", "durability.timeoutMilliseconds": "77", "replay": "strict",
     "sessions.database": "7", "sessions.prefix": "p_", "sessions.idStorage": "plain",
     "sessions.idleSeconds": "7", "sessions.absoluteSeconds": "7", "sessions.slidingPercent": "7",

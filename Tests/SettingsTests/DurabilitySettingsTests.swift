@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+import Settings
+import Testing
+
+struct DurabilitySettingsTests {
+  private let inSync = "durability:\n  mode: replicated\n  replicas: in-sync\n"
+
+  @Test func aLaterValueReplacesInSync() throws {
+    #expect(try load(minimum + inSync).durability.isInSync)
+    for value in ["all", "2"] {
+      #expect(
+        try !load(minimum + inSync, flags: [("durability.replicas", value)]).durability.isInSync)
+    }
+  }
+
+  @Test func aFixedAddressIsRefused() throws {
+    let found = try problems(inSync, flags: [("redis.address", "r:6379")])
+    #expect(found.count == 1 && found[0].contains("in-sync requires Sentinel or a cluster"))
+  }
+}
