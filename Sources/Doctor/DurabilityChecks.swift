@@ -28,8 +28,14 @@ extension Doctor {
     if facts.cluster == nil, facts.areReplicasKnown, let master = facts.master {
       counts = [(master.address, facts.nodes.count { $0.priority != 0 } - 1)]
     }
-    return counts.filter { $0.1 <= minReplicas }.map { master, _ in
-      Finding(
+    return counts.filter { $0.1 <= minReplicas }.map { master, count in
+      guard count == minReplicas else {
+        return Finding(
+          .critical, "durability-too-few", master,
+          "it has fewer promotable replicas than durability.minReplicas (\(minReplicas))",
+          "All writes wait and then fail. Add a replica, or lower durability.minReplicas.")
+      }
+      return Finding(
         .warning, "durability-no-spare", master,
         "it has no replica beyond the \(minReplicas) that durability.minReplicas requires",
         "Losing one node stops its writes until that node is back. Add a replica, or lower "

@@ -127,7 +127,7 @@ public struct FixedTracker: Tracker {
       if let doubt = identity.doubt {
         if !view.isFenced { wantsProbe = true }
         addressFence.raise(doubt, at: now)
-      } else {
+      } else if !identity.isAddressUnchecked {
         addressFence.confirm(probedAt: lastProbeAt ?? now)
       }
       next.state = .serving(isProvisional: false)

@@ -285,6 +285,8 @@ public struct NodeIdentity: Hashable, Sendable {
   package var move: AddressMove?
   /// Set if `redis.address` may lead to another master than this one.
   package var doubt: AddressDoubt?
+  /// Set if no new connection could show where `redis.address` leads now.
+  package var isAddressUnchecked = false
 
   /// Creates an identity.
   public init(

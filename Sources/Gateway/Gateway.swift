@@ -180,6 +180,7 @@ public final class Gateway: Sendable {
   public func reconfigure(_ configuration: GatewayConfiguration) {
     for worker in workers { worker.eventLoop.execute { worker.value.reconfigure(configuration) } }
     shared.locks.reconfigure(configuration.locks, sessions: configuration.proxy.sessions)
+    shared.locks.requireReplicas(configuration.proxy.replicasNeededToWrite)
   }
 
   /// Reauthenticates open connections to Redis with the current password.

@@ -58,8 +58,8 @@ extension FailureCause {
   fileprivate func advice(_ settings: Settings, node: String?) -> String {
     switch self {
     case .noMaster where settings.durability.isInSync:
-      "No master accepted the requests in time, or a replica that writes need is missing. Run "
-        + "`holdfast doctor`, and restore the nodes that are down."
+      "No master accepted the requests in time, or a replica that writes need is missing. "
+        + "Restore the nodes that are down."
     case .noMaster:
       "No master accepted the requests in time. Run `holdfast events` for the reason, and restore "
         + "the nodes that are down."

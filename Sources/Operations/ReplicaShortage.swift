@@ -37,7 +37,7 @@ struct ReplicaShortage: Equatable {
     }
     return Troubles.Trouble(
       part: "durability.minReplicas",
-      text: "writes wait for replicas, and then fail: \(pauseReason)",
+      text: "writes wait for replicas: \(pauseReason)",
       advice: "Restore a replica. To accept the risk meanwhile, lower durability.minReplicas and "
         + "run `holdfast reload`.")
   }

@@ -51,6 +51,7 @@ struct AddressFollower {
   private var verifiedAt = Int64.min / 2
   /// Whether the last result carried a doubt, so that writes are paused.
   private var isInDoubt = false
+  private var wasInconclusive = false
   /// Another master that answered at the IP address in use. Only a new connection can rule it out.
   private var doubtAtEndpoint: AddressDoubt?
   /// The IP addresses that the name has had. Some names rotate among several for one node.
@@ -83,10 +84,13 @@ struct AddressFollower {
   private mutating func findNode() async throws(ConnectionError) -> NodeIdentity {
     let known = try await askKept()
     let startedAt = now
-    if let known, startedAt - verifiedAt < AddressDoubt.checkMilliseconds { return known }
+    if var known, startedAt - verifiedAt < AddressDoubt.checkMilliseconds {
+      known.isAddressUnchecked = wasInconclusive
+      return known
+    }
     verifiedAt = .min / 2
     let identity = try await checkAddress(known: known)
-    isInDoubt = identity.doubt != nil
+    (isInDoubt, wasInconclusive) = (identity.doubt != nil, identity.isAddressUnchecked)
     if identity.isMaster, !isInDoubt { verifiedAt = startedAt }
     return identity
   }
@@ -106,7 +110,8 @@ struct AddressFollower {
       case .newAddress(let endpoint):
         if let known { return known.with(.newAddress(nodeAddress(endpoint))) }
       case .inconclusive(let error):
-        guard let known else { throw error }
+        guard var known else { throw error }
+        known.isAddressUnchecked = true
         configuration.names.pin(address.host, to: current?.endpoint)
         return known.with(doubt ?? doubtAtEndpoint)
       case .failed(let error):

@@ -33,6 +33,9 @@ extension Settings {
         warn(path, "\(shown(prefix)) \(warning)")
       }
     }
+    if durability.usesInSyncSet, durability.mode == .async {
+      warn("durability.replicas", "in-sync has no effect unless durability.mode is replicated")
+    }
     for text in commands.open.compactMap(CommandNames.warning) { warn("commands.open", text) }
     for rule in access.rules {
       let fields = rule.text.split(separator: " ").map { word in word.prefix { $0 != "=" } }

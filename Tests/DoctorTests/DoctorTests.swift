@@ -153,6 +153,7 @@ struct DoctorTests {
       { facts in for index in 1..<3 { facts.nodes[index].settings["replica-priority"] = "0" } }
     ),
     ("durability-all", .warning, { $0.requiredReplicas = .all }),
+    ("durability-too-few", .critical, { $0.requiredReplicas = .inSync(minReplicas: 3) }),
     ("durability-no-spare", .warning, { $0.requiredReplicas = .inSync(minReplicas: 2) }),
     (
       "durability-priorities", .warning,

@@ -10,6 +10,7 @@ struct AddressFenceTests {
     var tracker = FixedTracker(address: node)
     var now: Int64 = 0
     var runID = "r1"
+    var isAddressUnchecked = false
 
     init() { pass(100) }
 
@@ -17,7 +18,7 @@ struct AddressFenceTests {
     mutating func send(_ event: TrackerEvent, doubt: AddressDoubt? = nil) {
       guard tracker.handle(event, nowMilliseconds: now).contains(.probe(Self.node)) else { return }
       var identity = NodeIdentity(role: "master", runID: runID)
-      identity.doubt = doubt
+      (identity.doubt, identity.isAddressUnchecked) = (doubt, isAddressUnchecked)
       _ = tracker.handle(.nodeProbed(Self.node, identity), nowMilliseconds: now)
     }
 
@@ -49,6 +50,14 @@ struct AddressFenceTests {
     #expect(driver.tracker.view.isFenced)
     driver.pass(110)
     #expect(!driver.tracker.view.isFenced)
+  }
+
+  @Test func anAnswerOnTheOpenConnectionDoesNotEndThePause() {
+    var driver = Driver()
+    driver.pass(1600, doubt: .previousMaster(Self.other))
+    driver.isAddressUnchecked = true
+    driver.pass(3000)
+    #expect(driver.tracker.view.isFenced)
   }
 
   @Test func aMoveEndsThePause() {

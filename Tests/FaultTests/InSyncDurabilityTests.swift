@@ -112,6 +112,7 @@ import Testing
       let refusal = try await app.ask("SET \(key) refused")
       #expect(refusal.errorWord == "NOMASTER" && "\(refusal)".contains("durability.minReplicas"))
       try await app.expect("SESSION.SET \(id) data", error: "NOMASTER")
+      try await app.expect("SESSION.LOCK \(id) TTL 60000 WAIT 100", error: "NOMASTER")
       try await app.expect("GETEX \(key) EX 100", .text("safe"))
       try await app.expect("SET \(rig.shards[1].key("key")) safe", .okay)
       #expect(try await app.ask("SESSION.GET \(id)").elements != nil)

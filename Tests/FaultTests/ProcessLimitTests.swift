@@ -53,8 +53,13 @@ struct ProcessLimitTests {
       case "tcp": #expect(try await last.receive() == Self.refusal)
       default:
         // The crowd never starts its handshakes. This client completes one.
-        let script = "openssl s_client -quiet -connect 127.0.0.1:\(port) </dev/null"
-        let output = try await runProgram("/bin/sh", ["-c", script], in: folder).output
+        // Evicted handshakes can leave a descriptor free, so the crowd grows between attempts.
+        let script = "timeout 5 openssl s_client -quiet -connect 127.0.0.1:\(port) </dev/null"
+        var output = ""
+        for _ in 0..<5 where !output.contains("max number of clients reached") {
+          for _ in 0..<20 { crowd.append(try await .connect(.tcp("127.0.0.1", port))) }
+          output = try await runProgram("/bin/sh", ["-c", script], in: folder).output
+        }
         #expect(output.contains("max number of clients reached"), "\(output)")
       }
       try await daemon.waitForLog("the open file limit")
@@ -76,7 +81,11 @@ struct ProcessLimitTests {
       let which = __priority_which_t(PRIO_PROCESS.rawValue)
       let expected = getpriority(which, id_t(daemon.pid))
       let threads = try FileManager.default.contentsOfDirectory(atPath: "/proc/\(daemon.pid)/task")
-      let values = threads.compactMap { id_t($0) }.map { getpriority(which, $0) }
+      let values = threads.compactMap { id_t($0) }.compactMap { thread -> Int32? in
+        errno = 0
+        let value = getpriority(which, thread)
+        return errno == ESRCH ? nil : value
+      }
       #expect(values.count > 4 && Set(values) == [expected])
     }
   }

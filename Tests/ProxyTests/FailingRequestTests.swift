@@ -37,6 +37,7 @@ import Testing
       ("ERR Error running script (call to f_1): @user_script:1: -OOM command", .outOfMemory),
       ("ERR Error running script (call to f_1): @user_script:1: -WRONGTYPE x", nil),
       ("ERR ACL failure in script: no permissions", .noPermission),
+      ("NOPERM this user has no permissions to run the 'config|get' command", nil),
       ("EXECABORT Transaction discarded because of: NOREPLICAS Not enough", .noReplicas),
       (ErrorReply.transactionPoisoned, nil), (ErrorReply.transactionLost, .noMaster),
     ] as [(String, FailureCause?)])

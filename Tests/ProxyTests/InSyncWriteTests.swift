@@ -104,6 +104,14 @@ import Testing
     #expect(!shard.redis.server.log[executed...].contains { $0.contains("sess") })
   }
 
+  @Test func noCommandOvertakesASessionCommandThatWaits() {
+    let shard = Shard(replicas: [1])
+    shard.acknowledging = []
+    shard.report(down: [1])
+    shard.rig.push(shard.client, "SESSION.CREATE data", "GET later")
+    #expect(shard.run(for: 500).isEmpty && !shard.redis.server.log.contains("GET later"))
+  }
+
   @Test func aReloadToAsyncReleasesWaitingWrites() {
     let shard = Shard(replicas: [1])
     shard.acknowledging = []

@@ -13,6 +13,11 @@ struct DurabilitySettingsTests {
     }
   }
 
+  @Test func withoutTheModeItIsWarnedAbout() throws {
+    let settings = try load(minimum, flags: [("durability.replicas", "in-sync")])
+    #expect(settings.inputWarnings.contains { $0.contains("unless durability.mode is replicated") })
+  }
+
   @Test func aFixedAddressIsRefused() throws {
     let found = try problems(inSync, flags: [("redis.address", "r:6379")])
     #expect(found.count == 1 && found[0].contains("in-sync requires Sentinel or a cluster"))

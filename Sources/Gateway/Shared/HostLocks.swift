@@ -9,11 +9,18 @@ import Sessions
 
 /// The host's lock queues, shared by all workers. Executes the actions that `LockTable` produces.
 final class HostLocks: Sendable {
+  private enum View {
+    case master(MasterView)
+    case cluster(ClusterView)
+  }
+
   private struct State {
     var table: LockTable
     var random = SystemRandomNumberGenerator()
     var workers: [NIOLoopBound<WorkerLoop>] = []
     var settling = SettlingProcesses()
+    var view: View?
+    var minReplicas = 0
   }
 
   private let state: NIOLockedValueBox<State>
@@ -133,19 +140,30 @@ final class HostLocks: Sendable {
     }
   }
 
-  func masterChanged(_ view: MasterView) {
-    let isVerified = view.allowsLocks
-    change(near: 0) { table, now, random in
-      table.masterVerified(isVerified, nowMilliseconds: now, random: &random)
-    }
-  }
+  func masterChanged(_ view: MasterView) { changeAvailability { $0.view = .master(view) } }
 
-  func clusterChanged(_ view: ClusterView) {
-    let isDown: @Sendable ([UInt8]) -> Bool = { key in
-      view.slots[HashSlot(key: key).index].map { !view.shards[$0].allowsLocks } ?? true
-    }
-    change(near: 0) { table, now, random in
-      table.shardsChanged(isDown: isDown, nowMilliseconds: now, random: &random)
+  func clusterChanged(_ view: ClusterView) { changeAvailability { $0.view = .cluster(view) } }
+
+  /// Sets how many replicas a master needs before locks are granted.
+  func requireReplicas(_ count: Int) { changeAvailability { $0.minReplicas = count } }
+
+  private func changeAvailability(_ update: (inout State) -> Void) {
+    changeState(near: 0) { state in
+      update(&state)
+      let allowsLocks: @Sendable (MasterView) -> Bool = { [count = state.minReplicas] in
+        $0.allowsLocks && $0.availableReplicaCount ?? 0 >= count
+      }
+      let now = Self.nowMilliseconds
+      switch state.view {
+      case nil: break
+      case .master(let view):
+        state.table.masterVerified(allowsLocks(view), nowMilliseconds: now, random: &state.random)
+      case .cluster(let view):
+        let isDown: @Sendable ([UInt8]) -> Bool = { key in
+          view.slots[HashSlot(key: key).index].map { !allowsLocks(view.shards[$0]) } ?? true
+        }
+        state.table.shardsChanged(isDown: isDown, nowMilliseconds: now, random: &state.random)
+      }
     }
   }
 
@@ -176,8 +194,12 @@ final class HostLocks: Sendable {
     near index: Int,
     _ body: (inout LockTable, Int64, inout SystemRandomNumberGenerator) -> Void
   ) {
+    changeState(near: index) { body(&$0.table, Self.nowMilliseconds, &$0.random) }
+  }
+
+  private func changeState(near index: Int, _ body: (inout State) -> Void) {
     let (actions, workers) = state.withLockedValue { state in
-      body(&state.table, Self.nowMilliseconds, &state.random)
+      body(&state)
       return (state.table.takeActions(), state.workers)
     }
     for action in actions { carryOut(action, workers, near: index) }

@@ -34,6 +34,7 @@ struct SharedParts: Sendable {
   ) {
     let note = configuration.note
     let locks = HostLocks(configuration.locks, sessions: configuration.proxy.sessions)
+    locks.requireReplicas(configuration.proxy.replicasNeededToWrite)
     reports = HostReports(directory)
     denials = HostDenials(directory, countMax: configuration.proxy.denialsMax, note: note)
     self.locks = locks

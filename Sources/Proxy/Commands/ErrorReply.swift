@@ -55,7 +55,7 @@ enum ErrorReply {
     guard let coverage else { return "the replicas could not be checked; run holdfast doctor" }
     let problem =
       coverage.holderCount < minReplicas
-      ? "durability.minReplicas is \(minReplicas), but \(coverage.holderCount) are in sync"
+      ? "durability.minReplicas is \(minReplicas), but the number of replicas in sync is \(coverage.holderCount)"
       : "a failover could promote a replica that is not in sync"
     return problem + ReplicaCoverage.Missing.suffix(coverage.missing)
   }

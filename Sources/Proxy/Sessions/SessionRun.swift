@@ -50,6 +50,8 @@ final class SessionRun {
   var loadedGeneration: UInt64?
   /// The generation of the master that had executed all its writes when it asked for replicas.
   var appliedGeneration: UInt64?
+  /// The master that was sent its latest write. A command that has begun to write finishes there.
+  var writtenMaster: (upstream: UpstreamID, generation: UInt64)?
   /// The reply, while it waits for the host to save this revocation.
   var unsaved: (denial: PendingDenial, answer: SessionReply)?
   /// In a cluster: the shards that have answered its calls, each with its master's generation.

@@ -95,16 +95,21 @@ final class SessionRunner: WorkerComponent {
       ? linkAmongLargeCalls(client, position, run, call) : link ?? upstream.sessionLink(of: client)
     guard let link = chosen, link.isReady,
       upstream.view.isServing, !(upstream.isFenced && call.isWrite), client.deferred.count == 0,
-      !upstream.awaitsReplicas(client, for: run)
+      !upstream.awaitsReplicas(client, for: run) || upstream.hasWrite(of: run)
     else {
       if upstream.awaitsReplicas(client) { upstream.probeReplicas() }
+      // This keeps the client's later commands from overtaking the call.
+      if client.sessionLink == nil { client.sessionLink = link }
       _ = context.deadline(of: client, position)
       backlog.wait(client, position)
       return
     }
     run.wait = .reply
     client.sessionLink = link
-    if call.isWrite { upstream.noteWrite(client) }
+    if call.isWrite {
+      upstream.noteWrite(client)
+      run.origin.writtenMaster = (upstream.id, upstream.view.generation)
+    }
     context.budget.charge(client, call.byteCount)
     if client.origin != .statistics { upstream.noteSender(client.id, on: link) }
     run.leadReplies = 0

@@ -40,6 +40,7 @@ package enum FailureCause: String, CaseIterable, Sendable {
       text = text[end...]
     }
     if let cause = Self(rawValue: String(text.prefix { !$0.isWhitespace })) {
+      if cause == .noPermission, Self.isAboutOptionalCommand(text) { return nil }
       self = cause
     } else if text.hasPrefix("ERR max number of clients") {
       self = .tooManyClients
@@ -52,6 +53,15 @@ package enum FailureCause: String, CaseIterable, Sendable {
     } else {
       return nil
     }
+  }
+
+  /// Client libraries and exporters try these commands, and continue if the ACL denies them.
+  private static func isAboutOptionalCommand(_ denial: Substring) -> Bool {
+    [
+      "acl", "client", "cluster", "command", "config", "info", "latency", "memory", "module",
+      "slowlog",
+    ]
+    .contains { denial.contains("run the '\($0)'") || denial.contains("run the '\($0)|") }
   }
 
   /// Whether reads never fail for this reason.

@@ -141,10 +141,11 @@ extension Upstream {
     return group[client.linkChoice % group.count]
   }
 
-  /// Whether a stale connection may still execute this client's commands. The client's shared link
-  /// must kill it first.
+  /// Whether a stale connection may still execute this client's commands. The link that it belonged
+  /// to must kill it first.
   func mayStillExecute(_ client: Client) -> Bool {
     if client.link?.staleConnections.isEmpty == false { return true }
+    if client.sessionLink?.staleConnections.isEmpty == false { return true }
     return client.cluster?.lanes.contains {
       $0.client.upstream === self && mayStillExecute($0.client)
     } ?? false

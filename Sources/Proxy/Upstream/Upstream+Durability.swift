@@ -147,9 +147,15 @@ extension Upstream {
       guard clients[item.due.client] != nil else { return true }
       guard held.end(of: item, waitMilliseconds: wait) <= now else { return false }
       // Such a reply is delivered even if unconfirmed, so it waits as long as a write can.
-      return !item.isInSyncWrite || content(of: item) != .dataAndAcknowledgement
-        || item.latestEnd(wait) <= now
+      return !item.isInSyncWrite || !acknowledgesUnconfirmed(item) || item.latestEnd(wait) <= now
     }
+  }
+
+  /// Whether the reply would acknowledge a write that the replicas lack. A revocation says so
+  /// itself.
+  private func acknowledgesUnconfirmed(_ item: HeldReply) -> Bool {
+    operation(of: item.due).map { $0.answersUnconfirmed && !$0.isRevocation }
+      ?? (content(of: item) == .dataAndAcknowledgement)
   }
 
   /// Ends waits for replicas, and tells the clients what is known so far.

@@ -66,9 +66,14 @@ extension Upstream {
   /// revocation must not: it takes effect on other hosts only once the master has it.
   func awaitsReplicas(_ client: Client, for run: SessionRun?) -> Bool {
     guard awaitsReplicas(client), let run, let call = run.call else { return false }
-    guard let operation = run.origin.operation else { return call.acknowledgesWrite }
+    // The lock queue has its own deadlines, and grants nothing while replicas are missing.
+    guard let operation = run.origin.operation else { return false }
     let isChange = call.isWrite && operation.isChange && operation.command.kind != .touch
     return (call.acknowledgesWrite || isChange) && !operation.command.isRevocation
+  }
+
+  func hasWrite(of run: SessionRun) -> Bool {
+    run.origin.writtenMaster.map { $0 == (id, view.generation) } ?? false
   }
 
   /// Keeps the barrier checking for replicas while a write waits for them.

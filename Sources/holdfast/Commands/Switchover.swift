@@ -140,7 +140,10 @@ struct PlannedFailover {
           + "Check 'holdfast status'.")
     }
     guard status.isNull("fence") else {
-      throw Failure("A failover is already in progress: \(status.text("fence")).")
+      // A pause for replicas has no start time.
+      let problem =
+        status.isNull("fenced-ms") ? "Writes are paused" : "A failover is already in progress"
+      throw Failure("\(problem): \(status.text("fence")).")
     }
     guard status.text("mode") != "fixed" else {
       throw Failure(

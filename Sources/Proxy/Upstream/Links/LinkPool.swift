@@ -88,7 +88,10 @@ struct LinkPool {
   mutating func takeIdleGroups(but used: Set<LinkGroupKey>, at now: Int64) -> [Link] {
     groupsCheckedMilliseconds = now
     let idle = groups.filter { key, links in
-      !used.contains(key) && links.allSatisfy { $0.queue.isEmpty && $0.deferred.isEmpty }
+      !used.contains(key)
+        && links.allSatisfy {
+          $0.queue.isEmpty && $0.deferred.isEmpty && $0.staleConnections.isEmpty
+        }
     }
     return idle.keys.flatMap { removeGroup($0) }.sorted { $0.slot < $1.slot }
   }
