@@ -6,12 +6,13 @@ from pathlib import Path
 from . import page
 from .cluster_cpu import CLUSTER
 from .crashes import CRASHES
+from .durability import DURABILITY
 from .failover import CLUSTER_FAILOVER, FAILOVER, SHIPPED
 from .footprint import FOOTPRINT
 from .section import Results, paragraph, progress
 from .throughput import CPU
 
-SECTIONS = {"failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU,
+SECTIONS = {"failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
             "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER, "footprint": FOOTPRINT}
 
 

@@ -26,8 +26,8 @@ class Workload(NamedTuple):
 
     @property
     def title(self) -> str:
-        return f"`{self.command}`, " + (f"pipeline of {self.pipeline}" if self.pipeline > 1
-                                        else f"{self.clients} clients")
+        clients = "1 client" if self.clients == 1 else f"{self.clients} clients"
+        return f"`{self.command}`, " + (f"pipeline of {self.pipeline}" if self.pipeline > 1 else clients)
 
 
 class Target(NamedTuple):
@@ -52,8 +52,7 @@ def benchmark(target: Target, workload: Workload, requests: int) -> dict[str, fl
     name, lab, proxy = target
     command = ["redis-benchmark", "--csv", "-s", proxy.socket, "-n", str(requests), "-r", str(KEYS),
                "-c", str(workload.clients), "-P", str(workload.pipeline), workload.command, "key:__rand_int__"]
-    if workload.command == "SETEX":
-        command += ["86400", "x" * VALUE_BYTES]
+    command += {"SET": ["x" * VALUE_BYTES], "SETEX": ["86400", "x" * VALUE_BYTES]}.get(workload.command, [])
     Path(lab.folder, "benchmark.log").unlink(missing_ok=True)
     for port in lab.master_ports:
         ask(port, "CONFIG", "RESETSTAT")
