@@ -151,8 +151,8 @@ extension Upstream {
     }
   }
 
-  /// Whether the reply would acknowledge a write that the replicas lack. A revocation says so
-  /// itself.
+  /// Whether the reply would acknowledge a write that the replicas lack. A revocation's reply
+  /// reports that as `pending`.
   private func acknowledgesUnconfirmed(_ item: HeldReply) -> Bool {
     operation(of: item.due).map { $0.answersUnconfirmed && !$0.isRevocation }
       ?? (content(of: item) == .dataAndAcknowledgement)
