@@ -97,6 +97,34 @@ import Testing
     }
   }
 
+  @Test(.enabled(if: TestRun.isLong)) func aShardWithTwoReplicasSurvivesLostHosts() async throws {
+    let options = RedisCluster.Options { ($0.replicasPerMaster, $0.isRelayed) = (2, true) }
+    try await ClusterRig.with(options, arguments: Self.inSync) { rig in
+      let (first, second) = (rig.shards[0], rig.shards[1])
+      let silent = try await JobQueue.run(on: rig.daemon, key: first.key("jobs")) { _ in
+        first.master.freeze()
+        try await rig.cluster.waitForPromotion(in: first)
+      }
+      try await silent.expectNoJobLost(on: rig.cluster.waitForPromotion(in: first))
+      Self.expectOnlyUncertain(silent)
+      try await first.thawUntilDemoted()
+
+      let cutOff = try await JobQueue.run(on: rig.daemon, key: second.key("jobs")) { _ in
+        try rig.cluster.partition([second.master])
+        try await rig.cluster.waitForPromotion(in: second)
+      }
+      try await cutOff.expectNoJobLost(on: rig.cluster.waitForPromotion(in: second))
+
+      let third = rig.shards[2]
+      let crashed = try await JobQueue.run(on: rig.daemon, key: third.key("jobs")) { _ in
+        try third.replica.relay?.mode = .refuse
+        try await third.replica.kill()
+      }
+      try await crashed.expectNoJobLost(on: third.master)
+      Self.expectOnlyUncertain(crashed)
+    }
+  }
+
   @Test func aShardWithoutItsReplicaFollowsMinReplicas() async throws {
     let strict = Self.inSync + setting("failover.waitMilliseconds=1000", "sessions.idStorage=plain")
     try await ClusterRig.with(arguments: strict) { rig in
