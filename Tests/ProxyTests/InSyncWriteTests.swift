@@ -27,7 +27,7 @@ import Testing
     }
 
     /// Publishes what the sentinels report.
-    func report(down: Set<Int>) {
+    func report(down: Set<Int>, evidence: ReplicaRoster.Evidence = .current) {
       let members = ports.map {
         ReplicaRoster.Member(
           addresses: [NodeAddress(host: "127.0.0.1", port: $0)], priority: 100,
@@ -37,7 +37,7 @@ import Testing
       var view = rig.shard.view
       view.roster = ReplicaRoster(
         lists: [.init(members: members, unidentifiedCount: 0)], isFormerMasterJoining: false,
-        evidence: .current)
+        evidence: evidence)
       view.availableReplicaCount = ports.count - down.count
       rig.shard.masterChanged(view, nowMilliseconds: rig.now)
     }
@@ -110,6 +110,18 @@ import Testing
     shard.report(down: [1])
     shard.rig.push(shard.client, "SESSION.CREATE data", "GET later")
     #expect(shard.run(for: 500).isEmpty && !shard.redis.server.log.contains("GET later"))
+  }
+
+  @Test(arguments: [false, true])
+  func anUnconfirmedReplyWithDataIsDeliveredUnlessTheMasterIsCutOff(isCutOff: Bool) {
+    let shard = Shard(replicas: [1])
+    shard.acknowledging = []
+    shard.redis.server.fault = { line, _ in
+      line.hasPrefix("EVAL") ? .bytes(Array("$3\r\njob\r\n".utf8), isLast: false) : nil
+    }
+    #expect(shard.send("EVAL x 1 queue", for: 2800).isEmpty)
+    shard.report(down: [], evidence: isCutOff ? .outdated([]) : .current)
+    #expect(shard.run(for: 400) == [isCutOff ? "-UNREPLICATED" : "job"])
   }
 
   @Test func aReloadToAsyncReleasesWaitingWrites() {

@@ -53,7 +53,7 @@ struct ShardPublisher {
     let hasFormerMaster = followers.contains(where: \.isMaster) || input.table.hasUnplacedNode
     view.replicaCount = max(
       followers.count { !$0.isMaster && $0.allowsFailover }, hasFormerMaster ? 1 : 0)
-    let replicas = ShardReplicas(followers, probes)
+    let replicas = ShardReplicas(of: master, followers, probes)
     view.shardReplicas = replicas
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)

@@ -20,6 +20,11 @@ package struct ReplicaCoverage: Sendable, Equatable {
 }
 
 extension MasterView {
+  /// Whether the master may be on the minority side of a partition, and replaced on the other.
+  package var mayBeCutOff: Bool {
+    roster.map { $0.evidence != .current } ?? shardReplicas?.isClusterDown ?? false
+  }
+
   /// How far a write has reached the in-sync set; nil if the replicas are not known.
   ///
   /// The set is not stored. It follows from the servers' latest reports, so hosts need not agree.

@@ -16,8 +16,11 @@ struct ShardReplicas: Sendable, Equatable {
   }
 
   private let members: [Member]
+  /// The master reports that the cluster is down, as it does without a majority of the masters.
+  let isClusterDown: Bool
 
-  init(_ followers: [ClusterMember], _ probes: ClusterProbes) {
+  init(of master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes) {
+    isClusterDown = master.isClusterDown
     members = followers.map { follower in
       Member(
         address: follower.address, isPromotable: follower.allowsFailover,

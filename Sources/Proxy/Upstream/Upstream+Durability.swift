@@ -173,7 +173,10 @@ extension Upstream {
         answerUncertain(client, item.due, ErrorReply.heldTooLong)
       case .write:
         meter.unreplicated()
-        if operation(of: item.due)?.answersUnconfirmed == true || mustDeliver(item) {
+        // The other side of a partition has neither the write nor the removal of the reply's data.
+        let isProbablyLost = item.isInSyncWrite && view.mayBeCutOff && acknowledgesUnconfirmed(item)
+        if !isProbablyLost, operation(of: item.due)?.answersUnconfirmed == true || mustDeliver(item)
+        {
           deliver(client, item)
           break
         }
