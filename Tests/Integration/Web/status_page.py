@@ -121,7 +121,8 @@ def main():
 
         def charts_are_drawn():
             topology.ask(lab.socket, "GET", "key")
-            return browser.look(url, 1100, 800, "light")["lines"] == 3
+            # Completed and failed requests, and two latency percentiles.
+            return browser.look(url, 1100, 800, "light")["lines"] == 4
 
         def check(situation, headlines, mentions, roles, least_dots):
             def has_settled():
