@@ -78,6 +78,8 @@ public struct TrackerConfiguration: Sendable {
   public var haste = Haste.never
   /// This host's extra delay before a fast failover, because all hosts see the same crash.
   public var hasteDelayMilliseconds: Int64 = 0
+  /// Nil unless a master whose host is silent is replaced.
+  package var hostLoss: HostLossTiming?
   /// How long requests wait for a master.
   public var waitMilliseconds: Int64 = 15_000
   /// How long to wait for an unreachable leader, even if requests time out sooner. It may still

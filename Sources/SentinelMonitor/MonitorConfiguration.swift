@@ -86,6 +86,8 @@ public struct MonitorConfiguration: Sendable {
   public var haste: Haste
   /// What happens to requests while failover is impossible.
   public var whenHopeless: WhenHopeless
+  /// Nil unless a master whose host is silent is replaced.
+  package var hostLoss: HostLossTiming?
   /// Whether to repoint the other replicas in a failover that this monitor requested.
   package var repointsReplicas = false
   /// Called on the monitor's loop after each attempt to repoint a replica. Must not block.

@@ -249,6 +249,15 @@ extension KeyTable {
         + "purpose. See guides/fast-failover.md in the manual."
     ),
     Field(
+      "hostLossMilliseconds", \.hostLossMilliseconds, .milliseconds(0...60_000),
+      "Start a fast failover when the master's host has been silent for this long, and hold replies "
+        + "to writes while this host may be cut off together with the master. 0 turns both off.",
+      details:
+        "600 is recommended, and is the minimum. It requires `fastFailover`, and an ACL user on "
+        + "the nodes needs `+client|list` and `+client|kill`. Use the same value on every host. "
+        + "See guides/host-loss.md in the manual."
+    ),
+    Field(
       "repointReplicas", \.repointsReplicas, .flag,
       "In a fast failover or switchover that this daemon requested, send `REPLICAOF` to the other "
         + "replicas before Sentinel does.",

@@ -31,6 +31,8 @@ public struct Settings: Sendable {
   public var earlyCutOver = EarlyCutOver.always
   /// `failover.fastFailover`: whether to trigger a failover when the master is provably dead.
   public var haste = Haste.never
+  /// `failover.hostLossMilliseconds`: how long the master's host may be silent; 0 for no limit.
+  package var hostLossMilliseconds: Int64 = 0
   /// `failover.repointReplicas`: whether to repoint the replicas before Sentinel does.
   package var repointsReplicas = false
   /// `failover.whenImpossible`: what happens to requests while no failover is possible.

@@ -22,6 +22,19 @@ extension Reader {
     checkBounds(wrong)
     checkCommands()
     checkDurability()
+    checkHostLoss()
+  }
+
+  private mutating func checkHostLoss() {
+    let (key, limit) = ("failover.hostLossMilliseconds", settings.hostLossMilliseconds)
+    guard limit > 0 else { return }
+    if settings.redis.address != nil {
+      complain(about: key, "requires Sentinel or a cluster; with redis.address, set it to 0")
+    } else if settings.haste == .never {
+      complain(about: key, "requires failover.fastFailover: true")
+    } else if limit < HostLossTiming.recommendedMilliseconds {
+      complain(about: key, "must be 0, or at least \(HostLossTiming.recommendedMilliseconds)")
+    }
   }
 
   /// Behind a fixed address, nothing says which replica a failover would promote.

@@ -61,6 +61,7 @@ struct Daemon {
     var watched = wiring.monitor
     watched.names = names
     watched.repointsReplicas = settings.repointsReplicas
+    watched.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     watched.onRepointed = { events.post(JournalEvent($0)) }
     watched.connectionName = Surroundings.connectionName
     if settings.cluster.isEnabled {

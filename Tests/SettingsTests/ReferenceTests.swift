@@ -91,7 +91,7 @@ struct ReferenceTests {
     "failover.waitMilliseconds": "7", "failover.earlyCutOver": "crash",
     "failover.provisionalMilliseconds": "777", "failover.hasten": "refused",
     "failover.hopeless": "wait", "failover.repointReplicas": "true",
-    "failover.lostPops": "uncertain",
+    "failover.lostPops": "uncertain", "failover.hostLossMilliseconds": "777",
     "durability.mode": "replicated", "durability.minReplicas": "2",
     "durability.replicas": "7", "durability.timeoutMilliseconds": "77", "replay": "strict",
     "sessions.database": "7", "sessions.prefix": "p_", "sessions.idStorage": "plain",
