@@ -18,6 +18,7 @@ public struct MasterTracker: Tracker {
   private var fence = WriteFence()
   private var earlyCutOver = EarlyCutOverMachine()
   private var fastFailover = FastFailover()
+  private var silentHosts = SilentHosts()
   private var repointer = ReplicaRepointer()
   private var timeline = TimelineRecorder()
   private var publisher = ViewPublisher()
@@ -26,6 +27,7 @@ public struct MasterTracker: Tracker {
   /// What the caller must do after the last event, besides its actions. These are separate because
   /// a new case in ``TrackerAction`` would break exhaustive switches.
   package private(set) var repointings: [Repointing] = []
+  package private(set) var linkQueries: [LinkQuery] = []
 
   private var startedAt: Int64?
   /// The time and the effects of the event that is being handled.
@@ -83,13 +85,33 @@ public struct MasterTracker: Tracker {
     return effects.actions
   }
 
+  /// Like ``handle(_:nowMilliseconds:)``. A new case in ``TrackerEvent`` would break exhaustive
+  /// switches.
+  package mutating func handleHostLoss(
+    _ event: HostLossEvent, nowMilliseconds now: Int64
+  ) -> [TrackerAction] {
+    self.now = now
+    defer { effects = Effects() }
+    silentHosts.handle(event, configuration.hostLoss, now: now)
+    if let detector = silentHosts[election.generation?.address] {
+      timeline.masterSilent(since: detector.silentSince)
+      effects.becomeUrgent()
+    }
+    reconcile(mayRecount: false)
+    return effects.actions
+  }
+
+  /// The replicas that a fast failover may promote.
+  package var promotableReplicas: [NodeAddress] { ReplicaSelection(input()).candidates }
+
   /// Takes a snapshot. A snapshot does not see later changes, so each step takes a new one.
   private func input(_ votes: Votes? = nil) -> TrackerInput {
     TrackerInput(
       configuration: configuration, now: now, sentinels: sentinels, nodes: nodes,
       generation: election.generation, candidate: election.candidate, reset: election.reset,
       formerMaster: formerMaster, promotion: earlyCutOver.promotion, failover: fence.failover,
-      promotionFence: fence.promotionFence, view: publisher.view, cachedVotes: votes)
+      promotionFence: fence.promotionFence, view: publisher.view, silentHosts: silentHosts,
+      cachedVotes: votes)
   }
 
   // MARK: Reconciliation
@@ -108,7 +130,8 @@ public struct MasterTracker: Tracker {
     if let aborted = fence.liftIfAborted(input(votes)) { earlyCutOver.aborted(aborted, input()) }
     repointings = repointer.update(input(votes))
     formerMaster.update(input(votes), &effects)
-    if fastFailover.update(input(votes), &effects) { timeline.fastFailover(input(), &effects) }
+    if updateFastFailover(input(votes)) { timeline.fastFailover(input(), &effects) }
+    linkQueries = effects.linkQueries
     if mayRecount || quorum.isShort { quorum.update(input(votes), &effects) }
     nodes.logForeignNodes(input(votes), &effects)
     publisher.update(
@@ -117,6 +140,15 @@ public struct MasterTracker: Tracker {
     timeline.update(
       input(), gap: publisher.gap, liftReason: fence.liftReason, startedAt: startedAt ?? now,
       &effects)
+  }
+
+  /// Returns whether a failover was requested.
+  private mutating func updateFastFailover(_ input: TrackerInput) -> Bool {
+    let master = input.generation?.address
+    silentHosts.keep { $0 == master }
+    guard var detector = silentHosts[master] else { return fastFailover.update(input, &effects) }
+    defer { silentHosts[master] = detector }
+    return fastFailover.update(&detector, input, &effects)
   }
 
   /// Returns the first of the ways to a new master that applies.
@@ -228,7 +260,7 @@ public struct MasterTracker: Tracker {
   }
 
   private mutating func announced(_ step: Announcement.FailoverStep, by leader: SentinelRecord) {
-    let isForced = !leader.seesObjectivelyDown && !(step.master.map(nodes.isRefusing) ?? false)
+    let isForced = !leader.seesObjectivelyDown && !(step.master.map(input().isGone) ?? false)
     if step.kind == .attempt, let master = step.master, master == election.generation?.address {
       timeline.begin(isForced ? .planned : .crash, input(), &effects)
     }
@@ -279,12 +311,16 @@ public struct MasterTracker: Tracker {
       guard let generation = election.generation else { return }
       // Everything known predates the stall, and so may the replies that are still in flight.
       nodes.stalled()
+      silentHosts = SilentHosts()
       sentinels.stalled(&effects)
       publisher.stalled(at: now, &effects)
       effects.probe(generation.address, urgently: true)
       effects.becomeUrgent()
     case .wasQuiet: publisher.acknowledge(at: now)
-    case .ready: if report.isAwaitingReplica { sentinels.refreshReplicaLists(at: now, &effects) }
+    case .ready:
+      guard report.isAwaitingReplica else { return }
+      sentinels.refreshReplicaLists(at: now, &effects)
+      for replica in input().replicasCheckedForSilence { effects.probe(replica) }
     case .closed, .connectFailed, .timedOut, .readOnly, .notMaster, .loading, .busy, .runIDChanged,
       .authenticationFailed, .tlsFailed:
       guard let generation = election.generation, report.generation == generation.number else {

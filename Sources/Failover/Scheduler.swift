@@ -64,7 +64,7 @@ struct Scheduler {
       input.reset?.claim.address,
     ]
     let unlisted = input.sentinels.own.flatMap { $0.unlistedReplicas(of: input.generation) }
-    return Set(involved.compactMap { $0 } + replicas + unlisted)
+    return Set(involved.compactMap { $0 } + replicas + unlisted + input.unansweringReplicas)
   }
 
   func probeInterval(_ address: NodeAddress, _ input: TrackerInput) -> Int64 {

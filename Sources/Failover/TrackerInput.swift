@@ -15,6 +15,7 @@ struct TrackerInput {
   var failover: PendingFailover?
   var promotionFence: Fence?
   var view = MasterView.initial
+  var silentHosts = SilentHosts()
   /// Saves counting the votes again in steps that cannot change them.
   var cachedVotes: Votes?
 
@@ -62,6 +63,12 @@ struct TrackerInput {
     return replica.isReplica(of: generation.address, master)
   }
 
+  /// Whether the master refuses connections or its host is silent. A forced failover is then not a
+  /// planned one.
+  func isGone(_ master: NodeAddress) -> Bool {
+    nodes.isRefusing(master) || silentHosts[master] != nil
+  }
+
   /// Whether a failover may change the node's role, or has just changed it.
   func isInFailover(_ address: NodeAddress) -> Bool {
     if let failover, address == failover.selected || address == failover.master { return true }
@@ -76,6 +83,7 @@ struct Effects {
   private(set) var actions: [TrackerAction] = []
   private(set) var probes: [(address: NodeAddress, urgently: Bool)] = []
   private(set) var isUrgent = false
+  var linkQueries: [LinkQuery] = []
   private var polls: [NodeAddress] = []
   private var pollsAll = false
 

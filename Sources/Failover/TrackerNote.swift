@@ -24,9 +24,9 @@ public enum TrackerNote: Sendable, Equatable {
   case fenceLifted(number: UInt64, reason: String)
   /// Failover is impossible, so requests fail immediately.
   case hopeless(reason: String)
-  /// The master refuses connections, and a fast failover was requested.
+  /// The master is dead or its host is lost, and a fast failover was requested.
   case failoverHastened(NodeAddress, sentinel: NodeAddress)
-  /// The master refuses connections, but fast failover was skipped for this reason.
+  /// The master is unreachable, but fast failover was skipped for this reason.
   case failoverNotHastened(NodeAddress, reason: String)
   /// A sentinel began a failover.
   case failoverStarted(sentinel: NodeAddress)
@@ -90,9 +90,9 @@ extension TrackerNote: CustomStringConvertible {
     case .fenceLifted(let number, let reason): "writes resumed (fence \(number)): \(reason)"
     case .hopeless(let reason): "no master, and failover is impossible: \(reason)"
     case .failoverHastened(let node, let sentinel):
-      "master \(node) refuses connections; asked sentinel \(sentinel) for a fast failover"
+      "master \(node) is unreachable; asked sentinel \(sentinel) for a fast failover"
     case .failoverNotHastened(let node, let reason):
-      "master \(node) refuses connections; skipping fast failover and waiting for Sentinel: "
+      "master \(node) is unreachable; skipping fast failover and waiting for Sentinel: "
         + reason
     case .failoverStarted(let sentinel): "sentinel \(sentinel) is attempting a failover"
     case .failoverAborted(let sentinel, let reason):

@@ -254,6 +254,9 @@ public final class Gateway: Sendable {
   /// The number of clients that have failed to complete a TLS handshake since startup.
   public var unfinishedHandshakes: Int { shared.relay.handshakes.unfinishedCount }
 
+  /// The commands accepted for Redis, as of each worker's last tick. This wakes no worker.
+  package var recentCommandCount: UInt64 { shared.figures.commandCount }
+
   /// The number of workers.
   public var shardCount: Int { workers.count }
 

@@ -127,7 +127,7 @@ final class WorkerLoop: ReactorWork {
     worker.tick(nowMilliseconds: nowMilliseconds)
     health.check(
       worker, index: index, shared, nowMilliseconds: nowMilliseconds, note: configuration.note)
-    if configuration.shards > 1 { shared.figures.publish(worker.statistics, of: index) }
+    shared.figures.publish(worker.statistics, of: index)
     for link in Array(links.values) { link.expire(nowMilliseconds: nowMilliseconds) }
     closing.removeAll { $0.closeAfterWriting(nowMilliseconds: nowMilliseconds) }
     for acceptor in acceptors where acceptor.isPaused { acceptor.resume() }

@@ -13,6 +13,8 @@ struct Dialer {
     case monitor
     /// The subscription to a sentinel's events.
     case events
+    /// The pings that detect a lost host.
+    case heartbeat
     /// Requests from operators.
     case operators
   }

@@ -13,6 +13,7 @@ final class Inbox: Sendable {
     case note(TrackerNote)
     /// This sentinel accepted the `SENTINEL FAILOVER` that was sent at this time.
     case failoverAccepted(by: NodeAddress, sentAt: Int64)
+    case hostLoss(HostLossEvent)
     case cluster(ClusterEvent)
     case clusterNote(ClusterNote)
     /// `CLUSTER FAILOVER` is about to be sent to this replica.
@@ -40,7 +41,8 @@ final class Inbox: Sendable {
   func post(_ item: Item) {
     state.withLock { state in
       switch item {
-      case .event(.announced), .note, .failoverAccepted, .clusterNote, .switchoverRequested:
+      case .event(.announced), .note, .failoverAccepted, .clusterNote, .switchoverRequested,
+        .hostLoss(.silent):
         if state.items.count < Self.droppableMax { state.items.append(item) }
       case .event(.linkReported(let report)):
         guard state.items.count < Self.droppableMax, state.reports.insert(report).inserted else {
@@ -56,7 +58,7 @@ final class Inbox: Sendable {
         state.hasTick = true
       case .event(.sentinelPolled), .event(.sentinelFailed), .event(.subscribed),
         .event(.subscriptionLost), .event(.nodeProbed), .event(.nodeFailed), .event(.nodeClosed),
-        .event(.waitChanged), .cluster:
+        .event(.waitChanged), .cluster, .hostLoss:
         state.items.append(item)
       }
     }

@@ -88,6 +88,10 @@ public struct MonitorConfiguration: Sendable {
   public var whenHopeless: WhenHopeless
   /// Nil unless a master whose host is silent is replaced.
   package var hostLoss: HostLossTiming?
+  /// How many commands apps have sent. While that does not change, the masters are pinged less often.
+  package var commandCount: @Sendable () -> UInt64 = { 0 }
+  /// Whether writes wait until the sentinels have confirmed a promotion.
+  package var areWritesReplicated: @Sendable () -> Bool = { false }
   /// Whether to repoint the other replicas in a failover that this monitor requested.
   package var repointsReplicas = false
   /// Called on the monitor's loop after each attempt to repoint a replica. Must not block.

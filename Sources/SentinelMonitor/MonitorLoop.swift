@@ -39,6 +39,7 @@ struct MonitorLoop: ControlLoop {
   private var sentinels: [NodeAddress: Sentinel] = [:]
   private var nodes: [NodeAddress: Node] = [:]
   private var listed: ListedNames
+  private var hostLoss: HostLossWorkers
   private var pace = PollPace.urgent
   private let stableTickMilliseconds: Int64
 
@@ -55,6 +56,7 @@ struct MonitorLoop: ControlLoop {
     self.onNote = onNote
     self.onTimeline = onTimeline
     listed = ListedNames(configuration.names)
+    hostLoss = HostLossWorkers(configuration, group, inbox)
     let timings = configuration.timings
     // Hosts that saw the same failover must not poll in lockstep.
     let poll = Backoff.jittered(timings.pollMilliseconds)
@@ -71,6 +73,7 @@ struct MonitorLoop: ControlLoop {
       settings.hopelessAfterMilliseconds = timings.hopelessAfterMilliseconds
       settings.earlyCutOver = configuration.earlyCutOver
       settings.haste = configuration.haste
+      settings.hostLoss = configuration.hostLoss
       settings.whenHopeless = configuration.whenHopeless
       settings.hasteDelayMilliseconds = Int64.random(in: 0...30)
       settings.provisionalMilliseconds = timings.provisionalMilliseconds
@@ -116,6 +119,7 @@ struct MonitorLoop: ControlLoop {
       sentinel.requests.yield(poll)
       sentinels[address]?.wanted = nil
     }
+    hostLoss.watch([tracker.view.address], isUrgent: pace != .stable, &tasks)
   }
 
   private mutating func process(_ item: Inbox.Item, _ tasks: inout DiscardingTaskGroup) {
@@ -126,13 +130,18 @@ struct MonitorLoop: ControlLoop {
       guard configuration.repointsReplicas, var master = tracker as? MasterTracker else { return }
       master.repointAfterFailover(ledBy: sentinel, sentAt: sentAt)
       tracker = master
+    case .hostLoss(let event):
+      guard var master = tracker as? MasterTracker else { return }
+      let actions = master.handleHostLoss(event, nowMilliseconds: now)
+      tracker = master
+      perform(actions, now, &tasks)
     case .cluster, .clusterNote, .switchoverRequested: break
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)
       }
-      for action in tracker.handle(event, nowMilliseconds: now) { perform(action, now, &tasks) }
-      if configuration.repointsReplicas { repoint(&tasks) }
+      let actions = tracker.handle(event, nowMilliseconds: now)
+      perform(actions, now, &tasks)
       if event == .tick { onTick(now) }
     }
   }
@@ -149,11 +158,22 @@ struct MonitorLoop: ControlLoop {
     for worker in sentinels.values { worker.requests.finish() }
     sentinels = [:]
     endNodes()
+    hostLoss.end()
   }
 
   private mutating func endNodes() {
     for worker in nodes.values { worker.requests.finish() }
     nodes = [:]
+  }
+
+  /// Performs the actions for the last event, including those that the tracker reports separately.
+  private mutating func perform(
+    _ actions: [TrackerAction], _ now: Int64, _ tasks: inout DiscardingTaskGroup
+  ) {
+    for action in actions { perform(action, now, &tasks) }
+    if configuration.repointsReplicas { repoint(&tasks) }
+    guard configuration.hostLoss != nil else { return }
+    for query in (tracker as? MasterTracker)?.linkQueries ?? [] { hostLoss.send(query, &tasks) }
   }
 
   private mutating func perform(
@@ -166,11 +186,9 @@ struct MonitorLoop: ControlLoop {
       sentinels[address]?.wanted = SentinelWorker.Poll(withLists: withLists)
     case .failOver(let sentinel, let id, let master):
       let command = FailoverCommand(configuration: configuration, group: group, inbox: inbox)
-      let inbox = inbox
-      tasks.addTask {
-        guard let refusal = await command.send(to: sentinel, id: id, from: master) else { return }
-        inbox.post(.note(.failoverNotHastened(master, reason: "\(sentinel): \(refusal)")))
-      }
+      let paused =
+        configuration.areWritesReplicated() ? (tracker as? MasterTracker)?.promotableReplicas : nil
+      tasks.addTask { await command.run(at: sentinel, id: id, from: master, pausing: paused ?? []) }
     case .setPace(let pace): self.pace = pace
     case .publish(let view):
       availability.update(view, nowMilliseconds: now)

@@ -39,7 +39,7 @@ struct RESPConnection: Sendable {
   private static let waitingMax = 8
 
   private let client: PipelinedClient
-  private let channel: any Channel
+  let channel: any Channel
 
   /// Connects to `endpoint` if given, and otherwise tries all current or cached addresses of the
   /// name.

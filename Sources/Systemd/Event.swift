@@ -28,9 +28,9 @@ public enum Event: String, Sendable, CaseIterable {
   case drillStarted = "70ea9fad203a490cb4aa8a495985e5cc"
   /// A sentinel began a failover.
   case failoverStarted = "bf361d17b9334ba3b9e49989a15ff87f"
-  /// The master's host refuses connections, so a fast failover was requested.
+  /// The master is dead or its host is lost, so a fast failover was requested.
   case failoverHastened = "19c146f6c3a64494bb6a9b2ee7c7fc67"
-  /// The master's host refuses connections, but a fast failover is not safe.
+  /// The master is unreachable, but a fast failover is not safe.
   case failoverNotHastened = "1104ad6ff1264482936063afc638fc14"
   /// A replica was told to follow another node, before Sentinel does that.
   case replicaRepointed = "4bc99a3461814689ac948c0f7f80f566"

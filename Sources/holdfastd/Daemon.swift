@@ -62,6 +62,8 @@ struct Daemon {
     watched.names = names
     watched.repointsReplicas = settings.repointsReplicas
     watched.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
+    watched.commandCount = { gateway.recentCommandCount }
+    watched.areWritesReplicated = { [live] in live.current.durability.mode == .replicated }
     watched.onRepointed = { events.post(JournalEvent($0)) }
     watched.connectionName = Surroundings.connectionName
     if settings.cluster.isEnabled {

@@ -40,6 +40,7 @@ package enum ClusterEvent: Sendable, Equatable {
   case reported(ClusterReport)
   /// The replica's checks passed, and it started an election.
   case forceAccepted(ForcedFailover)
+  case hostLoss(HostLossEvent)
   /// Time has passed. Due after ``ClusterTracker/tickMilliseconds``.
   case tick
 }
@@ -66,6 +67,7 @@ package enum ClusterAction: Sendable, Equatable {
   /// Exactly one `answered` or `failed` must follow, bounded by the probe timeout.
   case probe(NodeAddress, ClusterProbe)
   case forceFailover(ForcedFailover)
+  case queryLink(LinkQuery)
   case publish(ClusterView)
   case note(ClusterNote)
 }
@@ -87,9 +89,9 @@ package enum ClusterNote: Sendable, Equatable, CustomStringConvertible {
     case .addressIgnored(let node, let reason): "cannot use \(node) as a cluster node: \(reason)"
     case .nodeUnreachable(let node, let reason): "cluster node \(node) is unreachable: \(reason)"
     case .failoverForced(let master, let replica):
-      "master \(master) refuses connections; asked replica \(replica) for a fast failover"
+      "master \(master) is unreachable; asked replica \(replica) for a fast failover"
     case .failoverNotForced(let master, let reason):
-      "master \(master) refuses connections; skipping fast failover and waiting for the cluster: "
+      "master \(master) is unreachable; skipping fast failover and waiting for the cluster: "
         + reason
     }
   }

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Starts an election before `cluster-node-timeout` when a master is provably dead.
+/// Starts an election before `cluster-node-timeout` when a master is provably dead or its host is
+/// lost.
 ///
 /// `CLUSTER FAILOVER FORCE` skips all of the cluster's own checks: it deposes a live master, and it
 /// promotes a replica that lacks data. So these checks are made here, and the replica repeats those
 /// that can change atomically with the command (see ``ForcedFailover``).
 struct ClusterFastFailover {
-  /// A run of refused connections to one master.
+  /// A run of refused connections to one master, or a silence of its host.
   private struct Incident {
-    let since: Int64
+    var since: Int64
+    var silence: HostLossDetector?
     /// The replicas' current epoch, and when it was seen to change.
     var epoch: UInt64?
     var epochChangedAt = Int64.min / 2
@@ -85,49 +87,85 @@ struct ClusterFastFailover {
   }
 
   mutating func update(
-    _ input: ClusterInput, _ probes: inout ClusterProbes, _ actions: inout [ClusterAction]
+    _ input: ClusterInput, _ silentHosts: inout SilentHosts, _ probes: inout ClusterProbes,
+    _ actions: inout [ClusterAction]
   ) {
     let voters = input.table.shards.compactMap { $0 }.filter { !$0.slots.isEmpty }
-    let refusing = voters.filter {
-      probes.result(at: input.members[$0.masterID]?.address) == .failed(.refused)
+    let gone = voters.filter {
+      let address = input.members[$0.masterID]?.address
+      return probes.result(at: address) == .failed(.refused) || silentHosts[address] != nil
     }
-    incidents = incidents.filter { id, _ in refusing.contains { $0.masterID == id } }
+    incidents = incidents.filter { id, _ in gone.contains { $0.masterID == id } }
     // All hosts use the same order.
-    for shard in refusing.sorted(by: { $0.masterID < $1.masterID }) {
+    for shard in gone.sorted(by: { $0.masterID < $1.masterID }) {
       guard let address = input.members[shard.masterID]?.address else { continue }
       var incident = incidents[shard.masterID] ?? Incident(since: input.now)
-      defer { incidents[shard.masterID] = incident }
-      let age = input.now - incident.since
-      guard age < Self.giveUpMilliseconds, incident.requestCount < Self.requestsMax else {
-        continue
-      }
-      gatherEvidence(shard, voters, incident, input, &probes)
-      let electorate = Electorate(voters, input.members, probes)
-      do throws(Obstacle) {
-        try checkMajority(electorate, incident, input, probes)
-        let request = try plan(shard, at: address, &incident, input, probes)
-        try checkVotersKnowCandidate(of: request, shard, electorate, incident, input, &probes)
-        guard isDue(incident, refusedAt: probes[address]?.resultAt ?? .min / 2, input.now) else {
-          continue
-        }
-        actions.append(.forceFailover(request))
-        if incident.requestCount == 0 {
-          actions.append(.note(.failoverForced(address, replica: request.replica)))
-        }
-        incident.requestCount += 1
-        (incident.requestedAt, requestedAt) = (input.now, input.now)
-      } catch {
-        guard age >= Self.explainMilliseconds, incident.requestCount == 0, !incident.isExplained
-        else { continue }
-        incident.isExplained = true
-        actions.append(.note(.failoverNotForced(address, reason: error.reason)))
-      }
+      incident.silence = silentHosts[address]
+      incident.since = incident.silence?.since ?? incident.since
+      update(&incident, of: shard, at: address, voters, input, &probes, &actions)
+      (incidents[shard.masterID], silentHosts[address]) = (incident, incident.silence)
     }
   }
 
+  private mutating func update(
+    _ incident: inout Incident, of shard: ShardTable.Shard, at address: NodeAddress,
+    _ voters: [ShardTable.Shard], _ input: ClusterInput, _ probes: inout ClusterProbes,
+    _ actions: inout [ClusterAction]
+  ) {
+    let age = input.now - incident.since
+    guard age < Self.giveUpMilliseconds, incident.requestCount < Self.requestsMax else { return }
+    if incident.silence?.isUndecided(at: input.now) ?? true {
+      gatherEvidence(shard, voters, incident, input, &probes)
+    }
+    let electorate = Electorate(voters, input.members, probes)
+    var request: ForcedFailover?
+    var obstacle: String?
+    do throws(Obstacle) {
+      try checkMajority(electorate, incident, input, probes)
+      let planned = try plan(shard, at: address, &incident, input, probes)
+      try checkVotersKnowCandidate(of: planned, shard, electorate, incident, input, &probes)
+      request = planned
+    } catch {
+      obstacle = error.reason
+    }
+    if var silence = incident.silence {
+      let evidence = HostLossDetector.Evidence(
+        replicas: witnesses(shard, input, probes), obstacle: obstacle)
+      actions += silence.update(evidence, now: input.now).map { .queryLink($0) }
+      obstacle = silence.takeExplanation(now: input.now)
+      incident.silence = silence
+    }
+    if let obstacle, age >= Self.explainMilliseconds || incident.silence != nil,
+      incident.requestCount == 0, !incident.isExplained
+    {
+      incident.isExplained = true
+      actions.append(.note(.failoverNotForced(address, reason: obstacle)))
+    }
+    guard let request, isDue(incident, refusedAt: probes[address]?.resultAt ?? .min / 2, input.now)
+    else { return }
+    actions.append(.forceFailover(request))
+    if incident.requestCount == 0 {
+      if let finding = incident.silence?.finding {
+        actions.append(.note(.common(.masterUnreachableFromHere(address, reason: finding))))
+      }
+      actions.append(.note(.failoverForced(address, replica: request.replica)))
+    }
+    incident.requestCount += 1
+    (incident.requestedAt, requestedAt) = (input.now, input.now)
+  }
+
+  /// The replicas that must confirm the loss of the master's host.
+  private func witnesses(
+    _ shard: ShardTable.Shard, _ input: ClusterInput, _ probes: ClusterProbes
+  ) -> [NodeAddress] {
+    input.replicas(of: shard).filter { probes.identity(of: $0) != nil }.compactMap(\.address)
+  }
+
   private func isDue(_ incident: Incident, refusedAt: Int64, _ now: Int64) -> Bool {
-    refusedAt - incident.since >= Self.refusedMilliseconds
+    let isDead =
+      refusedAt - incident.since >= Self.refusedMilliseconds
       && now - refusedAt <= Self.refusalAgeMillisecondsMax
+    return incident.silence?.isLost ?? isDead
       && now - max(requestedAt, incident.epochChangedAt) >= Self.electionMilliseconds
       && now - incident.requestedAt >= Self.retryMilliseconds
   }
@@ -262,7 +300,9 @@ struct ClusterFastFailover {
       throw Obstacle("replica \(address) no longer follows it")
     }
     let isOnBus = topology.table.nodes.contains { $0.id == shard.masterID && $0.isConnected }
-    guard !latest.isLinkedToMaster, !report.reply.identity.isLinkedToMaster, !isOnBus else {
+    // Links to a lost host stay open. The detector closes the replication link, and judges that.
+    let isConnected = latest.isLinkedToMaster || report.reply.identity.isLinkedToMaster || isOnBus
+    guard !isConnected || incident.silence != nil else {
       throw Obstacle("replica \(address) is still connected to it")
     }
     return (address, report.reply.identity, topology)

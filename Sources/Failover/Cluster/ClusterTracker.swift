@@ -15,6 +15,8 @@ package struct ClusterTracker: Sendable {
     package var rotationOffset: UInt16 = 0
     /// Whether to trigger a failover when a master is provably dead.
     package var isFastFailoverEnabled = false
+    /// Nil unless a master whose host is silent is replaced.
+    package var hostLoss: HostLossTiming?
     /// The hash slot of ``MasterTracker/maintenanceKey``.
     package var maintenanceSlot = 0
 
@@ -34,6 +36,7 @@ package struct ClusterTracker: Sendable {
   private(set) var table = ShardTable()
   private(set) var publishers = [ShardPublisher()]
   private(set) var fastFailover = ClusterFastFailover()
+  private(set) var silentHosts = SilentHosts()
   private var scheduler: ClusterScheduler
   private var heardMilliseconds = Int64.min
   /// Since when every member has been unreachable.
@@ -61,6 +64,7 @@ package struct ClusterTracker: Sendable {
     case .forceAccepted(let request):
       fastFailover.accepted(request)
       return []
+    case .hostLoss(let event): silentHosts.handle(event, configuration.hostLoss, now: now)
     case .tick: break
     }
     let isLost = members.all.allSatisfy { probes.failure(of: $0) != nil }
@@ -68,12 +72,14 @@ package struct ClusterTracker: Sendable {
     let vacancy = isLost ? joinIfPossible(now, &notes) : nil
 
     // The view goes first: workers must not wait for the log.
-    let input = ClusterInput(members: members, table: table, now: now)
+    var input = ClusterInput(members: members, table: table, now: now)
     var actions = publish(input, vacancy: vacancy, &notes)
+    silentHosts.keep { [view] address in view.shards.contains { $0.address == address } }
+    input.silentMasters = silentHosts.addresses
     let keeper = maintenanceKeeper
     if configuration.isFastFailoverEnabled {
       if let keeper { readMaintenance(from: keeper) }
-      fastFailover.update(input, &probes, &actions)
+      fastFailover.update(input, &silentHosts, &probes, &actions)
     }
     let needsSeeds = vacancy != nil
     for (address, var probe) in scheduler.schedule(input, view, needsSeeds: needsSeeds, &probes) {
@@ -229,6 +235,7 @@ package struct ClusterTracker: Sendable {
     if view.shards.contains(where: \.isServing) { notes.append(.common(.stoodStill)) }
     for member in members.all { probes.invalidate(member.address) }
     for index in publishers.indices { publishers[index].stalled() }
+    silentHosts = SilentHosts()
   }
 
   private mutating func publish(

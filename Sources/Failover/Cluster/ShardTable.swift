@@ -168,6 +168,12 @@ struct ClusterInput {
   let members: ClusterMembers
   let table: ShardTable
   let now: Int64
+  /// The masters whose hosts are silent.
+  var silentMasters: Set<NodeAddress> = []
+
+  func isSilent(_ master: ClusterMember) -> Bool {
+    master.address.map(silentMasters.contains) ?? false
+  }
 
   func followers(of shard: ShardTable.Shard) -> [ClusterMember] {
     shard.followerIDs.compactMap { members[$0] }

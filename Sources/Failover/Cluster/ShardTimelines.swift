@@ -108,7 +108,9 @@ package struct ShardTimelines: Sendable {
     var master = last
     var isFailing = false
     if let member = tracker.members[last.id] {
-      isFailing = tracker.probes.failure(of: member) != nil || member.isFailed || member.isSuspected
+      isFailing =
+        tracker.probes.failure(of: member) != nil || member.isFailed || member.isSuspected
+        || tracker.silentHosts[last.address] != nil
       if last.outage == nil, let reason = view.unavailableReason,
         tracker.probes.failure(of: member) != nil
       {
@@ -125,7 +127,8 @@ package struct ShardTimelines: Sendable {
       master.hasFailed = false
       master.forcedAt = nil
     } else {
-      master.troubledSince = last.troubledSince ?? now
+      master.troubledSince =
+        last.troubledSince ?? tracker.silentHosts[last.address]?.silentSince ?? now
       master.hasFailed = last.hasFailed || isFailing
     }
     return master

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Triggers a failover before `down-after-milliseconds` when the master is provably dead.
-///
-/// It must never cause two masters, or more failovers than crashes. The fast failover guide
-/// explains why these conditions are sufficient.
+/// Triggers a failover before `down-after-milliseconds` when the master is provably dead or its
+/// host is lost, and the ``FailoverConditions`` hold.
 struct FastFailover {
   /// A run of consecutive refused connections to one generation's master.
   private struct Refusals {
@@ -32,17 +30,8 @@ struct FastFailover {
   private static let fastPhaseMilliseconds: Int64 = 300
   /// If no failover was requested by this time, the reason is logged.
   private static let explainMilliseconds: Int64 = 1500
-  /// After this many master changes within the window, the next one is left to Sentinel. A flapping
-  /// service must not cause a storm of failovers.
-  private static let changesMax = 2
+  /// How long a master change counts as flapping.
   private static let changeWindowMilliseconds: Int64 = 600_000
-  /// How long the other sentinels may be unaware of the requested failover; none may start its own
-  /// in that time. They count from their last ping, up to a second before the first refusal.
-  private static let headStartMilliseconds: Int64 = 2500
-  /// The same margin, counted from the last ping that a sentinel reports as answered.
-  private static let headStartSincePingMilliseconds: Int64 = 1500
-  /// The maximum age of the master's last reply, with which the replicas are compared.
-  private static let identityAgeMillisecondsMax: Int64 = 2500
   /// The delay for each unreachable sentinel that is skipped. Another host may have asked that one.
   private static let nextSentinelMilliseconds: Int64 = 500
   /// By this time after the first refusal, every host has sent its request.
@@ -56,6 +45,8 @@ struct FastFailover {
   private var requestedGeneration: UInt64?
   private var explainedGeneration: UInt64?
   private var changeTimes: [Int64] = []
+  /// Set while the master's host counts as lost, but the sentinel to ask does not answer.
+  private var lostSince: Int64?
 
   private var lastRefusals: Refusals? {
     switch state {
@@ -90,8 +81,11 @@ struct FastFailover {
     return input.votes.contains { $0.receivedAt < last.since + Self.requestedByMilliseconds }
   }
 
-  /// The replicas to probe while the master refuses connections.
+  /// The replicas to probe while the master refuses connections or its host is silent.
   func replicasToProbe(_ input: TrackerInput) -> [NodeAddress] {
+    if input.silentHosts[input.generation?.address]?.isUndecided(at: input.now) == true {
+      return ReplicaSelection(input).possible
+    }
     guard case .refusing(let refusals, _) = state,
       input.now - refusals.since <= 2 * Self.explainMilliseconds
     else { return [] }
@@ -107,16 +101,14 @@ struct FastFailover {
     let interval =
       age < Self.fastPhaseMilliseconds ? Self.fastCheckMilliseconds : Self.slowCheckMilliseconds
     if age <= Self.explainMilliseconds, now - checkedAt >= interval {
-      checkedAt = now
-      for address in [generation.address] + replicasToProbe(input) { effects.probe(address) }
-      for peer in input.sentinels.records where peer.isReachable { effects.poll(peer.address) }
+      check([generation.address] + replicasToProbe(input), input, &effects)
     }
     guard refusals.count >= Self.refusalsMin,
       now - refusals.lastAt <= Self.refusalAgeMillisecondsMax,
       refusals.lastAt - refusals.since
         >= Self.refusedMilliseconds + input.configuration.hasteDelayMilliseconds
     else { return false }
-    if let reason = whyUnsafe(generation, since: refusals.since, input) {
+    if let reason = conditions(generation, .refusals, since: refusals.since, now).whyUnsafe(input) {
       state = .refusing(refusals, readySince: nil)
       if age > Self.explainMilliseconds, explainedGeneration != generation.number,
         input.failover == nil
@@ -127,117 +119,94 @@ struct FastFailover {
       return false
     }
     state = .refusing(refusals, readySince: readySince ?? now)
-    guard let (sentinel, id) = Self.sentinelToAsk(input, waited: now - (readySince ?? now)) else {
+    guard let sentinel = Self.sentinelToAsk(input, waited: now - (readySince ?? now)) else {
       return false
     }
-    (count, requestedGeneration) = (count + 1, generation.number)
-    let name = input.names.name(of: generation.address, at: sentinel)
-    effects.append(.failOver(at: sentinel.address, id: id, from: name))
-    effects.log(.failoverHastened(generation.address, sentinel: sentinel.address))
+    request(from: sentinel, generation, input, &effects)
     return true
   }
 
-  /// Why no failover may be requested. Nil means that the master is dead, the sentinels can replace
-  /// it, and the loss is no larger than in any other crash.
-  private func whyUnsafe(_ generation: Generation, since: Int64, _ input: TrackerInput) -> String? {
-    let (votes, now, knownCount) = (input.votes, input.now, input.sentinels.knownIDs.count)
-    let fresh = votes.filter { $0.receivedAt >= since && now - $0.receivedAt < 500 }
-    if input.promotion != nil { return "the master's own promotion is not confirmed yet" }
-    if input.failover != nil || votes.isAnyFailingOver {
-      return "a failover is already in progress"
-    }
-    let changes = changeTimes.count { now - $0 < Self.changeWindowMilliseconds }
-    if changes >= Self.changesMax {
-      return "the master has changed \(changes) times in ten minutes"
-    }
-    if fresh.count * 2 <= knownCount {
-      return "only \(fresh.count) of \(knownCount) sentinels responded"
-    }
-    if input.sentinels.reachable.contains(where: { now < $0.tiltedUntil }) {
-      return "a sentinel is in TILT mode"
-    }
-    if fresh.count < votes.count || fresh.contains(where: { $0.master != generation.address }) {
-      return "not all sentinels report this node as the master"
-    }
-    // A sentinel that has just lost its configuration file would start with an outdated epoch.
-    if Set(fresh.map(\.epoch)).count > 1 { return "not all sentinels have seen the last failover" }
-    let downAfter = fresh.map(\.downAfterMilliseconds).min() ?? 0
-    // The master may have been silent for a long time before its process ended.
-    let silence = fresh.map { $0.silentMilliseconds + now - $0.receivedAt }.max() ?? 0
-    if fresh.contains(where: \.isMasterDown) || now - since + Self.headStartMilliseconds > downAfter
-      || silence + Self.headStartSincePingMilliseconds > downAfter
+  /// Gathers evidence while the master's host is silent. Returns true if it requests a failover.
+  mutating func update(
+    _ detector: inout HostLossDetector, _ input: TrackerInput, _ effects: inout Effects
+  ) -> Bool {
+    guard let generation = input.generation, requestedGeneration != generation.number,
+      let timing = input.configuration.hostLoss
+    else { return false }
+    let (now, replicas) = (input.now, ReplicaSelection(input).possible)
+    if detector.isUndecided(at: now), input.failover == nil,
+      now - checkedAt >= timing.queryMilliseconds
     {
-      return "down-after-milliseconds (\(downAfter)) is about to expire anyway"
+      check(replicas, input, &effects)
     }
-    let disconnected = fresh.count { $0.flags.contains(.disconnected) }
-    let quorum = fresh.median(\.quorum) ?? fresh.count
-    if disconnected < quorum {
-      return "the master is disconnected from only \(disconnected) of the \(quorum) sentinels "
-        + "needed for a quorum"
+    let conditions = conditions(
+      generation, .silence(suspectedAt: detector.suspectedAt), since: detector.since, now)
+    let evidence = HostLossDetector.Evidence(
+      replicas: input.failover == nil ? replicas.filter { !input.nodes.isRefusing($0) } : [],
+      heardAt: input.votes.filter { $0.master == generation.address }
+        .map { $0.receivedAt - $0.silentMilliseconds }.max() ?? .min,
+      obstacle: conditions.whyUnsafe(input))
+    effects.linkQueries += detector.update(evidence, now: now)
+    guard detector.isLost else {
+      lostSince = nil
+      if input.failover == nil, let reason = detector.takeExplanation(now: now) {
+        effects.log(.failoverNotHastened(generation.address, reason: reason))
+      }
+      return false
     }
-    return Self.whyReplicasAreUnsafe(generation, since: since, input)
+    let readySince = lostSince ?? now
+    lostSince = readySince
+    let sentinel = Self.sentinelToAsk(input, waited: now - readySince, lostHost: generation.address)
+    { $0.report.map { conditions.isFresh($0, at: now) } ?? false }
+    guard let sentinel else { return false }
+    effects.log(.masterUnreachableFromHere(generation.address, reason: detector.finding))
+    request(from: sentinel, generation, input, &effects)
+    return true
   }
 
-  /// Every candidate needs the writes that the master had at its last probe, and the one that wins
-  /// must have as many as the one that Sentinel would have selected later.
-  private static func whyReplicasAreUnsafe(
-    _ generation: Generation, since: Int64, _ input: TrackerInput
-  ) -> String? {
-    let (master, selection) = (generation.lastIdentity, ReplicaSelection(input))
-    if let reason = whyInMaintenance(generation.address, master) { return reason }
-    let silence = since - generation.identifiedAt
-    if silence > identityAgeMillisecondsMax {
-      return
-        "the master was already silent for \(silence) ms, so its replicas may be missing writes"
-    }
-    if ReplicaLists(input).hasUnidentified {
-      return "a replica with replica-announced no cannot be checked"
-    }
-    if selection.candidates.isEmpty { return "no replica can be promoted" }
-    for replica in selection.candidates {
-      guard let identity = input.nodes.identity(of: replica, since: since) else {
-        return "replica \(replica) is unreachable"
-      }
-      if let reason = whyInMaintenance(replica, identity) { return reason }
-      guard identity.role == "slave", !master.replicationID.isEmpty,
-        identity.replicationID == master.replicationID, identity.offset >= master.offset
-      else { return "replica \(replica) is missing writes" }
-      if selection.isReportedAsMaster(replica) {
-        return "a sentinel still lists replica \(replica) as a master, and might demote it"
-      }
-    }
-    var offsets: [NodeAddress: UInt64] = [:]
-    // A dead replica cannot win. One that is only silent may have the most data.
-    for replica in selection.possible where !input.nodes.isRefusing(replica) {
-      guard let identity = input.nodes.identity(of: replica, since: since) else {
-        return "replica \(replica) is unreachable"
-      }
-      if !identity.isMaster, identity.replicationID == master.replicationID {
-        offsets[replica] = identity.offset
-      }
-    }
-    return selection.laggingChoice(offsets: offsets).map {
-      "a sentinel might select replica \($0), although another one has more data"
-    }
+  private mutating func check(
+    _ nodes: [NodeAddress], _ input: TrackerInput, _ effects: inout Effects
+  ) {
+    checkedAt = input.now
+    for address in nodes { effects.probe(address) }
+    for peer in input.sentinels.records where peer.isReachable { effects.poll(peer.address) }
   }
 
-  private static func whyInMaintenance(_ address: NodeAddress, _ node: NodeIdentity) -> String? {
-    switch node.maintenance {
-    case .none: nil
-    case .marked: "maintenance mode is on (\(MasterTracker.maintenanceKey) is set)"
-    case .unreadable(let text): "cannot read \(MasterTracker.maintenanceKey) on \(address): \(text)"
-    }
+  private func conditions(
+    _ generation: Generation, _ cause: FailoverConditions.Cause, since: Int64, _ now: Int64
+  ) -> FailoverConditions {
+    FailoverConditions(
+      generation: generation, cause: cause, since: since,
+      changeCount: changeTimes.count { now - $0 < Self.changeWindowMilliseconds })
+  }
+
+  private mutating func request(
+    from sentinel: (record: SentinelRecord, id: String), _ generation: Generation,
+    _ input: TrackerInput, _ effects: inout Effects
+  ) {
+    (count, requestedGeneration, lostSince) = (count + 1, generation.number, nil)
+    let name = input.names.name(of: generation.address, at: sentinel.record)
+    effects.append(.failOver(at: sentinel.record.address, id: sentinel.id, from: name))
+    effects.log(.failoverHastened(generation.address, sentinel: sentinel.record.address))
   }
 
   /// All hosts ask the sentinel with the lowest MYID, because two leaders may promote two nodes. A
-  /// host that cannot reach it waits before it asks the next one.
+  /// host that cannot reach it waits before it asks the next one, unless it runs on `lostHost`.
   private static func sentinelToAsk(
-    _ input: TrackerInput, waited: Int64
-  ) -> (sentinel: SentinelRecord, id: String)? {
-    for (skipped, id) in input.sentinels.knownIDs.sorted().enumerated() {
-      guard let record = input.sentinels.records.first(where: { $0.isReachable && $0.id == id })
-      else { continue }
-      return waited >= Int64(skipped) * nextSentinelMilliseconds ? (record, id) : nil
+    _ input: TrackerInput, waited: Int64, lostHost: NodeAddress? = nil,
+    isAnswering: (SentinelRecord) -> Bool = \.isReachable
+  ) -> (record: SentinelRecord, id: String)? {
+    let peers = input.sentinels.own.flatMap { $0.peers ?? [] }
+    var delay: Int64 = 0
+    for id in input.sentinels.knownIDs.sorted() {
+      let records = input.sentinels.records.filter { $0.id == id }
+      if let record = records.first(where: isAnswering) {
+        return waited >= delay ? (record, id) : nil
+      }
+      let addresses = records.map(\.address) + peers.filter { $0.id == id }.map(\.address)
+      if !addresses.contains(where: { $0.host == lostHost?.host }) {
+        delay += nextSentinelMilliseconds
+      }
     }
     return nil
   }

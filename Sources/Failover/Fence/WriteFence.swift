@@ -48,7 +48,7 @@ struct WriteFence {
     if let master = replacedMaster(report, input),
       !isOwnPromotion(of: master, by: sentinel.address, input)
     {
-      let isForced = report.flags.isForced && !input.nodes.isRefusing(master)
+      let isForced = report.flags.isForced && !input.isGone(master)
       let isNew = failover == nil
       progress.didRaise = track(
         master, leader: sentinel.address, isForced: isForced, isStart: false, input, &effects)

@@ -14,6 +14,17 @@ package struct HostLossTiming: Sendable, Equatable {
     self.limitMilliseconds = limitMilliseconds
   }
 
+  /// After this much silence, the other servers are asked.
+  var suspicionMilliseconds: Int64 { limitMilliseconds / 4 }
+  /// The interval at which they are asked again.
+  var queryMilliseconds: Int64 { limitMilliseconds / 5 }
+  /// After this much silence without a failover, the reason is logged.
+  var explainMilliseconds: Int64 { limitMilliseconds + 1500 }
+  /// After this much silence, the decision is left to the servers.
+  var incidentMilliseconds: Int64 { limitMilliseconds + 3500 }
+  /// A timer that is later than this was stalled, and the silence is measured again.
+  var stallMilliseconds: Int64 { limitMilliseconds / 3 }
+
   /// How long a confirmation allows writes to be acknowledged, counted from its request. It must
   /// end before another host can replace the master.
   package var writeLeaseMilliseconds: Int64 { limitMilliseconds * 2 / 3 }

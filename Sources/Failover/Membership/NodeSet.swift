@@ -17,6 +17,8 @@ struct NodeRecord {
   fileprivate(set) var checkedAt: Int64 = .min
   /// The process that answered last, and the latest time at which it can have started.
   fileprivate(set) var process: (runID: String, startedBy: Int64, isLoggedForeign: Bool)?
+  /// When the first of its consecutive unanswered probes was started.
+  fileprivate(set) var silentSince: Int64?
   fileprivate var probe = Probe.idle
   fileprivate var request = Request.none
   fileprivate var probedAt: Int64?
@@ -42,6 +44,8 @@ struct NodeSet {
   }
 
   var isAnyInMaintenance: Bool { records.values.contains { $0.identity?.maintenance == .marked } }
+
+  var isAnySilent: Bool { records.values.contains { $0.silentSince != nil } }
 
   func result(of address: NodeAddress) -> NodeRecord.Result { records[address]?.result ?? .unknown }
 
@@ -104,6 +108,11 @@ struct NodeSet {
     case .unknown, .identified: node.loggedFailures = LoggedFailures()
     }
     (node.result, node.checkedAt) = (result, node.probedAt ?? now)
+    switch result {
+    case .failed(.timedOut), .failed(.unreachable):
+      node.silentSince = node.silentSince ?? node.checkedAt
+    case .failed, .identified, .unknown: node.silentSince = nil
+    }
     if let identity = node.identity, identity.runID != node.process?.runID {
       node.process = (identity.runID, now - identity.uptimeMilliseconds, false)
     }
@@ -114,6 +123,7 @@ struct NodeSet {
   mutating func stalled() {
     for (address, var node) in records {
       if node.probe == .inFlight { node.probe = .stale }
+      node.silentSince = nil
       if node.identity != nil { (node.result, node.request) = (.unknown, max(node.request, .soon)) }
       records[address] = node
     }

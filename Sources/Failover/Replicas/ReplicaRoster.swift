@@ -22,6 +22,8 @@ package struct ReplicaRoster: Sendable, Equatable {
     /// Its replication link and offset when the sentinel last read them, up to ten seconds ago.
     var isLinked: Bool
     var offset: UInt64
+    /// It does not answer this host, although a majority of the sentinels does.
+    var isLost = false
   }
 
   /// Which replicas may lack a write, provided that Sentinel would prefer one that has it.
@@ -70,6 +72,15 @@ package struct ReplicaRoster: Sendable, Equatable {
       list.unidentifiedCount
         + list.members.count { $0.priority > 0 && !$0.isDown && !$0.isUnreachable }
     }.max() ?? 0
+  }
+
+  mutating func markLost(_ replicas: [NodeAddress]) {
+    guard !replicas.isEmpty else { return }
+    for list in lists.indices {
+      for (index, member) in lists[list].members.enumerated() {
+        lists[list].members[index].isLost = member.addresses.contains(where: replicas.contains)
+      }
+    }
   }
 
   /// Whether a replica has priority 0.
@@ -146,6 +157,7 @@ package struct ReplicaRoster: Sendable, Equatable {
         return !rivals.isEmpty || holders.isEmpty
       }
       guard evidence == .current else { return false }
+      if member.isLost, !rivals.isEmpty { return true }
       // No replica has the write, so the order does not matter. The caller decides if that will do.
       if holders.isEmpty { return !member.isLinked && connection?.offset == nil }
       return rivals.contains { member.isBehind($0, connected) }

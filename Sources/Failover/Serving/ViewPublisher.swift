@@ -56,6 +56,7 @@ struct ViewPublisher {
       areReplicasAwaited: input.formerMaster == .awaited, failoverNumber: failoverNumber,
       heardMilliseconds: acknowledgedAt)
     next.roster = replicas.roster
+    next.roster?.markLost(input.lostReplicas)
     if let roster = next.roster, let master = input.generation?.lastIdentity {
       next.availableReplicaCount = min(roster.availableCount, master.replicaCount)
     }

@@ -21,6 +21,12 @@ struct TimelineRecorder {
   /// Something suggests that the master is failing.
   mutating func sawSign(at now: Int64) { firstSignAt = firstSignAt ?? now }
 
+  /// An idle host may see the forced failover before it notices the silence that caused it.
+  mutating func masterSilent(since: Int64) {
+    sawSign(at: since)
+    if current?.kind == .planned, current?.cutOverMilliseconds == nil { current?.kind = .crash }
+  }
+
   /// Opens a timeline, unless one is open that has not reached its cut-over.
   mutating func begin(
     _ kind: FailoverTimeline.Kind, _ input: TrackerInput, _ effects: inout Effects

@@ -29,6 +29,8 @@ final class HostFigures: Sendable {
     byWorker.withLockedValue { $0[index] = statistics }
   }
 
+  var commandCount: UInt64 { byWorker.withLockedValue { $0.reduce(0) { $0 &+ $1.commands } } }
+
   /// Returns the sum of this worker's current statistics and those last published by the others.
   func sum(_ own: WorkerStatistics, of index: Int) -> WorkerStatistics {
     byWorker.withLockedValue { all in

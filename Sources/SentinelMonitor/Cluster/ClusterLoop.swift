@@ -35,6 +35,7 @@ struct ClusterLoop: ControlLoop {
   private var tracker: ClusterTracker
   private var availability = Availability()
   private var nodes: [NodeAddress: Node] = [:]
+  private var hostLoss: HostLossWorkers
 
   init(
     watch: ClusterWatch, configuration: MonitorConfiguration, group: any EventLoopGroup,
@@ -45,11 +46,13 @@ struct ClusterLoop: ControlLoop {
     self.group = group
     self.inbox = inbox
     self.onTimeline = onTimeline
+    hostLoss = HostLossWorkers(configuration, group, inbox)
     var settings = ClusterTracker.Configuration(seeds: watch.seeds)
     // Hosts that saw the same failover must not poll in lockstep.
     settings.tickMilliseconds = Backoff.jittered(Self.stableTickMilliseconds)
     settings.rotationOffset = .random(in: 0 ... .max)
     settings.isFastFailoverEnabled = configuration.haste == .refused
+    settings.hostLoss = configuration.hostLoss
     settings.maintenanceSlot = HashSlot(key: MasterTracker.maintenanceKey.utf8).index
     tracker = ClusterTracker(configuration: settings)
     availability.update(tracker.overallView, nowMilliseconds: SentinelMonitor.nowMilliseconds)
@@ -63,6 +66,7 @@ struct ClusterLoop: ControlLoop {
     for item in items {
       switch item {
       case .cluster(let event): handle(event, &tasks)
+      case .hostLoss(let event): handle(.hostLoss(event), &tasks)
       case .clusterNote(let note): watch.onNote(note)
       case .switchoverRequested(let replica):
         timelines.switchoverRequested(at: replica, nowMilliseconds: SentinelMonitor.nowMilliseconds)
@@ -74,6 +78,7 @@ struct ClusterLoop: ControlLoop {
       case .event, .note, .failoverAccepted: break
       }
     }
+    hostLoss.watch(tracker.view.shards.map(\.address), isUrgent: false, &tasks)
   }
 
   mutating func stalled(_ tasks: inout DiscardingTaskGroup) {
@@ -84,6 +89,7 @@ struct ClusterLoop: ControlLoop {
   mutating func end() {
     for node in nodes.values { node.requests.finish() }
     nodes = [:]
+    hostLoss.end()
   }
 
   private mutating func handle(_ event: ClusterEvent, _ tasks: inout DiscardingTaskGroup) {
@@ -106,6 +112,7 @@ struct ClusterLoop: ControlLoop {
             inbox.post(.clusterNote(.failoverNotForced(request.master, reason: reason)))
           }
         }
+      case .queryLink(let query): hostLoss.send(query, &tasks)
       case .publish(let view):
         watch.onView(timelines.numbered(view))
         availability.update(tracker.overallView, nowMilliseconds: now)

@@ -11,6 +11,8 @@ final class SimulatedHost {
   private(set) var tracker: ClusterTracker
   private(set) var notes: [ClusterNote] = []
   private(set) var forced: [ForcedFailover] = []
+  private(set) var linkQueries: [LinkQuery] = []
+  var replicationLink: (LinkQuery) -> ReplicationLink = { _ in .unknown("not simulated") }
   var recorder = ShardTimelines()
   private(set) var timelines: [FailoverTimeline] = []
   private(set) var electionCount = 0
@@ -31,10 +33,14 @@ final class SimulatedHost {
   private var last = ClusterView.initial
   private var epochs: [Int: UInt64] = [:]
 
-  init(_ cluster: SimulatedCluster, seeds: [NodeAddress]? = nil, fastFailover: Bool = false) {
+  init(
+    _ cluster: SimulatedCluster, seeds: [NodeAddress]? = nil, fastFailover: Bool = false,
+    hostLossMilliseconds: Int64 = 0
+  ) {
     self.cluster = cluster
     var configuration = ClusterTracker.Configuration(seeds: seeds ?? (0..<3).map(cluster.address))
     configuration.isFastFailoverEnabled = fastFailover
+    configuration.hostLoss = HostLossTiming(limitMilliseconds: hostLossMilliseconds)
     configuration.rotationOffset = UInt16(cluster.random.number(in: 0..<100))
     tracker = ClusterTracker(configuration: configuration)
     cluster.after(1) { [weak self] in self?.send(.tick) }
@@ -74,6 +80,10 @@ final class SimulatedHost {
       case .probe(let address, let probe): start(probe, at: address)
       case .publish(let view): check(view)
       case .note(let note): notes.append(note)
+      case .queryLink(let query):
+        linkQueries.append(query)
+        let link = replicationLink(query)
+        cluster.after(2) { [weak self] in self?.send(.hostLoss(.replicaAnswered(query, link))) }
       case .forceFailover(let request):
         forced.append(request)
         cluster.after(2) { [weak self] in

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The conditions under which Sentinel may be asked to replace a master early.
+///
+/// They must never allow two masters, or more failovers than crashes. The fast failover guide
+/// explains why they are sufficient.
+struct FailoverConditions {
+  /// What shows that the master is gone.
+  enum Cause {
+    case refusals
+    /// The sentinels were first asked at this time.
+    case silence(suspectedAt: Int64)
+  }
+
+  /// After this many master changes within ten minutes, the next one is left to Sentinel. A
+  /// flapping service must not cause a storm of failovers.
+  private static let changesMax = 2
+  /// How long the other sentinels may be unaware of the requested failover; none may start its own
+  /// in that time. They count from their last ping, up to a second before the master was gone.
+  private static let headStartMilliseconds: Int64 = 2500
+  /// The same margin, counted from the last ping that a sentinel reports as answered.
+  private static let headStartSincePingMilliseconds: Int64 = 1500
+  /// The maximum age of the master's last reply, with which the replicas are compared.
+  private static let identityAgeMillisecondsMax: Int64 = 2500
+  private static let reportAgeMillisecondsMax: Int64 = 500
+
+  let generation: Generation
+  let cause: Cause
+  /// Since when the master has been gone.
+  let since: Int64
+  /// How often the master has changed in the last ten minutes.
+  let changeCount: Int
+
+  /// Whether a sentinel's report was made after the master was gone, and is still current.
+  func isFresh(_ report: SentinelReport, at now: Int64) -> Bool {
+    let earliest = if case .silence(let suspectedAt) = cause { suspectedAt } else { since }
+    return report.receivedAt >= earliest && now - report.receivedAt < Self.reportAgeMillisecondsMax
+  }
+
+  /// Why no failover may be requested. Nil means that the sentinels can replace the master, and the
+  /// loss is no larger than in any other crash.
+  func whyUnsafe(_ input: TrackerInput) -> String? {
+    let (votes, now, knownCount) = (input.votes, input.now, input.sentinels.knownIDs.count)
+    let fresh = votes.filter { isFresh($0, at: now) }
+    // A sentinel is often lost together with the master, and its poll has not timed out yet.
+    let isRefused = if case .refusals = cause { true } else { false }
+    if input.promotion != nil { return "the master's own promotion is not confirmed yet" }
+    if input.failover != nil || votes.isAnyFailingOver {
+      return "a failover is already in progress"
+    }
+    if changeCount >= Self.changesMax {
+      return "the master has changed \(changeCount) times in ten minutes"
+    }
+    if fresh.count * 2 <= knownCount {
+      return "only \(fresh.count) of \(knownCount) sentinels responded"
+    }
+    if input.sentinels.reachable.contains(where: { now < $0.tiltedUntil }) {
+      return "a sentinel is in TILT mode"
+    }
+    if isRefused && fresh.count < votes.count
+      || fresh.contains(where: { $0.master != generation.address })
+    {
+      return "not all sentinels report this node as the master"
+    }
+    // A sentinel that has just lost its configuration file would start with an outdated epoch.
+    if Set(fresh.map(\.epoch)).count > 1 { return "not all sentinels have seen the last failover" }
+    let downAfter = fresh.map(\.downAfterMilliseconds).min() ?? 0
+    // The master may have been silent for a long time before its process ended.
+    let silence = fresh.map { $0.silentMilliseconds + now - $0.receivedAt }.max() ?? 0
+    if fresh.contains(where: \.isMasterDown) || now - since + Self.headStartMilliseconds > downAfter
+      || silence + Self.headStartSincePingMilliseconds > downAfter
+    {
+      return "down-after-milliseconds (\(downAfter)) is about to expire anyway"
+    }
+    let quorum = fresh.median(\.quorum) ?? fresh.count
+    if isRefused {
+      let disconnected = fresh.count { $0.flags.contains(.disconnected) }
+      if disconnected < quorum {
+        return "the master is disconnected from only \(disconnected) of the \(quorum) sentinels "
+          + "needed for a quorum"
+      }
+    } else if fresh.count < quorum {
+      return "only \(fresh.count) of the \(quorum) sentinels needed for a quorum responded"
+    }
+    return Self.whyReplicasAreUnsafe(generation, since: since, input)
+  }
+
+  /// Every candidate needs the writes that the master had at its last probe, and the one that wins
+  /// must have as many as the one that Sentinel would have selected later.
+  private static func whyReplicasAreUnsafe(
+    _ generation: Generation, since: Int64, _ input: TrackerInput
+  ) -> String? {
+    let (master, selection) = (generation.lastIdentity, ReplicaSelection(input))
+    if let reason = whyInMaintenance(generation.address, master) { return reason }
+    let silence = since - generation.identifiedAt
+    if silence > identityAgeMillisecondsMax {
+      return
+        "the master was already silent for \(silence) ms, so its replicas may be missing writes"
+    }
+    if ReplicaLists(input).hasUnidentified {
+      return "a replica with replica-announced no cannot be checked"
+    }
+    if selection.candidates.isEmpty { return "no replica can be promoted" }
+    for replica in selection.candidates {
+      guard let identity = input.nodes.identity(of: replica, since: since) else {
+        return "replica \(replica) is unreachable"
+      }
+      if let reason = whyInMaintenance(replica, identity) { return reason }
+      guard identity.role == "slave", !master.replicationID.isEmpty,
+        identity.replicationID == master.replicationID, identity.offset >= master.offset
+      else { return "replica \(replica) is missing writes" }
+      if selection.isReportedAsMaster(replica) {
+        return "a sentinel still lists replica \(replica) as a master, and might demote it"
+      }
+    }
+    var offsets: [NodeAddress: UInt64] = [:]
+    // A dead replica cannot win. One that is only silent may have the most data.
+    for replica in selection.possible where !input.nodes.isRefusing(replica) {
+      guard let identity = input.nodes.identity(of: replica, since: since) else {
+        return "replica \(replica) is unreachable"
+      }
+      if !identity.isMaster, identity.replicationID == master.replicationID {
+        offsets[replica] = identity.offset
+      }
+    }
+    return selection.laggingChoice(offsets: offsets).map {
+      "a sentinel might select replica \($0), although another one has more data"
+    }
+  }
+
+  private static func whyInMaintenance(_ address: NodeAddress, _ node: NodeIdentity) -> String? {
+    switch node.maintenance {
+    case .none: nil
+    case .marked: "maintenance mode is on (\(MasterTracker.maintenanceKey) is set)"
+    case .unreadable(let text): "cannot read \(MasterTracker.maintenanceKey) on \(address): \(text)"
+    }
+  }
+}
