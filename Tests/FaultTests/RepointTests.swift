@@ -29,8 +29,8 @@ struct RepointTests {
       #expect(try await client.command("INCR", "n") == .integer(2))
       #expect(recorder.first("+slave-reconf-sent") == nil)
 
-      try await Self.rename("PUBLISH", to: "PUBLISH", in: lab)
-      try await Self.rename("INFO", to: "INFO", in: lab)
+      try await lab.rename("PUBLISH", to: "PUBLISH", at: lab.sentinels)
+      try await lab.rename("INFO", to: "INFO", at: lab.sentinels)
       try await recorder.wait(for: "+failover-end")
       try await old.restart()
       try await lab.waitUntilAgreed()
@@ -64,8 +64,8 @@ struct RepointTests {
   /// Blinds the sentinels, and writes a counter to all replicas. The sentinels' hello messages and
   /// the master's pings are replicated, so they are stopped: one could put a replica ahead.
   private static func prepare(_ lab: Topology, _ daemon: Daemon) async throws {
-    try await rename("PUBLISH", to: "PING", in: lab)
-    try await rename("INFO", to: "PING", in: lab)
+    try await lab.rename("PUBLISH", to: "PING", at: lab.sentinels)
+    try await lab.rename("INFO", to: "PING", at: lab.sentinels)
     let reply = try await lab.initialMaster.query([
       "CONFIG", "SET", "repl-ping-replica-period", "3600",
     ])
@@ -74,15 +74,5 @@ struct RepointTests {
     try await client.command(
       "HOLDFAST.DURABILITY", "REPLICATED", "REPLICAS", "ALL", "TIMEOUT", "10000")
     try #require(try await client.command("INCR", "n") == .integer(1))
-  }
-
-  /// Makes every sentinel send another command in place of this one.
-  private static func rename(_ command: String, to other: String, in lab: Topology) async throws {
-    for sentinel in lab.sentinels {
-      let reply = try await sentinel.query([
-        "SENTINEL", "SET", lab.options.masterName, "rename-command", command, other,
-      ])
-      try #require(reply == .simple("OK"))
-    }
   }
 }

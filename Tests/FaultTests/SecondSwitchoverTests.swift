@@ -18,7 +18,7 @@ struct SecondSwitchoverTests {
         return list.elements?.first?.dictionary?["role-reported"]?.text == "master"
       }
       // From now on, this sentinel reads no roles.
-      try await Self.sendInfo(as: "PING", at: slow, lab)
+      try await lab.rename("INFO", to: "PING", at: [slow])
       try #require(
         try await first.query(["REPLICAOF", "127.0.0.1", "\(second.port)"]).text == "OK")
       try await daemon.waitUntilServing(second)
@@ -39,17 +39,10 @@ struct SecondSwitchoverTests {
       try await eventually("the command's lag check") {
         try await first.query(["EXISTS", "holdfast:drill"]) == .integer(1)
       }
-      try await Self.sendInfo(as: "INFO", at: slow, lab)
+      try await lab.rename("INFO", to: "INFO", at: [slow])
       let run = try await command
       #expect(run.status == .exited(0), "\(run.output)")
       #expect(try await lab.masterAgreed(with: daemon) === first)
     }
-  }
-
-  private static func sendInfo(as name: String, at sentinel: Node, _ lab: Topology) async throws {
-    let reply = try await sentinel.query([
-      "SENTINEL", "SET", lab.options.masterName, "rename-command", "INFO", name,
-    ])
-    try #require(reply == .simple("OK"))
   }
 }

@@ -59,9 +59,7 @@ struct ClusterScheduler {
       }
       let followers = input.followers(of: shard)
       refreshIfDue(index, master, followers, input.now, &probes)
-      let isSilent =
-        !view.shards[index].isServing || probes.identity(of: master) == nil
-        || input.isSilent(master)
+      let isSilent = !view.shards[index].isServing || probes.identity(of: master) == nil
       // A master that is cut off from the other nodes still answers this host.
       guard isSilent || master.isClusterDown || master.isFailed || master.isSuspected else {
         troubledSince[index] = nil
