@@ -95,14 +95,19 @@ public struct MasterTracker: Tracker {
     silentHosts.handle(event, configuration.hostLoss, now: now)
     if let detector = silentHosts[election.generation?.address] {
       timeline.masterSilent(since: detector.silentSince)
+      if detector.isUndecided(at: now) { sentinels.expireReplicaLists(before: detector.since) }
       effects.becomeUrgent()
     }
     reconcile(mayRecount: false)
     return effects.actions
   }
 
-  /// The replicas that a fast failover may promote.
-  package var promotableReplicas: [NodeAddress] { ReplicaSelection(input()).candidates }
+  /// The replicas that a fast failover may promote, if it does not matter which. Otherwise none,
+  /// because the leader must be able to read their offsets before it selects.
+  package var interchangeableReplicas: [NodeAddress] {
+    let replicas = ReplicaSelection(input()).candidates
+    return Set(replicas.map { nodes[$0]?.identity?.offset }).count == 1 ? replicas : []
+  }
 
   /// Takes a snapshot. A snapshot does not see later changes, so each step takes a new one.
   private func input(_ votes: Votes? = nil) -> TrackerInput {

@@ -43,6 +43,8 @@ struct TrackerDriver {
   var silentMilliseconds: Int64 = 0
   var failoverTimeoutMilliseconds = MasterRecord.usualFailoverTimeoutMilliseconds
   var commanded: [(sentinel: NodeAddress, master: NodeAddress)] = []
+  /// Those that no test has answered.
+  var linkQueries: [LinkQuery] = []
   var pace: PollPace?
   var watched: [NodeAddress] = []
 
@@ -61,7 +63,15 @@ struct TrackerDriver {
 
   /// Sends an event and answers every probe that follows from it, as the nodes would.
   mutating func send(_ event: TrackerEvent) {
-    var due = collect(tracker.handle(event, nowMilliseconds: now))
+    perform(tracker.handle(event, nowMilliseconds: now))
+  }
+
+  mutating func send(hostLoss event: HostLossEvent) {
+    perform(tracker.handleHostLoss(event, nowMilliseconds: now))
+  }
+
+  private mutating func perform(_ actions: [TrackerAction]) {
+    var due = collect(actions)
     var rounds = 0
     while !due.isEmpty, rounds < 100 {
       rounds += 1
@@ -73,6 +83,7 @@ struct TrackerDriver {
   /// Carries actions out but for the probes, which it returns.
   private mutating func collect(_ actions: [TrackerAction]) -> [NodeAddress] {
     var due: [NodeAddress] = []
+    linkQueries += tracker.linkQueries
     for action in actions {
       switch action {
       case .probe(let address):

@@ -72,10 +72,10 @@ package struct ClusterTracker: Sendable {
     let vacancy = isLost ? joinIfPossible(now, &notes) : nil
 
     // The view goes first: workers must not wait for the log.
-    var input = ClusterInput(members: members, table: table, now: now)
+    let input = ClusterInput(
+      members: members, table: table, now: now, silentMasters: silentHosts.addresses)
     var actions = publish(input, vacancy: vacancy, &notes)
     silentHosts.keep { [view] address in view.shards.contains { $0.address == address } }
-    input.silentMasters = silentHosts.addresses
     let keeper = maintenanceKeeper
     if configuration.isFastFailoverEnabled {
       if let keeper { readMaintenance(from: keeper) }

@@ -59,7 +59,11 @@ struct ShardPublisher {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)
     }
     let isContinuing = wasServing && !isNewGeneration
-    if let reason = obstacle(master, followers, probes, input.now, isContinuing: isContinuing) {
+    if let address = master.address, input.silentMasters.contains(address) {
+      view.state = .waiting(reason: "\(address): \(SilentHosts.reason)")
+    } else if let reason = obstacle(
+      master, followers, probes, input.now, isContinuing: isContinuing)
+    {
       view.state = .waiting(reason: reason)
     } else {
       view.state = .serving(isProvisional: false)

@@ -171,10 +171,6 @@ struct ClusterInput {
   /// The masters whose hosts are silent.
   var silentMasters: Set<NodeAddress> = []
 
-  func isSilent(_ master: ClusterMember) -> Bool {
-    master.address.map(silentMasters.contains) ?? false
-  }
-
   func followers(of shard: ShardTable.Shard) -> [ClusterMember] {
     shard.followerIDs.compactMap { members[$0] }
   }

@@ -8,8 +8,8 @@ struct FailoverConditions {
   /// What shows that the master is gone.
   enum Cause {
     case refusals
-    /// The sentinels were first asked at this time.
-    case silence(suspectedAt: Int64)
+    /// The sentinels were first asked at this time. The round trip is the longest to a replica.
+    case silence(suspectedAt: Int64, roundTripMilliseconds: Int64?)
   }
 
   /// After this many master changes within ten minutes, the next one is left to Sentinel. A
@@ -24,6 +24,9 @@ struct FailoverConditions {
   private static let identityAgeMillisecondsMax: Int64 = 2500
   private static let reportAgeMillisecondsMax: Int64 = 500
 
+  /// On such a network, a replica answers a sentinel well within one of its ticks.
+  private static let promptMilliseconds: Int64 = 20
+
   let generation: Generation
   let cause: Cause
   /// Since when the master has been gone.
@@ -33,7 +36,7 @@ struct FailoverConditions {
 
   /// Whether a sentinel's report was made after the master was gone, and is still current.
   func isFresh(_ report: SentinelReport, at now: Int64) -> Bool {
-    let earliest = if case .silence(let suspectedAt) = cause { suspectedAt } else { since }
+    let earliest = if case .silence(let suspectedAt, _) = cause { suspectedAt } else { since }
     return report.receivedAt >= earliest && now - report.receivedAt < Self.reportAgeMillisecondsMax
   }
 
@@ -82,18 +85,16 @@ struct FailoverConditions {
     } else if fresh.count < quorum {
       return "only \(fresh.count) of the \(quorum) sentinels needed for a quorum responded"
     }
-    return Self.whyReplicasAreUnsafe(generation, since: since, input)
+    return whyReplicasAreUnsafe(input)
   }
 
   /// Every candidate needs the writes that the master had at its last probe, and the one that wins
   /// must have as many as the one that Sentinel would have selected later.
-  private static func whyReplicasAreUnsafe(
-    _ generation: Generation, since: Int64, _ input: TrackerInput
-  ) -> String? {
+  private func whyReplicasAreUnsafe(_ input: TrackerInput) -> String? {
     let (master, selection) = (generation.lastIdentity, ReplicaSelection(input))
-    if let reason = whyInMaintenance(generation.address, master) { return reason }
+    if let reason = Self.whyInMaintenance(generation.address, master) { return reason }
     let silence = since - generation.identifiedAt
-    if silence > identityAgeMillisecondsMax {
+    if silence > Self.identityAgeMillisecondsMax {
       return
         "the master was already silent for \(silence) ms, so its replicas may be missing writes"
     }
@@ -105,7 +106,7 @@ struct FailoverConditions {
       guard let identity = input.nodes.identity(of: replica, since: since) else {
         return "replica \(replica) is unreachable"
       }
-      if let reason = whyInMaintenance(replica, identity) { return reason }
+      if let reason = Self.whyInMaintenance(replica, identity) { return reason }
       guard identity.role == "slave", !master.replicationID.isEmpty,
         identity.replicationID == master.replicationID, identity.offset >= master.offset
       else { return "replica \(replica) is missing writes" }
@@ -123,7 +124,13 @@ struct FailoverConditions {
         offsets[replica] = identity.offset
       }
     }
-    return selection.laggingChoice(offsets: offsets).map {
+    // After a crash, the kernel still delivers both streams, so a difference means that a replica
+    // lags. A busy host that is lost often leaves its last write on only one replica.
+    var expected = selection
+    if case .silence(_, let roundTrip?) = cause, roundTrip <= Self.promptMilliseconds {
+      expected = ReplicaSelection(input, refreshedTo: offsets, since: since)
+    }
+    return expected.laggingChoice(offsets: offsets).map {
       "a sentinel might select replica \($0), although another one has more data"
     }
   }

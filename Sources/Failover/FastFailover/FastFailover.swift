@@ -140,7 +140,10 @@ struct FastFailover {
       check(replicas, input, &effects)
     }
     let conditions = conditions(
-      generation, .silence(suspectedAt: detector.suspectedAt), since: detector.since, now)
+      generation,
+      .silence(
+        suspectedAt: detector.suspectedAt, roundTripMilliseconds: detector.roundTripMilliseconds),
+      since: detector.since, now)
     let evidence = HostLossDetector.Evidence(
       replicas: input.failover == nil ? replicas.filter { !input.nodes.isRefusing($0) } : [],
       heardAt: input.votes.filter { $0.master == generation.address }

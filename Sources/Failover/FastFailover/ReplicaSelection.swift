@@ -6,9 +6,34 @@
 /// failover, it has read them after the crash. In a forced one they can be 10 s old, and each may
 /// or may not be read again before the selection.
 struct ReplicaSelection {
+  /// A failover's leader reads a replica's `INFO` again if its record is older than this
+  /// (`sentinel.c`, `sentinelSendPeriodicCommands`).
+  private static let refreshMilliseconds: Int64 = 1000
+
   private let lists: [[ReplicaRecord]]
 
-  init(_ input: TrackerInput) { lists = ReplicaLists(input).bySentinel }
+  init(_ input: TrackerInput) { lists = ReplicaLists(input).bySentinel.map(\.replicas) }
+
+  /// Assumes that the leader's first tick refreshes the records that are due, and that the replies
+  /// arrive before its second tick selects. Its own failovers depend on the same timing.
+  ///
+  /// - Parameters:
+  ///   - offsets: What the replicas have, now that the master is gone.
+  ///   - since: Since when those offsets have not changed.
+  init(_ input: TrackerInput, refreshedTo offsets: [NodeAddress: UInt64], since: Int64) {
+    lists = ReplicaLists(input).bySentinel.map { replicas, fetchedAt in
+      // An older list may hide a record that was read just before the loss, and is not due yet.
+      guard fetchedAt >= since else { return replicas }
+      return replicas.map { replica in
+        guard let age = replica.infoAgeMilliseconds,
+          age + input.now - fetchedAt > Self.refreshMilliseconds
+        else { return replica }
+        var refreshed = replica
+        refreshed.offset = offsets[replica.address] ?? replica.offset
+        return refreshed
+      }
+    }
+  }
 
   /// The candidates, and the replicas that would compete with them once a sentinel reconnects.
   var possible: [NodeAddress] {

@@ -95,7 +95,9 @@ package struct Heartbeat: Sendable {
     if now - silentSince < timing.incidentMilliseconds {
       dueMilliseconds = min(dueMilliseconds, now + Self.reportMilliseconds)
     }
-    guard now - silentSince >= timing.suspicionMilliseconds else { return actions }
+    guard now - silentSince >= timing.suspicionMilliseconds + socket.roundTripMilliseconds else {
+      return actions
+    }
     isReported = true
     let silence = HostSilence(
       sinceMilliseconds: silentSince, checkedMilliseconds: now,

@@ -62,6 +62,9 @@ struct HostLossDetector {
 
   var silentSince: Int64 { silence.sinceMilliseconds }
 
+  /// The longest round trip to a replica; nil until one has answered.
+  var roundTripMilliseconds: Int64? { witnesses.values.compactMap(\.roundTripMilliseconds).max() }
+
   /// Whether evidence is still being gathered.
   func isUndecided(at now: Int64) -> Bool {
     dismissal == nil && now - silentSince < timing.incidentMilliseconds

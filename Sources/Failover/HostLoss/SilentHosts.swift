@@ -2,6 +2,9 @@
 
 /// The masters whose hosts are silent, each with its detector.
 struct SilentHosts {
+  /// Requests wait during a silence. A write that was sent to a lost host could not be retried.
+  static let reason = "its host is silent"
+
   private var detectors: [NodeAddress: HostLossDetector] = [:]
 
   subscript(master: NodeAddress?) -> HostLossDetector? {

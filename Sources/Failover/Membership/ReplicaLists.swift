@@ -66,8 +66,10 @@ struct ReplicaLists {
   var hasUnidentified: Bool { current.contains { $0.unidentifiedCount > 0 } }
 
   /// Each sentinel's list of the replicas of the master in use.
-  var bySentinel: [[ReplicaRecord]] {
-    current.filter { $0.master == generation?.address }.map(\.replicas)
+  var bySentinel: [(replicas: [ReplicaRecord], fetchedAt: Int64)] {
+    current.filter { $0.master == generation?.address }.map {
+      ($0.replicas, $0.sentinel.replicasAt)
+    }
   }
 
   /// Why the replicas rule out a failover; nil if they do not.

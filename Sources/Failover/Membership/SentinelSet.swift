@@ -173,8 +173,10 @@ struct SentinelSet {
     effects.pollAll()
   }
 
-  mutating func expireReplicaLists() {
-    for index in records.indices { records[index].expireReplicaList() }
+  mutating func expireReplicaLists(before time: Int64 = .max) {
+    for index in records.indices where records[index].replicasAt < time {
+      records[index].expireReplicaList()
+    }
   }
 
   /// After a promotion, a sentinel does not know the new master's run id for up to ten seconds.

@@ -32,7 +32,10 @@ struct Diagnosis {
   func whyUnusable(_ generation: Generation) -> String? {
     let isVerified =
       input.verifiedMaster(generation.address, since: .min)?.runID == generation.runID
-    guard !isVerified || input.isMasterSuperseded else { return nil }
+    guard !isVerified || input.isMasterSuperseded else {
+      let isSilent = input.silentHosts[generation.address] != nil
+      return isSilent ? "\(generation.address): \(SilentHosts.reason)" : nil
+    }
     if let successor { return whyNotMaster(successor) ?? "\(successor) is being verified" }
     if isVerified { return "a majority of the sentinels reports a different master" }
     let reason =

@@ -88,6 +88,8 @@ struct ViewPublisher {
       switch input.nodes.result(of: generation.address) {
       case .failed(let failure):
         effects.log(.masterUnreachableFromHere(generation.address, reason: failure.reason))
+      case .identified where input.silentHosts[generation.address] != nil:
+        effects.log(.masterUnreachableFromHere(generation.address, reason: SilentHosts.reason))
       case .identified: effects.log(.staleMasterRefused(generation.address, reason: reason))
       // The node is only being verified again.
       case .unknown: break

@@ -12,7 +12,6 @@ final class SimulatedHost {
   private(set) var notes: [ClusterNote] = []
   private(set) var forced: [ForcedFailover] = []
   private(set) var linkQueries: [LinkQuery] = []
-  var replicationLink: (LinkQuery) -> ReplicationLink = { _ in .unknown("not simulated") }
   var recorder = ShardTimelines()
   private(set) var timelines: [FailoverTimeline] = []
   private(set) var electionCount = 0
@@ -82,7 +81,7 @@ final class SimulatedHost {
       case .note(let note): notes.append(note)
       case .queryLink(let query):
         linkQueries.append(query)
-        let link = replicationLink(query)
+        let link = cluster.answer(query)
         cluster.after(2) { [weak self] in self?.send(.hostLoss(.replicaAnswered(query, link))) }
       case .forceFailover(let request):
         forced.append(request)

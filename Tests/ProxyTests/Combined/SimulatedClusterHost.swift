@@ -77,6 +77,8 @@ final class SimulatedClusterHost {
         guard model.force(request) else { continue }
         fastFailoverCount += 1
         send(.forceAccepted(request), after: 2)
+      case .queryLink(let query):
+        send(.hostLoss(.replicaAnswered(query, model.answer(query))), after: 2)
       case .note: break
       }
     }

@@ -19,6 +19,8 @@ package final class SimulatedCluster {
     package var hostFailure: ProbeFailure?
     /// Whether it receives no gossip.
     package var isStale = false
+    /// How often its replication link was closed.
+    var reconnectCount = 0
   }
 
   package private(set) var now: Int64 = 0
@@ -220,7 +222,19 @@ package final class SimulatedCluster {
   // MARK: Probes
 
   private func isLinked(_ index: Int) -> Bool {
-    master(of: index).map { nodes[$0].condition != .dead } ?? false
+    guard let master = master(of: index) else { return false }
+    // A link to a silent master stays open, but cannot be opened again.
+    let condition = nodes[master].condition
+    return condition == .running || condition == .frozen && nodes[index].reconnectCount == 0
+  }
+
+  package func answer(_ query: LinkQuery) -> ReplicationLink {
+    guard let index = index(of: query.replica), nodes[index].condition == .running else {
+      return .unknown("timed out")
+    }
+    if query.linkToClose == "\(nodes[index].reconnectCount)" { nodes[index].reconnectCount += 1 }
+    guard isLinked(index) else { return self[index].isMaster ? .promoted : .connecting }
+    return .open(localAddress: "\(nodes[index].reconnectCount)", offset: nodes[index].offset)
   }
 
   package func answer(_ probe: ClusterProbe, at address: NodeAddress) -> ClusterEvent? {

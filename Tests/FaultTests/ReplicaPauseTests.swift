@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import Testing
+
+@Suite("A fast failover pauses the replicas only if writes are replicated", .faultTest)
+struct ReplicaPauseTests {
+  @Test(arguments: ["async", "replicated"]) func afterACrash(mode: String) async throws {
+    let options = TopologyOptions {
+      // No sentinel starts or aborts a failover on its own.
+      ($0.downAfterMilliseconds, $0.failoverTimeoutMilliseconds) = (120_000, 120_000)
+      $0.extraRedis = ["slowlog-log-slower-than 0", "slowlog-max-len 10000"]
+    }
+    let arguments = setting(
+      "failover.fastFailover=true", "durability.mode=\(mode)", "durability.replicas=in-sync")
+    try await withLab(options, arguments: arguments) { lab, daemon in
+      let (old, client) = (lab.initialMaster, try await daemon.connect())
+      #expect(try await client.command("INCR", "n") == .integer(1))
+      #expect(try await client.command("WAIT", "2", "20000") == .integer(2))
+      await old.kill()
+      try await daemon.waitForLog("for a fast failover")
+      #expect(try await client.command("INCR", "n") == .integer(2))
+      for replica in lab.nodes where replica !== old {
+        let entries = try await replica.query(["SLOWLOG", "GET", "10000"]).elements ?? []
+        let commands = entries.compactMap { $0.elements?[3].elements?.compactMap(\.text) }
+        #expect(
+          commands.count { $0.starts(with: ["CLIENT", "PAUSE"]) } == (mode == "async" ? 0 : 1))
+      }
+    }
+  }
+}
