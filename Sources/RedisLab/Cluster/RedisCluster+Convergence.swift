@@ -10,14 +10,26 @@ extension RedisCluster {
   package func waitUntilConverged() async throws {
     try await eventually("convergence of the cluster", every: 100) {
       let tables = try await self.tables()
-      try await self.checkAgreement(tables)
+      try await self.checkAgreement(tables, comparesSlots: true)
       try await self.checkCoverage(tables)
       for table in tables { try await self.checkReplication(of: table, among: tables) }
       return true
     }
   }
 
-  private func checkAgreement(_ tables: [NodeTable]) async throws {
+  /// Waits until the answering nodes agree on each other's roles and none is marked as failed.
+  /// Unlike ``waitUntilConverged()``, this can succeed while a slot is open after a failover.
+  ///
+  /// A master that is reachable again stays marked for two node timeouts, and its replica can still
+  /// replace it in that time (`cluster.c`, `clearNodeFailureIfNeeded`).
+  package func waitUntilRolesAreStable() async throws {
+    try await eventually("agreement on the nodes' roles", every: 100) {
+      try await self.checkAgreement(self.tables(), comparesSlots: false)
+      return true
+    }
+  }
+
+  private func checkAgreement(_ tables: [NodeTable], comparesSlots: Bool) async throws {
     var problem: String?
     for observer in tables {
       if observer.rows.contains(where: { $0.flags.contains("handshake") }) {
@@ -26,7 +38,9 @@ extension RedisCluster {
       }
       for subject in tables where subject.node !== observer.node {
         let row = observer.rows.first { $0.id == subject.own.id }
-        if let row, row.masterID == subject.own.masterID, row.slots == subject.own.slots {
+        if let row, row.masterID == subject.own.masterID,
+          !comparesSlots || row.slots == subject.own.slots
+        {
           if !row.isConnected || !row.flags.isDisjoint(with: ["fail", "fail?"]) {
             problem = "\(observer.node) considers \(subject.node) down"
           }

@@ -57,37 +57,9 @@ final class FaultInjector: Sendable {
         Program.find("holdfast"), ["switchover", "--yes", "--socket", daemon.socketPath] + shard,
         in: TestFolder())
     case .openSlot:
-      try? await moveSomeKeys(fault)
+      try? await ScenarioMigration(servers: servers, fault: fault).begin()
       _ = try await outlast(fault)
     }
-  }
-
-  /// Completes the migration of an open slot, between the masters that its shards have now.
-  func closeSlot(_ fault: Scenario.Fault) async throws {
-    try await eventually("the end of the slot migration", every: 200) {
-      _ = try await self.servers.nodes(of: fault.shard)
-      try await self.openSlot(fault)?.finish(isReplacing: true)
-      return true
-    }
-  }
-
-  private func openSlot(_ fault: Scenario.Fault) async throws -> SlotMigration? {
-    let slot = AppCommand.slot(ofGroup: fault.shard)
-    let target = try await servers.nodes(of: fault.targetShard).master
-    guard let cluster = servers.cluster else { return nil }
-    let source = try await cluster.owner(of: slot)
-    guard source !== target else { return nil }
-    // A node that is importing a slot does not learn of its owner's failover.
-    let sourceID = try await source.query(["CLUSTER", "MYID"]).text ?? ""
-    try await target.query(["CLUSTER", "SETSLOT", "\(slot)", "NODE", sourceID])
-    return try await cluster.openSlots([slot], to: target)
-  }
-
-  private func moveSomeKeys(_ fault: Scenario.Fault) async throws {
-    guard let migration = try await openSlot(fault) else { return }
-    let slot = AppCommand.slot(ofGroup: fault.shard)
-    let keys = try await migration.source.query(["CLUSTER", "GETKEYSINSLOT", "\(slot)", "8"])
-    try await migration.move(keys: keys.elements?.compactMap(\.text) ?? [])
   }
 
   /// Waits for the fault's duration. Returns false immediately if the fault never ends.

@@ -55,7 +55,9 @@ struct ScenarioLab: Sendable {
       try await tasks.waitForAll()
     }
     // After a failover, the nodes cannot agree while a slot is open.
-    for fault in faults where fault.kind == .openSlot { try await injector.closeSlot(fault) }
+    for fault in faults where fault.kind == .openSlot {
+      try await ScenarioMigration(servers: servers, fault: fault).finish()
+    }
     try await servers.settle()
     let (settled, hadFastFailover) = (apps.now, fastFailoverCount > fastFailovers)
     apps.run.withLock {

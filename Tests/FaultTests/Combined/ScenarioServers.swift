@@ -47,9 +47,14 @@ struct ScenarioServers: Sendable {
       $0.replicasPerMaster = settings.replicas
       $0.nodeTimeoutMilliseconds = 2000
       $0.isRelayed = isRelayed
-      // Otherwise a replica that restarts after its master has died never starts an election.
       $0.extraConfiguration =
-        common + ["cluster-replica-validity-factor 0", "cluster-allow-replica-migration no"]
+        common + [
+          // Otherwise a replica that restarts after its master has died never starts an election.
+          "cluster-replica-validity-factor 0",
+          // Keeps replicas in their shards. `cluster-allow-replica-migration no` would too, but it
+          // can leave a replaced master without slots instead of turning it into a replica.
+          "cluster-migration-barrier 9",
+        ]
     }
     return try await RedisCluster.with(options) { cluster in
       let shards = try await cluster.shards().map { [$0.master] + $0.replicas }
