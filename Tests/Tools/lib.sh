@@ -23,6 +23,7 @@ have() {
     pkg-config) command -v pkg-config ;;
     openssl) command -v openssl ;;
     iproute2) command -v ip ;;
+    nftables) command -v nft ;;
     libsystemd-dev) pkg-config --exists libsystemd || [ -f /usr/include/systemd/sd-daemon.h ] ;;
     libyaml-dev) pkg-config --exists yaml-0.1 || [ -f /usr/include/yaml.h ] ;;
     zlib1g-dev) pkg-config --exists zlib || [ -f /usr/include/zlib.h ] ;;

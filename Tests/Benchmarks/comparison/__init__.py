@@ -8,4 +8,4 @@ PROJECT = HERE.parents[2]
 # What `prepare` installs, and the results.
 CACHE = PROJECT / ".build-compare"
 
-sys.path += [str(HERE.parent), str(PROJECT / "Tests/Integration/Drivers")]
+sys.path += [str(HERE.parent), *(str(PROJECT / "Tests/Integration" / name) for name in ("Drivers", "HostLoss"))]

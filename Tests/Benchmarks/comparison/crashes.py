@@ -6,10 +6,11 @@ import time
 from collections.abc import Iterator
 
 import resp
+from process_lab import poll
 from topology import HOST
 
 from . import server_files
-from .lab import Lab, ask, info, keys_on, poll
+from .lab import Lab, ask, info, keys_on
 from .load import Event, Load
 from .section import Options, Results, Section, progress, spread, table
 from .trial import FAST_FAILOVER, REPOINT_REPLICAS

@@ -6,12 +6,16 @@ import statistics
 import sys
 from dataclasses import dataclass
 
-from . import chart, children, peers
+import children
+
+from . import chart, peers
+from .host_trial import PARTITION_SECONDS, HostFault
 from .section import Options, Results, Section, paragraph, progress, spread, table
 from .trial import FAST_FAILOVER, FREEZE_SECONDS, REPOINT_REPLICAS, Client, Fault, Trial
 
 ROUNDS = 3
-FAULT_TITLES = {"kill": "Master killed", "switchover": "Switchover",
+FAULT_TITLES = {"kill": "Master killed", "host loss": "Master's host lost", "switchover": "Switchover",
+                "partition": f"Partition for {PARTITION_SECONDS} s",
                 **{fault: f"Master frozen for {seconds} s" for fault, seconds in FREEZE_SECONDS.items()}}
 COLUMNS = [chart.Column("pause", "Pause", 2, " s"), chart.Column("errors", "Errors"),
            chart.Column("lost", "Writes lost")]
@@ -21,26 +25,29 @@ COLUMNS = [chart.Column("pause", "Pause", 2, " s"), chart.Column("errors", "Erro
 class Comparison:
     clients: dict[str, Client]
     # The slowest first, so that the last trials end at about the same time.
-    faults: list[Fault]
+    faults: list[Fault | HostFault]
     peers: list[str]
-    uses_examples: bool
+    uses_examples: bool = True
     is_cluster: bool = False
+
+    def command(self, client: Client, fault: Fault, number: int) -> list[str]:
+        """The command that runs one trial and prints its result as JSON."""
+        trial = Trial(client, fault, self.uses_examples, number, self.is_cluster)
+        return [sys.executable, "-m", f"{__package__}.trial", json.dumps(dataclasses.asdict(trial))]
 
     def measure(self, options: Options) -> Results:
         rounds = options.rounds or ROUNDS
-        trials = [(name, Trial(client, fault, self.uses_examples, number, self.is_cluster))
-                  for number in range(rounds) for fault in self.faults for name, client in self.clients.items()]
-        commands = [[sys.executable, "-m", f"{__package__}.trial", json.dumps(dataclasses.asdict(trial))]
-                    for _, trial in trials]
+        trials = [(name, fault, number) for number in range(rounds) for fault in self.faults for name in self.clients]
+        commands = [self.command(self.clients[name], fault, number) for name, fault, number in trials]
         runs, failures = [], []
         for index, output in children.run_concurrently(commands, options.jobs):
-            name, trial = trials[index]
-            title = f"{name}, {trial.fault}, round {trial.round + 1}"
+            name, fault, number = trials[index]
+            title = f"{name}, {fault}, round {number + 1}"
             if output is None:
                 failures.append(f"{title}: the trial failed")
                 progress(failures[-1])
                 continue
-            run = {"client": name, "fault": trial.fault, "round": trial.round, **json.loads(output)}
+            run = {"client": name, "fault": fault, "round": number, **json.loads(output)}
             runs.append(run)
             progress(f"{title}: pause {run['pause']:.2f} s, {run['errors']} errors, {run['lost']} lost")
         return {"rounds": rounds, "jobs": options.jobs, "peers": peers.versions(*self.peers),
@@ -61,8 +68,9 @@ def markdown(results: Results) -> str:
     rows = [[fault if index == 0 else "", client,
              *(spread((run[column.key] for run in runs), column.digits, column.unit) for column in COLUMNS)]
             for fault, clients in _grouped(results).items() for index, (client, runs) in enumerate(clients.items())]
-    note = (f"Runs per row: {results['rounds']}, with {results['jobs']} topologies at a time. "
-            f"Peers: {', '.join(results['peers'])}.")
+    note = f"Runs per row: {results['rounds']}, with {results['jobs']} topologies at a time."
+    if results["peers"]:
+        note += f" Peers: {', '.join(results['peers'])}."
     if repeated := sum(run["promotions"] > 1 for run in results["runs"]):
         note += f" In {repeated} of the {len(results['runs'])} runs, there was more than one failover."
     return table(["Fault", "Client", *(column.title for column in COLUMNS)], rows, 2) + "\n\n" + paragraph(note)

@@ -13,9 +13,10 @@ from pathlib import Path
 import cpu
 import resp
 import topology
+from process_lab import Proxy
 
 from . import server_files
-from .lab import Lab, Proxy, ask, info
+from .lab import Lab, ask, info
 from .load import VALUE_BYTES
 from .section import Options, Results, Section, paragraph, spread, table
 

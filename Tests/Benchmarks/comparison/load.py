@@ -15,10 +15,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from topology import HOST, MASTER_NAME
+from process_lab import ProcessLab, poll
+from topology import MASTER_NAME
 
 from . import CACHE, HERE
-from .lab import Lab, poll
 
 PYTHON = str(CACHE / "venv/bin/python")
 VALUE_BYTES = 300
@@ -37,7 +37,8 @@ class Event(NamedTuple):
 
 
 class Load:
-    def __init__(self, lab: Lab, library: Library, clients: int, sockets: Sequence[str] = ()) -> None:
+    def __init__(self, lab: ProcessLab, library: Library, clients: int, sockets: Sequence[str] = (),
+                 timeout: float = TIMEOUT_SECONDS) -> None:
         """Starts the clients. Without `sockets`, they use the sentinels, or redis-py's cluster mode."""
         self.clients = clients
         self.writes: list[Event] = []
@@ -45,8 +46,8 @@ class Load:
         name = f"load-{secrets.token_hex(4)}"
         plan = json.dumps({
             "prefix": lab.key_prefix + name, "clients": clients, "interval": INTERVAL_SECONDS, "bytes": VALUE_BYTES,
-            "sockets": sockets, "nodes": [(HOST, port) for port in lab.ports],
-            "sentinels": [(HOST, port) for port in lab.sentinels], "master": MASTER_NAME, "timeout": TIMEOUT_SECONDS,
+            "sockets": sockets, "nodes": lab.node_addresses,
+            "sentinels": lab.sentinel_addresses, "master": MASTER_NAME, "timeout": timeout,
             "retries": library == "redis-py with retries"})
         if library == "phpredis":
             commands = [["php", str(HERE / "writer.php"), plan, str(number)] for number in range(clients)]

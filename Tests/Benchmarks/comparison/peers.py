@@ -3,10 +3,11 @@
 import re
 import subprocess
 
+from process_lab import ProcessLab, Proxy
 from topology import HOST
 
 from . import CACHE
-from .lab import Lab, Proxy
+from .lab import Lab
 from .load import PYTHON, VALUE_BYTES
 
 HAPROXY = str(CACHE / "peers/usr/sbin/haproxy")
@@ -30,16 +31,16 @@ def versions(*names: str) -> list[str]:
     return [f"{name} {version(VERSION_COMMANDS[name])}" if name in VERSION_COMMANDS else name for name in names]
 
 
-def start_haproxy(lab: Lab) -> Proxy:
+def start_haproxy(lab: ProcessLab, name: str = "haproxy") -> Proxy:
     """With several nodes, HAProxy checks every second which of them report the master role."""
     lines = ["global", "nbthread 1", "maxconn 1000",
-             "listen redis", "mode tcp", f"bind unix@{lab.socket_of('haproxy')}",
+             "listen redis", "mode tcp", f"bind unix@{lab.socket_of(name)}",
              "timeout connect 1s", "timeout client 5m", "timeout server 5m"]
-    if len(lab.ports) > 1:
+    if len(lab.node_addresses) > 1:
         lines += ["option tcp-check", r'tcp-check send "INFO replication\r\n"', "tcp-check expect string role:master",
                   "timeout check 1s", "default-server check inter 1s on-marked-down shutdown-sessions"]
-    lines += [f"server node{port} {HOST}:{port}" for port in lab.ports]
-    return lab.start_proxy("haproxy", [HAPROXY, "-db", "-f", lab.write("haproxy.cfg", "\n".join(lines) + "\n")])
+    lines += [f"server {host}-{port} {host}:{port}" for host, port in lab.node_addresses]
+    return lab.start_proxy(name, [HAPROXY, "-db", "-f", lab.write(f"{name}.cfg", "\n".join(lines) + "\n")])
 
 
 def start_nutcracker(lab: Lab) -> Proxy:

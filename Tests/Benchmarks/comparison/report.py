@@ -9,10 +9,12 @@ from .crashes import CRASHES
 from .durability import DURABILITY
 from .failover import CLUSTER_FAILOVER, FAILOVER, SHIPPED
 from .footprint import FOOTPRINT
+from .host_loss import CLUSTER_HOST_LOSS, RECOMMENDED, SENTINEL_HOST_LOSS
 from .section import Results, paragraph, progress
 from .throughput import CPU
 
-SECTIONS = {"failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
+SECTIONS = {"recommended": RECOMMENDED, "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS,
+            "failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
             "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER, "footprint": FOOTPRINT}
 
 

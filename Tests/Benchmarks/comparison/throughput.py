@@ -7,9 +7,10 @@ from typing import Any, NamedTuple
 
 import cpu
 import resp
+from process_lab import Proxy
 
 from . import peers, server_files
-from .lab import Lab, Proxy, ask, info
+from .lab import Lab, ask, info
 from .load import VALUE_BYTES
 from .section import Options, Results, Section, paragraph, progress, spread, table
 

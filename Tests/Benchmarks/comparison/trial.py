@@ -11,10 +11,11 @@ from pathlib import Path
 from typing import Any, Literal
 
 import topology
+from process_lab import Process, poll
 
 from . import peers, server_files
 from .cluster_lab import ClusterLab
-from .lab import Lab, Process, keys_on, poll
+from .lab import Lab, keys_on
 from .load import Library, Load
 
 CLIENTS = 8

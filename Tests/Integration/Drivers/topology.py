@@ -101,7 +101,7 @@ def _die_with_parent():
 
 class TLS:
     """A port, and in a folder a certificate that signs itself, its key, and a password."""
-    def __init__(self, port, folder, days=2):
+    def __init__(self, port, folder, days=2, hosts=(HOST,)):
         self.port = port
         self.certificate, self.key, self.password = (
             os.path.join(folder, name) for name in ("tls.crt", "tls.key", "tls.password"))
@@ -110,7 +110,8 @@ class TLS:
         try:
             subprocess.run(
                 ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                 "-days", str(days), "-subj", "/CN=localhost", "-addext", f"subjectAltName=IP:{HOST}", "-keyout", self.key,
+                 "-days", str(days), "-subj", "/CN=localhost", "-keyout", self.key,
+                 "-addext", "subjectAltName=" + ",".join(f"IP:{host}" for host in hosts),
                  "-out", self.certificate], stdin=subprocess.DEVNULL, capture_output=True, check=True)
         except FileNotFoundError as error:
             raise Missing("no openssl found: install openssl") from error

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One fault on a new lab of several hosts. Takes a HostTrial as JSON, and prints the result as JSON."""
+import collections
+import json
+import random
+import sys
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+import topology
+from hostlab import labs
+from hostlab.cluster_lab import FIRST_SHARD_SLOT
+from hostlab.lab import MASTER_HOST, HostLab, Setup
+from process_lab import Process, poll
+
+from . import peers
+from .load import TIMEOUT_SECONDS, Load
+from .trial import CLIENTS, Client
+
+RECOMMENDED_TIMEOUT_MILLISECONDS = 5000
+PARTITION_SECONDS = 15
+
+HostFault = Literal["kill", "host loss", "partition", "switchover"]
+
+
+@dataclass(frozen=True)
+class HostClient(Client):
+    """A client, and the servers that it is measured on."""
+    is_cluster: bool = False
+    # down-after-milliseconds or cluster-node-timeout.
+    timeout_milliseconds: int = RECOMMENDED_TIMEOUT_MILLISECONDS
+
+
+@dataclass(frozen=True)
+class HostTrial:
+    client: HostClient
+    fault: HostFault
+    round: int
+
+    @property
+    def setup(self) -> Setup:
+        # In production, too, one lost master in three takes the sentinel that fast failover asks first.
+        return Setup(self.client.is_cluster, self.client.timeout_milliseconds, seed=self.round,
+                     uses_acls=self.client.proxy == "holdfastd", has_lowest_sentinel_on_master=self.round % 3 == 2)
+
+
+def start_app_host(lab: HostLab, client: HostClient) -> Load:
+    host = lab.add_app_host()
+    name, sockets = f"app{len(lab.app_hosts)}", []
+    with lab.network.inside(host):
+        if client.proxy == "holdfastd":
+            sockets.append(lab.start_holdfastd(name, client.settings).socket)
+        elif client.proxy == "haproxy":
+            sockets.append(peers.start_haproxy(lab, name).socket)
+        # A client that waits longer than the servers do would waste their short timeout.
+        return Load(lab, client.library, CLIENTS, sockets, min(TIMEOUT_SECONDS, client.timeout_milliseconds / 1000))
+
+
+def inject(lab: HostLab, trial: HostTrial) -> Process | None:
+    """Causes the fault. Returns the process of `holdfast switchover`, if it started one."""
+    if trial.fault == "kill":
+        lab.kill_master()
+    elif trial.fault == "host loss":
+        lab.isolate(MASTER_HOST)
+    elif trial.fault == "partition":
+        lab.isolate(MASTER_HOST, lab.app_hosts[-1])
+        time.sleep(PARTITION_SECONDS)
+        lab.heal()
+    else:
+        tool = str(Path(topology.holdfastd_program()).with_name("holdfast"))
+        shard = ["--slot", str(FIRST_SHARD_SLOT)] if trial.client.is_cluster else []
+        with lab.network.inside(lab.app_hosts[0]):
+            return lab.run("switchover", tool, [tool, "switchover", "--yes", "--socket", lab.socket_of("app1"), *shard])
+    return None
+
+
+def measure(lab: HostLab, trial: HostTrial) -> dict[str, Any]:
+    lab.start_replicated()
+    loads = [start_app_host(lab, trial.client) for _ in range(2 if trial.fault == "partition" else 1)]
+    for load in loads:
+        load.wait_until_steady(1.5)
+    # Without this, every round would hit about the same point of the servers' ping period.
+    time.sleep(random.Random(trial.round).random())
+    if lab.failover_attempts():
+        raise RuntimeError("a failover started before the fault; use fewer --jobs or an idle machine")
+
+    began = time.monotonic()
+    switchover = inject(lab, trial)
+    poll("a new master that all other nodes follow", lambda: lab.promotions() and lab.settled_master())
+    for load in loads:
+        load.wait_until_steady(1.0)
+        load.stop()
+    if switchover and switchover.wait(30) != 0:
+        raise RuntimeError(f"holdfast switchover failed:\n{lab.log_of('switchover')}")
+
+    stored, writes = lab.stored_keys(), [write for load in loads for write in load.writes]
+    lost = [write.time for write in writes if write.detail not in stored]
+    # No client can serve the app host that is cut off, so only its lost writes count.
+    errors = loads[0].errors_since(began)
+    return {"pause": loads[0].pause_since(began), "errors": len(errors), "lost": len(lost),
+            "lost_seconds": max(lost) - min(lost) if lost else 0, "writes": len(writes),
+            "promotions": len(lab.promotions()), "messages": collections.Counter(errors)}
+
+
+def main() -> None:
+    fields = json.loads(sys.argv[1])
+    trial = HostTrial(**{**fields, "client": HostClient(**fields["client"])})
+    with labs.create(trial.setup) as lab:
+        try:
+            print(json.dumps(measure(lab, trial)))
+        except RuntimeError as error:
+            sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests host loss detection and the write lease, on hosts in private network namespaces.
+
+HOLDFAST_DAEMON names the daemon to test; the default is the newest build. HOLDFAST_REDIS_SERVER names the server,
+which must be Redis 7 or later, or Valkey, and built with TLS.
+
+Exit status: 0 if everything passed, 1 on a failure, 2 on a usage error, 77 if the lab cannot run on this machine.
+With CI=true, the last is a failure.
+"""
+import argparse
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+# This import comes first, because it makes the shared helpers importable.
+from hostlab import labs, network
+
+import children
+import resp
+import soak
+import topology
+from cases import CASES
+
+Result = dict[str, Any]
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError(f"{text} is not a positive number")
+    return int(text)
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="Tests/Integration/HostLoss/run", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("names", nargs="*", metavar="NAME", help="run only the cases whose name contains this text")
+    add("--quick", action="store_true", help="run only the selection of the full tier")
+    add("--soak", type=positive, metavar="N", help="instead of the cases, run N false alarms under adverse conditions")
+    add("--seed", type=positive, metavar="N", help="the soak's first seed (default: 1)")
+    add("--jobs", type=positive, default=min(8, 2 * len(os.sched_getaffinity(0))), metavar="N",
+        help="labs at a time (default: 2 per core, at most 8)")
+    add("--logs", type=Path, default=Path(topology.PROJECT, ".build/fault-logs"), metavar="DIR",
+        help="where the logs of failed runs are kept (default: .build/fault-logs)")
+    # A case's name or a seed, for the process that runs one lab.
+    add("--single", help=argparse.SUPPRESS)
+    arguments = parser.parse_args()
+    if arguments.soak and (arguments.names or arguments.quick):
+        parser.error("--soak cannot be combined with --quick or a case's name")
+    if arguments.seed and not arguments.soak:
+        parser.error("--seed needs --soak")
+    arguments.cases = [name for name, case in CASES.items() if (case.is_quick or not arguments.quick)
+                       and any(text in name for text in arguments.names or [""])]
+    if not arguments.cases:
+        parser.error("\n  ".join(["no case matches; the names are:", *CASES]))
+    return arguments
+
+
+def run_single(name: str, logs: Path) -> Result:
+    case = CASES.get(name)
+    plan = None if case else soak.Plan.draw(int(name))
+    result: Result = {}
+    began = time.monotonic()
+    with labs.create((case or plan).setup) as lab:
+        try:
+            lab.start_replicated()
+            if case:
+                case.check(lab, case)
+            else:
+                soak.run(lab, plan, result)
+        except (RuntimeError, OSError, resp.ErrorReply, subprocess.CalledProcessError) as error:
+            result["problem"] = str(error)
+        if "problem" in result or result.get("detected") is False or os.environ.get("HOLDFAST_LAB_KEEP") == "1":
+            result["logs"] = str(logs / re.sub(r"\W+", "-", f"host-loss {name}"))
+            lab.save_logs(Path(result["logs"]))
+    return {**result, "seconds": time.monotonic() - began}
+
+
+def run_all(titles: dict[str, str], arguments: argparse.Namespace) -> Iterator[tuple[str, Result]]:
+    """Runs each case or seed in its own process, and prints its result when it ends."""
+    launcher, names = network.launcher(needs_tun=bool(arguments.soak)), list(titles)
+    commands = [[*launcher, sys.executable, __file__, "--logs", str(arguments.logs), "--single", name]
+                for name in names]
+    for index, output in children.run_concurrently(commands, arguments.jobs):
+        result = json.loads(output) if output else {"problem": "the lab crashed; see above", "seconds": 0}
+        print(f"{'FAILED' if 'problem' in result else 'passed'}  {result['seconds']:5.1f} s  {titles[names[index]]}")
+        if result.get("detected") is False:
+            print("        the real loss afterwards was left to the servers")
+        for key in ("problem", "logs"):
+            if key in result:
+                print(f"        {key}: {result[key]}")
+        sys.stdout.flush()
+        yield names[index], result
+
+
+def main() -> int:
+    children.exit_on_signals()
+    arguments = parse_arguments()
+    if arguments.single:
+        print(json.dumps(run_single(arguments.single, arguments.logs)))
+        return 0
+    # Each lab runs its programs in a temporary directory.
+    os.environ.update(HOLDFAST_DAEMON=os.path.abspath(topology.holdfastd_program()),
+                      HOLDFAST_REDIS_SERVER=os.path.abspath(topology.server_program()))
+    began = time.monotonic()
+    if arguments.soak:
+        first = arguments.seed or 1
+        titles = {str(seed): f"seed {seed}: {'; '.join(soak.Plan.draw(seed).labels)}"
+                  for seed in range(first, first + arguments.soak)}
+    else:
+        titles = {name: name for name in arguments.cases}
+    results = dict(run_all(titles, arguments))
+    failed = sum("problem" in result for result in results.values())
+    if arguments.soak:
+        print(f"\n{soak.summary({int(seed): result for seed, result in results.items()})}\n")
+        if not failed and not any(result["detected"] for result in results.values()):
+            print("FAILED: no run detected the real loss, so the absence of false failovers proves nothing")
+            return 1
+    print(f"FAILED: {failed} of {len(results)} runs" if failed
+          else f"{len(results)} run(s) passed ({time.monotonic() - began:.0f} s)")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except topology.Missing as missing:
+        print(f"SKIPPED: {missing}")
+        sys.exit(1 if os.environ.get("CI") == "true" else 77)
