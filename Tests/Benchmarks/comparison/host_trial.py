@@ -101,7 +101,9 @@ def measure(lab: HostLab, trial: HostTrial) -> dict[str, Any]:
     errors = loads[0].errors_since(began)
     return {"pause": loads[0].pause_since(began), "errors": len(errors), "lost": len(lost),
             "lost_seconds": max(lost) - min(lost) if lost else 0, "writes": len(writes),
-            "promotions": len(lab.promotions()), "messages": collections.Counter(errors)}
+            "promotions": len(lab.promotions()), "messages": collections.Counter(errors),
+            # It has the failover's timeline, or the reason why there was no fast failover.
+            "daemon_log": lab.log_of("app1", 30).splitlines() if trial.client.proxy == "holdfastd" else []}
 
 
 def main() -> None:

@@ -30,6 +30,7 @@ class ClusterLab(HostLab):
         self.shards = [[self._new_node("redis-cluster.conf.example", SERVER_HOSTS[(shard + rank) % SHARD_COUNT],
                                        FIRST_PORT + rank) for rank in range(1 + setup.replicas)]
                        for shard in range(SHARD_COUNT)]
+        self._addresses_by_id: dict[bytes, Address] = {}
 
     def backend_options(self) -> list[str]:
         return ["--cluster", ",".join(shard[0].address for shard in self.shards)]
@@ -43,6 +44,7 @@ class ClusterLab(HostLab):
             node.set("repl-diskless-sync-delay", 0)
             self._start_server(node, "redis-server")
             node.ask("CLUSTER", "SET-CONFIG-EPOCH", epoch)
+            self._addresses_by_id[node.ask("CLUSTER", "MYID")] = node.host, node.port
         for index, shard in enumerate(self.shards):
             shard[0].ask("CLUSTER", "ADDSLOTSRANGE", _slots(index)[0], _slots(index)[-1])
         for node, other in itertools.combinations(self.nodes, 2):
@@ -74,5 +76,6 @@ class ClusterLab(HostLab):
         return self._logged("Failover election won")
 
     def named_masters(self, shard: int) -> set[Address]:
-        return {(master[0].decode(), master[1]) for node in self.available(self.nodes)
+        # On a connection without TLS, newer servers report the unencrypted port, which may be closed.
+        return {self._addresses_by_id[master[2]] for node in self.available(self.nodes)
                 for first, _, master, *_ in node.ask("CLUSTER", "SLOTS") if first == _slots(shard)[0]}
