@@ -40,7 +40,7 @@ class App:
     def writes(self) -> list[Write]:
         return [write for history in self._histories.values() for write in history]
 
-    def start_writing(self, interval: float = 0.02) -> None:
+    def start_writing(self, interval: float = 0.05) -> None:
         self._clients = [threading.Thread(target=self._keep_writing, args=(tag, interval), daemon=True)
                          for tag in HASH_TAGS]
         for client in self._clients:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from apps import App, errors_since, stop_and_find_lost, wait_for_writes
 from false_alarms import FALSE_ALARMS
 from hostlab.lab import HOST_LOSS, IN_SYNC, MASTER_HOST, SERVER_HOSTS, HostLab, Setup
+from starvation import wait_for_promotion
 
 from process_lab import poll
 
@@ -15,7 +16,6 @@ from process_lab import poll
 SERVER_TIMEOUT_MILLISECONDS = 600_000
 # How long writes flow before a fault, and after it before the result counts.
 CALM_SECONDS = 1.5
-PROMOTION_SECONDS = 30.0
 
 
 @dataclass(frozen=True)
@@ -52,7 +52,7 @@ def replace_master(lab: HostLab, survivors: list[App], *also_lost: str) -> None:
     poll("replicas that have caught up", lambda: _has_equal_offsets(lab), 0.005)
     lab.isolate(MASTER_HOST, *also_lost)
     lab.first_master.ask("CLIENT", "UNPAUSE")
-    poll("a promotion", lab.promotions, 0.05, PROMOTION_SECONDS)
+    wait_for_promotion(lab)
     wait_for_writes(survivors)
 
 

@@ -26,8 +26,10 @@ import resp
 import soak
 import topology
 from cases import CASES
+from starvation import Starved
 
 Result = dict[str, Any]
+RERUNS = 2
 
 
 def positive(text: str) -> int:
@@ -44,8 +46,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--quick", action="store_true", help="run only the selection of the full tier")
     add("--soak", type=positive, metavar="N", help="instead of the cases, run N false alarms under adverse conditions")
     add("--seed", type=positive, metavar="N", help="the soak's first seed (default: 1)")
-    add("--jobs", type=positive, default=min(8, 2 * len(os.sched_getaffinity(0))), metavar="N",
-        help="labs at a time (default: 2 per core, at most 8)")
+    add("--jobs", type=positive, default=min(8, 1 + len(os.sched_getaffinity(0))), metavar="N",
+        help="labs at a time (default: one more than the cores, at most 8)")
     add("--logs", type=Path, default=Path(topology.PROJECT, ".build/fault-logs"), metavar="DIR",
         help="where the logs of failed runs are kept (default: .build/fault-logs)")
     # A case's name or a seed, for the process that runs one lab.
@@ -75,28 +77,36 @@ def run_single(name: str, logs: Path) -> Result:
             else:
                 soak.run(lab, plan, result)
         except (RuntimeError, OSError, resp.ErrorReply, subprocess.CalledProcessError) as error:
-            result["problem"] = str(error)
+            result.update(problem=str(error), is_starved=isinstance(error, Starved))
         if "problem" in result or result.get("detected") is False or os.environ.get("HOLDFAST_LAB_KEEP") == "1":
             result["logs"] = str(logs / re.sub(r"\W+", "-", f"host-loss {name}"))
             lab.save_logs(Path(result["logs"]))
     return {**result, "seconds": time.monotonic() - began}
 
 
-def run_all(titles: dict[str, str], arguments: argparse.Namespace) -> Iterator[tuple[str, Result]]:
+def run_all(titles: dict[str, str], arguments: argparse.Namespace,
+            reruns: int = RERUNS) -> Iterator[tuple[str, Result]]:
     """Runs each case or seed in its own process, and prints its result when it ends."""
     launcher, names = network.launcher(needs_tun=bool(arguments.soak)), list(titles)
     commands = [[*launcher, sys.executable, __file__, "--logs", str(arguments.logs), "--single", name]
                 for name in names]
+    starved = {}
     for index, output in children.run_concurrently(commands, arguments.jobs):
         result = json.loads(output) if output else {"problem": "the lab crashed; see above", "seconds": 0}
-        print(f"{'FAILED' if 'problem' in result else 'passed'}  {result['seconds']:5.1f} s  {titles[names[index]]}")
+        name, verdict = names[index], "FAILED" if "problem" in result else "passed"
+        if reruns and result.get("is_starved"):
+            starved[name], verdict = titles[name], "rerun"
+        print(f"{verdict:6}  {result['seconds']:5.1f} s  {titles[name]}")
         if result.get("detected") is False:
             print("        the real loss afterwards was left to the servers")
         for key in ("problem", "logs"):
             if key in result:
                 print(f"        {key}: {result[key]}")
         sys.stdout.flush()
-        yield names[index], result
+        if name not in starved:
+            yield name, result
+    if starved:
+        yield from run_all(starved, arguments, reruns - 1)
 
 
 def main() -> int:
