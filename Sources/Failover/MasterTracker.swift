@@ -150,7 +150,7 @@ public struct MasterTracker: Tracker {
   /// Returns whether a failover was requested.
   private mutating func updateFastFailover(_ input: TrackerInput) -> Bool {
     let master = input.generation?.address
-    silentHosts.keep { $0 == master }
+    silentHosts.prune(at: now) { $0 == master }
     guard var detector = silentHosts[master] else { return fastFailover.update(input, &effects) }
     defer { silentHosts[master] = detector }
     return fastFailover.update(&detector, input, &effects)
@@ -295,6 +295,7 @@ public struct MasterTracker: Tracker {
     fastFailover.probed(address, result, input())
     fence.probed(address, node)
     if let identity = node.identity {
+      silentHosts.answered(address, askedAt: node.checkedAt, now: now)
       sentinels.learnName(address, runID: identity.runID, input().names)
       timeline.probed(address, identity, input())
       if let generation = election.generation, generation.isConfirmed(by: identity, at: address) {

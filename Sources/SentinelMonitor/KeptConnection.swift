@@ -54,6 +54,11 @@ struct KeptConnection {
   /// Whether it has a connection, including one that was set aside.
   var isOpen: Bool { current != nil || overdue != nil }
 
+  /// The kernel's estimate for the open connection.
+  var roundTripMilliseconds: Int64? {
+    get async { await current?.connection.socketState()?.roundTripMilliseconds }
+  }
+
   /// Whether the reply that timed out is still missing, so that a request needs a new connection.
   var isOverdue: Bool { overdue?.use.isReplyDue.load(ordering: .relaxed) ?? false }
 

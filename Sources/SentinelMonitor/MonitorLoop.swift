@@ -186,9 +186,8 @@ struct MonitorLoop: ControlLoop {
       sentinels[address]?.wanted = SentinelWorker.Poll(withLists: withLists)
     case .failOver(let sentinel, let id, let master):
       let command = FailoverCommand(configuration: configuration, group: group, inbox: inbox)
-      let paused =
-        configuration.areWritesReplicated()
-        ? (tracker as? MasterTracker)?.interchangeableReplicas : nil
+      let pauses = configuration.hostLoss != nil && configuration.areWritesReplicated()
+      let paused = pauses ? (tracker as? MasterTracker)?.interchangeableReplicas : nil
       tasks.addTask { await command.run(at: sentinel, id: id, from: master, pausing: paused ?? []) }
     case .setPace(let pace): self.pace = pace
     case .publish(let view):

@@ -12,7 +12,8 @@ struct ReplicaPauseTests {
       $0.extraRedis = ["slowlog-log-slower-than 0", "slowlog-max-len 10000"]
     }
     let arguments = setting(
-      "failover.fastFailover=true", "durability.mode=\(mode)", "durability.replicas=in-sync")
+      "failover.fastFailover=true", "failover.hostLossMilliseconds=600", "durability.mode=\(mode)",
+      "durability.replicas=in-sync")
     try await withLab(options, arguments: arguments) { lab, daemon in
       let (old, client) = (lab.initialMaster, try await daemon.connect())
       #expect(try await client.command("INCR", "n") == .integer(1))

@@ -71,11 +71,11 @@ package struct ClusterTracker: Sendable {
     lostSince = isLost ? lostSince ?? now : nil
     let vacancy = isLost ? joinIfPossible(now, &notes) : nil
 
+    silentHosts.prune(at: now) { [view] address in view.shards.contains { $0.address == address } }
     // The view goes first: workers must not wait for the log.
     let input = ClusterInput(
       members: members, table: table, now: now, silentMasters: silentHosts.addresses)
     var actions = publish(input, vacancy: vacancy, &notes)
-    silentHosts.keep { [view] address in view.shards.contains { $0.address == address } }
     let keeper = maintenanceKeeper
     if configuration.isFastFailoverEnabled {
       if let keeper { readMaintenance(from: keeper) }
@@ -111,6 +111,7 @@ package struct ClusterTracker: Sendable {
   ) {
     let previous = probes.result(at: address)
     guard probes.finish(address, .answered(reply)) else { return }
+    silentHosts.answered(address, askedAt: probes[address]?.resultAt ?? .min, now: now)
     switch previous {
     case .answered: break
     case .unknown, .failed: recheckFollowers(of: address)

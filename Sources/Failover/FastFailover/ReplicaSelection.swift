@@ -15,7 +15,7 @@ struct ReplicaSelection {
   init(_ input: TrackerInput) { lists = ReplicaLists(input).bySentinel.map(\.replicas) }
 
   /// Assumes that the leader's first tick refreshes the records that are due, and that the replies
-  /// arrive before its second tick selects. Its own failovers depend on the same timing.
+  /// arrive before its second tick selects. Its own failovers also depend on timely replies.
   ///
   /// - Parameters:
   ///   - offsets: What the replicas have, now that the master is gone.
@@ -42,6 +42,12 @@ struct ReplicaSelection {
       lists.joined().filter {
         $0.priority > 0 && $0.priority <= worst && !$0.flags.contains(.subjectivelyDown)
       })
+  }
+
+  /// The replicas that are not marked as down and may be promoted, whatever their rank.
+  var eligible: [NodeAddress] {
+    Self.addresses(
+      lists.joined().filter { $0.priority > 0 && !$0.flags.contains(.subjectivelyDown) })
   }
 
   /// The replicas that some sentinel would choose from now.

@@ -5,6 +5,9 @@
 /// A busy Redis does not reply to a ping, but its kernel acknowledges it. New connections are tried
 /// as well, because TCP's backoff would stretch a short outage. They are not enough by themselves,
 /// because a busy Redis with a full accept queue drops them.
+///
+/// If the master closes the connection, its host may be about to disappear, so new connections are
+/// tried until one is accepted.
 package struct Heartbeat: Sendable {
   /// The state of the connection, mostly from `TCP_INFO`.
   package struct Socket: Sendable {
@@ -25,11 +28,15 @@ package struct Heartbeat: Sendable {
     }
   }
 
+  /// The result of a connection attempt that did not time out.
+  package enum ConnectionResult: Sendable { case accepted, refused, unreachable }
+
   package enum Action: Sendable, Equatable {
     case ping
-    /// Opens and closes a TCP connection. Call ``connectionAnswered()`` if it is accepted or reset.
+    /// Opens and closes a TCP connection. Its result goes to ``connected(_:)``.
     case connect
-    /// Ends this heartbeat, before unread pings fill the master's buffer and look like silence.
+    /// Ends this heartbeat. The connection is closed, or unread pings could fill the master's
+    /// buffer and look like silence.
     case replaceConnection
     case report(HostLossEvent)
   }
@@ -50,6 +57,7 @@ package struct Heartbeat: Sendable {
   private let master: NodeAddress
   private let timing: HostLossTiming
   private var pingCount = 0
+  private var replyCount = 0
   private var pingedAt = Int64.min / 2
   private var acknowledgedAt: Int64
   /// Whether anything was acknowledged since the last ping.
@@ -57,6 +65,10 @@ package struct Heartbeat: Sendable {
   /// When the first probe since the last sign of life was sent.
   private var silentSince: Int64?
   private var isReported = false
+  private var isClosed = false
+  private var isUnreachable = false
+  /// The lowest measured, because a busy master's replies inflate it.
+  private var roundTripMilliseconds: Int64?
   private var retransmissionCount: UInt32 = 0
   private var lostPacketAt = Int64.min / 2
 
@@ -64,19 +76,24 @@ package struct Heartbeat: Sendable {
     (self.master, self.timing, acknowledgedAt, dueMilliseconds) = (master, timing, now, now)
   }
 
-  /// The master's kernel accepted or refused a new connection.
-  package mutating func connectionAnswered() -> [Action] { endSilence() }
+  package mutating func connected(_ result: ConnectionResult) -> [Action] {
+    isUnreachable = result == .unreachable
+    if isUnreachable { return [] }
+    return endSilence() + (isClosed && result == .accepted ? [.replaceConnection] : [])
+  }
 
   /// May also be called before it is due.
   ///
-  /// - Parameter isActive: Whether apps are using this host. An idle host pings less often.
+  /// - Parameters:
+  ///   - socket: Nil if the connection is closed.
+  ///   - isActive: Whether apps are using this host. An idle host pings less often.
   package mutating func tick(
-    _ socket: Socket, isActive: Bool, nowMilliseconds now: Int64
+    _ socket: Socket?, isActive: Bool, nowMilliseconds now: Int64
   ) -> [Action] {
-    var actions = observe(socket, now)
+    var actions = socket.map { observe($0, now) } ?? closed()
     // No connection was tried during a stall, so the host may have been back meanwhile.
     if now - dueMilliseconds > timing.stallMilliseconds { actions += endSilence() }
-    let unansweredMilliseconds = Int64(pingCount - socket.replyCount) * Self.pingMilliseconds
+    let unansweredMilliseconds = Int64(pingCount - replyCount) * Self.pingMilliseconds
     if unansweredMilliseconds > timing.limitMilliseconds + Self.unansweredMillisecondsMax {
       return actions + endSilence() + [.replaceConnection]
     }
@@ -86,7 +103,7 @@ package struct Heartbeat: Sendable {
       return ((pingedAt + Self.pingMilliseconds / 2) / period + 1) * period
     }
     if now >= nextPingAt() {
-      actions += isAcknowledged ? [.ping] : [.ping, .connect]
+      actions += (isClosed ? [] : [.ping]) + (isAcknowledged ? [] : [.connect])
       (pingCount, pingedAt, isAcknowledged) = (pingCount + 1, now, false)
       silentSince = silentSince ?? now
     }
@@ -95,22 +112,33 @@ package struct Heartbeat: Sendable {
     if now - silentSince < timing.incidentMilliseconds {
       dueMilliseconds = min(dueMilliseconds, now + Self.reportMilliseconds)
     }
-    guard now - silentSince >= timing.suspicionMilliseconds + socket.roundTripMilliseconds else {
+    let roundTrip = roundTripMilliseconds ?? 0
+    guard now - silentSince >= timing.suspicionMilliseconds + roundTrip else {
       return actions
     }
     isReported = true
     let silence = HostSilence(
       sinceMilliseconds: silentSince, checkedMilliseconds: now,
-      roundTripMilliseconds: socket.roundTripMilliseconds,
-      isNetworkLossy: now - lostPacketAt < Self.lossMemoryMilliseconds)
+      roundTripMilliseconds: roundTrip,
+      isNetworkLossy: now - lostPacketAt < Self.lossMemoryMilliseconds,
+      isConnectionClosed: isClosed, isUnreachable: isUnreachable)
     return actions + [.report(.silent(master, silence))]
   }
 
+  /// Closing the connection was a sign of life.
+  private mutating func closed() -> [Action] {
+    guard !isClosed else { return [] }
+    (isClosed, isAcknowledged) = (true, false)
+    return endSilence()
+  }
+
   private mutating func observe(_ socket: Socket, _ now: Int64) -> [Action] {
+    replyCount = socket.replyCount
+    roundTripMilliseconds = min(roundTripMilliseconds ?? .max, socket.roundTripMilliseconds)
     let latest = now - socket.millisecondsSinceAcknowledgment
     guard socket.replyCount >= pingCount || latest > acknowledgedAt + Self.clockErrorMilliseconds
     else { return [] }
-    (acknowledgedAt, isAcknowledged) = (latest, true)
+    (acknowledgedAt, isAcknowledged, isUnreachable) = (latest, true, false)
     if socket.retransmissionCount != retransmissionCount {
       (retransmissionCount, lostPacketAt) = (socket.retransmissionCount, now)
     }

@@ -41,6 +41,11 @@ struct HostLossDetector {
   /// An older report of silence proves nothing, because the host may be back.
   private static let silenceAgeMillisecondsMax: Int64 = 60
 
+  /// Another host may have noticed the silence this much earlier.
+  private static let headStartMilliseconds: Int64 = 150
+  /// By this time after the silence, a failover that any host has requested is known.
+  private static let settleMilliseconds: Int64 = 400
+
   /// The last sign of life that this host or another server has seen.
   private(set) var since: Int64
   let suspectedAt: Int64
@@ -54,6 +59,8 @@ struct HostLossDetector {
   /// Why the host does not count as lost yet.
   private var doubt: String?
   private var isExplained = false
+  /// Set once the master has answered: when it may be used again.
+  private var overAt: Int64?
 
   init(master: NodeAddress, _ silence: HostSilence, _ timing: HostLossTiming, now: Int64) {
     (self.master, self.silence, self.timing) = (master, silence, timing)
@@ -70,24 +77,45 @@ struct HostLossDetector {
     dismissal == nil && now - silentSince < timing.incidentMilliseconds
   }
 
+  /// The reports stop if the heartbeat has moved to another master in the meantime.
+  func isOver(at now: Int64) -> Bool {
+    now >= overAt ?? silence.checkedMilliseconds + timing.explainMilliseconds
+  }
+
+  /// After a silence that was nearly long enough, another host may have requested a failover.
+  mutating func masterAnswered(at now: Int64) {
+    dismiss("it answers again")
+    isExplained = true
+    let wasLong = now - silentSince >= timing.limitMilliseconds - Self.headStartMilliseconds
+    overAt = overAt ?? now + (wasLong ? Self.settleMilliseconds : 0)
+  }
+
   mutating func stillSilent(_ silence: HostSilence) { self.silence = silence }
 
-  mutating func replicaAnswered(_ query: LinkQuery, _ link: ReplicationLink, now: Int64) {
+  mutating func replicaAnswered(
+    _ query: LinkQuery, _ link: ReplicationLink, roundTripMilliseconds: Int64?, now: Int64
+  ) {
     guard var witness = witnesses[query.replica], witness.askedAt == query.askedMilliseconds
     else { return }
     defer { witnesses[query.replica] = witness }
     (witness.isInFlight, witness.failure) = (false, nil)
-    witness.roundTripMilliseconds = min(
-      witness.roundTripMilliseconds ?? .max, now - witness.askedAt)
+    if let roundTripMilliseconds {
+      witness.roundTripMilliseconds = min(
+        witness.roundTripMilliseconds ?? .max, roundTripMilliseconds)
+    }
     switch (link, witness.state) {
     case (.unknown(let reason), _):
       witness.failure = reason
       // Only the first link has that address, so repeating the command is harmless.
       if query.linkToClose != nil { witness.wasToldToReconnect = false }
     case (.promoted, _): dismiss("\(query.replica) has already been promoted")
-    case (.connecting, .connecting(let since, _)):
+    // This host's own attempts hang, so a quick failure suggests a master that answered.
+    case (.failed, _) where !silence.isConnectionClosed && !silence.isUnreachable:
+      witness.state = .unknown
+      witness.failure = "its connection to the master failed instead of timing out"
+    case (.connecting, .connecting(let since, _)), (.failed, .connecting(let since, _)):
       witness.state = .connecting(since: since, until: witness.askedAt)
-    case (.connecting, _): witness.state = .connecting(since: now, until: now)
+    case (.connecting, _), (.failed, _): witness.state = .connecting(since: now, until: now)
     case (.open(let address, let offset), .unknown):
       witness.state = .linked(localAddress: address, offset: offset)
     case (.open(let address, let offset), .linked(let noted, let earlier)) where address == noted:
@@ -104,7 +132,7 @@ struct HostLossDetector {
 
   /// Updates ``isLost``, and returns the queries to send.
   mutating func update(_ evidence: Evidence, now: Int64) -> [LinkQuery] {
-    // The estimate is late by the time that the voter's report took.
+    // A busy sentinel may have read the reply late.
     if evidence.heardAt > silentSince + timing.suspicionMilliseconds {
       dismiss("a sentinel can still reach it")
     }
@@ -113,8 +141,9 @@ struct HostLossDetector {
     guard isUndecided(at: now) else { return [] }
     let isSilenceCurrent = now - silence.checkedMilliseconds <= Self.silenceAgeMillisecondsMax
     let elapsed = silence.checkedMilliseconds - since
+    // Without acknowledgments, only links that the master has closed show that it is not just busy.
     let mayReconnect =
-      evidence.obstacle == nil && isSilenceCurrent
+      evidence.obstacle == nil && isSilenceCurrent && !silence.isConnectionClosed
       && elapsed >= timing.limitMilliseconds - Self.reconnectMilliseconds
     let queries = evidence.replicas.compactMap {
       ask($0, mayReconnect: mayReconnect, witnessCount: evidence.replicas.count, now)

@@ -5,7 +5,8 @@ package enum HostLossEvent: Sendable, Equatable {
   /// This master's kernel is silent. Repeated while the silence lasts.
   case silent(NodeAddress, HostSilence)
   case silenceEnded(NodeAddress)
-  case replicaAnswered(LinkQuery, ReplicationLink)
+  /// The round-trip time is the kernel's, so it leaves out this process's own delays.
+  case replicaAnswered(LinkQuery, ReplicationLink, roundTripMilliseconds: Int64? = 0)
 }
 
 /// A period in which a master's kernel has answered nothing.
@@ -17,6 +18,11 @@ package struct HostSilence: Sendable, Equatable {
   var roundTripMilliseconds: Int64 = 0
   /// Whether packets to or from the master were lost recently.
   var isNetworkLossy = false
+  /// Whether the master closed the connection first, as when its container is killed. Only new
+  /// connections are tried then, which a busy master may drop too.
+  var isConnectionClosed = false
+  /// Whether the network reports the host as unreachable.
+  var isUnreachable = false
 }
 
 /// Asks a replica about its link to the master. A `replicaAnswered` event must follow, unless a
@@ -34,8 +40,10 @@ package struct LinkQuery: Sendable, Equatable {
 package enum ReplicationLink: Sendable, Equatable {
   /// The link is open, which it stays for `repl-timeout` after the master's host is lost.
   case open(localAddress: String, offset: UInt64)
-  /// The replica is trying to connect.
+  /// The replica is waiting for the master to accept its connection.
   case connecting
+  /// Its last attempt has failed. The master may be unreachable, or may have rejected the handshake.
+  case failed
   /// The master has accepted the connection, and the handshake or a resync is in progress.
   case synchronizing
   /// The node is not a replica.

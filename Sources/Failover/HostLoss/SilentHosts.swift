@@ -6,6 +6,9 @@ struct SilentHosts {
   static let reason = "its host is silent"
 
   private var detectors: [NodeAddress: HostLossDetector] = [:]
+  /// The start of each master's last silence that a probe has ended. The heartbeat may keep
+  /// reporting it, if the master's name now leads to another address.
+  private var disproved: [NodeAddress: Int64] = [:]
 
   subscript(master: NodeAddress?) -> HostLossDetector? {
     get { master.flatMap { detectors[$0] } }
@@ -21,17 +24,27 @@ struct SilentHosts {
     case .silent(let master, let silence):
       if detectors[master]?.silentSince == silence.sinceMilliseconds {
         detectors[master]?.stillSilent(silence)
-      } else {
+      } else if disproved[master] != silence.sinceMilliseconds {
         detectors[master] = HostLossDetector(master: master, silence, timing, now: now)
       }
-    case .silenceEnded(let master): detectors[master] = nil
-    case .replicaAnswered(let query, let link):
-      detectors[query.master]?.replicaAnswered(query, link, now: now)
+    case .silenceEnded(let master): detectors[master]?.masterAnswered(at: now)
+    case .replicaAnswered(let query, let link, let roundTrip):
+      detectors[query.master]?.replicaAnswered(
+        query, link, roundTripMilliseconds: roundTrip, now: now)
     }
   }
 
-  /// Forgets the nodes that are no longer masters.
-  mutating func keep(where isMaster: (NodeAddress) -> Bool) {
-    if !detectors.isEmpty { detectors = detectors.filter { isMaster($0.key) } }
+  /// A node answered a probe that was sent at `askedAt`.
+  mutating func answered(_ node: NodeAddress, askedAt: Int64, now: Int64) {
+    guard let since = detectors[node]?.silentSince, askedAt > since else { return }
+    disproved[node] = since
+    detectors[node]?.masterAnswered(at: now)
+  }
+
+  /// Forgets the silences that are over, and the nodes that are no longer masters.
+  mutating func prune(at now: Int64, isMaster: (NodeAddress) -> Bool) {
+    guard !detectors.isEmpty else { return }
+    detectors = detectors.filter { isMaster($0.key) && !$0.value.isOver(at: now) }
+    disproved = disproved.filter { isMaster($0.key) }
   }
 }

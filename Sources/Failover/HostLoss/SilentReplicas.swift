@@ -5,7 +5,7 @@
 extension TrackerInput {
   /// The replicas to probe when writes wait. Sentinel has not marked them as down.
   var replicasCheckedForSilence: [NodeAddress] {
-    configuration.hostLoss == nil ? [] : ReplicaSelection(self).possible
+    configuration.hostLoss == nil ? [] : ReplicaSelection(self).eligible
   }
 
   /// The replicas whose last probe got no answer. They are probed until they return.

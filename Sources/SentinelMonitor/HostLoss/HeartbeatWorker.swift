@@ -13,13 +13,15 @@ struct HeartbeatWorker {
   enum Input: Sendable {
     /// - Parameter isUrgent: Whether an incident is in progress, so that even an idle host must ping.
     case watch(Set<NodeAddress>, isUrgent: Bool)
-    case opened(NodeAddress, Link?)
-    case connectionAnswered(NodeAddress)
+    case opened(NodeAddress, Link)
+    case notOpened(NodeAddress, retryMilliseconds: Int64)
+    case connected(NodeAddress, Heartbeat.ConnectionResult)
     case tick
   }
 
   struct Link: Sendable {
     let connection: RESPConnection
+    let peer: SocketAddress
     let replies: ReplyCounter
   }
 
@@ -81,13 +83,15 @@ struct HeartbeatWorker {
         masters[address] = .closed(retryAt: now)
       }
     case .opened(let address, let link):
-      guard case .opening? = masters[address] else { return link?.connection.close() ?? () }
-      masters[address] =
-        link.map { .open($0, Heartbeat(master: address, timing: timing, nowMilliseconds: now)) }
-        ?? .closed(retryAt: now + Backoff.jittered(Self.reopenMilliseconds))
-    case .connectionAnswered(let address):
+      guard case .opening? = masters[address] else { return link.connection.close() }
+      masters[address] = .open(
+        link, Heartbeat(master: address, timing: timing, nowMilliseconds: now))
+    case .notOpened(let address, let delay):
+      guard case .opening? = masters[address] else { return }
+      masters[address] = .closed(retryAt: now + Backoff.jittered(delay))
+    case .connected(let address, let result):
       guard case .open(let link, var heartbeat)? = masters[address] else { return }
-      let actions = heartbeat.connectionAnswered()
+      let actions = heartbeat.connected(result)
       masters[address] = .open(link, heartbeat)
       for action in actions { perform(action, address, link) }
     case .tick: break
@@ -103,11 +107,7 @@ struct HeartbeatWorker {
       case .closed(let retryAt): if SentinelMonitor.nowMilliseconds >= retryAt { open(address) }
       case .open(let link, var heartbeat):
         let replyCount = link.replies.count.load(ordering: .relaxed)
-        guard let socket = await link.connection.socketState(replyCount: replyCount) else {
-          inbox.post(.hostLoss(.silenceEnded(address)))
-          perform(.replaceConnection, address, link)
-          continue
-        }
+        let socket = await link.connection.socketState(replyCount: replyCount)
         let now = SentinelMonitor.nowMilliseconds
         let actions = heartbeat.tick(socket, isActive: isActive, nowMilliseconds: now)
         masters[address] = .open(link, heartbeat)
@@ -134,11 +134,13 @@ struct HeartbeatWorker {
     switch action {
     case .ping: link.connection.send(["PING"])
     case .connect:
-      link.connection.probePeer { [inputs] in inputs.yield(.connectionAnswered(address)) }
+      ConnectionProbe.start(to: link.peer, on: group.next()) { [inputs] in
+        inputs.yield(.connected(address, $0))
+      }
     case .report(let event): inbox.post(.hostLoss(event))
     case .replaceConnection:
       link.connection.close()
-      masters[address] = .closed(retryAt: SentinelMonitor.nowMilliseconds + 100)
+      masters[address] = .closed(retryAt: SentinelMonitor.nowMilliseconds)
     }
   }
 
@@ -147,13 +149,24 @@ struct HeartbeatWorker {
     Task(executorPreference: LoopExecutor(group.next())) { [configuration, group, inputs] in
       var dialer = Dialer(node: address, .heartbeat, configuration, group)
       let replies = ReplyCounter()
-      // Even an error reply comes from a live host.
-      let connection = try? await dialer.open(onPush: { _ in
-        replies.count.add(1, ordering: .relaxed)
-        return true
-      })
-      let link = connection.map { Link(connection: $0, replies: replies) }
-      if case .terminated = inputs.yield(.opened(address, link)) { connection?.close() }
+      var delay = Self.reopenMilliseconds
+      do throws(ConnectionError) {
+        // Even an error reply comes from a live host.
+        let connection = try await dialer.open(onPush: { _ in
+          replies.count.add(1, ordering: .relaxed)
+          return true
+        })
+        if let peer = connection.channel.remoteAddress {
+          let link = Link(connection: connection, peer: peer, replies: replies)
+          if case .enqueued = inputs.yield(.opened(address, link)) { return }
+        }
+        connection.close()
+      } catch {
+        if case .authentication = error.failure {
+          delay = configuration.timings.refusedBackoffMilliseconds
+        }
+      }
+      inputs.yield(.notOpened(address, retryMilliseconds: delay))
     }
   }
 }

@@ -27,7 +27,8 @@ struct LinkQueryWorker: Sendable {
         connection.failed(error)
         link = .unknown(error.failure.reason)
       }
-      inbox.post(.hostLoss(.replicaAnswered(query, link)))
+      let roundTrip = await connection.roundTripMilliseconds
+      inbox.post(.hostLoss(.replicaAnswered(query, link, roundTripMilliseconds: roundTrip)))
     }
     connection.close()
   }
@@ -48,7 +49,8 @@ extension ReplicationLink {
       return
     }
     switch (role[3].text, address, role[4].clampedInteger) {
-    case ("connect", _, _), ("connecting", _, _): self = .connecting
+    case ("connect", _, _): self = .failed
+    case ("connecting", _, _): self = .connecting
     case ("connected", let address?, let offset?):
       self = .open(localAddress: String(address), offset: UInt64(clamping: offset))
     case ("connected", _, _): self = .unknown("CLIENT LIST does not show its replication link")

@@ -10,6 +10,7 @@ import Testing
     var heartbeat: Heartbeat
     var isActive = true
     var (replies, acknowledges, accepts) = (true, true, true)
+    var (isClosed, isRefusing) = (false, false)
     var retransmissionCount: UInt32 = 0
     var actions: [Heartbeat.Action] = []
     private var acknowledgedAt: Int64 = 10_000
@@ -29,11 +30,12 @@ import Testing
         let socket = Heartbeat.Socket(
           millisecondsSinceAcknowledgment: now - acknowledgedAt, roundTripMilliseconds: 1,
           retransmissionCount: retransmissionCount, replyCount: replyCount)
-        let step = heartbeat.tick(socket, isActive: isActive, nowMilliseconds: now)
+        let step = heartbeat.tick(isClosed ? nil : socket, isActive: isActive, nowMilliseconds: now)
         actions += step
         if step.contains(.ping), acknowledges { acknowledgedAt = now }
         if step.contains(.ping), replies { replyCount += 1 }
-        if step.contains(.connect), accepts { actions += heartbeat.connectionAnswered() }
+        if step.contains(.connect), accepts { actions += heartbeat.connected(.accepted) }
+        if step.contains(.connect), isRefusing { actions += heartbeat.connected(.refused) }
       }
       now = end
     }
@@ -91,6 +93,20 @@ import Testing
     connection.actions = []
     connection.run(for: 2000)
     #expect(connection.silences == [])
+  }
+
+  @Test func aHostThatDisappearsAfterItsProcessIsSilent() throws {
+    var connection = try Connection()
+    connection.cut()
+    (connection.isClosed, connection.isRefusing) = (true, true)
+    connection.run(for: 300)
+    #expect(connection.actions == [.connect, .connect, .connect])
+    connection.isRefusing = false
+    connection.run(for: 1000)
+    #expect(connection.silences.last?.isConnectionClosed == true)
+    connection.accepts = true
+    connection.run(for: 200)
+    #expect(connection.actions.suffix(2) == [.report(.silenceEnded(nodeA)), .replaceConnection])
   }
 
   @Test func aStallRestartsTheSilence() throws {

@@ -39,7 +39,8 @@ import Testing
           }
           if detector.isLost { return now }
           for answer in pending where answer.at <= now {
-            detector.replicaAnswered(answer.query, answer.link, now: now)
+            detector.replicaAnswered(
+              answer.query, answer.link, roundTripMilliseconds: latency, now: now)
           }
           pending.removeAll { $0.at <= now }
         }
@@ -78,6 +79,26 @@ import Testing
     var incident = try Incident()
     incident.link = { _, _, _ in .connecting }
     #expect(incident.run() == 600 && incident.closedAt.isEmpty)
+  }
+
+  /// A replica with a wrong `masterauth` reaches the master, and still fails to reconnect.
+  @Test(arguments: [false, true]) func aQuickFailureCountsOnlyIfThisHostFailsQuicklyToo(
+    isUnreachable: Bool
+  ) throws {
+    var incident = try Incident()
+    incident.silence.isUnreachable = isUnreachable
+    incident.link = { _, _, closedAt in
+      closedAt == nil ? .open(localAddress: "first", offset: 100) : .failed
+    }
+    #expect(incident.run() == (isUnreachable ? 600 : nil))
+  }
+
+  @Test(arguments: [ReplicationLink.failed, .open(localAddress: "first", offset: 100)])
+  func afterAClosedConnectionTheMasterMustHaveClosedTheLinksToo(link: ReplicationLink) throws {
+    var incident = try Incident()
+    incident.silence.isConnectionClosed = true
+    incident.link = { _, _, _ in link }
+    #expect(incident.run() == (link == .failed ? 600 : nil) && incident.closedAt.isEmpty)
   }
 
   @Test func aReplicaThatReceivesDataIsNotDisturbed() throws {

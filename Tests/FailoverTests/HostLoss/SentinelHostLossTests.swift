@@ -70,6 +70,7 @@ import Testing
 
   @Test mutating func requestsWaitUntilTheSilenceEndsAndASentinelConfirmsTheMaster() {
     start()
+    driver.silent.insert(Self.a)
     let silence = HostSilence(sinceMilliseconds: driver.now - 150, checkedMilliseconds: driver.now)
     driver.send(hostLoss: .silent(Self.a, silence))
     #expect(driver.view.state == .waiting(reason: "\(Self.a): its host is silent"))
@@ -78,6 +79,31 @@ import Testing
     #expect(!driver.isServing)
     driver.poll(2, names: Self.a)
     #expect(driver.isServing && driver.view.generation == 1)
+  }
+
+  @Test mutating func aMasterThatReturnsJustAfterTheRequestGetsNoWrites() {
+    start()
+    let delay = loseHost()
+    #expect(delay != nil)
+    driver.send(hostLoss: .silenceEnded(Self.a))
+    let published = driver.views.count
+    driver.pass(250) { $0.pollAll(names: Self.a) }
+    driver.announce(1, "+try-failover", FenceTests.aboutA)
+    driver.select()
+    driver.pass(500)
+    #expect(driver.views[published...].allSatisfy { !$0.isServing || $0.isFenced })
+  }
+
+  /// The heartbeat stays with one IP address, but the master's name may lead to another by now.
+  @Test mutating func anAnsweredProbeEndsTheSilence() {
+    start()
+    let since = driver.now
+    driver.pass(4000) { driver in
+      let silence = HostSilence(sinceMilliseconds: since, checkedMilliseconds: driver.now)
+      driver.send(hostLoss: .silent(Self.a, silence))
+      driver.poll(1, names: Self.a)
+    }
+    #expect(driver.isServing)
   }
 
   @Test mutating func itIsOffByDefault() {
@@ -132,6 +158,7 @@ import Testing
 
   @Test mutating func aHostThatSeesTheFailoverFirstAlsoReportsACrash() {
     start()
+    driver.silent.insert(Self.a)
     driver.announce(1, "+try-failover", FenceTests.aboutA)
     #expect(driver.timelines.last?.kind == .planned)
     let silence = HostSilence(sinceMilliseconds: driver.now - 150, checkedMilliseconds: driver.now)
