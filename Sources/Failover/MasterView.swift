@@ -91,6 +91,9 @@ public struct MasterView: Sendable, Equatable {
   /// Whether locks may be granted: the master is confirmed and no failover is pending.
   public var allowsLocks: Bool { state == .serving(isProvisional: false) && !isFenced }
 
+  /// Whether this many promotable replicas are known to be up and replicating.
+  package func hasReplicas(atLeast count: Int) -> Bool { availableReplicaCount ?? 0 >= count }
+
   /// Whether requests may be sent to the node of this generation.
   public var isServing: Bool {
     switch state {

@@ -5,21 +5,32 @@ import Systemd
 
 /// The masters that have too few replicas for `durability.replicas: in-sync`.
 struct ReplicaShortage: Equatable {
-  private let masters: [NodeAddress]
+  /// By the index of their shard.
+  private var masters: [Int: NodeAddress] = [:]
   private let minReplicas: Int
 
   /// Returns nil if every master in use has enough replicas, or the setting is not in use.
-  init?(_ status: TrackerStatus, _ durability: Settings.Durability) {
+  ///
+  /// - Parameter last: A shortage that continues for each shard whose replicas cannot be counted
+  ///   now, as while it has no master.
+  init?(
+    _ status: TrackerStatus, _ durability: Settings.Durability, after last: ReplicaShortage? = nil
+  ) {
     guard durability.isInSync else { return nil }
-    let needed = max(1, durability.minReplicas)
     minReplicas = durability.minReplicas
-    masters = (status.cluster?.owners.map(\.view) ?? [status.view]).compactMap { view in
-      view.isServing && view.availableReplicaCount ?? needed < needed ? view.address : nil
+    for (index, view) in status.cluster?.owners.map({ ($0.index, $0.view) }) ?? [(0, status.view)] {
+      if !view.isServing || view.availableReplicaCount == nil {
+        masters[index] = last?.masters[index]
+      } else if !view.hasReplicas(atLeast: max(1, minReplicas)) {
+        masters[index] = view.address
+      }
     }
     if masters.isEmpty { return nil }
   }
 
-  private var place: String { masters.map(\.description).joined(separator: ", ") }
+  private var place: String {
+    masters.sorted { $0.key < $1.key }.map(\.value.description).joined(separator: ", ")
+  }
 
   /// Why writes wait; nil if they continue unprotected.
   var pauseReason: String? {

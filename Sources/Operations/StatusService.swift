@@ -49,7 +49,8 @@ package struct StatusService: Service {
   }
 
   private func logReplicaShortage(after last: inout ReplicaShortage?) {
-    let current = daemon.replicaShortage
+    let durability = daemon.live.current.durability
+    let current = ReplicaShortage(daemon.monitor.status, durability, after: last)
     if let event = ReplicaShortage.event(from: last, to: current) { daemon.events.post(event) }
     last = current
   }

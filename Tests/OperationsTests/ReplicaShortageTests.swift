@@ -7,17 +7,18 @@ import Testing
 @testable import Operations
 
 @Suite struct ReplicaShortageTests {
-  private func shortage(available: Int?, minReplicas: Int, isInSync: Bool = true)
-    -> ReplicaShortage?
-  {
+  private func shortage(
+    available: Int?, minReplicas: Int, isInSync: Bool = true, isServing: Bool = true,
+    after last: ReplicaShortage? = nil
+  ) -> ReplicaShortage? {
     var view = MasterView(
       generation: 1, address: NodeAddress(host: "10.0.0.1", port: 6379), runID: "a",
-      state: .serving(isProvisional: false))
+      state: isServing ? .serving(isProvisional: false) : .waiting(reason: "no answer"))
     view.availableReplicaCount = available
     var durability = Settings().durability
     (durability.mode, durability.usesInSyncSet) = (.replicated, isInSync)
     durability.minReplicas = minReplicas
-    return ReplicaShortage(TrackerStatus(view: view), durability)
+    return ReplicaShortage(TrackerStatus(view: view), durability, after: last)
   }
 
   @Test func itSaysWhatHappensToWritesAndNamesTheMaster() {
@@ -27,6 +28,14 @@ import Testing
     #expect(shortage(available: 1, minReplicas: 2)?.trouble.part == "durability.minReplicas")
     #expect(shortage(available: 1, minReplicas: 1) == nil)
     #expect(shortage(available: 0, minReplicas: 1, isInSync: false) == nil)
+  }
+
+  @Test func losingTheMasterDoesNotEndAShortage() {
+    let short = shortage(available: 0, minReplicas: 1)
+    let lost = shortage(available: 0, minReplicas: 1, isServing: false, after: short)
+    #expect(ReplicaShortage.event(from: short, to: lost) == nil)
+    #expect(shortage(available: 0, minReplicas: 1, isServing: false) == nil)
+    #expect(shortage(available: 1, minReplicas: 1, after: lost) == nil)
   }
 
   @Test func onlyChangesAreLogged() {

@@ -175,12 +175,24 @@ struct HeldReplies {
   ) -> Bool {
     let answer = barrier.answered(reply, at: now)
     if let progress = answer?.progress { lag.observe(offset: progress.offset, at: now) }
+    let lacksReplica = recordProgress(answer, view)
+    updateGate(answer, view, at: now)
+    // A round that ended early only needs to be repeated for more replicas.
+    isReportDue =
+      (lacksReplica || gate.isWanted(at: now)) && answer?.hasTimedOut == true
+      && lag.shouldReport(at: now)
+    return answer != nil
+  }
+
+  /// Applies a round to the replies that it covers. Returns whether an in-sync one still waits.
+  private mutating func recordProgress(_ answer: Barrier.Answer?, _ view: MasterView) -> Bool {
     var last: HeldReply?
     var lacksReplica = false
     // After a full synchronization, a replica takes a second or two to begin acknowledging.
     let isAnyJoining = answer?.progress?.replicas.contains { $0.offset == 0 } ?? false
     for index in items.indices where items[index].number < barrier.coveredBelow {
       var progress = items[index].progress
+      var isJudged = false
       progress.reachedCount = max(progress.reachedCount, answer?.count ?? -1)
       if let found = answer?.progress, items[index].needsIdentities(replication) {
         progress.offset = progress.offset ?? found.offset
@@ -190,11 +202,9 @@ struct HeldReplies {
           // Writes of the same round share their result.
           progress.isOnPromotable = last.progress.isOnPromotable
           progress.coverage = last.progress.coverage
-          items[index].progress = progress
         } else {
           judge(&progress, of: items[index], found.replicas, view)
-          items[index].progress = progress
-          last = items[index]
+          isJudged = true
         }
       }
       if items[index].replicas == .inSync, !progress.isOnPromotable {
@@ -204,13 +214,9 @@ struct HeldReplies {
         lacksReplica = true
       }
       items[index].progress = progress
+      if isJudged { last = items[index] }
     }
-    updateGate(answer, view, at: now)
-    // A round that ended early only needs to be repeated for more replicas.
-    isReportDue =
-      (lacksReplica || gate.isWanted(at: now)) && answer?.hasTimedOut == true
-      && lag.shouldReport(at: now)
-    return answer != nil
+    return lacksReplica
   }
 
   private mutating func judge(

@@ -29,11 +29,11 @@ struct ReplicaGate {
   ) {
     let count = view.availableReplicaCount ?? 0
     let before = view.generation == previous.generation ? previous.availableReplicaCount ?? 0 : -1
+    let hasEnough = view.hasReplicas(atLeast: minReplicas)
     // While writes wait, the rounds know better: a replica is online before it acknowledges.
-    let hasRecovered =
-      count > before && count >= minReplicas && !(isWanted(at: now) && coverage != nil)
+    let hasRecovered = count > before && hasEnough && !(isWanted(at: now) && coverage != nil)
     if before < 0 || hasRecovered { self = ReplicaGate() }
-    if count != before, count < minReplicas { close() }
+    if count != before, !hasEnough { close() }
   }
 
   /// A write waits, at most until this time.
