@@ -45,14 +45,20 @@ public struct LinkReport: Hashable, Sendable {
   public var generation: UInt64
   /// What was seen.
   public var event: LinkEvent
-  /// Whether writes wait for a replica, so that the view of the replicas may be outdated. This is
-  /// not an event, because a new case in ``LinkEvent`` would break exhaustive switches.
-  package private(set) var isAwaitingReplica = false
+  /// What the worker asks for. These are not events, because a new case in ``LinkEvent`` would
+  /// break exhaustive switches.
+  package private(set) var request: Request?
 
-  package static func awaitingReplica(generation: UInt64) -> LinkReport {
-    var report = LinkReport(generation: generation, event: .ready)
-    report.isAwaitingReplica = true
-    return report
+  package enum Request: Hashable, Sendable {
+    /// Writes wait for a replica, so the view of the replicas may be outdated.
+    case replicas
+    /// No replica renews the write lease, so the sentinels must confirm the master.
+    case confirmation
+  }
+
+  package init(generation: UInt64, request: Request) {
+    self.init(generation: generation, event: .ready)
+    self.request = request
   }
 
   /// Creates a report.

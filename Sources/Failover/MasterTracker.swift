@@ -324,7 +324,8 @@ public struct MasterTracker: Tracker {
       effects.becomeUrgent()
     case .wasQuiet: publisher.acknowledge(at: now)
     case .ready:
-      guard report.isAwaitingReplica else { return }
+      if report.request == .confirmation { publisher.requestConfirmation(at: now, &effects) }
+      guard report.request == .replicas else { return }
       sentinels.refreshReplicaLists(at: now, &effects)
       for replica in input().replicasCheckedForSilence { effects.probe(replica) }
     case .closed, .connectFailed, .timedOut, .readOnly, .notMaster, .loading, .busy, .runIDChanged,

@@ -34,6 +34,11 @@ public struct MasterView: Sendable, Equatable {
   var shardReplicas: ShardReplicas?
   /// How many promotable replicas were up and replicating when last checked; nil if unknown.
   package var availableReplicaCount: Int?
+  /// When a majority of the voters that named this master was asked, in milliseconds of the
+  /// monotonic clock. It advances only on a worker's request, and renews the write lease.
+  package var confirmedMilliseconds = Int64.min
+  /// Whether workers keep asking for that confirmation in vain, and so hold replies to writes.
+  package var isConfirmationOverdue = false
   /// The ``FailoverTimeline/number`` of the current or last failover; 0 before the first.
   public var failoverNumber: UInt64
   /// When a worker last asked for an up-to-date view, in milliseconds of the monotonic clock. This

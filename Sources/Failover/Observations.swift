@@ -182,6 +182,8 @@ public struct SentinelPoll: Hashable, Sendable {
   public var isTilted: Bool?
   /// How many replicas the list omits because they have `replica-announced no`.
   package var unannouncedCount = 0
+  /// When it was sent, in milliseconds of the monotonic clock; nil if at the last request.
+  package var sentMilliseconds: Int64?
 
   /// Creates a poll.
   public init(

@@ -62,6 +62,8 @@ struct ReplicaShortage: Equatable {
 }
 
 extension Snapshot {
-  /// Why the shortage of replicas makes writes wait; nil if it does not.
-  var replicaPause: String? { ReplicaShortage(monitor, settings.durability)?.pauseReason }
+  /// Why writes wait for replicas; nil if they do not.
+  var replicaPause: String? {
+    ReplicaShortage(monitor, settings.durability)?.pauseReason ?? WriteLeaseLapse(monitor)?.reason
+  }
 }

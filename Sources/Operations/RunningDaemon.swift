@@ -40,12 +40,14 @@ package struct RunningDaemon: Sendable {
     return gateway.refusedDatabases.filter { named.contains($0.number) }
   }
 
-  var replicaShortage: ReplicaShortage? { ReplicaShortage(monitor.status, live.current.durability) }
-
-  /// The recorded faults, a shortage of replicas, and a rotated password that Redis rejects.
+  /// The recorded faults, a shortage of replicas, a missing write lease, and a rotated password
+  /// that Redis rejects.
   var currentTroubles: [Troubles.Trouble] {
     let part = "redis.passwordFile"
-    let recorded = troubles.all + [replicaShortage?.trouble].compactMap { $0 }
+    let status = monitor.status
+    let shortage = ReplicaShortage(status, live.current.durability)
+    let recorded =
+      troubles.all + [shortage?.trouble, WriteLeaseLapse(status)?.trouble].compactMap { $0 }
     guard gateway.isPasswordRejected, !recorded.contains(where: { $0.part == part }) else {
       return recorded
     }

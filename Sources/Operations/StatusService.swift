@@ -36,11 +36,14 @@ package struct StatusService: Service {
     var failing: [FailureCause] = []
     var announced: UInt64 = 0
     var shortage: ReplicaShortage?
+    var lapse: WriteLeaseLapse?
     for await _ in daemon.monitor.turns {
       // Files are checked even while nothing connects: a broken file must be known before a
       // failover.
       for one in files { one.look() }
-      logReplicaShortage(after: &shortage)
+      let status = daemon.monitor.status
+      logReplicaShortage(status, after: &shortage)
+      logWriteLeaseLapse(status, after: &lapse)
       await announce(after: &announced, waiting: waiting)
       let line = await statusLine(&waiting, &failing, &rounds)
       if line != last { Notify.status(line) }
@@ -48,9 +51,14 @@ package struct StatusService: Service {
     }
   }
 
-  private func logReplicaShortage(after last: inout ReplicaShortage?) {
-    let durability = daemon.live.current.durability
-    let current = ReplicaShortage(daemon.monitor.status, durability, after: last)
+  private func logWriteLeaseLapse(_ status: TrackerStatus, after last: inout WriteLeaseLapse?) {
+    let current = WriteLeaseLapse(status)
+    if let event = WriteLeaseLapse.event(from: last, to: current) { daemon.events.post(event) }
+    last = current
+  }
+
+  private func logReplicaShortage(_ status: TrackerStatus, after last: inout ReplicaShortage?) {
+    let current = ReplicaShortage(status, daemon.live.current.durability, after: last)
     if let event = ReplicaShortage.event(from: last, to: current) { daemon.events.post(event) }
     last = current
   }

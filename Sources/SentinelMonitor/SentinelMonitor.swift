@@ -99,7 +99,7 @@ public final class SentinelMonitor: Sendable {
   /// Reports what a worker observed on a link. Callable from any thread; never blocks.
   public func report(_ report: LinkReport) {
     // Trackers ignore this event, and every link sends it after each failover.
-    guard report.event != .ready || report.isAwaitingReplica else { return }
+    guard report.event != .ready || report.request != nil else { return }
     guard report.event == .wasQuiet else { return inbox.post(.linkReported(report)) }
     barrier.raise()
   }

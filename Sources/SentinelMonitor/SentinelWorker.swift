@@ -38,10 +38,12 @@ struct SentinelWorker: Sendable {
       handshake: SentinelPoll.handshake)
     for await request in requests {
       do throws(ConnectionError) {
+        let sentAt = SentinelMonitor.nowMilliseconds
         let replies = try await connection.ask(
           SentinelPoll.commands(masterName: masterName, withLists: request.withLists),
           timeoutMilliseconds: configuration.timings.queryTimeoutMilliseconds)
-        let poll = try SentinelPoll(address: address, replies: replies)
+        var poll = try SentinelPoll(address: address, replies: replies)
+        poll.sentMilliseconds = sentAt
         inbox.post(.sentinelPolled(poll))
         // A subscribed connection cannot send AUTH. Polls cover the moment in which it is replaced.
         if await connection.reauthenticate() { subscription.close() }

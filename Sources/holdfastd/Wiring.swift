@@ -82,6 +82,7 @@ struct Wiring {
     proxy.usesInSyncSet = settings.durability.usesInSyncSet
     proxy.minReplicas = settings.durability.minReplicas
     proxy.knowsReplicas = settings.redis.address == nil
+    proxy.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     if settings.cluster.isEnabled {
       proxy.cluster = ClusterOptions(foldsDatabases: settings.cluster.databases == .fold)
     }

@@ -218,6 +218,10 @@ package struct ClusterTracker: Sendable {
     switch report {
     case .staleView(let index):
       if table[index] != nil { scheduler.viewIsStale(shard: index) }
+    case .confirmationWanted(let index):
+      guard publishers.indices.contains(index) else { return }
+      let input = ClusterInput(members: members, table: table, now: now)
+      publishers[index].requestConfirmation(input, &probes)
     case .link(let index, let link):
       if case .stoodStill = link.event {
         stalled(&notes)

@@ -49,4 +49,6 @@ package enum ClusterReport: Hashable, Sendable {
   /// This shard's master answered `MOVED` or `CLUSTERDOWN`, or redirected to an unknown node, so
   /// the view may be outdated.
   case staleView(shard: Int)
+  /// No replica renews this shard's write lease, so the masters must confirm its master.
+  case confirmationWanted(shard: Int)
 }

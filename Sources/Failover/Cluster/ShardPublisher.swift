@@ -18,8 +18,16 @@ struct ShardPublisher {
   private var isStalled = false
   /// Since when the master has answered its probes.
   private var answeringSince: Int64?
+  private var confirmation = VoterConfirmation()
 
   mutating func stalled() { (isStalled, isNewlyPromoted) = (isStalled || view.isServing, false) }
+
+  mutating func requestConfirmation(_ input: ClusterInput, _ probes: inout ClusterProbes) {
+    guard confirmation.request(at: input.now) else { return }
+    for voter in input.voters {
+      probes.requestTopology(voter.address, spacing: VoterConfirmation.spacingMilliseconds)
+    }
+  }
 
   /// Marks the index as unused.
   mutating func vacate(reason: String) {
@@ -42,7 +50,9 @@ struct ShardPublisher {
       isNewlyPromoted = masterID != nil && master.id != masterID
       (masterID, view.address, view.runID) = (master.id, master.address, nil)
       view.generation += 1
+      confirmation = VoterConfirmation()
     }
+    confirmation.update(&view, at: input.now) { input.confirmingVotes(for: shard, probes) }
     view.runID = view.runID ?? runID
     if probes.failure(of: master) != nil { isNewlyPromoted = false }
     answeringSince = runID == nil ? nil : answeringSince ?? input.now

@@ -177,7 +177,8 @@ struct SentinelRecord {
       failoverState: reply.failoverState, quorum: reply.quorum,
       otherSentinels: reply.otherSentinels, downAfterMilliseconds: reply.downAfterMilliseconds,
       silentMilliseconds: reply.silentMilliseconds,
-      failoverTimeoutMilliseconds: reply.failoverTimeoutMilliseconds, receivedAt: input.now)
+      failoverTimeoutMilliseconds: reply.failoverTimeoutMilliseconds, receivedAt: input.now,
+      askedAt: poll.sentMilliseconds ?? polledAt)
   }
 
   mutating func failed(_ failure: ProbeFailure, _ effects: inout Effects) {

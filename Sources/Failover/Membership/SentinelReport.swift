@@ -18,6 +18,8 @@ struct SentinelReport: Equatable {
   var silentMilliseconds: Int64
   var failoverTimeoutMilliseconds: Int64
   var receivedAt: Int64
+  /// When the poll was sent. The report may be that old.
+  var askedAt = Int64.min
 
   var claim: Claim { Claim(address: master, epoch: epoch) }
   var isMasterDown: Bool { !flags.isDisjoint(with: [.subjectivelyDown, .objectivelyDown]) }

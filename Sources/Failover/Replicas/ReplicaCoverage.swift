@@ -25,6 +25,23 @@ extension MasterView {
     roster.map { $0.evidence != .current } ?? shardReplicas?.isClusterDown ?? false
   }
 
+  /// False only if the master is known to have no replica that a failover could promote.
+  package var mayBeReplaced: Bool {
+    replicaCount > 0 || roster?.mayHavePromotable ?? (shardReplicas == nil)
+  }
+
+  /// Whether a replica is excluded from failovers by its configuration.
+  package var hasUnpromotableReplica: Bool {
+    roster?.hasUnpromotable ?? shardReplicas?.hasUnpromotable ?? false
+  }
+
+  /// Whether a replica that is not excluded from failovers has acknowledged this offset.
+  package func hasPromotableHolder(of offset: UInt64, _ connected: [ConnectedReplica]) -> Bool {
+    roster?.hasPromotableHolder(of: offset, connected)
+      ?? shardReplicas?.hasPromotableHolder(of: offset, connected)
+      ?? connected.contains { $0.hasReached(offset) }
+  }
+
   /// How far a write has reached the in-sync set; nil if the replicas are not known.
   ///
   /// The set is not stored. It follows from the servers' latest reports, so hosts need not agree.

@@ -90,10 +90,21 @@ package struct ReplicaRoster: Sendable, Equatable {
 
   /// Whether a replica that can be promoted has reached `offset`, or no such replica exists.
   package func isOnAnyPromotable(_ offset: UInt64, _ connected: [ConnectedReplica]) -> Bool {
-    let members = lists.flatMap(\.members)
-    let excluded = members.filter { $0.priority == 0 }.flatMap(\.addresses)
-    return !members.contains { $0.priority > 0 }
-      || connected.contains { $0.hasReached(offset) && !excluded.contains($0.address) }
+    !lists.contains { $0.members.contains { $0.priority > 0 } }
+      || hasPromotableHolder(of: offset, connected)
+  }
+
+  func hasPromotableHolder(of offset: UInt64, _ connected: [ConnectedReplica]) -> Bool {
+    let excluded = lists.flatMap(\.members).filter { $0.priority == 0 }.flatMap(\.addresses)
+    return connected.contains { $0.hasReached(offset) && !excluded.contains($0.address) }
+  }
+
+  /// False only if the last lists of a majority have no replica that could be promoted.
+  var mayHavePromotable: Bool {
+    var lists = lists
+    if case .outdated(let others) = evidence { lists += others }
+    return evidence == .minority
+      || lists.contains { $0.unidentifiedCount > 0 || $0.members.contains { $0.priority > 0 } }
   }
 
   /// Which replicas that Sentinel could promote have reached `offset`, and which ones need to.

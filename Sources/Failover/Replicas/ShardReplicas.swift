@@ -33,6 +33,13 @@ struct ShardReplicas: Sendable, Equatable {
   /// How many replicas could be elected now, if they are connected to the master.
   var availableCount: Int { members.count { $0.isPromotable && !$0.isDown } }
 
+  var hasUnpromotable: Bool { members.contains { !$0.isPromotable } }
+
+  func hasPromotableHolder(of offset: UInt64, _ connected: [ConnectedReplica]) -> Bool {
+    let online = connected.filter { $0.offset != nil }
+    return promotableCount(among: online.filter { $0.hasReached(offset) }, online) > 0
+  }
+
   func coverage(
     of offset: UInt64, _ connected: [ConnectedReplica], earlierOffset: UInt64
   ) -> ReplicaCoverage {

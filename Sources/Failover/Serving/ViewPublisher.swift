@@ -21,8 +21,9 @@ struct ViewPublisher {
   /// The last failover, if it was aborted and no other has started since.
   private var abort: (reason: String, retryAt: Int64)?
   private var impossibleSince: Int64?
+  private var confirmation = VoterConfirmation()
 
-  mutating func masterChanged() { gap = nil }
+  mutating func masterChanged() { (gap, confirmation) = (nil, VoterConfirmation()) }
   mutating func clearAbort() { abort = nil }
 
   mutating func failoverAborted(_ reason: String, by sentinel: SentinelRecord, _ now: Int64) {
@@ -34,6 +35,10 @@ struct ViewPublisher {
   /// A worker asked for an up-to-date view, so the next update publishes one.
   mutating func acknowledge(at now: Int64) {
     acknowledgedAt = MasterView.acknowledgement(at: now, after: acknowledgedAt)
+  }
+
+  mutating func requestConfirmation(at now: Int64, _ effects: inout Effects) {
+    if confirmation.request(at: now) { effects.pollAll() }
   }
 
   mutating func stalled(at now: Int64, _ effects: inout Effects) {
@@ -60,6 +65,7 @@ struct ViewPublisher {
     if let roster = next.roster, let master = input.generation?.lastIdentity {
       next.availableReplicaCount = min(roster.availableCount, master.replicaCount)
     }
+    confirmation.update(&next, at: input.now) { input.confirmingVotes }
     guard next != view else { return }
     if let fence = next.fence, fence.number != view.fence?.number {
       effects.log(.fenceRaised(number: fence.number, reason: fence.reason))

@@ -6,7 +6,7 @@ import Sessions
 
 // Replies to writes are held until the write is likely to survive: under a fence, until the replica
 // to be promoted has it; after a stall or an outage, until the master is verified; with
-// `replicated` durability, until enough replicas have it.
+// `replicated` durability, until enough replicas have it; without a write lease, until its renewal.
 extension Upstream {
   /// How long a reply waits for the master's verification, even if `failover.waitMilliseconds` is
   /// shorter. One slow command makes a probe fail, although the master is healthy.
@@ -48,10 +48,11 @@ extension Upstream {
     let needsReplicas =
       client.durability.isReplicated
       && !(awaitsReplicas(client) && due.kind == .client && reader.isRead(write))
-    guard isFenced || needsVerification || needsReplicas,
+    let needsWriteLease = lacksWriteLease && !(due.kind == .client && reader.isRead(write))
+    guard isFenced || needsVerification || needsReplicas || needsWriteLease,
       !hasWrittenNothing(due, reply, write)
     else { return complete(client, due, reply) }
-    hold(client, due, reply, write)
+    hold(client, due, reply, write, needsWriteLease: needsWriteLease)
   }
 
   /// Whether the reply shows that nothing was written, so that it need not be held.
@@ -72,7 +73,8 @@ extension Upstream {
   }
 
   private func hold(
-    _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, _ write: [UInt8]
+    _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, _ write: [UInt8],
+    needsWriteLease: Bool
   ) {
     context.budget.charge(client, write.count)
     var replicas: WritePolicy.Replicas?
@@ -83,10 +85,11 @@ extension Upstream {
       deadline = now + timeout
     }
     // The meter has already counted a command that was in flight when the master was lost.
-    let isWait = isFenced || stall.isCertain ?? !held.isMasterUnverified
+    let isWait = isFenced || stall.isCertain ?? !(held.isMasterUnverified || needsWriteLease)
     var item = HeldReply(
       due: due, purpose: .write, command: write, reply: Array(reply), generation: view.generation,
       arrivedMilliseconds: now, replicas: replicas, deadlineMilliseconds: deadline, isWait: isWait)
+    item.needsWriteLease = needsWriteLease
     item.transactionContent = client.pinned.transactionContent.content
     held.append(item)
   }
@@ -117,8 +120,12 @@ extension Upstream {
   private func release(_ item: HeldReply) {
     refundHeld(item)
     guard let client = clients[item.due.client] else { return }
-    if item.replicas == nil, item.isWait {
-      meter.waited(milliseconds: now - item.arrivedMilliseconds, for: .fence)
+    let waited = now - item.arrivedMilliseconds
+    // A routine renewal of the write lease takes at most one round.
+    if item.replicas == nil,
+      item.isWait || item.needsWriteLease && waited > Barrier.sliceMilliseconds
+    {
+      meter.waited(milliseconds: waited, for: .fence)
     }
     switch item.purpose {
     case .write: deliver(client, item)
@@ -147,7 +154,8 @@ extension Upstream {
       guard clients[item.due.client] != nil else { return true }
       guard held.end(of: item, waitMilliseconds: wait) <= now else { return false }
       // Such a reply is delivered even if unconfirmed, so it waits as long as a write can.
-      return !item.isInSyncWrite || !acknowledgesUnconfirmed(item) || item.latestEnd(wait) <= now
+      return !(item.isInSyncWrite || held.awaitsWriteLease(item)) || !acknowledgesUnconfirmed(item)
+        || item.latestEnd(wait) <= now
     }
   }
 
@@ -174,7 +182,8 @@ extension Upstream {
       case .write:
         meter.unreplicated()
         // The other side of a partition has neither the write nor the removal of the reply's data.
-        let isProbablyLost = item.isInSyncWrite && view.mayBeCutOff && acknowledgesUnconfirmed(item)
+        let mayBeCutOff = item.isInSyncWrite && view.mayBeCutOff || held.awaitsWriteLease(item)
+        let isProbablyLost = mayBeCutOff && acknowledgesUnconfirmed(item)
         if !isProbablyLost, operation(of: item.due)?.answersUnconfirmed == true || mustDeliver(item)
         {
           deliver(client, item)
@@ -204,7 +213,7 @@ extension Upstream {
   func receiveBarrierReply(_ kind: EntryKind, _ reply: UnsafeRawBufferPointer) {
     if kind == .barrierMark { return held.marked(reply) }
     let wasGateClosed = held.gate.isClosed
-    guard held.answered(reply, view, at: now) else { return }
+    guard held.answered(reply, view, at: now) else { return askVoters() }
     if held.isReportDue { requestReplicaView() }
     releaseHeld()
     if wasGateClosed, !held.gate.isClosed { resumeRequests() }
@@ -214,9 +223,26 @@ extension Upstream {
   /// Asks the control plane whether a replica that writes wait for has left the in-sync set.
   private func requestReplicaView() {
     guard configuration.cluster != nil else {
-      return report(.awaitingReplica(generation: view.generation))
+      return report(LinkReport(generation: view.generation, request: .replicas))
     }
     context.outbox.append(ClusterReport.staleView(shard: id.index))
+  }
+
+  /// Starts a renewal beside the write, so that its reply waits for at most one replica round trip.
+  @inline(never) func renewWriteLease(for client: Client) {
+    // The round that confirms a replicated write renews the write lease too.
+    guard !client.durability.isReplicated else { return }
+    held.wantWriteLease(at: now)
+    askReplicas()
+  }
+
+  /// Asks the control plane to renew the write lease, if the replicas do not.
+  private func askVoters() {
+    guard held.shouldAskVoters(at: now), view.isServing, !isFenced else { return }
+    guard configuration.cluster != nil else {
+      return report(LinkReport(generation: view.generation, request: .confirmation))
+    }
+    context.outbox.append(ClusterReport.confirmationWanted(shard: id.index))
   }
 
   /// Returns the unanswered writes that follow held ones, before their links are closed.
@@ -263,8 +289,9 @@ extension Upstream {
     }
   }
 
-  /// Starts a barrier round if a held reply needs one and none is in progress.
+  /// Starts a barrier round if a held reply or the write lease needs one and none is in progress.
   func askReplicas() {
+    if held.writeLease.isEnabled { askVoters() }
     guard let count = held.wantedReplicas(view, at: now) else { return }
     guard let link = pool.barrier else {
       makeBarrierLink()

@@ -46,7 +46,7 @@ final class Upstream: WorkerComponent {
   var pool: LinkPool
   /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
   var waiters = WaitLists()
-  var held = HeldReplies()
+  var held: HeldReplies
   var primed = PrimedState()
   var scriptLoads = ScriptLoads()
   /// When the master last rejected a command, or replaced another master.
@@ -60,7 +60,7 @@ final class Upstream: WorkerComponent {
     self.id = id
     self.context = context
     pool = LinkPool(upstream: id, table: context.links)
-    held.minReplicas = context.configuration.minReplicas
+    held = HeldReplies(context.configuration)
     if context.configuration.cluster != nil { held.useBarrierKeys(in: []) }
   }
 
@@ -73,6 +73,9 @@ final class Upstream: WorkerComponent {
 
   /// Whether writes must wait. Every write asks, and `view.isFenced` would be a cross-module call.
   var isFenced: Bool { held.isFenced }
+
+  /// Whether the replies to writes must be held until the write lease is renewed.
+  @inline(__always) var lacksWriteLease: Bool { held.writeLease.endMilliseconds <= now }
 
   /// Whether it can execute commands that name no key.
   var isUsable: Bool { ownsKeys && view.isServing }
@@ -192,6 +195,7 @@ final class Upstream: WorkerComponent {
   func noteWrite(_ client: Client) {
     client.writeGeneration = view.generation
     if stall.noteWrite(at: now) { requestFreshView() }
+    if held.writeLease.renewalMilliseconds <= now { renewWriteLease(for: client) }
   }
 
   /// Holds the replies to writes until the control plane has published its current view.

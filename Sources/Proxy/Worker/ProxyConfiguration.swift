@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 import Sessions
 import Wording
@@ -49,6 +50,8 @@ public struct ProxyConfiguration: Sendable {
   package var replicasNeededToWrite: Int { WritePolicy(self).isInSync ? minReplicas : 0 }
   /// False for a fixed address, where nothing says which replica a failover would promote.
   package var knowsReplicas = true
+  /// The times of the write lease; nil turns it off. It cannot change while a worker runs.
+  package var hostLoss: HostLossTiming?
   /// The maximum number of clients.
   public var clientsMax = 10_000
   /// The size limits for requests.

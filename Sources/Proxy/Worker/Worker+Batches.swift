@@ -100,6 +100,7 @@ extension Worker {
     guard !first.isError, !first.isPush, link.isReady, link.isShared, !link.isDiscarding,
       link.deferred.isEmpty, !upstream.held.isInspecting, let entry = link.queue.firstIfSent,
       entry.kind == .client, entry.tries == 0, !entry.isSilent,
+      !upstream.lacksWriteLease || entry.traffic == .read,
       let client = clients[entry.client],
       entry.position + UInt64(entry.answered) == client.order.answered
     else { return nil }

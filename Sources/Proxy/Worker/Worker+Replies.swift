@@ -84,7 +84,8 @@ extension Worker {
       return
     }
     guard let kind = link.queue.firstKind else { return upstream.closeLink(link, event: .closed) }
-    let write = upstream.held.isInspecting ? upstream.writeOfFirst(link, isError: isRefused) : nil
+    let isInspected = upstream.held.isInspecting || upstream.lacksWriteLease
+    let write = isInspected ? upstream.writeOfFirst(link, isError: isRefused) : nil
     if isRefused, !upstream.reauthenticator.isAuthReplyDue(link),
       upstream.errorHandler.interceptError(link, reply) || endRefusedRetry(link, reply)
         || hideRedirect(link, reply)

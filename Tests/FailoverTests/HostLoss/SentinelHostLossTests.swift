@@ -178,7 +178,7 @@ import Testing
 
   private mutating func awaitReplicas(answering: [Int] = [1, 2, 3]) {
     driver.now += 100
-    driver.send(.linkReported(.awaitingReplica(generation: driver.view.generation)))
+    driver.send(.linkReported(LinkReport(generation: driver.view.generation, request: .replicas)))
     for number in answering { driver.poll(number, names: Self.a, replicas: Self.replicas) }
   }
 

@@ -33,6 +33,18 @@ import Testing
   }
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
+  func hostLoss(mode: Scenario.Mode) async {
+    var known = KnownFindings()
+    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 12 : 3)), exploring: 500) {
+      await Task.yield()
+      let scenario = Scenario(
+        seed: seed, mode: mode, usesInSyncSet: seed.isMultiple(of: 3), detectsHostLoss: true)
+      _ = simulate(scenario, &known)
+    }
+    known.record(certain: [])
+  }
+
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func theGeneralPathGivesTheSameReplies(mode: Scenario.Mode) {
     let seeds = TestRun.seeds(TestRun.isFull ? [2, 9, 22, 38] : [38], exploring: 100)
     expectSameRepliesWithoutFastPaths(seeds: seeds) { seed, usesFastPaths in

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Proxy
 import ProxyTestKit
 import RESP
@@ -137,6 +138,7 @@ extension ProxyConfiguration {
   fileprivate mutating func apply(_ settings: Scenario.Settings) {
     waitMilliseconds = settings.waitMilliseconds
     sparesMax = 2
+    hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     let timeout: Int64 = 500
     durability =
       switch settings.durability {

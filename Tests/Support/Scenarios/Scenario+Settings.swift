@@ -16,7 +16,9 @@ extension Scenario {
     package private(set) var durability: Durability
     package let rewrites: Rewrites
     package let waitMilliseconds: Int64
-    package let usesFastFailover: Bool
+    package private(set) var usesFastFailover: Bool
+    /// Above 0, this also turns on the write lease.
+    package private(set) var hostLossMilliseconds: Int64 = 0
     package let repointsReplicas: Bool
 
     init(_ mode: Mode, _ random: inout SeededGenerator) {
@@ -34,15 +36,20 @@ extension Scenario {
       durability = .inSync(minReplicas: replicas == 0 || seed.isMultiple(of: 4) ? 0 : 1)
     }
 
+    /// Turns on host loss detection, which requires fast failover. It draws nothing either.
+    mutating func detectHostLoss() { (usesFastFailover, hostLossMilliseconds) = (true, 600) }
+
     /// Whether a write can succeed only while the master has a replica.
     var needsReplica: Bool {
       minReplicasToWrite > 0 || ![.async, .inSync(minReplicas: 0)].contains(durability)
     }
 
     package var description: String {
-      "\(replicas) replicas, min-replicas-to-write \(minReplicasToWrite), \(durability), "
+      let hostLoss = hostLossMilliseconds > 0 ? ", host loss detection" : ""
+      return "\(replicas) replicas, min-replicas-to-write \(minReplicasToWrite), \(durability), "
         + "rewrites \(rewrites), wait \(waitMilliseconds) ms"
         + (usesFastFailover ? ", fast failover" : "") + (repointsReplicas ? ", repointing" : "")
+        + hostLoss
     }
   }
 }

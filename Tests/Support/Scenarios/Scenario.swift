@@ -14,12 +14,14 @@ package struct Scenario: Sendable, CustomStringConvertible {
   package let settings: Settings
   package private(set) var rounds: [[Fault]] = []
 
-  package init(seed: UInt64, mode: Mode, usesInSyncSet: Bool = false) {
+  package init(seed: UInt64, mode: Mode, usesInSyncSet: Bool = false, detectsHostLoss: Bool = false)
+  {
     var random = SeededGenerator(seed: seed)
     self.seed = seed
     self.mode = mode
     var settings = Settings(mode, &random)
     if usesInSyncSet { settings.useInSyncSet(seed: seed) }
+    if detectsHostLoss { settings.detectHostLoss() }
     self.settings = settings
     for _ in 0..<2 where (0..<shardCount).allSatisfy({ liveNodes(of: $0) > 0 }) {
       rounds.append(drawRound(&random))

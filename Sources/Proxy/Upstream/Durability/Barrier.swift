@@ -31,7 +31,7 @@ struct Barrier {
   private(set) var coveredBelow: UInt64 = 0
   private(set) var isUnderWay = false
   /// The replica count and start time of the last round.
-  private var asked: (count: Int, milliseconds: Int64) = (0, 0)
+  private(set) var asked: (count: Int, milliseconds: Int64) = (0, 0)
   /// What the last successful `WAIT` returned.
   private(set) var lastCount = 0
   /// Whether every online replica acknowledged the last round. The next one then saves the `INFO`

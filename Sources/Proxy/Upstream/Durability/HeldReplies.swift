@@ -16,12 +16,13 @@ struct HeldReplies {
   private var replication = ReplicationFacts()
   private var lag = ReplicaLag()
   private(set) var gate = ReplicaGate()
+  private(set) var writeLease: WriteLease
   /// Whether the current round began while the gate was closed.
   private var isProbing = false
   /// Whether the last round calls for a fresh view of the replicas.
   private(set) var isReportDue = false
   /// `durability.minReplicas`.
-  var minReplicas = 1
+  var minReplicas: Int
   private(set) var replicatedClients = 0
   private var inSyncClients = 0
   private(set) var provisional = ProvisionalWrites()
@@ -41,19 +42,25 @@ struct HeldReplies {
   private var replicatingMilliseconds: Int64 = .min
   private static let notYet = Int64.max / 2
 
+  init(_ configuration: ProxyConfiguration) {
+    writeLease = WriteLease(configuration.hostLoss)
+    minReplicas = configuration.minReplicas
+  }
+
   var isEmpty: Bool { items.isEmpty }
   func lastPosition(of client: ClientID) -> UInt64? {
     items.lazy.filter { $0.due.client == client }.map(\.due.position).max()
   }
   /// Whether replies are inspected individually.
   var isInspecting: Bool { isViewUncertain || replicatedClients > 0 }
-  var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty }
+  var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty || writeLease.isEnabled }
 
   mutating func follow(
     _ view: MasterView, after previous: MasterView, isStallSuspected: Bool, at now: Int64
   ) {
     replication.follow(view)
     gate.follow(view, after: previous, minReplicas: minReplicas, at: now)
+    writeLease.follow(view, after: previous, at: now)
     if view.generation != previous.generation { lag = ReplicaLag() }
     isFenced = view.isFenced
     if view.areReplicasAwaited || view.isProvisional {
@@ -94,11 +101,14 @@ struct HeldReplies {
   mutating func takeCertain(_ view: MasterView) -> [HeldReply] {
     guard !isViewStale else { return [] }
     let (generation, covered) = (view.generation, view.fence?.coveredMilliseconds)
-    return take { [isMasterUnverified, replication] item in
+    return take { [isMasterUnverified, replication, end = writeLease.endMilliseconds] item in
       guard item.generation == generation, item.wantedCount(replication) == nil else {
         return false
       }
-      guard let covered else { return item.replicas != nil || !isMasterUnverified }
+      guard let covered else {
+        return (item.replicas != nil || !isMasterUnverified) && !item.awaitsWriteLease(ending: end)
+      }
+      // The replica to be promoted has a covered write, which therefore needs no write lease.
       return item.purpose == .wait || item.arrivedMilliseconds < covered
     }
   }
@@ -132,6 +142,24 @@ struct HeldReplies {
     if isOverdue { gate.close() }
   }
 
+  // MARK: The write lease
+
+  func awaitsWriteLease(_ item: HeldReply) -> Bool {
+    item.awaitsWriteLease(ending: writeLease.endMilliseconds)
+  }
+
+  /// When the oldest reply that is held for the write lease arrived.
+  private func writeLeaseAwaitedSince(at now: Int64) -> Int64? {
+    guard now >= writeLease.endMilliseconds else { return nil }
+    return items.first(where: awaitsWriteLease)?.arrivedMilliseconds
+  }
+
+  mutating func wantWriteLease(at now: Int64) { writeLease.want(at: now) }
+
+  mutating func shouldAskVoters(at now: Int64) -> Bool {
+    writeLease.shouldAskVoters(awaitedSince: writeLeaseAwaitedSince(at: now), at: now)
+  }
+
   // MARK: Replicas
 
   /// Returns the replica count for the next round, or nil if none should start now.
@@ -139,7 +167,10 @@ struct HeldReplies {
   /// A round covers only answered writes, because Redis keeps no order between connections. A
   /// provisional master's replicas prove nothing: they lose its writes too if it is abandoned.
   func wantedReplicas(_ view: MasterView, at now: Int64) -> Int? {
-    guard barrier.mayAsk(at: now), !items.isEmpty || isProbeDue(at: now), !view.isProvisional else {
+    guard barrier.mayAsk(at: now) else { return nil }
+    let isAwaited = writeLeaseAwaitedSince(at: now) != nil
+    let ofWriteLease = writeLease.wantedReplicas(isAwaited: isAwaited, at: now)
+    guard !items.isEmpty || isProbeDue(at: now) || ofWriteLease != nil, !view.isProvisional else {
       return nil
     }
     let generation = view.generation
@@ -153,7 +184,7 @@ struct HeldReplies {
       }
     }
     // A logout that waits for a stalled replica must not delay writes that need fewer replicas.
-    if let count = ofWrites ?? ofConfirmations { return count }
+    if let count = ofWrites ?? ofWriteLease ?? ofConfirmations { return count }
     guard isProbeDue(at: now) else { return nil }
     return gate.coverage == nil ? max(minReplicas, 1) : barrier.lastCount + 1
   }
@@ -162,7 +193,9 @@ struct HeldReplies {
 
   mutating func ask(for count: Int, at now: Int64) -> [[UInt8]] {
     isProbing = inSyncClients > 0 && gate.isClosed
-    let identifiesReplicas = isProbing || items.contains { $0.needsIdentities(replication) }
+    let identifiesReplicas =
+      isProbing || writeLease.needsIdentities(at: now)
+      || items.contains { $0.needsIdentities(replication) }
     return barrier.ask(
       for: count, identifiesReplicas: identifiesReplicas, coveredBelow: self.count, at: now)
   }
@@ -175,6 +208,7 @@ struct HeldReplies {
   ) -> Bool {
     let answer = barrier.answered(reply, at: now)
     if let progress = answer?.progress { lag.observe(offset: progress.offset, at: now) }
+    writeLease.roundEnded(answer, askedAt: barrier.asked.milliseconds, view, at: now)
     let lacksReplica = recordProgress(answer, view)
     updateGate(answer, view, at: now)
     // A round that ended early only needs to be repeated for more replicas.

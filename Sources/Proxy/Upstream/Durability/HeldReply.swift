@@ -36,6 +36,8 @@ struct HeldReply {
   let deadlineMilliseconds: Int64
   /// Whether the delay counts as a wait, as opposed to a brief check within this process.
   let isWait: Bool
+  /// Whether the reply must have arrived within the write lease.
+  var needsWriteLease = false
   /// For `EXEC`, what the commands of the transaction return.
   var transactionContent = ReplyContent.acknowledgement
   /// The reply's number among all that were held: a barrier covers those with lower numbers.
@@ -43,6 +45,10 @@ struct HeldReply {
   var progress = Progress()
 
   var isInSyncWrite: Bool { purpose == .write && replicas == .inSync }
+
+  /// Whether the reply arrived after the write lease had ended. A renewal that was asked for later
+  /// covers it however long the answer takes, so a slow replica only delays it.
+  func awaitsWriteLease(ending end: Int64) -> Bool { needsWriteLease && arrivedMilliseconds >= end }
 
   /// Whether it matters which replicas have the write. An app's `WAIT` only counts them.
   func needsIdentities(_ replication: ReplicationFacts) -> Bool {
