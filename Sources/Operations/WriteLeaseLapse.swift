@@ -26,8 +26,8 @@ struct WriteLeaseLapse: Equatable {
         + "replicas.")
   }
 
-  /// The event to log when a lapse begins. Its end is not logged, because it need not be a recovery:
-  /// the master may be lost, or the writes may have stopped.
+  /// The event to log when a lapse begins. Its end is not logged, because it need not be a
+  /// recovery: the master may be lost, or the writes may have stopped.
   static func event(from old: WriteLeaseLapse?, to new: WriteLeaseLapse?) -> JournalEvent? {
     guard let new, old != new else { return nil }
     return JournalEvent(.replicaChanged, new.trouble.text, priority: .warning)

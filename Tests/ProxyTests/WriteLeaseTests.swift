@@ -249,6 +249,21 @@ import Testing
     #expect(shard.send("SET b 1", for: 200).isEmpty, "and then it must be renewed")
   }
 
+  @Test func anEarlyCutoverDoesNotPauseAgainBeforeItsConfirmation() {
+    let shard = Shard()
+    let next = FakeMaster(port: 6380, runID: "run-b")
+    next.replicaCount = 0
+    shard.rig.masters[next.port] = next
+    shard.publish {
+      ($0.generation, $0.runID) = ($0.generation + 1, next.runID)
+      $0.address = NodeAddress(host: "127.0.0.1", port: next.port)
+      $0.state = .serving(isProvisional: true)
+    }
+    #expect(shard.write(count: 50) == 50)
+    shard.publish { $0.state = .serving(isProvisional: false) }
+    #expect(shard.write(count: 50) == 20)
+  }
+
   @Test func anExpiredHoldIsUncertainButDeliversPoppedData() {
     let shard = Shard()
     shard.acknowledging = []

@@ -228,7 +228,7 @@ extension Upstream {
     context.outbox.append(ClusterReport.staleView(shard: id.index))
   }
 
-  /// Starts a renewal beside the write, so that its reply waits for at most one replica round trip.
+  /// Starts a renewal in parallel with the write, whose reply then waits for one round at most.
   @inline(never) func renewWriteLease(for client: Client) {
     // The round that confirms a replicated write renews the write lease too.
     guard !client.durability.isReplicated else { return }

@@ -25,7 +25,7 @@ struct WriteLease {
   private let timing: HostLossTiming?
   private var isNeeded = false
   private var confirmedAt = Int64.min / 2
-  /// Whether the master has replaced another one, and has not been served yet.
+  /// Whether the master has replaced another one, and has not been confirmed yet.
   private var isSuccessor = false
   private var wantedUntil = Int64.min
   private var requestedAt = Int64.min / 2
@@ -56,13 +56,14 @@ struct WriteLease {
       self = WriteLease(timing)
       isSuccessor = previous.address != nil
     }
-    isNeeded = view.mayBeReplaced
+    // Nothing can confirm a provisional master yet, and a fence follows if that takes too long.
+    isNeeded = view.mayBeReplaced && !view.isProvisional
     hasUnpromotable = view.hasUnpromotableReplica
-    lacksReplica = view.availableReplicaCount == 0 || view.isProvisional
+    lacksReplica = view.availableReplicaCount == 0
     if view.confirmedMilliseconds > confirmedAt { (failingSince, returnedAt) = (nil, nil) }
     renew(from: view.confirmedMilliseconds)
     // The promotion itself confirms a new master, whose replicas have yet to follow it.
-    if isSuccessor, view.isServing {
+    if isSuccessor, view.isServing, !view.isProvisional {
       isSuccessor = false
       renew(from: now)
     }
