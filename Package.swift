@@ -58,7 +58,7 @@ let package = Package(
     // Modules without I/O: the protocol, decisions and the data path's state machines.
     .target(name: "RESP", swiftSettings: strict),
     .target(name: "Failover", swiftSettings: strict),
-    .target(name: "Doctor", swiftSettings: strict),
+    .target(name: "Doctor", dependencies: ["Failover"], swiftSettings: strict),
     .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
     .target(
       name: "Sessions",
@@ -148,13 +148,14 @@ let package = Package(
     .target(
       name: "Setup",
       dependencies: [
-        "Failover", "Gateway", "Proxy", "RESP", "SentinelMonitor", "Settings", "Wording", nioTLS,
+        "Doctor", "Failover", "Gateway", "Proxy", "RESP", "SentinelMonitor", "Settings", "Wording",
+        nioTLS,
       ],
       swiftSettings: strict),
     .executableTarget(
       name: "holdfast",
       dependencies: [
-        "Failover", "Platform", "RESP", "RESPBlockingClient", "Setup", "Wording",
+        "Doctor", "Failover", "Platform", "RESP", "RESPBlockingClient", "Setup", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),
@@ -199,7 +200,7 @@ let package = Package(
     .executableTarget(
       name: "holdfast-lab",
       dependencies: [
-        "RESP", "RedisLab", "Wording",
+        "Doctor", "RESP", "RedisLab", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),
@@ -279,7 +280,7 @@ let package = Package(
     .testTarget(
       name: "OperatorTests",
       dependencies: [
-        "Failover", "holdfast", "RESP", "Settings", "Setup", "TestSupport", "Wording",
+        "Doctor", "Failover", "holdfast", "RESP", "Settings", "Setup", "TestSupport", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),

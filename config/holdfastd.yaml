@@ -36,16 +36,23 @@ failover:
   # plus 3 seconds, and below your web server's timeout. The default is 15000.
   #waitMilliseconds: 15000
 
-  # Replace a crashed master without waiting for down-after-milliseconds. The default is false.
-  # Also set down-after-milliseconds to 5000, and read guides/fast-failover.md in the manual first.
+  # The next three settings and the durability section are the recommended setup, which
+  # `holdfast init` writes. All are off by default. They go with a server timeout of 5000, as in
+  # sentinel.conf.example. `holdfast doctor` checks the permissions that they need.
+
+  # Replace a crashed master without waiting for the servers' timeout. Before you restart Redis,
+  # run `holdfast maintenance 10m`.
   #fastFailover: true
 
-  # Shorten fast failovers and switchovers by about a second if Redis has min-replicas-to-write, as
-  # in redis.conf.example. An ACL user needs +replicaof. The default is false.
+  # With Sentinel, connect the replicas to a new master about a second sooner.
   #repointReplicas: true
 
+  # Replace a master whose host has been silent for this long. A network outage of that length
+  # then causes a failover too. Use the same value on every host.
+  #hostLossMilliseconds: 600
+
 durability:
-  # Acknowledge a write only when the replicas have it. The default is async.
+  # Acknowledge a write only when the replicas have it. Use this with two replicas per master.
   #mode: replicated
   # Keep accepting writes after the loss of a node. The default, all, counts dead replicas too.
   #replicas: in-sync

@@ -172,7 +172,9 @@ extension Doctor {
     facts.reachableNodes.compactMap { node in
       guard let missing = node.missingPermissions, !missing.isEmpty else { return nil }
       let rules =
-        isDefaultUser(at: node) ? "\(aclRules(allowing: missing)) &*" : advisedRules(for: facts)
+        isDefaultUser(at: node)
+        ? (Permission.rules(allowing: missing) + ["&*"]).joined(separator: " ")
+        : nodeRules(for: facts.features, in: facts.kind)
       return Finding(
         .critical, "acl-too-narrow", node.address,
         "Holdfast's user is not allowed to run \(missing.joined(separator: ", "))",

@@ -10,35 +10,35 @@ extension Doctor {
     + "+sort +config|get +client|id +client|setname +client|kill +client|unblock +acl|whoami "
     + "+acl|dryrun"
 
-  /// ``userRules``, with the additional rules that a cluster needs.
-  static func advisedRules(for facts: DeploymentFacts) -> String {
-    guard facts.cluster != nil else { return userRules }
-    let commands = ClusterFacts.neededCommands(withFastFailover: facts.isHastened)
-    return "\(userRules) \(aclRules(allowing: commands))"
+  /// ``userRules``, with the additional rules that a cluster and these features need.
+  static func nodeRules(for features: [Feature], in kind: DeploymentKind) -> String {
+    let needs = (kind == .cluster ? Permission.cluster : []) + features.permissions(in: kind)
+    // `userRules` allows these by their category.
+    let covered = ["EVAL", "EXISTS", "PEXPIRE", "PING", "PUBLISH", "SET"]
+    return rules(
+      userRules, adding: needs.filter { !$0.isForSentinels && !covered.contains($0.name) })
   }
 
-  /// The `ACL SETUSER` rules for commands such as `CLUSTER INFO`.
-  static func aclRules(allowing commands: [String]) -> String {
-    let rules: [String] = commands.map { "+" + $0.lowercased().replacing(" ", with: "|") }
-    return rules.joined(separator: " ")
+  /// The rules for the daemon's user on the sentinels, with those that these features need.
+  static func sentinelRules(for features: [Feature]) -> String {
+    rules(sentinelUserRules, adding: features.permissions(in: .sentinel).filter(\.isForSentinels))
+  }
+
+  private static func rules(_ base: String, adding permissions: [Permission]) -> String {
+    let all = base.split(separator: " ").map { String($0) }
+    return (all + Permission.rules(allowing: permissions.map(\.name))).withoutDuplicates
+      .joined(separator: " ")
   }
 
   static let createUser =
     "Create the user `holdfast` on every node (see guides/security.md in the manual), and set "
     + "redis.username"
 
-  /// The rules for its user on the sentinels. `failover.fastFailover` needs `+sentinel|failover`,
-  /// too.
-  static let sentinelUserRules =
+  private static let sentinelUserRules =
     "allchannels -@all +auth +hello +ping +role +info +client|setname +client|id +subscribe "
     + "+psubscribe +unsubscribe +punsubscribe +sentinel|myid +sentinel|master +sentinel|masters "
-    + "+sentinel|replicas +sentinel|sentinels +sentinel|get-master-addr-by-name +sentinel|ckquorum"
-
-  /// With fast failover, this delay applies only to an unresponsive master, and it must be long
-  /// enough for Holdfast to detect a crash first.
-  static func downAfterMilliseconds(isHastened: Bool) -> Int {
-    isHastened ? 5000 : downAfterMillisecondsMin
-  }
+    + "+sentinel|replicas +sentinel|sentinels +sentinel|get-master-addr-by-name +sentinel|ckquorum "
+    + "+acl|dryrun"
 
   /// A sentinel counts a new master's silence from the switch on, but connects once a second at
   /// most (`sentinel.c`, `sentinelResetMaster`, `sentinelReconnectInstance`). With a value close to

@@ -21,12 +21,6 @@ package struct ClusterFacts: Sendable, Equatable {
   /// The entry of a node's `info` that lists its migrating and importing slots.
   package static let openSlotsField = "open-slots"
 
-  /// The commands that Holdfast sends only to a cluster.
-  package static func neededCommands(withFastFailover: Bool) -> [String] {
-    let needs = ["ASKING", "CLUSTER INFO", "CLUSTER MYID", "CLUSTER NODES", "CLUSTER SLOTS"]
-    return withFastFailover ? needs + ["CLUSTER FAILOVER"] : needs
-  }
-
   package var shards: [Shard] = []
   /// How many of ``shards`` have a verified master.
   package var servingShardCount = 0
@@ -106,21 +100,17 @@ extension Doctor {
     }
   }
 
-  /// Failure detection takes up to 1.5 times the node timeout, and the election about a second.
   private static let nodeTimeout: Check = { facts in
-    guard let timeout = facts.reachableNodes.compactMap({ $0.number("cluster-node-timeout") }).max()
-    else { return [] }
-    let needed = timeout * 3 / 2 + 2000
-    guard needed > facts.waitMilliseconds else { return [] }
+    guard let timeout = facts.serverTimeout, facts.doesTimeoutOutlastWait else { return [] }
     return [
       Finding(
         .warning, "node-timeout-long", deployment,
-        "with cluster-node-timeout \(timeout), a failover can take \(needed) ms, but requests wait "
-          + "only \(facts.waitMilliseconds) ms",
+        "with cluster-node-timeout \(timeout.milliseconds), a failover can take "
+          + "\(timeout.waitMillisecondsMin) ms, but requests wait only \(facts.waitMilliseconds) ms",
         "Requests will fail with NOMASTER"
           + (facts.isHastened ? " if a master freezes or its host fails" : "")
-          + ". Lower cluster-node-timeout on every node (5000 suits most networks), or raise "
-          + "failover.waitMilliseconds.")
+          + ". Lower cluster-node-timeout on every node (\(ServerTimeout.recommendedMilliseconds) "
+          + "suits most networks), or raise failover.waitMilliseconds.")
     ]
   }
 

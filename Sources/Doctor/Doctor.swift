@@ -7,6 +7,7 @@ public enum Doctor {
     let failoverChecks = facts.cluster == nil ? sentinelChecks + replicationChecks : clusterChecks
     let checks =
       hostChecks + failoverChecks + durabilityChecks + memoryChecks + limitChecks + accessChecks
+      + featureChecks
     return together(checks.flatMap { $0(facts) }).enumerated()
       .sorted { left, right in
         left.element.severity == right.element.severity

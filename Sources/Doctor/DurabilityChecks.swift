@@ -43,11 +43,8 @@ extension Doctor {
     }
   }
 
-  /// A master reports its priority too, because it becomes a replica after a failover.
   private static let unequalPriorities: Check = { facts in
-    guard case .inSync = facts.requiredReplicas, facts.cluster == nil else { return [] }
-    let priorities = facts.nodes.compactMap(\.priority).filter { $0 > 0 }
-    guard Set(priorities).count > 1 else { return [] }
+    guard case .inSync = facts.requiredReplicas, facts.hasUnequalPriorities else { return [] }
     return [
       Finding(
         .warning, "durability-priorities", deployment, "the nodes differ in replica-priority",

@@ -20,8 +20,8 @@ public struct DeploymentFacts: Sendable, Equatable {
     /// Commands that Holdfast needs, and that a node does not let the daemon's user run; nil if not
     /// known.
     public var missingPermissions: [String]?
-    /// Why the daemon's user cannot run `REPLICAOF`; nil if it can, or if that was not checked.
-    package var repointRefusal: String?
+    /// What it refuses of the commands that the enabled features need.
+    package var denials: [Denial] = []
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
     /// sentinels; nil if unknown.
     public var mayPublishAsSentinel: Bool?
@@ -205,6 +205,8 @@ public struct DeploymentFacts: Sendable, Equatable {
   public var isHastened = false
   /// Whether `failover.repointReplicas` is on.
   package var repointsReplicas = false
+  /// `failover.hostLossMilliseconds`.
+  package var hostLossMilliseconds: Int64 = 0
   /// Whether writes are acknowledged only once replicas have them.
   public var isDurabilityReplicated = false
   /// Nil for asynchronous durability and for a fixed number of replicas.

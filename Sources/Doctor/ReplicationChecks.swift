@@ -4,8 +4,7 @@
 extension Doctor {
   static let replicationChecks: [Check] = [
     reach, masters, replicaHosts, masterPasswords, saving, drift, versions, replicaCount,
-    priorities, replicaLinks, minReplicas, repointing, persistence, masterHost, backlog, clocks,
-    mode,
+    priorities, replicaLinks, minReplicas, persistence, masterHost, backlog, clocks, mode,
   ]
 
   /// The checks that also apply to all nodes of a cluster, and to each of its shards.
@@ -248,33 +247,6 @@ extension Doctor {
           + "replicated."
       )
     ]
-  }
-
-  private static let repointing: Check = { facts in
-    guard facts.masterName != nil else { return [] }
-    guard facts.repointsReplicas else {
-      // With one replica, no other is left to repoint after the promotion.
-      guard let value = facts.master?.number("min-replicas-to-write"), value > 0,
-        facts.replicas.count > value
-      else { return [] }
-      return [
-        Finding(
-          .advice, "repoint-off", deployment,
-          "min-replicas-to-write adds a second or more to each fast failover and switchover",
-          "Set failover.repointReplicas: true, and allow +replicaof for Holdfast's user. See "
-            + "guides/fast-failover.md in the manual."
-        )
-      ]
-    }
-    return facts.reachableNodes.compactMap { node in
-      guard let refusal = node.repointRefusal else { return nil }
-      return Finding(
-        .warning, "repoint-denied", node.address,
-        "failover.repointReplicas is on, but Holdfast cannot run REPLICAOF: \(refusal)",
-        "Run this on every node, and do not rename the command: ACL SETUSER "
-          + "\(node.info["acl-user"] ?? "USER") +replicaof."
-      )
-    }
   }
 
   private static let persistence: Check = { facts in

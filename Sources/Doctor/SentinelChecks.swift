@@ -5,7 +5,7 @@ extension Doctor {
   static let sentinelChecks: [Check] = [
     sentinelCount, sentinelReach, forgotten, strangers, unheard, sentinelAnswers, sentinelMasters,
     otherProcess, sentinelSight, sentinelPeers, peersNotAsked, tilt, sentinelHosts, quorum,
-    agreement, downAfter, fastFailover, fastFailoverMargin, retryTime, scripts,
+    agreement, downAfter, fastFailoverMargin, retryTime, scripts,
   ]
 
   /// After a restart sentinels learn of the new process within ten seconds.
@@ -115,7 +115,7 @@ extension Doctor {
         .warning, "sentinel-unheard", $0.address,
         "this host cannot subscribe to the sentinel's events",
         "A failover that it leads may lose acknowledged writes. On this sentinel, run ACL SETUSER "
-          + "NAME \(sentinelUserRules)."
+          + "NAME \(sentinelRules(for: facts.features))."
       )
     }
   }
@@ -296,31 +296,30 @@ extension Doctor {
     }
   }
 
-  /// How long requests must wait for a master: the detection time plus 3 s for the failover.
-  private static func waitMillisecondsMin(downAfterMilliseconds: Int64) -> Int64 {
-    downAfterMilliseconds + 3000
+  /// How to set the recommended timeout, and the wait that it needs.
+  static func setDownAfter(_ facts: DeploymentFacts) -> String {
+    let advised = ServerTimeout(
+      milliseconds: ServerTimeout.recommendedMilliseconds, isCluster: false)
+    let command = ServerTimeout.command(masterName: facts.masterName ?? "").joined(separator: " ")
+    let wait = advised.waitMillisecondsMin
+    return "Run \(command) on every sentinel"
+      + (wait > facts.waitMilliseconds ? ", and raise failover.waitMilliseconds to \(wait)" : "")
   }
 
   private static let downAfter: Check = { facts in
-    guard
-      let value = facts.reachableSentinels.compactMap({ $0.number("down-after-milliseconds") })
-        .max()
-    else { return [] }
-    let advised = downAfterMilliseconds(isHastened: facts.isHastened)
-    let advisedWait = waitMillisecondsMin(downAfterMilliseconds: Int64(advised))
-    let set =
-      "Run SENTINEL SET \(facts.masterName ?? "") down-after-milliseconds \(advised) on every "
-      + "sentinel"
-      + (value < advised && advisedWait > facts.waitMilliseconds
-        ? ", and raise failover.waitMilliseconds to \(advisedWait)" : "")
-    if waitMillisecondsMin(downAfterMilliseconds: value) > facts.waitMilliseconds {
+    guard let timeout = facts.serverTimeout else { return [] }
+    let (value, set) = (timeout.milliseconds, setDownAfter(facts))
+    if facts.doesTimeoutOutlastWait {
+      let fix =
+        value > ServerTimeout.recommendedMilliseconds
+        ? "\(set). To keep this timeout instead, raise" : "Raise"
       return [
         Finding(
           .critical, "down-after-beyond-wait", deployment,
           "down-after-milliseconds is \(value), but requests wait only \(facts.waitMilliseconds) "
             + "ms",
-          "Requests will fail before Sentinel replaces a dead master. "
-            + (value > advised ? "\(set), or raise" : "Raise") + " failover.waitMilliseconds.")
+          "Requests will fail before Sentinel replaces a dead master. \(fix) "
+            + "failover.waitMilliseconds to \(timeout.waitMillisecondsMin).")
       ]
     }
     if value < 1000 {
@@ -345,43 +344,14 @@ extension Doctor {
     ]
   }
 
-  /// A fast failover is requested only while the sentinels' own timers have at least 2.5 s left.
-  private static let fastFailoverDownAfterMin: Int64 = 3000
-
   private static let fastFailoverMargin: Check = { facts in
-    let values: [Int64] = facts.reachableSentinels.compactMap {
-      $0.number("down-after-milliseconds")
-    }
-    guard facts.isHastened, let value = values.min(), value < fastFailoverDownAfterMin else {
-      return []
-    }
-    let advised = downAfterMilliseconds(isHastened: true)
-    let wait = waitMillisecondsMin(downAfterMilliseconds: Int64(advised))
-    let name: String = facts.masterName ?? ""
-    let raise: String =
-      wait > facts.waitMilliseconds ? ", and raise failover.waitMilliseconds to \(wait)" : ""
+    guard facts.isHastened, let value = facts.timeoutTooShortForFastFailover else { return [] }
     return [
       Finding(
         .warning, "fast-failover-ineffective", deployment,
         "down-after-milliseconds is \(value), which is too short for failover.fastFailover",
-        "Holdfast leaves a crash to Sentinel if that timer is about to expire. Run SENTINEL SET "
-          + "\(name) down-after-milliseconds \(advised) on every sentinel\(raise).")
-    ]
-  }
-
-  private static let fastFailover: Check = { facts in
-    guard !facts.isHastened,
-      let value = facts.reachableSentinels.compactMap({ $0.number("down-after-milliseconds") })
-        .max(), value >= fastFailoverDownAfterMin,
-      waitMillisecondsMin(downAfterMilliseconds: value) <= facts.waitMilliseconds
-    else { return [] }
-    return [
-      Finding(
-        .advice, "crashes-wait", deployment,
-        "after a crash, requests wait at least \(value) ms for Sentinel to react",
-        "Set failover.fastFailover: true to skip this delay. See guides/fast-failover.md in the "
-          + "manual."
-      )
+        "Holdfast leaves a crash to Sentinel if that timer is about to expire. "
+          + "\(setDownAfter(facts)).")
     ]
   }
 

@@ -10,6 +10,9 @@ package struct ClockOffset: Sendable, Equatable {
     milliseconds = server - max(asked, answered)...server - min(asked, answered)
   }
 
+  /// The smallest amount by which this clock can be ahead of this host's; negative if it is behind.
+  package var leadMilliseconds: Int64 { lead(over: ClockOffset(server: 0, asked: 0, answered: 0)) }
+
   /// The smallest amount by which this clock can be ahead of the other; negative if it is behind.
   func lead(over other: ClockOffset) -> Int64 {
     max(0, milliseconds.lowerBound - other.milliseconds.upperBound)

@@ -158,6 +158,8 @@ public struct TrackerStatus: Sendable, Equatable {
   /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.
   /// Zero for a fixed node.
   package var sentinelsNeeded = 0
+  /// The longest `down-after-milliseconds` that a sentinel reports; nil if none is known.
+  package var downAfterMilliseconds: Int64?
   /// Whether ``replicas`` are those of the master in use: right after a failover no sentinel lists
   /// them yet.
   public var areReplicasKnown = true

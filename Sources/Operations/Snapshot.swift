@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Failover
 import Gateway
 import Proxy
@@ -35,6 +36,8 @@ struct Snapshot: Sendable {
   /// Failed handshakes on the TLS listener since startup.
   var unfinishedHandshakes = 0
   var troubles: [Troubles.Trouble] = []
+  /// Nil if unknown. Only `HOLDFAST.STATUS` reads it.
+  var serverTimeout: ServerTimeout?
   /// Events by kind.
   var eventCounts: [Event: UInt64] = [:]
   /// Log events lost because the queue was full.

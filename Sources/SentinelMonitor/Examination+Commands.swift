@@ -5,9 +5,6 @@ extension SentinelMonitor {
   /// The key in `ACL DRYRUN` trials, which execute nothing.
   static let trialKey = "holdfast:doctor"
 
-  /// The command that `failover.repointReplicas` needs.
-  static let repointTrial = ["REPLICAOF", "localhost", "1"]
-
   /// The data commands that sessions and locks use, each with the number of arguments that it needs
   /// after its key. A test compares this list with the Lua scripts.
   private static let sessionCommands: KeyValuePairs<String, Int> = [

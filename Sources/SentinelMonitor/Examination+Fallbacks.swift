@@ -23,7 +23,7 @@ extension DeploymentFacts.Server {
 
   /// Keeps one entry per identity, preferring an address that answers and delivers events.
   /// Entries without an identity are all kept.
-  static func distinct(_ entries: [(id: String?, server: Self)]) -> [Self] {
+  package static func distinct(_ entries: [(id: String?, server: Self)]) -> [Self] {
     func rank(_ server: Self) -> Int { server.failure != nil ? 0 : server.isHeard == false ? 1 : 2 }
     var kept: [(id: String?, server: Self)] = []
     for entry in entries {

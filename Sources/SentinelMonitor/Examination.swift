@@ -17,10 +17,9 @@ extension DeploymentFacts.Server {
     reply.forEachInfoLine { name, value in
       info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
     }
-    // Redis 7 reports its time in `INFO`. It was read between the request and the reply, so a slow
-    // reply does not count as clock skew.
+    // Redis 7 reports its time in `INFO`.
     if let time = info["server_time_usec"].flatMap({ Int64($0) }).map({ $0 / 1000 }) {
-      skewMilliseconds = time > now ? time - now : min(0, time - asked)
+      skewMilliseconds = ClockOffset(server: time, asked: asked, answered: now).leadMilliseconds
     }
   }
 
@@ -44,15 +43,6 @@ extension DeploymentFacts.Server {
     }
     (missingPermissions, absentCommands) = (missing, absent)
     mayPublishAsSentinel = forgery.text == "OK"
-  }
-
-  /// Parses the `ACL DRYRUN` reply for `REPLICAOF`. Most errors say nothing about the command.
-  mutating func readRepointPermission(_ reply: RESPValue?) {
-    if case .error(let text) = reply {
-      if text.hasPrefix("ERR Command '") { repointRefusal = text }
-    } else if reply?.text != "OK" {
-      repointRefusal = reply?.text
-    }
   }
 
   /// - Parameter end: The certificate's expiry in seconds since 1970; nil without TLS.
@@ -99,9 +89,11 @@ extension SentinelMonitor {
     ([forgery] + (needs + sentinelNeeds).map(\.command)).map { ["ACL", "DRYRUN", user] + $0 }
   }
 
-  /// Queries all known sentinels and nodes concurrently. The other facts keep their defaults.
-  public func examine() async -> DeploymentFacts {
-    guard configuration.cluster == nil else { return await examineCluster() }
+  /// Queries all known sentinels and nodes concurrently, and adds the results to `known`, whose
+  /// settings decide which permissions are checked.
+  public func examine(_ known: DeploymentFacts) async -> DeploymentFacts {
+    guard configuration.cluster == nil else { return await examineCluster(known) }
+    let permissions = known.features.permissions(in: known.kind)
     let status = status
     // Our password must not reach another deployment's nodes, and its sentinels do not count.
     let ownSentinels = status.sentinels.filter { !$0.isStranger }
@@ -114,10 +106,13 @@ extension SentinelMonitor {
     let own = [status.view.address].compactMap { $0 } + status.replicas.map(\.address)
     let nodes = addresses
     async let askedNodes = inOrder(nodes) { node in
-      await self.ask(node: node, besides: own.contains(node) ? own.filter { $0 != node } : [])
+      await self.ask(
+        node: node, besides: own.contains(node) ? own.filter { $0 != node } : [], permissions)
     }
-    let sentinels = await inOrder(ownSentinels) { await self.ask(sentinel: $0.address) }
-    var facts = DeploymentFacts()
+    let sentinels = await inOrder(ownSentinels) {
+      await self.ask(sentinel: $0.address, permissions)
+    }
+    var facts = known
     facts.nodes = DeploymentFacts.Server.distinct(await askedNodes.map { ($0.info["run_id"], $0) })
     facts.strangerSentinels = status.sentinels.filter(\.isStranger).map { .init($0.address) }
     // Subscriptions are still being established right after startup.
@@ -164,7 +159,9 @@ extension SentinelMonitor {
     return nil
   }
 
-  private func ask(sentinel address: NodeAddress) async -> DeploymentFacts.Server {
+  private func ask(
+    sentinel address: NodeAddress, _ permissions: [Permission]
+  ) async -> DeploymentFacts.Server {
     var report = DeploymentFacts.Server(address)
     guard case .sentinels(_, let name) = configuration.mode else { return report }
     let asked = HostClock.wallMilliseconds
@@ -178,6 +175,13 @@ extension SentinelMonitor {
       for (key, value) in replies[1].dictionary ?? [:] { report.settings[key] = value.text }
       if case .error(let text) = replies[1] { report.settingsRefusal = text }
       if case .error(let text) = replies[2] { report.quorumRefusal = text }
+      // A server that does not monitor the master has its own finding.
+      guard report.settingsRefusal == nil else { return report }
+      let user = configuration.sentinelCredentials()?.username ?? "default"
+      report.info["acl-user"] = user
+      report.denials = await denials(
+        of: permissions.filter(\.isForSentinels), user: user,
+        Dialer(sentinel: address, .operators, configuration, group))
     } catch {
       report.failure = error.failure.reason
       report.readCertificate(
@@ -187,7 +191,7 @@ extension SentinelMonitor {
   }
 
   func ask(
-    node address: NodeAddress, besides others: [NodeAddress]
+    node address: NodeAddress, besides others: [NodeAddress], _ permissions: [Permission]
   ) async -> DeploymentFacts.Server {
     var report = DeploymentFacts.Server(address)
     let queries = Self.parameters.map { ["CONFIG", "GET", $0] }
@@ -200,7 +204,11 @@ extension SentinelMonitor {
         [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]] + queries + trials)
       report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
       report.readCertificate(end: end)
-      if case .error = replies[1] {} else { report.info["acl-user"] = replies[1].text }
+      if case .error = replies[1] {
+        report.info["acl-user"] = configuration.redisCredentials()?.username
+      } else {
+        report.info["acl-user"] = replies[1].text
+      }
       let master = replies[2].dictionary?.compactMapValues(\.text) ?? [:]
       report.hasMasterPassword = master["masterauth"].map { !$0.isEmpty }
       if let password = master["masterauth"], !password.isEmpty {
@@ -214,11 +222,9 @@ extension SentinelMonitor {
       report.completeSettingsFromInfo()
       report.isOpen = await isOpen(address)
       report.readPermissions(Array(replies.suffix(trials.count)))
-      if configuration.repointsReplicas {
-        let dialer = Dialer(node: address, .operators, configuration, group)
-        let answer = try? await ask(dialer, [["ACL", "DRYRUN", user] + Self.repointTrial])
-        report.readRepointPermission(answer?.replies.first)
-      }
+      report.denials = await denials(
+        of: permissions.filter { !$0.isForSentinels }, user: user,
+        Dialer(node: address, .operators, configuration, group))
       if report.permissionsNotAsked != nil {
         let dialer = Dialer(node: address, .operators, configuration, group)
         let answer = try? await ask(dialer, Self.neededCommands.map { ["COMMAND", "INFO", $0] })

@@ -1,28 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Failover
 import Settings
 
-/// Renders the configuration file. It contains only the settings that the deployment requires.
+/// Renders the configuration file. It contains the connection settings and the chosen features.
 struct ConfigurationText {
   let request: SetupRequest
   let target: Target
+  var features: [Feature] = []
 
   var yaml: String {
     let addresses = target.addresses.map { Draft.scalar($0.description) }
     var sentinel: [String] = []
+    var cluster: [String] = []
     var redis: [String] = []
-    if target.role == .sentinel {
-      sentinel = ["addresses:"] + addresses.map { "  - \($0)" }
-      sentinel += Self.lines([("master", target.master)]) + connection(.sentinel)
-    } else {
-      redis = ["address: \(addresses[0])"]
+    let list = ["addresses:"] + addresses.map { "  - \($0)" }
+    switch target.kind {
+    case .sentinel:
+      sentinel = list + Self.lines([("master", target.master)]) + connection(.sentinel)
+    case .cluster: cluster = list
+    case .single: redis = ["address: \(addresses[0])"]
     }
     if target.database != 0 { redis.append("database: \(target.database)") }
-    let lines =
-      ["# Written by 'holdfast init'. For all settings, see 'man holdfastd.yaml'."]
-      + Self.section("sentinel", sentinel) + Self.section("redis", redis + connection(.redis))
-      + Self.section("listen", Self.lines([("path", request.listen.map(absolutePath))]))
+    var lines = ["# Written by 'holdfast init'. For all settings, see 'man holdfastd.yaml'."]
+    lines += Self.section("sentinel", sentinel) + Self.section("cluster", cluster)
+    lines += Self.section("redis", redis + connection(.redis))
+    lines += featureSection("failover") + featureSection("durability")
+    lines += Self.section("listen", Self.lines([("path", request.listen.map(absolutePath))]))
     return lines.map { "\($0)\n" }.joined()
+  }
+
+  private func featureSection(_ name: String) -> [String] {
+    let settings = features.flatMap(\.settings).filter { $0.key.hasPrefix("\(name).") }
+    return Self.section(name, settings.map { "\($0.key.dropFirst(name.count + 1)): \($0.value)" })
   }
 
   private func connection(_ role: SetupRequest.Role) -> [String] {

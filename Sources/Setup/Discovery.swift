@@ -4,7 +4,13 @@ import RESP
 import SentinelMonitor
 import Wording
 
-/// Finds the master of a deployment, and checks that this host can connect to it.
+/// The servers of a deployment. Both lists are empty for a single Redis.
+struct Servers {
+  var sentinels: [NodeAddress] = []
+  var shards: [(master: NodeAddress, replicas: [NodeAddress])] = []
+}
+
+/// Finds the servers of a deployment, and checks that this host can connect to it.
 struct Discovery {
   /// One sentinel's view of a master.
   private struct Report {
@@ -27,8 +33,8 @@ struct Discovery {
 
   private(set) var target: Target
   private(set) var warnings: [String] = []
-  private let sentinels: Prober
-  private let redis: Prober
+  let sentinels: Prober
+  let redis: Prober
   private let anonymous: Prober
   private let progress: (String) -> Void
 
@@ -38,29 +44,99 @@ struct Discovery {
     if target.usesTLS { tls = try request.tls.client() }
     sentinels = try Prober(.sentinel, login: request.sentinel, tls: tls)
     redis = try Prober(.redis, login: request.redis, tls: tls)
-    anonymous = try Prober(.redis, login: SetupRequest.Login(), tls: tls)
+    anonymous = try Prober(nil, login: SetupRequest.Login(), tls: tls)
     self.progress = progress
   }
 
-  /// Completes `target` with its role and master name.
-  mutating func run() async throws(SetupError) {
-    let first = target.addresses[0]
-    if target.role == nil {
-      progress("Connecting to \(first)...")
-      let mode = try? await anonymous.ask(at: first).hello["mode"]?.text
-      target.role = mode.map { $0 == "sentinel" ? .sentinel : .redis } ?? target.likelyRole
+  /// Completes `target` with its kind and master name, and returns the deployment's servers.
+  mutating func run() async throws(SetupError) -> Servers {
+    if target.role == .sentinel { return try await findSentinelServers() }
+    let (address, mode) = try await identify()
+    if mode == "sentinel", target.role == .redis {
+      throw SetupError("\(address) is a sentinel, not a Redis. Use --sentinels.")
     }
-    if target.role == .sentinel { return try await check(master: try await findMaster()) }
+    target.role = mode == "sentinel" ? .sentinel : .redis
+    if target.role == .sentinel { return try await findSentinelServers() }
     guard target.master == nil else {
-      throw SetupError("--master needs the sentinels' addresses, but \(first) is a single Redis.")
+      throw SetupError("--master needs the sentinels' addresses, but \(address) is not a sentinel.")
     }
-    try await check(master: first)
+    if mode == "cluster" {
+      target.isCluster = true
+      let cluster = ClusterDiscovery(target: target, redis: redis, progress: progress)
+      return try await cluster.run(warnings: &warnings)
+    }
+    guard target.addresses.count == 1 else { throw Self.notASentinel(address, mode: mode) }
+    _ = try await check(master: address)
     warnings.append(
       "This configuration uses a single Redis without Sentinel, so it cannot fail over. If the "
         + "deployment has sentinels, run this command with their addresses.")
+    return Servers()
   }
 
-  private mutating func findMaster() async throws(SetupError) -> NodeAddress {
+  /// The first server that answers, and its mode: `sentinel`, `cluster` or `standalone`.
+  private func identify() async throws(SetupError) -> (NodeAddress, String) {
+    var failures: [String] = []
+    for address in target.addresses {
+      progress("Connecting to \(address)...")
+      do throws(SetupError) {
+        return (address, try await mode(of: address))
+      } catch {
+        failures.append(error.description)
+      }
+    }
+    throw SetupError("No server could be queried." + failures.map { "\n  \($0)" }.joined())
+  }
+
+  /// A server that requires a password reveals its mode only after a login.
+  private func mode(of address: NodeAddress) async throws(SetupError) -> String {
+    func ask(_ prober: Prober) async throws(SetupError) -> String {
+      try await prober.ask(at: address).hello["mode"]?.text ?? "standalone"
+    }
+    if target.role == .redis { return try await ask(redis) }
+    let failure: SetupError
+    do throws(SetupError) { return try await ask(anonymous) } catch { failure = error }
+    guard failure.isLoginRefused else { throw failure }
+    // Redis' password is not sent to a server that is evidently a sentinel.
+    if address.port == 26379 || target.master != nil { return try await ask(sentinels) }
+    var rejections: [String] = []
+    for prober in [sentinels, redis] where prober.hasPassword {
+      do throws(SetupError) { return try await ask(prober) } catch {
+        rejections.append(error.description)
+      }
+    }
+    if rejections.count == 1 {
+      rejections[0] +=
+        redis.hasPassword
+        ? " A sentinel needs --sentinel-password-file." : " Redis needs --redis-password-file."
+    }
+    throw rejections.isEmpty ? failure : SetupError(rejections.joined(separator: "\n  "))
+  }
+
+  private static func notASentinel(_ address: NodeAddress, mode: String?) -> SetupError {
+    let text =
+      mode == "cluster"
+      ? "this is a cluster node, not a sentinel. For a cluster, pass only its nodes as host:port, "
+        + "without --sentinels or --master."
+      : "this is a Redis server, not a sentinel. Sentinels usually listen on port 26379. For a "
+        + "single Redis, use --redis."
+    return SetupError("\(address): \(text)", isWrongServer: true)
+  }
+
+  private mutating func findSentinelServers() async throws(SetupError) -> Servers {
+    let (master, listed) = try await findMaster()
+    let replicas = try await check(master: master)
+    var servers = Servers(sentinels: listed, shards: [(master, replicas)])
+    if let first = listed.first, let name = target.master {
+      // The commands for the operator must cover the sentinels that were not listed, too.
+      let answer = try? await sentinels.ask([["SENTINEL", "SENTINELS", name]], at: first)
+      servers.sentinels += (answer?.replies.first?.elements ?? []).map { Fields($0) }
+        .compactMap { NodeAddress(host: $0.text("ip"), portText: $0.text("port")) }
+    }
+    return servers
+  }
+
+  /// Returns the master, and the listed sentinels that monitor it.
+  private mutating func findMaster() async throws(SetupError) -> (NodeAddress, [NodeAddress]) {
     progress("Querying \(counted(target.addresses.count, "sentinel"))...")
     var answers: [(sentinel: NodeAddress, reports: [Report])] = []
     var failures: [String] = []
@@ -105,7 +181,8 @@ struct Discovery {
       )
     }
     progress("Found the master '\(name)' at \(newest.address).")
-    return newest.address
+    let agreeing = answers.filter { $0.reports.contains { $0.name == name } }
+    return (newest.address, agreeing.map(\.sentinel))
   }
 
   private func masters(at address: NodeAddress) async throws(SetupError) -> [Report] {
@@ -114,9 +191,7 @@ struct Discovery {
       [["SENTINEL", "MASTERS"]] + (target.master.map { [["SENTINEL", "MASTER", $0]] } ?? [])
     let (hello, replies) = try await sentinels.ask(commands, at: address)
     guard hello["mode"]?.text == "sentinel" else {
-      throw SetupError(
-        "\(address): this is a Redis server, not a sentinel. Sentinels usually listen on port "
-          + "26379. For a single Redis, use --redis.", isWrongServer: true)
+      throw Self.notASentinel(address, mode: hello["mode"]?.text)
     }
     if let report = replies.dropFirst().first.flatMap(Report.init) { return [report] }
     guard case .error(let text)? = replies.first else {
@@ -142,21 +217,22 @@ struct Discovery {
     return name
   }
 
-  private func check(master address: NodeAddress) async throws(SetupError) {
+  /// Returns the master's connected replicas. The sentinels may not have discovered them yet.
+  private func check(master address: NodeAddress) async throws(SetupError) -> [NodeAddress] {
     let isDiscovered = target.role == .sentinel
     let select = target.database == 0 ? [] : [["SELECT", "\(target.database)"]]
     let answer: (hello: [String: RESPValue], replies: [RESPValue])
     do throws(SetupError) {
-      answer = try await redis.ask(select, at: address)
+      answer = try await redis.ask([["INFO", "replication"]] + select, at: address)
     } catch {
       throw SetupError("Cannot connect to \(isDiscovered ? "the master" : "Redis") at \(error)")
     }
     switch answer.hello["mode"]?.text {
-    case "sentinel": throw SetupError("\(address) is a sentinel, not a Redis. Use --sentinels.")
+    case "sentinel": throw SetupError("The sentinels monitor \(address), which is a sentinel.")
     case "cluster":
       throw SetupError(
-        "\(address) is part of a Redis Cluster, which 'holdfast init' cannot set up. "
-          + "Set cluster.addresses in the configuration file instead.")
+        "The sentinels monitor \(address), which is a cluster node. Pass the cluster's nodes "
+          + "instead of the sentinels.")
     default: break
     }
     guard answer.hello["role"]?.text == "master" else {
@@ -166,9 +242,16 @@ struct Discovery {
             ? "A failover may be in progress; try again in a few seconds."
             : "Pass the sentinels' addresses, or the master's."))
     }
-    if case .error(let text)? = answer.replies.first {
+    if case .error(let text)? = answer.replies.dropFirst().first {
       throw SetupError("Redis rejects database \(target.database) (\(text)). Check the URL.")
     }
     progress("Connected to the master at \(address).")
+    var replicas: [NodeAddress] = []
+    answer.replies.first?.forEachInfoLine { name, value in
+      if let replica = ConnectedReplica(name: name, value: value) {
+        replicas.append(replica.address)
+      }
+    }
+    return replicas
   }
 }

@@ -7,14 +7,17 @@ import Settings
 
 /// Queries the servers of one role, and turns failures into advice about the command's options.
 struct Prober: Sendable {
-  private let role: SetupRequest.Role
+  /// Nil for servers of an unknown kind, which are queried without a password.
+  private let role: SetupRequest.Role?
   private let probe: ServerProbe
-  private let hasPassword: Bool
+  let hasPassword: Bool
+  /// The ACL user that it logs in as.
+  let user: String
   private let usesTLS: Bool
 
-  init(_ role: SetupRequest.Role, login: SetupRequest.Login, tls: TLS?) throws(SetupError) {
+  init(_ role: SetupRequest.Role?, login: SetupRequest.Login, tls: TLS?) throws(SetupError) {
     var credentials: Credentials?
-    if let file = login.passwordFile {
+    if let role, let file = login.passwordFile {
       do throws(SecretFileError) {
         credentials = Credentials(username: login.username, password: try SecretFile(file).read())
       } catch {
@@ -25,6 +28,7 @@ struct Prober: Sendable {
     self.role = role
     probe = ServerProbe(credentials: credentials, tls: tls)
     hasPassword = credentials != nil
+    user = credentials?.username ?? "default"
     usesTLS = tls != nil
   }
 
@@ -36,13 +40,25 @@ struct Prober: Sendable {
     do throws(ServerProbe.Failure) {
       replies = try await probe.ask([["HELLO", "2"]] + commands, at: address)
     } catch {
+      if case .authentication(let text) = error.cause { throw refusal(text, at: address) }
       throw SetupError("\(address): \(advice(error.cause))")
     }
-    if case .error(let text)? = replies.first { throw SetupError("\(address): \(advice(text))") }
+    if case .error(let text)? = replies.first { throw refusal(text, at: address) }
     return (replies.first?.dictionary ?? [:], Array(replies.dropFirst()))
   }
 
-  private var passwordOption: String { "--\(role.rawValue)-password-file" }
+  private func refusal(_ reply: String, at address: NodeAddress) -> SetupError {
+    SetupError("\(address): \(advice(reply))", isLoginRefused: Self.isLoginRefusal(reply))
+  }
+
+  private static func isLoginRefusal(_ reply: String) -> Bool {
+    reply.hasPrefix("NOAUTH") || reply.hasPrefix("WRONGPASS")
+  }
+
+  private var passwordOption: String {
+    role.map { "--\($0.rawValue)-password-file" }
+      ?? "--sentinel-password-file for a sentinel, or --redis-password-file for Redis"
+  }
 
   private func advice(_ failure: ProbeFailure) -> String {
     switch failure {
@@ -66,10 +82,11 @@ struct Prober: Sendable {
     if reply.hasPrefix("ERR unknown command") {
       return "the server does not support HELLO. Holdfast needs Redis 6.2 or later."
     }
-    guard reply.hasPrefix("NOAUTH") || reply.hasPrefix("WRONGPASS") else { return reply }
-    return hasPassword
-      ? "the password was rejected. Check \(passwordOption) and --\(role.rawValue)-username."
-      : "the server requires a password. Put it in a file and pass \(passwordOption)."
+    guard Self.isLoginRefusal(reply) else { return reply }
+    guard hasPassword, let role else {
+      return "the server requires a password. Put it in a file and pass \(passwordOption)."
+    }
+    return "the password was rejected. Check \(passwordOption) and --\(role.rawValue)-username."
   }
 }
 

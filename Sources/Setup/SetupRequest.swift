@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Glibc
 import Settings
 
@@ -52,6 +53,8 @@ package struct SetupRequest: Sendable {
   package var output = defaultOutput
   package var listen: String?
   package var replacesConfiguration = false
+  /// The recommended features to leave off.
+  package var declined: Set<Feature> = []
 
   package init(addresses: [String]) { self.addresses = addresses }
 
@@ -69,8 +72,11 @@ package struct SetupError: Error, CustomStringConvertible {
   package let description: String
   /// Whether the address answered, but as another kind of server.
   let isWrongServer: Bool
+  /// Whether the server needs a password, or another one.
+  let isLoginRefused: Bool
 
-  init(_ description: String, isWrongServer: Bool = false) {
+  init(_ description: String, isWrongServer: Bool = false, isLoginRefused: Bool = false) {
+    self.isLoginRefused = isLoginRefused
     self.description = description
     self.isWrongServer = isWrongServer
   }

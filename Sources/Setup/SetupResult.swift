@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Glibc
 import Settings
 import Wording
@@ -10,6 +11,7 @@ package struct SetupResult {
   /// Where the previous file was saved.
   package let backup: String?
   package let warnings: [String]
+  package let recommendation: Recommendation
 }
 
 extension SetupRequest {
@@ -19,8 +21,14 @@ extension SetupRequest {
   package func run(progress: @escaping (String) -> Void) async throws(SetupError) -> SetupResult {
     let file = try ConfigurationFile(output, mayReplace: replacesConfiguration)
     var discovery = try Discovery(self, progress: progress)
-    try await discovery.run()
-    let text = ConfigurationText(request: self, target: discovery.target).yaml
+    let servers = try await discovery.run()
+    let survey = Survey(
+      self, sentinels: discovery.sentinels, redis: discovery.redis, target: discovery.target)
+    let recommendation = Recommendation(
+      await survey.facts(about: servers), request: self, usesTLS: discovery.target.usesTLS)
+    let text = ConfigurationText(
+      request: self, target: discovery.target, features: recommendation.features
+    ).yaml
     let backup = try file.write(text) { temporary in
       let isService = usesCredential(.sentinel) || usesCredential(.redis)
       do throws(SettingsError) {
@@ -36,7 +44,9 @@ extension SetupRequest {
     }
     return SetupResult(
       path: absolutePath(output), backup: backup,
-      warnings: discovery.warnings + sandboxWarnings + permissionWarnings(configuration: file.path))
+      warnings: discovery.warnings + recommendation.warnings + sandboxWarnings
+        + permissionWarnings(configuration: file.path),
+      recommendation: recommendation)
   }
 
   /// The files that the configuration names.

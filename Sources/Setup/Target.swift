@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Failover
 import Gateway
 import Proxy
@@ -7,13 +8,13 @@ import Settings
 /// The deployment that the daemon will connect to.
 struct Target: Equatable {
   var addresses: [NodeAddress]
-  /// Nil if a single address could be either a sentinel or a Redis.
+  /// Nil if only the servers can tell whether they are sentinels.
   var role: SetupRequest.Role?
   var master: String?
   var database = 0
   var usesTLS = false
-  /// The role to assume if the server does not reveal its own without a password.
-  var likelyRole = SetupRequest.Role.sentinel
+  /// Whether the addresses turned out to be nodes of a cluster.
+  var isCluster = false
 
   /// Parses the addresses as the daemon would. Errors never quote them: they may hold a password.
   init(_ request: SetupRequest) throws(SetupError) {
@@ -31,15 +32,13 @@ struct Target: Equatable {
       settings.redis.address != nil || !settings.sentinel.addresses.isEmpty
     else {
       throw SetupError(
-        "The address is not valid. Use host:port for each sentinel, "
+        "The address is not valid. Use host:port for each sentinel or cluster node, "
           + "redis+sentinel://host:port,host:port/master, or redis://host:port for a single Redis.")
     }
     var seen: Set<NodeAddress> = []
     addresses =
       settings.redis.address.map { [$0] }
       ?? settings.sentinel.addresses.filter { seen.insert($0).inserted }
-    let isSentinelForm = addresses.count > 1 || text.lowercased().contains("+sentinel://")
-    role = isSentinelForm ? .sentinel : request.role
     database = settings.gateway.proxy.database
     usesTLS = request.tls.isEnabled || settings.redis.tls.enabled || settings.sentinel.tls.enabled
 
@@ -48,11 +47,9 @@ struct Target: Equatable {
       throw SetupError("The URL names the master '\(named)', but --master is '\(given)'.")
     }
     master = request.master ?? (named.isEmpty ? nil : named)
-
-    let hasOnlyRedisLogin =
-      request.redis.passwordFile != nil && request.sentinel.passwordFile == nil
-    let port = addresses[0].port
-    let looksLikeRedis = port == 6379 || isSingleURL || hasOnlyRedisLogin
-    if master == nil, port != 26379, looksLikeRedis { likelyRole = .redis }
+    let isSentinelURL = text.lowercased().contains("+sentinel://")
+    role = isSentinelURL || (master != nil && addresses.count > 1) ? .sentinel : request.role
   }
+
+  var kind: DeploymentKind { role == .sentinel ? .sentinel : isCluster ? .cluster : .single }
 }

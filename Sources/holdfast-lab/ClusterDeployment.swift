@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import RedisLab
 import Synchronization
 
-/// A cluster of three masters with one replica each, and a daemon with fast failover.
+/// A cluster of three masters with two replicas each.
 final class ClusterDeployment: Deployment {
-  private static let nodeTimeoutSeconds = 5
-
   private let cluster: RedisCluster
   private let terminal: Terminal
   private let initialShards: [RedisCluster.Shard]
@@ -20,16 +19,21 @@ final class ClusterDeployment: Deployment {
   static func with(
     _ terminal: Terminal, _ body: @Sendable (ClusterDeployment) async throws -> Bool
   ) async throws -> Bool {
-    terminal.say("Starting a Redis Cluster of three masters with one replica each.", .step)
-    let options = RedisCluster.Options { $0.nodeTimeoutMilliseconds = nodeTimeoutSeconds * 1000 }
+    terminal.say("Starting a Redis Cluster of three masters with two replicas each.", .step)
+    let timeout = Int(ServerTimeout.recommendedMilliseconds)
+    let options = RedisCluster.Options {
+      $0.replicasPerMaster = 2
+      $0.nodeTimeoutMilliseconds = timeout
+    }
     return try await RedisCluster.with(options) { cluster in
       let shards = try await cluster.shards()
       for shard in shards {
         let slots = shard.slots.map { "\($0.lowerBound)-\($0.upperBound)" }.joined(separator: ", ")
         let replicas = shard.replicas.map { "\($0.port)" }.joined(separator: ", ")
-        terminal.say("Slots \(slots): master on port \(shard.master.port), replica on \(replicas).")
+        terminal.say(
+          "Slots \(slots): master on port \(shard.master.port), replicas on \(replicas).")
       }
-      terminal.say("By itself, the cluster waits \(nodeTimeoutSeconds) s for a dead master.")
+      terminal.say("By itself, the cluster waits \(timeout / 1000) s for a dead master.")
       return try await body(ClusterDeployment(cluster, shards, terminal))
     }
   }
@@ -44,9 +48,9 @@ final class ClusterDeployment: Deployment {
   }
 
   func startDaemon(_ program: String) async throws -> Daemon {
-    terminal.say("Starting holdfastd with the nodes' addresses and fast failover.", .step)
+    terminal.say("Starting holdfastd with the settings that 'holdfast init' writes.", .step)
     return try await Daemon.start(
-      for: cluster, arguments: ["--set", "failover.fastFailover=true"], executable: program)
+      for: cluster, arguments: DeploymentKind.cluster.recommendedArguments, executable: program)
   }
 
   func master() async throws -> Node {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import RedisLab
 
 /// A step of a failover, for the demo's timeline.
@@ -21,4 +22,13 @@ protocol Deployment: Sendable {
   func waitForFailover(of master: Node) async throws
   func milestones(since kill: ContinuousClock.Instant) -> [Milestone]
   func keyOwner() async throws -> KeyOwner
+}
+
+extension DeploymentKind {
+  /// The daemon's options for the setup that `holdfast init` writes.
+  var recommendedArguments: [String] {
+    Feature.recommended(for: self).flatMap(\.settings).flatMap {
+      ["--set", "\($0.key)=\($0.value)"]
+    }
+  }
 }

@@ -24,7 +24,7 @@ struct DemoCommand: AsyncParsableCommand {
   @Flag(help: "Exit after the failover instead of staying up for experiments.")
   var once = false
 
-  @Flag(help: "Use a cluster of three masters with one replica each, and fast failover.")
+  @Flag(help: "Use a cluster of three masters with two replicas each.")
   var cluster = false
 
   @Option(help: "The holdfastd executable. (default: the one next to holdfast-lab)")

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import RedisLab
 
 /// A master, two replicas and three sentinels.
@@ -11,11 +12,17 @@ struct SentinelDeployment: Deployment {
     _ terminal: Terminal, _ body: @Sendable (Self) async throws -> Bool
   ) async throws -> Bool {
     terminal.say("Starting a Redis master, two replicas and three sentinels.", .step)
-    return try await Topology.with { lab in
+    let timeout = Int(ServerTimeout.recommendedMilliseconds)
+    let options = TopologyOptions {
+      $0.downAfterMilliseconds = timeout
+      $0.failoverTimeoutMilliseconds = 3 * timeout
+    }
+    return try await Topology.with(options) { lab in
       let replicas = lab.nodes.dropFirst().map { "\($0.port)" }.joined(separator: ", ")
       let sentinels = lab.sentinels.map { "\($0.port)" }.joined(separator: ", ")
       terminal.say("Master on port \(lab.initialMaster.port), replicas on \(replicas).")
       terminal.say("Sentinels on ports \(sentinels).")
+      terminal.say("By itself, Sentinel waits \(timeout / 1000) s for a dead master.")
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
       return try await body(Self(lab: lab, recorder: recorder, terminal: terminal))
@@ -34,8 +41,9 @@ struct SentinelDeployment: Deployment {
   }
 
   func startDaemon(_ program: String) async throws -> Daemon {
-    terminal.say("Starting holdfastd with the sentinels' addresses.", .step)
-    return try await Daemon.start(for: lab, executable: program)
+    terminal.say("Starting holdfastd with the settings that 'holdfast init' writes.", .step)
+    return try await Daemon.start(
+      for: lab, arguments: DeploymentKind.sentinel.recommendedArguments, executable: program)
   }
 
   func master() async throws -> Node { try await lab.currentMaster() }
@@ -51,6 +59,7 @@ struct SentinelDeployment: Deployment {
     let shown = [
       ("+sdown", "a sentinel marks the master as down (+sdown)"),
       ("+odown", "a quorum of sentinels agrees (+odown)"),
+      ("+try-failover", "a sentinel starts the failover (+try-failover)"),
       ("+selected-slave", "Sentinel selects a replica (+selected-slave)"),
       ("+promoted-slave", "Sentinel sees the promotion (+promoted-slave)"),
       ("+switch-master", "Sentinel announces the new master (+switch-master)"),

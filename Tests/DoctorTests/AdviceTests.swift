@@ -102,7 +102,7 @@ struct AdviceTests {
   @Test func theExamplesHaveWhatIsAdvised() throws {
     let redis = try Project.text("config/redis.conf.example")
     for line in [
-      "#user holdfast on >CHANGE-ME \(Doctor.userRules)",
+      "#user holdfast on >CHANGE-ME \(Doctor.nodeRules(for: Feature.allCases, in: .sentinel))",
       "min-replicas-max-lag \(Doctor.minReplicasMaxLagSeconds)",
       "maxclients \(Doctor.advisedClientsMax)",
       "repl-backlog-size \(Doctor.backlogSize)",
@@ -111,39 +111,44 @@ struct AdviceTests {
     ] { #expect(redis.contains("\n\(line)\n"), "\(line)") }
 
     let sentinel = try Project.text("config/sentinel.conf.example")
-    let (usual, hastened) = (
-      Doctor.downAfterMilliseconds(isHastened: false),
-      Doctor.downAfterMilliseconds(isHastened: true)
-    )
+    let timeout = ServerTimeout.recommendedMilliseconds
     for line in [
-      "#user holdfast on >CHANGE-ME-AS-WELL \(Doctor.sentinelUserRules)",
-      "sentinel down-after-milliseconds mymaster \(usual)",
+      "#user holdfast on >CHANGE-ME-AS-WELL \(Doctor.sentinelRules(for: Feature.allCases))",
+      "sentinel down-after-milliseconds mymaster \(timeout)",
       "sentinel failover-timeout mymaster \(Doctor.failoverTimeoutMilliseconds)",
     ] { #expect(sentinel.contains("\n\(line)\n"), "\(line)") }
-    #expect(sentinel.contains("With `failover.fastFailover: true`, use \(hastened)"))
+
+    let cluster = try Project.text("config/redis-cluster.conf.example")
+    #expect(cluster.contains("\ncluster-node-timeout \(timeout)\n"))
+    for rule in Doctor.nodeRules(for: Feature.allCases, in: .cluster).split(separator: " ") {
+      #expect(redis.contains(" \(rule)") || cluster.contains(" \(rule)"), "\(rule)")
+    }
+    let daemon = try Project.text("config/holdfastd.yaml")
+    for (key, value) in Feature.allCases.flatMap(\.settings) {
+      #expect(daemon.contains("#\(key.drop { $0 != "." }.dropFirst()): \(value)\n"), "\(key)")
+    }
   }
 
   /// What is advised must not be the next finding.
-  @Test(arguments: [false, true]) func whatIsAdvisedIsGood(isHastened: Bool) {
+  @Test func whatIsAdvisedIsGood() {
     var facts = DeploymentFacts.healthy
-    facts.isHastened = isHastened
     for index in 0..<3 {
       facts.sentinels[index].settings["down-after-milliseconds"] =
-        "\(Doctor.downAfterMilliseconds(isHastened: isHastened))"
+        "\(ServerTimeout.recommendedMilliseconds)"
       facts.sentinels[index].settings["failover-timeout"] =
         "\(Doctor.failoverTimeoutMilliseconds)"
     }
     #expect(Doctor.examine(facts).isEmpty)
   }
 
-  @Test(arguments: [(4000, true), (5000, false)] as [(Int64, Bool)])
+  @Test(arguments: [(4000, true), (8000, false)] as [(Int64, Bool)])
   func aLongerDownAfterIsAdvisedWithTheWaitThatItNeeds(waitMilliseconds: Int64, isRaised: Bool) {
     var facts = DeploymentFacts.healthy
     facts.isHastened = false
     facts.waitMilliseconds = waitMilliseconds
     for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "1000" }
     let advice = Doctor.examine(facts).first { $0.code == "down-after-tight" }?.advice
-    #expect(advice?.contains("raise failover.waitMilliseconds to 5000") == isRaised)
+    #expect(advice?.contains("raise failover.waitMilliseconds to 8000") == isRaised)
   }
 
   @Test(arguments: [

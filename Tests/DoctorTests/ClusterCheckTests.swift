@@ -28,6 +28,13 @@ struct ClusterCheckTests {
 
   @Test func aHealthyClusterHasNoFindings() { #expect(findings { _ in } == []) }
 
+  @Test func theRecommendedFeaturesAreOffered() {
+    #expect(findings { $0.isHastened = false } == ["crashes-wait deployment"])
+    #expect(findings { $0.hostLossMilliseconds = 0 } == ["host-loss-off deployment"])
+    // Each shard has only one replica.
+    #expect(findings { $0.isDurabilityReplicated = false } == [])
+  }
+
   @Test func slotsAreChecked() {
     let unassigned = findings { $0.nodes[1].info["cluster_slots_assigned"] = "16000" }
     #expect(unassigned == ["slots-unassigned 10.0.1.1:7001"])
@@ -56,7 +63,7 @@ struct ClusterCheckTests {
     facts.nodes[0].info["acl-user"] = "holdfast"
     facts.nodes[0].missingPermissions = ["CLUSTER SLOTS"]
     let advice = Doctor.examine(facts).first { $0.code == "acl-too-narrow" }?.advice ?? ""
-    #expect(advice.hasSuffix("+cluster|nodes +cluster|slots +cluster|failover."))
+    #expect(advice.hasSuffix("+cluster|nodes +cluster|slots +cluster|failover +client|list."))
   }
 
   @Test func unconvertedAttachedKeysAreReported() {

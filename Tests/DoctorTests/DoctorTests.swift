@@ -167,8 +167,23 @@ struct DoctorTests {
     ("replica-link-down", .warning, { $0.nodes[1].info["master_link_status"] = "down" }),
     ("replica-writable", .warning, { $0.nodes[1].settings["replica-read-only"] = "no" }),
     ("repoint-off", .advice, { $0.repointsReplicas = false }),
-    ("repoint-denied", .warning, { $0.nodes[1].repointRefusal = "no permissions" }),
-    ("min-replicas-zero", .advice, { $0.nodes[0].settings["min-replicas-to-write"] = "0" }),
+    (
+      "repoint-denied", .warning,
+      {
+        $0.nodes[1].denials = Feature.repointing.permissions(in: .sentinel).map {
+          .init($0, .command)
+        }
+      }
+    ),
+    (
+      "durability-denied", .critical,
+      { $0.nodes[1].denials = Feature.barrier(in: .sentinel).map { .init($0, .command) } }
+    ),
+    ("host-loss-off", .advice, { $0.hostLossMilliseconds = 0 }),
+    (
+      "min-replicas-zero", .advice,
+      { ($0.isDurabilityReplicated, $0.nodes[0].settings["min-replicas-to-write"]) = (false, "0") }
+    ),
     ("min-replicas-too-many", .critical, { $0.nodes[0].settings["min-replicas-to-write"] = "3" }),
     ("min-replicas-too-many", .critical, { $0.nodes[0].info["min_slaves_good_slaves"] = "0" }),
     (

@@ -35,18 +35,6 @@ struct ExaminationFallbackTests {
     #expect(node.missingPermissions == [])
   }
 
-  @Test(arguments: [true, false])
-  func aClusterNeedsMorePermissions(withFastFailover: Bool) {
-    let needs = ClusterFacts.neededCommands(withFastFailover: withFastFailover)
-    let denied = ["CLUSTER SLOTS", "CLUSTER FAILOVER"]
-    let replies: [RESPValue] = needs.map { .text(denied.contains($0) ? "no permissions" : "OK") }
-    var node = Server(host: "a", port: 1)
-    node.missingPermissions = []
-    node.readClusterPermissions(replies, for: needs)
-    let expected: [String] = withFastFailover ? denied : ["CLUSTER SLOTS"]
-    #expect(node.missingPermissions == expected)
-  }
-
   @Test func commandInfoFindsRenamedCommands() {
     let names = SentinelMonitor.neededCommands
     var node = Server(host: "a", port: 1)

@@ -36,18 +36,6 @@ struct ExaminationTests {
     #expect(node.mayPublishAsSentinel == false && node.permissionsNotAsked == nil)
   }
 
-  @Test func onlyADenialOrAMissingCommandPreventsRepointing() {
-    let replies: [RESPValue?] = [
-      Self.denied, Self.absent, .text("OK"), .error("ERR Unknown subcommand"), nil,
-    ]
-    let isRefused = replies.map { reply in
-      var node = DeploymentFacts.Server(host: "10.0.0.1", port: 6379)
-      node.readRepointPermission(reply)
-      return node.repointRefusal != nil
-    }
-    #expect(isRefused == [true, true, false, false, false])
-  }
-
   @Test func anErrorOfAnotherKindIsNoAnswer() {
     let text = "ERR Unknown subcommand or wrong number of arguments for 'DRYRUN'."
     for (answers, reason) in [([RESPValue.error(text), .error(text)], text), ([], "no answer")] {

@@ -14,11 +14,11 @@ struct SetupTests {
 
   @Test(
     arguments: [
-      (["a", "b:1", "a"], "a:26379 b:1", .sentinel, nil, 0, false),
-      (["a:1,[::1]:2"], "a:1 [::1]:2", .sentinel, nil, 0, false),
+      (["a", "b:1", "a"], "a:26379 b:1", nil, nil, 0, false),
+      (["a:1,[::1]:2"], "a:1 [::1]:2", nil, nil, 0, false),
       (["rediss+sentinel://a,b/main/2"], "a:26379 b:26379", .sentinel, "main", 2, true),
       (["redis+sentinel://a"], "a:26379", .sentinel, nil, 0, false),
-      (["redis://a:1", "redis://b:2"], "a:1 b:2", .sentinel, nil, 0, false),
+      (["redis://a:1", "redis://b:2"], "a:1 b:2", nil, nil, 0, false),
       (["rediss://a/3"], "a:6379", nil, nil, 3, true), (["a"], "a:26379", nil, nil, 0, false),
     ] as [([String], String, SetupRequest.Role?, String?, Int, Bool)])
   func addressesAreReadAsTheDaemonReadsThem(

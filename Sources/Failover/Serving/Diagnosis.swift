@@ -136,6 +136,8 @@ extension TrackerStatus {
       isMaintained: input.nodes.isAnyInMaintenance)
     areReplicasKnown = lists.ofMaster != nil
     sentinelsNeeded = set.neededCount(votes)
+    downAfterMilliseconds = set.reachable.filter { !set.isForeign($0) }
+      .compactMap { $0.report?.downAfterMilliseconds }.max()
     awaited = Diagnosis(input).awaited
     risk =
       set.reachable.isEmpty ? "no sentinel is reachable" : set.shortage(votes) ?? lists.shortage

@@ -14,9 +14,10 @@ extension Console {
   /// `HOLDFAST.DOCTOR [STOP milliseconds] [ALLOW network ...]`. The caller supplies the unit's
   /// stop timeout and allowed networks, which the daemon cannot see from inside its sandbox.
   func doctor(_ words: [String]) async -> RESPValue {
-    var facts = await daemon.monitor.examine()
+    var facts = DeploymentFacts()
     facts.look(
       at: daemon.live.current, reservedDescriptorCount: daemon.gateway.reservedDescriptorCount)
+    facts = await daemon.monitor.examine(facts)
     var words = words[...]
     if words.first?.uppercased() == "STOP", let milliseconds = words.dropFirst().first {
       facts.stopMilliseconds = Int64(milliseconds)
@@ -52,12 +53,17 @@ extension Console {
     let clients = (try? await daemon.gateway.connections()) ?? []
     facts.unseenClients = clients.count { $0.peer?.pid == 0 }
     facts.areReplicasKnown = daemon.monitor.status.areReplicasKnown
-    // The last row is not a finding: it lists what was inspected.
-    let scope = RESPValue.fields([
-      ("severity", .text("ok")), ("code", .text("asked")), ("subject", .text("")),
-      ("title", .text(Doctor.scope(facts))), ("advice", .text("")), ("exit-code", .integer(0)),
+    // The last rows are not findings: they state the pause to expect and what was inspected.
+    let pause = ExpectedPause(facts).map { Self.note("pause", "expected pause: \($0.text)") }
+    let notes = [pause, Self.note("asked", Doctor.scope(facts))].compactMap { $0 }
+    return .array(Doctor.examine(facts).map(Self.row) + notes)
+  }
+
+  private static func note(_ code: String, _ title: String) -> RESPValue {
+    .fields([
+      ("severity", .text("ok")), ("code", .text(code)), ("subject", .text("")),
+      ("title", .text(title)), ("advice", .text("")), ("exit-code", .integer(0)),
     ])
-    return .array(Doctor.examine(facts).map(Self.row) + [scope])
   }
 
   private static func failingRequests(_ snapshot: Snapshot) -> [DeploymentFacts.Trouble] {

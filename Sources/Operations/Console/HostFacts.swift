@@ -18,6 +18,7 @@ extension DeploymentFacts {
     drainMilliseconds = settings.drainMilliseconds
     isHastened = settings.haste != .never
     repointsReplicas = settings.repointsReplicas
+    hostLossMilliseconds = settings.hostLossMilliseconds
     isDurabilityReplicated = settings.durability.mode == .replicated
     if isDurabilityReplicated, settings.durability.replicas == nil {
       requiredReplicas =

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Failover
 import Gateway
 import Glibc
@@ -29,8 +30,17 @@ extension Snapshot {
         ("locks", lockCounts),
         ("events-dropped", .count(droppedEvents)),
         ("troubles", .array(troubles.map { .text($0.text) })),
+        ("warnings", .array(warnings.map { .text($0) })),
         ("failovers", .array(failovers.values(last: 5))),
       ])
+  }
+
+  /// Settings that work now, but will make requests fail in a failover.
+  private var warnings: [String] {
+    let warning = serverTimeout?.warning(
+      waitMilliseconds: settings.gateway.proxy.waitMilliseconds,
+      masterName: settings.cluster.isEnabled ? nil : settings.sentinel.master)
+    return warning.map { [$0] } ?? []
   }
 
   /// The fields about the master and waiting requests, which `status` and `top` share.

@@ -4,19 +4,9 @@ import Doctor
 import Failover
 import RESP
 
-extension DeploymentFacts.Server {
-  /// Parses the `ACL DRYRUN` replies for these commands. An error says nothing about a permission.
-  mutating func readClusterPermissions(_ replies: [RESPValue], for commands: [String]) {
-    for (command, reply) in zip(commands, replies) {
-      if case .error = reply { continue }
-      if reply.text != "OK" { missingPermissions?.append(command) }
-    }
-  }
-}
-
 extension SentinelMonitor {
   /// Queries all nodes of the cluster concurrently.
-  func examineCluster() async -> DeploymentFacts {
+  func examineCluster(_ known: DeploymentFacts) async -> DeploymentFacts {
     let status = status.cluster
     // A node's `masterauth` is tested only at the other nodes of its shard.
     var nodes: [(address: NodeAddress, peers: [NodeAddress])] = []
@@ -29,9 +19,10 @@ extension SentinelMonitor {
       // A missing permission may be the reason why no shard is known.
       for seed in configuration.cluster?.seeds ?? [] { nodes.append((address: seed, peers: [])) }
     }
-    var facts = DeploymentFacts()
+    var facts = known
+    let permissions = known.features.permissions(in: .cluster)
     facts.nodes = await inOrder(nodes) { node in
-      await self.ask(clusterNode: node.address, peers: node.peers)
+      await self.ask(clusterNode: node.address, peers: node.peers, permissions)
     }
     facts.cluster = ClusterFacts()
     facts.cluster?.shards = (status?.owners ?? []).map { shard in
@@ -43,25 +34,31 @@ extension SentinelMonitor {
     return facts
   }
 
+  /// A node's `cluster-node-timeout` in milliseconds; nil if it cannot be read.
+  package func nodeTimeout(at address: NodeAddress) async -> Int64? {
+    let name = ServerTimeout.name(isCluster: true)
+    let dialer = Dialer(node: address, .operators, configuration, group)
+    let answer = try? await ask(dialer, [["CONFIG", "GET", name]])
+    return answer?.replies.first?.dictionary?[name]?.integerValue
+  }
+
   private func ask(
-    clusterNode address: NodeAddress, peers: [NodeAddress]
+    clusterNode address: NodeAddress, peers: [NodeAddress], _ permissions: [Permission]
   ) async -> DeploymentFacts.Server {
-    var report = await ask(node: address, besides: peers)
+    var report = await ask(node: address, besides: peers, permissions)
     // A cluster has one database.
     report.missingPermissions?.removeAll { $0 == "SELECT" }
     let commands =
       [["CLUSTER", "INFO"], ["CLUSTER", "NODES"]]
       + ClusterFacts.parameters.map { ["CONFIG", "GET", $0] }
     let dialer = Dialer(node: address, .operators, configuration, group)
-    if report.missingPermissions != nil {
+    if report.failure == nil {
       let user = configuration.redisCredentials()?.username ?? "default"
-      let needs = ClusterFacts.neededCommands(withFastFailover: configuration.haste == .refused)
-      let trials: [[String]] = needs.map { need in
-        let arguments: [String] = need.split(separator: " ").map { String($0) }
-        return ["ACL", "DRYRUN", user] + arguments
+      let missing = await denials(of: Permission.cluster, user: user, dialer)
+        .filter { $0.cause != .absent }.map(\.permission.name)
+      if !missing.isEmpty {
+        report.missingPermissions = (report.missingPermissions ?? []) + missing
       }
-      let answer = try? await ask(dialer, trials)
-      report.readClusterPermissions(answer?.replies ?? [], for: needs)
     }
     guard report.failure == nil, let replies = try? await ask(dialer, commands).replies else {
       return report

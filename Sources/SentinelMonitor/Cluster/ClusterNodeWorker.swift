@@ -61,8 +61,7 @@ struct ClusterNodeWorker {
   private mutating func prefersHostnames(
     _ table: ClusterNodeTable
   ) async throws(ConnectionError) -> Bool {
-    let hostnames = Set(table.nodes.compactMap(\.hostname))
-    guard !hostnames.isEmpty else { return false }
+    guard table.nodes.contains(where: { $0.hostname != nil }) else { return false }
     let now = SentinelMonitor.nowMilliseconds
     if let endpointType, now - endpointType.at < Self.endpointTypeMilliseconds {
       return endpointType.isHostname
@@ -71,10 +70,8 @@ struct ClusterNodeWorker {
       [["CLUSTER", "SLOTS"]], timeoutMilliseconds: timeoutMilliseconds
     ).last
     if case .error(let message)? = reply { throw .classify(message) }
-    // Each range is its first and last slot, followed by its nodes.
-    let nodes = (reply?.elements ?? []).flatMap { ($0.elements ?? []).dropFirst(2) }
-    let isHostname = nodes.contains { hostnames.contains($0.elements?.first?.text ?? "") }
-    if !nodes.isEmpty { endpointType = (isHostname, now) }
+    guard let isHostname = table.usesHostnames(inSlots: reply) else { return false }
+    endpointType = (isHostname, now)
     return isHostname
   }
 }

@@ -8,7 +8,7 @@ struct Doctor: ParsableCommand {
     abstract: "Check the deployment and recommend fixes.",
     discussion: """
       The daemon inspects every sentinel and Redis node with its own credentials, and reports any \
-      check that it lacks permission for.
+      check that it lacks permission for. It also states the pause to expect when a master fails.
 
       Exits with 0 if there is at most advice, 1 for warnings, and 2 for critical findings.
       """)
@@ -41,11 +41,11 @@ struct FindingList {
   private static let tones: [String: Tone] = ["critical": .bad, "warning": .warning, "ok": .good]
 
   func text(_ rows: [Fields]) -> String {
-    // The row with the code `asked` is not a finding: it lists what was inspected.
-    let scope = rows.last { $0.text("code") == "asked" }
-      .map { drawing.line($0.text("title"), indent: 0) }
-    let findings = rows.filter { $0.text("code") != "asked" }
-    return findings.map(paragraph).joined() + summary(findings) + (scope ?? "")
+    // These rows are not findings: they state the pause to expect and what was inspected.
+    func isNote(_ row: Fields) -> Bool { ["pause", "asked"].contains(row.text("code")) }
+    let notes = rows.filter(isNote).map { drawing.line($0.text("title"), indent: 0) }
+    let findings = rows.filter { !isNote($0) }
+    return findings.map(paragraph).joined() + summary(findings) + notes.joined()
   }
 
   private func paragraph(_ finding: Fields) -> String {

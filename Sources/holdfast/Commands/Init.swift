@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import Doctor
 import Setup
 import Wording
 
@@ -8,16 +9,18 @@ struct Init: AsyncParsableCommand {
     abstract: "Write a configuration file for your Redis deployment.",
     usage: "holdfast init <address> ... [<options>]",
     discussion: """
-      Asks the sentinels for the master's name, checks the connections, and writes a short \
-      configuration. Passwords stay in their files; the configuration only names them.
+      Detects Sentinel, a cluster or a single Redis, checks the connections, and writes the \
+      recommended settings that the deployment supports. It changes nothing on the servers, but \
+      prints the commands that they need. Passwords stay in their files.
 
         holdfast init 10.0.0.1:26379 10.0.0.2:26379 10.0.0.3:26379
         holdfast init redis+sentinel://10.0.0.1,10.0.0.2,10.0.0.3/mymaster
+        holdfast init 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379
         holdfast init redis://10.0.0.1:6379
 
       To try Holdfast without root, add '--output holdfastd.yaml --listen /tmp/holdfast.sock'. \
-      Exits with 1, and writes nothing, if a check fails. An unreachable sentinel is only a \
-      warning while another one answers.
+      Exits with 1, and writes nothing, if a check fails. An unreachable sentinel or cluster node \
+      is only a warning while another one answers.
       """)
 
   struct Logins: ParsableArguments {
@@ -51,9 +54,19 @@ struct Init: AsyncParsableCommand {
     var tlsServerName: String?
   }
 
+  struct Features: ParsableArguments {
+    @Flag(help: "Leave crashes to the servers' timeout. Implies --no-host-loss.")
+    var noFastFailover = false
+    @Flag(help: "Leave it to Sentinel to point replicas at a new master.")
+    var noRepointReplicas = false
+    @Flag(help: "Leave a lost host to the servers' timeout.") var noHostLoss = false
+    @Flag(help: "Acknowledge writes before the replicas have them.") var noDurability = false
+  }
+
   @Argument(
     help: ArgumentHelp(
-      "The sentinels as host:port, a URL, or the address of a single Redis.", valueName: "address"))
+      "The sentinels or cluster nodes as host:port, a URL, or a single Redis.", valueName: "address"
+    ))
   var addresses: [String] = []
   @Option(help: ArgumentHelp("Comma-separated sentinels, instead of <address>.", valueName: "list"))
   var sentinels: [String] = []
@@ -70,6 +83,7 @@ struct Init: AsyncParsableCommand {
     completion: .file())
   var listen: String?
   @Flag(help: "Replace an existing configuration. A backup is kept.") var force = false
+  @OptionGroup(title: "Features") var features: Features
   @OptionGroup(title: "Authentication") var logins: Logins
   @OptionGroup(title: "TLS") var encryption: Encryption
   @OptionGroup(visibility: .private) var common: Common
@@ -77,7 +91,8 @@ struct Init: AsyncParsableCommand {
   func validate() throws {
     guard [!addresses.isEmpty, !sentinels.isEmpty, redis != nil].count(where: { $0 }) == 1 else {
       throw ValidationError(
-        "Specify the sentinels' addresses, a URL, --sentinels or --redis (exactly one of these).")
+        "Specify the sentinels' addresses, the cluster nodes' addresses, a URL, --sentinels or "
+          + "--redis (exactly one of these).")
     }
     guard common.passwordFile == nil else {
       throw ValidationError("Use --redis-password-file or --sentinel-password-file with init.")
@@ -113,6 +128,10 @@ struct Init: AsyncParsableCommand {
     request.output = output
     request.listen = listen
     request.replacesConfiguration = force
+    if features.noFastFailover { request.declined.insert(.fastFailover) }
+    if features.noRepointReplicas { request.declined.insert(.repointing) }
+    if features.noHostLoss { request.declined.insert(.hostLoss) }
+    if features.noDurability { request.declined.insert(.durability) }
     return request
   }
 
@@ -129,11 +148,26 @@ struct Init: AsyncParsableCommand {
     }
     show(clean("Wrote \(result.path).") + "\n")
     if let backup = result.backup { show(clean("The previous file is now \(backup).") + "\n") }
+    put(Self.summary(result.recommendation))
     for warning in result.warnings { warn("warning: \(clean(warning))") }
-    put("\nNext steps:\n" + Self.nextSteps(file: result.path, listen: listen.map(absolutePath)))
+    let steps = Self.nextSteps(
+      file: result.path, listen: listen.map(absolutePath),
+      serverCommands: result.recommendation.serverCommands)
+    put("\nNext steps:\n" + steps)
   }
 
-  static func nextSteps(file: String, listen: String?) -> String {
+  /// What each feature does and costs, or why it is off.
+  private static func summary(_ recommendation: Recommendation) -> String {
+    var drawing = Drawing.forOutput
+    drawing.columns = min(drawing.columns ?? 100, 100)
+    var text = recommendation.choices.map { choice in
+      drawing.line("\(choice.isOn ? "on " : "off")  \(choice.text)", indent: 5)
+    }.joined()
+    if let pause = recommendation.pause { text += "\n" + drawing.line(pause, indent: 0) }
+    return text.isEmpty ? "" : "\n" + text
+  }
+
+  static func nextSteps(file: String, listen: String?, serverCommands: [String] = []) -> String {
     let instance = instanceName(of: file)
     let socket = listen ?? instance.map { "/run/holdfast/\($0).sock" } ?? Common.defaultSocket
     var start: [String] = []
@@ -151,6 +185,10 @@ struct Init: AsyncParsableCommand {
     }
     let access = listen == nil ? ["sudo usermod -aG holdfast-clients APP_USER"] : []
     let steps = [
+      (
+        "Prepare the servers. If they need a login, add an administrator's --user and --askpass:",
+        serverCommands.map(clean)
+      ),
       ("Start the daemon:", start), ("Check the deployment:", check),
       ("Point your app at this socket (see guides/connect.md in the manual):", [clean(socket)]),
       ("Give the app's user access to the socket, then restart the app:", access),

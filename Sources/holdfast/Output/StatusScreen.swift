@@ -140,6 +140,9 @@ struct StatusScreen {
     for problem in status["troubles"].elements ?? [] {
       text += drawing.field("PROBLEM", clean(problem.text ?? ""), .warning)
     }
+    for warning in status["warnings"].elements ?? [] {
+      text += drawing.field("WARNING", clean(warning.text ?? ""), .warning)
+    }
     for database in status.list("refused-databases") {
       text += drawing.field(
         "PROBLEM",

@@ -89,18 +89,11 @@ class Deployment(topology.Topology):
             "redis.username": "holdfast", "redis.passwordFile": self.password,
         }
 
-        for sentinel in self.sentinels:
-            sentinel.set("sentinel down-after-milliseconds", f"{NAME} 2900")
-
     @classmethod
     def as_in_examples(cls):
-        """With the examples' own timers, and the permission that `holdfast drill` needs."""
+        """With the examples' own replication delay."""
         lab = cls()
         lab.nodes = [Server("redis.conf.example", host, 6379) for host in HOSTS]
-        lab.sentinels = [Server("sentinel.conf.example", host, 26379) for host in HOSTS]
-        for sentinel in lab.sentinels:
-            sentinel.lines = [f"{line} +sentinel|failover" if line.startswith("user holdfast ") else line
-                              for line in sentinel.lines]
         return lab
 
     @property

@@ -80,10 +80,18 @@ def no_replica(deployment):
     deployment.master.set("min-replicas-to-write", 0)
 
 
-def repoint_replicas(deployment):
-    deployment.settings["failover.repointReplicas"] = "true"
-    for node in deployment.nodes:
-        node.lines = [f"{line} +replicaof" if line.startswith("user holdfast ") else line for line in node.lines]
+def recommended(deployment):
+    """The settings that `holdfast init` writes."""
+    deployment.settings |= {
+        "failover.fastFailover": "true", "failover.repointReplicas": "true", "failover.hostLossMilliseconds": "600",
+        "durability.mode": "replicated", "durability.replicas": "in-sync"}
+
+
+def without_feature_permissions(deployment):
+    recommended(deployment)
+    for server in deployment.nodes + deployment.sentinels:
+        for rule in (" +sentinel|failover", " +replicaof", " +client|list"):
+            server.lines = [line.replace(rule, "") for line in server.lines]
 
 
 def no_passwords(deployment):
@@ -215,7 +223,9 @@ def own_errors_in_top(deployment, _doctor):
 
 
 FAULTS = (
-    Fault("a good deployment", (), "No problems found", repoint_replicas),
+    Fault("a good deployment", (), "No problems found.\nexpected pause: about", recommended),
+    Fault("users without the features' permissions", ("fast-failover-denied", "repoint-denied", "host-loss-denied"),
+          "ACL SETUSER holdfast +sentinel|failover", without_feature_permissions),
     Fault("the examples without repointing", (), "[repoint-off]"),
     Fault("denied commands, which top must count", (), "3 of 3 sentinels", harm=own_errors_in_top),
     Fault("the examples on loopback, without passwords", (), "3 of 3 sentinels", on_loopback_without_passwords),
@@ -250,7 +260,7 @@ FAULTS = (
     Fault("sentinels that refuse the daemon's password", ("not-serving", "sentinel-refuses-credentials"),
           "Check sentinel.passwordFile", wrong_password("sentinel.passwordFile")),
     Fault("a sentinel in TILT", ("sentinel-tilt",), "clock", after=tilt),
-    Fault("down-after-milliseconds 30000", ("down-after-beyond-wait",), "down-after-milliseconds 2000",
+    Fault("down-after-milliseconds 30000", ("down-after-beyond-wait",), "down-after-milliseconds 5000",
           lambda d: everywhere(d.sentinels, "sentinel down-after-milliseconds", f"{NAME} 30000")),
     Fault("no replica", ("replicas-too-few",), "Run two", no_replica),
     Fault("a replica on the master's host", ("replica-with-master",), "another host", replica_at_master),

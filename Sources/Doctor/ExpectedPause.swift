@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// How long writes wait after each kind of failure, in milliseconds. These are estimates from the
+/// benchmarks, on a local network.
+package struct ExpectedPause: Equatable {
+  private static let fastFailoverMilliseconds: Int64 = 500
+  /// What a failover adds to `failover.hostLossMilliseconds`.
+  private static let afterHostLossMilliseconds: Int64 = 400
+  /// Sentinel takes this long to reconfigure the other replicas and to confirm the new master.
+  private static let reconfigurationMilliseconds: Int64 = 1000
+
+  /// Nil if the pause depends on a timeout that could not be read.
+  let crash: Int64?
+  let lostHost: Int64?
+  let hungProcess: Int64?
+  private let waitMilliseconds: Int64
+
+  /// Returns nil if no failover is possible. A feature counts only if it is on and can work.
+  package init?(_ facts: DeploymentFacts) {
+    let hasVoters = facts.cluster.map { $0.shards.count > 2 } ?? facts.isSentinelMajorityReachable
+    guard hasVoters, facts.promotableReplicaCountMin > 0 else { return nil }
+    func works(_ feature: Feature) -> Bool {
+      facts.features.contains(feature) && facts.denials(of: feature).isEmpty
+    }
+    let isCluster = facts.cluster != nil
+    let timeout = facts.serverTimeout?.milliseconds
+    let silent = timeout.map { isCluster ? $0 * 3 / 2 + 1000 : $0 + 2500 }
+    (hungProcess, waitMilliseconds) = (silent, facts.waitMilliseconds)
+    guard works(.fastFailover), facts.timeoutTooShortForFastFailover == nil else {
+      (crash, lostHost) = (isCluster ? silent : timeout.map { $0 + 1500 }, silent)
+      return
+    }
+    let needsReplica = facts.master?.number("min-replicas-to-write") ?? 0 > 0
+    let waitsForSentinel = facts.isDurabilityReplicated || needsReplica && !works(.repointing)
+    let extra = !isCluster && waitsForSentinel ? Self.reconfigurationMilliseconds : 0
+    crash = Self.fastFailoverMilliseconds + extra
+    let detected = facts.hostLossMilliseconds + Self.afterHostLossMilliseconds + extra
+    lostHost = works(.hostLoss) ? min(detected, silent ?? detected) : silent
+  }
+
+  package var text: String {
+    func time(_ milliseconds: Int64?) -> String {
+      guard let milliseconds else { return "the servers' timeout" }
+      let tenths = (milliseconds + 50) / 100
+      let seconds = "\(tenths / 10)" + (tenths.isMultiple(of: 10) ? "" : ".\(tenths % 10)")
+      return "about \(seconds) s" + (milliseconds > waitMilliseconds ? " (requests fail)" : "")
+    }
+    return "\(time(crash)) for a crash, \(time(lostHost)) for a lost host, and "
+      + "\(time(hungProcess)) for a hung process"
+  }
+}

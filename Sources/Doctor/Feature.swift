@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+/// How a deployment replaces a master.
+package enum DeploymentKind: Sendable {
+  case sentinel, cluster
+  /// One address, behind which Holdfast cannot see any failover.
+  case single
+}
+
+/// A part of the recommended setup. `holdfast init`, doctor, the demo and the example files all
+/// take its settings and permissions from here.
+package enum Feature: Sendable, CaseIterable {
+  case fastFailover, repointing, hostLoss, durability
+
+  /// The features that the recommended setup has for this kind of deployment.
+  package static func recommended(for kind: DeploymentKind) -> [Feature] {
+    switch kind {
+    case .sentinel: allCases
+    case .cluster: allCases.filter { $0 != .repointing }
+    case .single: []
+    }
+  }
+
+  /// The settings that turn it on.
+  package var settings: [(key: String, value: String)] {
+    switch self {
+    case .fastFailover: [(key, "true")]
+    case .repointing: [(key, "true")]
+    case .hostLoss: [(key, "\(HostLossTiming.recommendedMilliseconds)")]
+    case .durability: [(key, "replicated"), ("durability.replicas", "in-sync")]
+    }
+  }
+
+  /// The main one of its settings.
+  package var key: String {
+    switch self {
+    case .fastFailover: "failover.fastFailover"
+    case .repointing: "failover.repointReplicas"
+    case .hostLoss: "failover.hostLossMilliseconds"
+    case .durability: "durability.mode"
+    }
+  }
+
+  /// The commands that it sends.
+  package func permissions(in kind: DeploymentKind) -> [Permission] {
+    let maintenance = Permission(
+      "EXISTS", [MasterTracker.maintenanceKey], pattern: "~\(MasterTracker.maintenanceKey)")
+    switch (self, kind) {
+    case (.durability, _): return Self.barrier(in: kind)
+    case (_, .single), (.repointing, .cluster): return []
+    case (.fastFailover, .sentinel):
+      // A master's name cannot contain spaces.
+      return [
+        Permission("SENTINEL FAILOVER", ["no such master"], isForSentinels: true), maintenance,
+      ]
+    case (.fastFailover, .cluster):
+      return [
+        Permission("EVAL", ["return 1", "0"]), Permission("CLUSTER FAILOVER", ["invalid"]),
+        maintenance,
+      ]
+    case (.repointing, .sentinel): return [Permission("REPLICAOF", ["localhost", "invalid"])]
+    case (.hostLoss, _):
+      return [
+        Permission("PING"), Permission("ROLE"), Permission("CLIENT LIST", ["TYPE", "master"]),
+        Permission("CLIENT KILL", ["TYPE", "invalid"]),
+      ] + Self.barrier(in: kind)
+    }
+  }
+
+  /// The commands that confirm writes. Without them, replies to writes are held until they fail.
+  package static func barrier(in kind: DeploymentKind) -> [Permission] {
+    let name = "holdfast:barrier"
+    let common = [Permission("WAIT", ["invalid", "1"]), Permission("INFO", ["replication"])]
+    guard kind == .cluster else {
+      return common + [Permission("PUBLISH", [name, ""], pattern: "&\(name)")]
+    }
+    let (key, pattern) = ("\(name):{0}", "~\(name):*")
+    return common + [
+      Permission("EVAL", ["return 1", "1", key], pattern: pattern),
+      Permission("PEXPIRE", [key, "invalid"], pattern: pattern),
+      Permission("SET", [key, "", "PX", "invalid"], pattern: pattern),
+    ]
+  }
+}
+
+extension [Feature] {
+  /// The commands that these features send, each once.
+  package func permissions(in kind: DeploymentKind) -> [Permission] {
+    flatMap { $0.permissions(in: kind) }.withoutDuplicates
+  }
+}
+
+extension DeploymentFacts {
+  package var kind: DeploymentKind {
+    cluster != nil ? .cluster : masterName != nil ? .sentinel : .single
+  }
+
+  /// The features that the settings turn on.
+  package var features: [Feature] {
+    Feature.allCases.filter { feature in
+      switch feature {
+      case .fastFailover: isHastened
+      case .repointing: repointsReplicas
+      case .hostLoss: isHastened && hostLossMilliseconds > 0
+      case .durability: isDurabilityReplicated
+      }
+    }
+  }
+
+  /// What the servers refuse of a feature's commands.
+  package func denials(of feature: Feature) -> [Denial] {
+    let needed = feature.permissions(in: kind)
+    return (sentinels + nodes).flatMap(\.denials).filter { needed.contains($0.permission) }
+  }
+
+  /// The lowest number of connected replicas that could replace a master.
+  package var promotableReplicaCountMin: Int {
+    let promotable = replicas.filter { replica in
+      let isAllowed =
+        cluster == nil
+        ? replica.priority != 0 : replica.settings["cluster-replica-no-failover"] != "yes"
+      return isAllowed && replica.info["master_link_status"] == "up"
+    }
+    guard let cluster else { return promotable.count }
+    return cluster.shards.map { shard in promotable.count { shard.replicas.contains($0.address) } }
+      .min() ?? 0
+  }
+
+  /// Why in-sync durability would stop writes after the loss of one node; nil if it would not.
+  package var inSyncObstacle: String? {
+    let count = promotableReplicaCountMin
+    if count < 2 {
+      return "it needs two connected replicas that can be promoted, and "
+        + "\(cluster == nil ? "the master" : "a shard") has \(count)"
+    }
+    return hasUnequalPriorities ? "it needs the same replica-priority on all nodes" : nil
+  }
+
+  /// A master reports its priority too, because it becomes a replica after a failover.
+  var hasUnequalPriorities: Bool {
+    cluster == nil && Set(nodes.compactMap(\.priority).filter { $0 > 0 }).count > 1
+  }
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Whether the recommended features are on, and whether the servers let them work.
+extension Doctor {
+  static let featureChecks: [Check] = [
+    deniedFeatures, fastFailoverOff, repointingOff, hostLossOff, durabilityOff,
+  ]
+
+  private static let deniedFeatures: Check = { facts in
+    facts.features.flatMap { feature in
+      let needed = feature.permissions(in: facts.kind)
+      return (facts.sentinels + facts.nodes).compactMap { server -> Finding? in
+        // Commands that Holdfast always needs have their own findings.
+        let reported = (server.missingPermissions ?? []) + server.absentCommands
+        let denials = server.denials.filter {
+          needed.contains($0.permission) && !reported.contains($0.permission.name)
+        }
+        return denials.isEmpty ? nil : finding(feature, denials, at: server, facts)
+      }
+    }
+  }
+
+  private static func finding(
+    _ feature: Feature, _ denials: [Denial], at server: DeploymentFacts.Server,
+    _ facts: DeploymentFacts
+  ) -> Finding {
+    let (code, effect) =
+      switch feature {
+      case .fastFailover: ("fast-failover-denied", "A crash waits for the servers' timeout.")
+      case .repointing: ("repoint-denied", "Replicas wait for Sentinel to reconfigure them.")
+      case .hostLoss: ("host-loss-denied", "A lost host waits for the servers' timeout.")
+      case .durability: ("durability-denied", "No write can be confirmed.")
+      }
+    let barrier = Feature.barrier(in: facts.kind)
+    let stopsWrites = denials.contains { barrier.contains($0.permission) }
+    var advice = [stopsWrites ? "No write can be confirmed." : effect]
+    if !denials.absentCommands.isEmpty {
+      advice.append("Remove rename-command for \(denials.absentCommands.joined(separator: ", ")).")
+    }
+    if !denials.rules.isEmpty {
+      advice.append(
+        "Run this on every \(server.role == "sentinel" ? "sentinel" : "node"): ACL SETUSER "
+          + "\(server.info["acl-user"] ?? "USER") \(denials.rules.joined(separator: " ")).")
+    }
+    let names = denials.map(\.permission.name).withoutDuplicates.joined(separator: ", ")
+    return Finding(
+      stopsWrites ? .critical : .warning, code, server.address,
+      "\(feature.key) is set, but Holdfast cannot run \(names)", advice.joined(separator: " "))
+  }
+
+  /// Such as `Set failover.fastFailover: true`.
+  private static func turnOn(_ features: Feature...) -> String {
+    "Set "
+      + features.flatMap(\.settings).map { "\($0.key): \($0.value)" }
+      .joined(separator: " and ")
+  }
+
+  private static let fastFailoverOff: Check = { facts in
+    // A timeout that outlasts the wait has its own finding, and must be fixed first.
+    guard !facts.isHastened, let timeout = facts.serverTimeout, !facts.doesTimeoutOutlastWait
+    else { return [] }
+    let raise = facts.timeoutTooShortForFastFailover.map { _ in " \(setDownAfter(facts))." }
+    return [
+      Finding(
+        .advice, "crashes-wait", deployment,
+        "after a crash, requests wait at least \(timeout.milliseconds) ms for "
+          + "\(timeout.isCluster ? "the cluster" : "Sentinel") to react",
+        "\(turnOn(.fastFailover, .hostLoss)) to skip this delay.\(raise ?? "") See "
+          + "guides/fast-failover.md in the manual.")
+    ]
+  }
+
+  private static let repointingOff: Check = { facts in
+    // With one replica, no other is left to repoint after the promotion.
+    guard facts.kind == .sentinel, !facts.repointsReplicas,
+      let value = facts.master?.number("min-replicas-to-write"), value > 0,
+      facts.replicas.count > value
+    else { return [] }
+    return [
+      Finding(
+        .advice, "repoint-off", deployment,
+        "min-replicas-to-write adds a second or more to each fast failover and switchover",
+        "\(turnOn(.repointing)), and allow +replicaof for Holdfast's user. See "
+          + "guides/fast-failover.md in the manual.")
+    ]
+  }
+
+  private static let hostLossOff: Check = { facts in
+    guard facts.isHastened, !facts.features.contains(.hostLoss), let timeout = facts.serverTimeout
+    else { return [] }
+    return [
+      Finding(
+        .advice, "host-loss-off", deployment,
+        "if the master's host is lost, requests wait for \(timeout.name)",
+        "\(turnOn(.hostLoss)) on every host. See guides/host-loss.md in the manual.")
+    ]
+  }
+
+  private static let durabilityOff: Check = { facts in
+    guard facts.kind != .single, !facts.isDurabilityReplicated, facts.inSyncObstacle == nil else {
+      return []
+    }
+    return [
+      Finding(
+        .advice, "durability-off", deployment, "a failover can lose acknowledged writes",
+        "\(turnOn(.durability)). Each write then waits for the replicas. See guides/durability.md "
+          + "in the manual.")
+    ]
+  }
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// A command that Holdfast's ACL user must be allowed to run.
+package struct Permission: Sendable, Hashable {
+  /// The command and its subcommand, such as `CLIENT LIST`.
+  package let name: String
+  /// A form of the command that needs the same rights but changes no data, role or connection, for
+  /// servers without `ACL DRYRUN`. Redis checks the ACL before it rejects an invalid argument.
+  package let trial: [String]
+  /// Whether the command goes to the sentinels instead of the nodes.
+  package let isForSentinels: Bool
+  /// The ACL rule for the key or channel that the command uses.
+  let pattern: String?
+
+  init(
+    _ name: String, _ arguments: [String] = [], pattern: String? = nil, isForSentinels: Bool = false
+  ) {
+    self.name = name
+    trial = name.split(separator: " ").map { String($0) } + arguments
+    self.pattern = pattern
+    self.isForSentinels = isForSentinels
+  }
+
+  /// What Holdfast needs on a cluster, whichever features are on.
+  package static let cluster = [
+    "ASKING", "CLUSTER INFO", "CLUSTER MYID", "CLUSTER NODES", "CLUSTER SLOTS",
+  ].map { Permission($0) }
+
+  /// The `ACL SETUSER` rules for commands such as `CLUSTER INFO`.
+  package static func rules(allowing commands: [String]) -> [String] {
+    commands.map { "+" + $0.lowercased().replacing(" ", with: "|") }
+  }
+}
+
+/// A server's refusal of a ``Permission``.
+package struct Denial: Sendable, Equatable {
+  package enum Cause: Sendable {
+    case command
+    case keyOrChannel
+    /// The command was renamed or disabled, so no ACL rule helps.
+    case absent
+  }
+
+  package let permission: Permission
+  package let cause: Cause
+
+  package init(_ permission: Permission, _ cause: Cause) {
+    self.permission = permission
+    self.cause = cause
+  }
+
+  /// The `ACL SETUSER` rule that lifts it. A pattern is added only if it was the cause, because
+  /// Redis rejects one for a user who has `~*` or `&*`.
+  var rule: String? {
+    switch cause {
+    case .command: Permission.rules(allowing: [permission.name]).first
+    case .keyOrChannel: permission.pattern
+    case .absent: nil
+    }
+  }
+}
+
+extension [Denial] {
+  /// The rules that lift these denials, each once.
+  package var rules: [String] { compactMap(\.rule).withoutDuplicates }
+  /// The commands that are renamed or disabled, each once.
+  package var absentCommands: [String] {
+    filter { $0.cause == .absent }.map(\.permission.name).withoutDuplicates
+  }
+}
+
+extension Array where Element: Hashable {
+  /// The first occurrence of each element, in order.
+  package var withoutDuplicates: [Element] {
+    var seen: Set<Element> = []
+    return filter { seen.insert($0).inserted }
+  }
+}

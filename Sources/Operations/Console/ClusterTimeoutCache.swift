@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+import Synchronization
+
+/// `cluster-node-timeout` for `HOLDFAST.STATUS`. It is read on demand, so that an idle daemon sends
+/// nothing, and a node that hangs delays the status only briefly.
+final class ClusterTimeoutCache: Sendable {
+  private static let lifetime = Duration.seconds(10)
+  private static let wait = Duration.milliseconds(250)
+
+  private let state = Mutex<(milliseconds: Int64?, readAt: ContinuousClock.Instant?)>((nil, nil))
+
+  /// Returns the last known value. If that is stale, first gives `read` a moment to refresh it.
+  func milliseconds(read: @escaping @Sendable () async -> Int64?) async -> Int64? {
+    let isStale = state.withLock { state in
+      if let readAt = state.readAt, readAt + Self.lifetime > .now { return false }
+      state.readAt = .now
+      return true
+    }
+    if isStale {
+      let (done, continuation) = AsyncStream<Void>.makeStream()
+      Task {
+        if let value = await read() { state.withLock { $0.milliseconds = value } }
+        continuation.finish()
+      }
+      let timer = Task {
+        try? await Task.sleep(for: Self.wait)
+        continuation.finish()
+      }
+      for await _ in done {}
+      timer.cancel()
+    }
+    return state.withLock { $0.milliseconds }
+  }
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import Failover
+import Gateway
+import Proxy
+import Settings
+import Wording
+
+/// The features that `holdfast init` turns on, and what the servers still need for them.
+package struct Recommendation {
+  package struct Choice {
+    let feature: Feature
+    package let isOn: Bool
+    /// What the feature does and costs, or why it is off.
+    package let text: String
+  }
+
+  package let choices: [Choice]
+  /// Shell commands that prepare the servers.
+  package private(set) var serverCommands: [String] = []
+  /// The pause to expect once the servers are prepared; nil if no failover is possible.
+  package private(set) var pause: String?
+  private(set) var warnings: [String] = []
+
+  var features: [Feature] { choices.filter(\.isOn).map(\.feature) }
+
+  init(_ surveyed: DeploymentFacts, request: SetupRequest, usesTLS: Bool) {
+    let wanted = request.wantedFeatures(for: surveyed.kind)
+    choices = Feature.recommended(for: surveyed.kind).map { feature in
+      guard wanted.contains(feature) else {
+        let cause = request.declined.contains(feature) ? feature : .fastFailover
+        return Choice(feature: feature, isOn: false, text: "\(feature.title): \(cause.option).")
+      }
+      guard let obstacle = Self.obstacle(to: feature, surveyed) else {
+        let text = "\(feature.title) \(feature.tradeOff(surveyed.kind)) (\(feature.option))"
+        return Choice(feature: feature, isOn: true, text: text)
+      }
+      return Choice(feature: feature, isOn: false, text: "\(feature.title): \(obstacle).")
+    }
+    guard surveyed.kind != .single else { return }
+    var facts = surveyed
+    facts.waitMilliseconds = Settings().gateway.proxy.waitMilliseconds
+    facts.isHastened = features.contains(.fastFailover)
+    facts.repointsReplicas = features.contains(.repointing)
+    facts.hostLossMilliseconds =
+      features.contains(.hostLoss) ? HostLossTiming.recommendedMilliseconds : 0
+    facts.isDurabilityReplicated = features.contains(.durability)
+
+    let timeoutWarning = Self.timeoutWarning(facts)
+    warnings = Self.serverWarnings(facts) + [timeoutWarning].compactMap { $0 }
+    let preparation = ServerPreparation(
+      facts, setsTimeout: timeoutWarning != nil, tls: usesTLS ? request.tls : nil)
+    serverCommands = preparation.commands
+    pause = ExpectedPause(preparation.result).map {
+      "\(serverCommands.isEmpty ? "Expect" : "After step 1 below, expect") a pause of \($0.text)."
+    }
+  }
+
+  /// A feature that merely lacks a permission stays on, because it works as soon as that is
+  /// granted. It is left off if it would make writes fail.
+  private static func obstacle(to feature: Feature, _ facts: DeploymentFacts) -> String? {
+    if feature == .durability, let obstacle = facts.inSyncObstacle { return obstacle }
+    let denials = facts.denials(of: feature)
+    let absent = denials.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
+    guard absent.isEmpty else {
+      return "it needs \(absent.joined(separator: ", ")), which is renamed or disabled"
+    }
+    let barrier = Feature.barrier(in: facts.kind)
+    guard denials.contains(where: { barrier.contains($0.permission) }) else { return nil }
+    return "the ACL does not let Holdfast confirm writes. Prepare the servers as shown below, then "
+      + "repeat this command with --force"
+  }
+
+  /// Host loss detection requires fast failover.
+  private static func absentTrigger(_ facts: DeploymentFacts) -> [String] {
+    facts.denials(of: .fastFailover).absentCommands
+  }
+
+  private static func timeoutWarning(_ facts: DeploymentFacts) -> String? {
+    guard let timeout = facts.serverTimeout else {
+      return "Cannot read \(ServerTimeout.name(isCluster: facts.cluster != nil)). Its default is "
+        + "too long, so make sure that it is \(ServerTimeout.recommendedMilliseconds)."
+    }
+    let tooLong = timeout.warning(
+      waitMilliseconds: facts.waitMilliseconds, masterName: facts.masterName)
+    guard tooLong == nil, facts.isHastened else { return tooLong }
+    return facts.timeoutTooShortForFastFailover.map {
+      "\(timeout.name) is \($0), which is too short for failover.fastFailover to have an effect. "
+        + "Set it to \(ServerTimeout.recommendedMilliseconds)."
+    }
+  }
+
+  private static func serverWarnings(_ facts: DeploymentFacts) -> [String] {
+    let servers = facts.sentinels + facts.nodes
+    var warnings = servers.compactMap(\.failure).map { "Cannot check \($0)" }
+    let denied = servers.flatMap(\.denials).filter { $0.cause != .absent }.map(\.permission.name)
+    if !denied.isEmpty {
+      warnings.append(
+        "Holdfast's ACL user cannot run \(denied.withoutDuplicates.joined(separator: ", ")). "
+          + "Grant the permissions as shown below.")
+    }
+    if facts.promotableReplicaCountMin == 0 {
+      warnings.append(
+        "\(facts.cluster == nil ? "The master" : "A shard") has no connected replica that can be "
+          + "promoted, so it cannot fail over. Add two replicas.")
+    }
+    return warnings
+  }
+}
+
+extension SetupRequest {
+  /// The recommended features, without those that the options turn off.
+  func wantedFeatures(for kind: DeploymentKind) -> [Feature] {
+    Feature.recommended(for: kind).filter {
+      !declined.contains($0) && !($0 == .hostLoss && declined.contains(.fastFailover))
+    }
+  }
+}
+
+extension Feature {
+  fileprivate var title: String {
+    switch self {
+    case .fastFailover: "Fast failover"
+    case .repointing: "Repointing"
+    case .hostLoss: "Host loss detection"
+    case .durability: "In-sync durability"
+    }
+  }
+
+  /// The option of `holdfast init` that turns it off.
+  fileprivate var option: String {
+    switch self {
+    case .fastFailover: "--no-fast-failover"
+    case .repointing: "--no-repoint-replicas"
+    case .hostLoss: "--no-host-loss"
+    case .durability: "--no-durability"
+    }
+  }
+
+  fileprivate func tradeOff(_ kind: DeploymentKind) -> String {
+    switch self {
+    case .fastFailover:
+      "replaces a crashed master immediately. Cost: restarting the master causes a failover too, "
+        + "unless you first run 'holdfast maintenance 10m'."
+    case .repointing:
+      "connects the replicas to a new master sooner. Cost: Holdfast's Redis user may run REPLICAOF."
+    case .hostLoss:
+      "replaces a master whose host is silent for "
+        + "\(HostLossTiming.recommendedMilliseconds) ms. Cost: a network outage or VM pause of "
+        + "that length causes a failover, and every app host needs this setting."
+    case .durability:
+      "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
+        + "writes stop while no replica is in sync."
+        + (kind == .sentinel ? " A failover pauses writes for about a second longer." : "")
+    }
+  }
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import Wording
+
+/// The `redis-cli` commands that give the servers the recommended timeout and missing permissions.
+struct ServerPreparation {
+  private(set) var commands: [String] = []
+  /// The deployment after these commands.
+  private(set) var result: DeploymentFacts
+  private let client: [String]
+
+  /// - Parameter tls: Nil without TLS.
+  init(_ facts: DeploymentFacts, setsTimeout: Bool, tls: SetupRequest.TLSOptions?) {
+    result = facts
+    let files = [
+      ("--cacert", tls?.caFile), ("--cert", tls?.certificateFile), ("--key", tls?.keyFile),
+      ("--sni", tls?.serverName),
+    ]
+    client =
+      ["redis-cli"] + (tls == nil ? [] : ["--tls"])
+      + files.flatMap { option, value in value.map { [option, $0] } ?? [] }
+    result.sentinels = facts.sentinels.map {
+      prepare($0, setsTimeout: setsTimeout, masterName: facts.masterName)
+    }
+    result.nodes = facts.nodes.map {
+      prepare($0, setsTimeout: setsTimeout && facts.cluster != nil, masterName: nil)
+    }
+    if facts.nodes.contains(where: { !$0.denials.rules.isEmpty }) {
+      commands.append("# On nodes with an aclfile, also run ACL SAVE.")
+    }
+  }
+
+  /// - Parameter masterName: Nil for a node.
+  private mutating func prepare(
+    _ server: DeploymentFacts.Server, setsTimeout: Bool, masterName: String?
+  ) -> DeploymentFacts.Server {
+    var prepared = server
+    var changes: [[String]] = []
+    let name = ServerTimeout.name(isCluster: masterName == nil)
+    let recommended = "\(ServerTimeout.recommendedMilliseconds)"
+    if setsTimeout, server.settings[name] != recommended {
+      changes.append(ServerTimeout.command(masterName: masterName))
+      prepared.settings[name] = recommended
+    }
+    let rules = server.denials.rules
+    if !rules.isEmpty {
+      changes.append(["ACL", "SETUSER", server.info["acl-user"] ?? "default"] + rules)
+      prepared.denials.removeAll { $0.cause != .absent }
+    }
+    // `SENTINEL SET` saves the configuration itself.
+    if masterName == nil ? !changes.isEmpty : !rules.isEmpty {
+      changes.append(masterName == nil ? ["CONFIG", "REWRITE"] : ["SENTINEL", "FLUSHCONFIG"])
+    }
+    let prefix = client + ["-h", server.host, "-p", "\(server.port)"]
+    commands += changes.map { (prefix + $0).map(shellQuoted).joined(separator: " ") }
+    return prepared
+  }
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import Failover
+import RESP
+import SentinelMonitor
+
+/// Collects the facts that decide which features a deployment supports. It changes nothing.
+struct Survey: Sendable {
+  private typealias Server = DeploymentFacts.Server
+
+  /// How many servers are queried at a time.
+  private static let concurrencyMax = 32
+  private static let parameters =
+    ["replica-priority", "min-replicas-to-write"] + ClusterFacts.parameters
+
+  private let sentinels: Prober
+  private let redis: Prober
+  private let target: Target
+  private let permissions: [Permission]
+
+  init(_ request: SetupRequest, sentinels: Prober, redis: Prober, target: Target) {
+    self.sentinels = sentinels
+    self.redis = redis
+    self.target = target
+    permissions =
+      (target.isCluster ? Permission.cluster : [])
+      + request.wantedFeatures(for: target.kind).permissions(in: target.kind)
+  }
+
+  func facts(about servers: Servers) async -> DeploymentFacts {
+    var facts = DeploymentFacts()
+    facts.masterName = target.master
+    if target.isCluster {
+      facts.cluster = ClusterFacts()
+      facts.cluster?.shards = servers.shards.map {
+        .init(master: "\($0.master)", replicas: $0.replicas.map(\.description))
+      }
+    }
+    facts.sentinels = await all(servers.sentinels) { await ask(sentinel: $0) }
+    facts.nodes = await all(servers.shards.flatMap { [$0.master] + $0.replicas }) {
+      await ask(node: $0)
+    }
+    return facts
+  }
+
+  /// Queries the servers in order. A server with several addresses is returned once.
+  private func all(
+    _ addresses: [NodeAddress], _ ask: @escaping @Sendable (NodeAddress) async -> Server
+  ) async -> [Server] {
+    let answers = await withTaskGroup(of: (Int, Server).self) { tasks in
+      var answers: [(Int, Server)] = []
+      for (index, address) in addresses.withoutDuplicates.enumerated() {
+        if index >= Self.concurrencyMax, let answer = await tasks.next() { answers.append(answer) }
+        tasks.addTask { (index, await ask(address)) }
+      }
+      for await answer in tasks { answers.append(answer) }
+      return answers
+    }
+    return Server.distinct(answers.sorted { $0.0 < $1.0 }.map { ($0.1.info["run_id"], $0.1) })
+  }
+
+  private func ask(sentinel address: NodeAddress) async -> Server {
+    await ask(
+      address, sentinels, settings: [["SENTINEL", "MASTER", target.master ?? ""]],
+      permissions.filter(\.isForSentinels))
+  }
+
+  private func ask(node address: NodeAddress) async -> Server {
+    await ask(
+      address, redis, settings: Self.parameters.map { ["CONFIG", "GET", $0] },
+      permissions.filter { !$0.isForSentinels })
+  }
+
+  private func ask(
+    _ address: NodeAddress, _ prober: Prober, settings: [[String]], _ permissions: [Permission]
+  ) async -> Server {
+    var server = Server(host: address.host, port: address.port)
+    do throws(SetupError) {
+      let replies = try await prober.ask([["INFO"]] + settings, at: address).replies
+      replies.first?.forEachInfoLine { name, value in
+        server.info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
+      }
+      for reply in replies.dropFirst() {
+        for (key, value) in reply.dictionary ?? [:] { server.settings[key] = value.text }
+      }
+    } catch {
+      server.failure = error.description
+      return server
+    }
+    server.info["acl-user"] = prober.user
+    server.denials = await PermissionTrials.denials(of: permissions, user: prober.user) {
+      (try? await prober.ask($0, at: address).replies) ?? []
+    }
+    return server
+  }
+}

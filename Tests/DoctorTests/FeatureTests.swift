@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+import Testing
+
+@testable import Doctor
+
+/// The recommended features: their permissions, the advice to turn them on, and the pause.
+struct FeatureTests {
+  private func findings(_ change: (inout DeploymentFacts) -> Void) -> [Finding] {
+    var facts = DeploymentFacts.healthy
+    change(&facts)
+    return Doctor.examine(facts)
+  }
+
+  private func permission(_ name: String) throws -> Permission {
+    try #require(Feature.allCases.permissions(in: .sentinel).first { $0.name == name })
+  }
+
+  @Test(arguments: [DeploymentKind.sentinel, .cluster, .single], Feature.allCases)
+  func everyPermissionOfAnEnabledFeatureIsReported(kind: DeploymentKind, feature: Feature) {
+    for permission in feature.permissions(in: kind) {
+      let found = findings { facts in
+        if kind != .sentinel { facts.masterName = nil }
+        if kind == .cluster { facts.cluster = ClusterFacts() }
+        if permission.isForSentinels {
+          facts.sentinels[1].denials = [Denial(permission, .command)]
+        } else {
+          facts.nodes[1].denials = [Denial(permission, .command)]
+        }
+      }.first { $0.title.hasPrefix(feature.key) }
+      let rule = Permission.rules(allowing: [permission.name]).joined()
+      let server = permission.isForSentinels ? "sentinel" : "node"
+      #expect(found?.advice.hasSuffix("every \(server): ACL SETUSER USER \(rule).") == true)
+      #expect(found?.severity ?? .advice >= .warning)
+    }
+  }
+
+  @Test func theFixFollowsTheCause() throws {
+    let (exists, replicaOf) = (try permission("EXISTS"), try permission("REPLICAOF"))
+    let key = findings { $0.nodes[0].denials = [Denial(exists, .keyOrChannel)] }
+    #expect(key.map(\.code) == ["fast-failover-denied"])
+    #expect(key.first?.advice.hasSuffix("USER ~holdfast:maintenance.") == true)
+    let renamed = findings { $0.nodes[0].denials = [Denial(replicaOf, .absent)] }
+    #expect(renamed.map(\.code) == ["repoint-denied"])
+    #expect(renamed.first?.advice.hasSuffix("Remove rename-command for REPLICAOF.") == true)
+  }
+
+  @Test func aCommandThatIsAlwaysNeededIsReportedOnce() throws {
+    let kill = try permission("CLIENT KILL")
+    let found = findings {
+      $0.nodes[0].denials = [Denial(kill, .command)]
+      $0.nodes[0].missingPermissions = [kill.name]
+    }
+    #expect(found.map(\.code) == ["acl-too-narrow"])
+    // The advised rules start with -@all, so they must repeat what the features need.
+    #expect(found.first?.advice.hasSuffix("+replicaof +client|list.") == true)
+  }
+
+  @Test(arguments: ["1000", "2000", "5000", "10000"])
+  func fastFailoverIsOfferedWithAnyTimeout(timeout: String) throws {
+    let found = findings { facts in
+      facts.isHastened = false
+      for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = timeout }
+    }
+    let advice = try #require(found.first { $0.code == "crashes-wait" }).advice
+    #expect(advice.contains("failover.fastFailover: true and failover.hostLossMilliseconds: 600"))
+    #expect(advice.contains("down-after-milliseconds 5000") == ["1000", "2000"].contains(timeout))
+  }
+
+  @Test func durabilityIsOfferedOnlyWithTwoEqualReplicas() {
+    func isOffered(_ change: (inout DeploymentFacts) -> Void) -> Bool {
+      findings {
+        $0.isDurabilityReplicated = false
+        change(&$0)
+      }.contains { $0.code == "durability-off" }
+    }
+    #expect(isOffered { _ in })
+    #expect(!isOffered { $0.nodes.removeLast() })
+    #expect(!isOffered { $0.nodes[1].settings["replica-priority"] = "0" })
+    #expect(!isOffered { $0.nodes[0].settings["replica-priority"] = "10" })
+    #expect(!isOffered { $0.nodes[1].info["master_link_status"] = "down" })
+  }
+
+  @Test func thePauseCountsOnlyFeaturesThatWork() throws {
+    func pause(_ change: (inout DeploymentFacts) -> Void) -> [Int64?]? {
+      var facts = DeploymentFacts.healthy
+      facts.isDurabilityReplicated = false
+      change(&facts)
+      return ExpectedPause(facts).map { [$0.crash, $0.lostHost, $0.hungProcess] }
+    }
+    let (failover, list) = (try permission("SENTINEL FAILOVER"), try permission("CLIENT LIST"))
+    #expect(pause { _ in } == [500, 1000, 7500])
+    #expect(pause { $0.hostLossMilliseconds = 1500 } == [500, 1900, 7500])
+    #expect(pause { $0.repointsReplicas = false } == [1500, 2000, 7500])
+    #expect(pause { $0.isDurabilityReplicated = true } == [1500, 2000, 7500])
+    #expect(pause { $0.hostLossMilliseconds = 0 } == [500, 7500, 7500])
+    #expect(pause { $0.nodes[1].denials = [Denial(list, .command)] } == [500, 7500, 7500])
+    #expect(pause { $0.isHastened = false } == [6500, 7500, 7500])
+    #expect(pause { $0.sentinels[0].denials = [Denial(failover, .command)] } == [6500, 7500, 7500])
+    #expect(pause { $0.sentinels[0].settings["down-after-milliseconds"] = "2000" }?[0] == 6500)
+    #expect(pause { $0.nodes.removeLast(2) } == nil)
+    #expect(pause { ($0.masterName, $0.sentinels) = (nil, []) } == nil)
+  }
+
+  @Test func aPauseBeyondTheWaitIsMarked() {
+    var facts = DeploymentFacts.healthy
+    facts.isDurabilityReplicated = false
+    facts.sentinels[0].settings["down-after-milliseconds"] = "30000"
+    let expected =
+      "about 0.5 s for a crash, about 1 s for a lost host, and about 32.5 s (requests fail) for a "
+      + "hung process"
+    #expect(ExpectedPause(facts)?.text == expected)
+  }
+
+  @Test(
+    arguments: [
+      (12_000, false, nil), (12_001, false, "SENTINEL SET m down-after-milliseconds 5000"),
+      (8666, true, nil), (15_000, true, "CONFIG SET cluster-node-timeout 5000"),
+      (.max, true, "CONFIG SET"),
+    ] as [(Int64, Bool, String?)])
+  func aTimeoutThatOutlastsTheWaitGetsAWarning(value: Int64, isCluster: Bool, fix: String?) {
+    let warning = ServerTimeout(milliseconds: value, isCluster: isCluster)
+      .warning(waitMilliseconds: 15_000, masterName: isCluster ? nil : "m")
+    #expect(fix.map { warning?.contains($0) == true } ?? (warning == nil))
+  }
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import Failover
+import Settings
+import TestSupport
+import Testing
+
+@testable import Setup
+
+/// Which features `holdfast init` turns on, and which commands it prints.
+struct RecommendationTests {
+  private func recommend(
+    declining declined: Set<Feature> = [], _ change: (inout DeploymentFacts) -> Void = { _ in }
+  ) -> Recommendation {
+    var facts = DeploymentFacts()
+    facts.masterName = "m"
+    facts.sentinels = (1...3).map { .init(host: "s\($0)", port: 1) }
+    facts.nodes = (1...3).map { .init(host: "n\($0)", port: 2) }
+    for index in 0..<3 {
+      facts.sentinels[index].settings = ["down-after-milliseconds": "5000"]
+      facts.nodes[index].info = [
+        "role": index == 0 ? "master" : "slave", "master_link_status": "up",
+      ]
+    }
+    change(&facts)
+    var request = SetupRequest(addresses: [])
+    request.declined = declined
+    return Recommendation(facts, request: request, usesTLS: false)
+  }
+
+  private func denial(_ name: String, _ cause: Denial.Cause) throws -> Denial {
+    Denial(
+      try #require(Feature.allCases.permissions(in: .sentinel).first { $0.name == name }), cause)
+  }
+
+  @Test func aPreparedDeploymentGetsEverything() {
+    let result = recommend()
+    #expect(result.features == Feature.allCases)
+    #expect(result.serverCommands.isEmpty && result.warnings.isEmpty)
+    #expect(result.choices.allSatisfy { $0.text.contains("Cost: ") && $0.text.contains("--no-") })
+  }
+
+  @Test(arguments: 0..<16) func theDaemonAcceptsEveryCombinationOfOptions(bits: Int) throws {
+    let declined = Set(Feature.allCases.enumerated().filter { bits >> $0.0 & 1 == 1 }.map(\.1))
+    var request = SetupRequest(addresses: ["a", "b"])
+    request.master = "m"
+    let text = ConfigurationText(
+      request: request, target: try Target(request),
+      features: recommend(declining: declined).features)
+    let settings = try Settings.load(
+      file: TestFolder().write("f.yaml", text.yaml), environment: [:], flags: [])
+    #expect((settings.haste == .never) == declined.contains(.fastFailover))
+    #expect(settings.repointsReplicas != declined.contains(.repointing))
+    #expect(
+      settings.hostLossMilliseconds
+        == (declined.isDisjoint(with: [.fastFailover, .hostLoss]) ? 600 : 0))
+    #expect(settings.durability.isInSync != declined.contains(.durability))
+  }
+
+  @Test func aFeatureThatWouldStopWritesStaysOff() throws {
+    #expect(recommend { $0.nodes[2].failure = "refused" }.features == Feature.allCases.dropLast())
+    let channel = try denial("PUBLISH", .keyOrChannel)
+    let result = recommend { $0.nodes[1].denials = [channel] }
+    #expect(result.features == [.fastFailover, .repointing])
+    #expect(result.serverCommands.first?.hasSuffix("SETUSER default '&holdfast:barrier'") == true)
+  }
+
+  @Test func aRenamedCommandTurnsItsFeaturesOff() throws {
+    let (replicaOf, exists) = (try denial("REPLICAOF", .absent), try denial("EXISTS", .absent))
+    let result = recommend { $0.nodes[0].denials = [replicaOf, exists] }
+    #expect(result.features == [.durability] && result.serverCommands.isEmpty)
+  }
+
+  @Test(arguments: [("30000", true), ("2000", true), ("10000", false)])
+  func onlyAnUnsuitableTimeoutIsChanged(timeout: String, isChanged: Bool) {
+    let result = recommend { $0.sentinels[1].settings["down-after-milliseconds"] = timeout }
+    let command = "redis-cli -h s2 -p 1 SENTINEL SET m down-after-milliseconds 5000"
+    #expect(result.serverCommands == (isChanged ? [command] : []))
+    #expect(result.warnings.count == (isChanged ? 1 : 0))
+  }
+}
