@@ -8,6 +8,8 @@ package struct ExpectedPause: Equatable {
   private static let afterHostLossMilliseconds: Int64 = 400
   /// Sentinel takes this long to reconfigure the other replicas and to confirm the new master.
   private static let reconfigurationMilliseconds: Int64 = 1000
+  /// The same if Holdfast pauses the replicas.
+  private static let pausedReconfigurationMilliseconds: Int64 = 200
 
   /// Nil if the pause depends on a timeout that could not be read.
   let crash: Int64?
@@ -32,7 +34,12 @@ package struct ExpectedPause: Equatable {
     }
     let needsReplica = facts.master?.number("min-replicas-to-write") ?? 0 > 0
     let waitsForSentinel = facts.isDurabilityReplicated || needsReplica && !works(.repointing)
-    let extra = !isCluster && waitsForSentinel ? Self.reconfigurationMilliseconds : 0
+    let pausesReplicas =
+      facts.isDurabilityReplicated && facts.features.contains(.hostLoss)
+      && !facts.nodes.flatMap(\.denials).contains { $0.permission == .replicaPause }
+    let wait =
+      pausesReplicas ? Self.pausedReconfigurationMilliseconds : Self.reconfigurationMilliseconds
+    let extra = !isCluster && waitsForSentinel ? wait : 0
     crash = Self.fastFailoverMilliseconds + extra
     let detected = facts.hostLossMilliseconds + Self.afterHostLossMilliseconds + extra
     lostHost = works(.hostLoss) ? min(detected, silent ?? detected) : silent

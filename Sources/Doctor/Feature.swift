@@ -87,7 +87,8 @@ package enum Feature: Sendable, CaseIterable {
 extension [Feature] {
   /// The commands that these features send, each once.
   package func permissions(in kind: DeploymentKind) -> [Permission] {
-    flatMap { $0.permissions(in: kind) }.withoutDuplicates
+    let pauses = kind == .sentinel && contains(.hostLoss) && contains(.durability)
+    return flatMap { $0.permissions(in: kind) }.withoutDuplicates + (pauses ? [.replicaPause] : [])
   }
 }
 

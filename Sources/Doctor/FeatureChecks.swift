@@ -3,7 +3,7 @@
 // Whether the recommended features are on, and whether the servers let them work.
 extension Doctor {
   static let featureChecks: [Check] = [
-    deniedFeatures, fastFailoverOff, repointingOff, hostLossOff, durabilityOff,
+    deniedFeatures, deniedPause, fastFailoverOff, repointingOff, hostLossOff, durabilityOff,
   ]
 
   private static let deniedFeatures: Check = { facts in
@@ -17,6 +17,20 @@ extension Doctor {
         }
         return denials.isEmpty ? nil : finding(feature, denials, at: server, facts)
       }
+    }
+  }
+
+  private static let deniedPause: Check = { facts in
+    facts.nodes.compactMap { node in
+      guard let denial = node.denials.first(where: { $0.permission == .replicaPause }) else {
+        return nil
+      }
+      return Finding(
+        .advice, "host-loss-denied", node.address,
+        "Holdfast cannot run CLIENT PAUSE, so a failover pauses replicated writes a second longer",
+        denial.rule.map {
+          "Run this on every node: ACL SETUSER \(node.info["acl-user"] ?? "USER") \($0)."
+        } ?? "Remove rename-command for CLIENT.")
     }
   }
 

@@ -26,6 +26,10 @@ package struct Permission: Sendable, Hashable {
     "ASKING", "CLUSTER INFO", "CLUSTER MYID", "CLUSTER NODES", "CLUSTER SLOTS",
   ].map { Permission($0) }
 
+  /// With Sentinel, host loss detection pauses the replicas if writes are replicated. Both features
+  /// work without that, but more slowly.
+  package static let replicaPause = Permission("CLIENT PAUSE", ["invalid"])
+
   /// The `ACL SETUSER` rules for commands such as `CLUSTER INFO`.
   package static func rules(allowing commands: [String]) -> [String] {
     commands.map { "+" + $0.lowercased().replacing(" ", with: "|") }

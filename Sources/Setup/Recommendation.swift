@@ -32,7 +32,7 @@ package struct Recommendation {
         return Choice(feature: feature, isOn: false, text: "\(feature.title): \(cause.option).")
       }
       guard let obstacle = Self.obstacle(to: feature, surveyed) else {
-        let text = "\(feature.title) \(feature.tradeOff(surveyed.kind)) (\(feature.option))"
+        let text = "\(feature.title) \(feature.tradeOff) (\(feature.option))"
         return Choice(feature: feature, isOn: true, text: text)
       }
       return Choice(feature: feature, isOn: false, text: "\(feature.title): \(obstacle).")
@@ -137,7 +137,7 @@ extension Feature {
     }
   }
 
-  fileprivate func tradeOff(_ kind: DeploymentKind) -> String {
+  fileprivate var tradeOff: String {
     switch self {
     case .fastFailover:
       "replaces a crashed master immediately. Cost: restarting the master causes a failover too, "
@@ -151,7 +151,6 @@ extension Feature {
     case .durability:
       "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
         + "writes stop while no replica is in sync."
-        + (kind == .sentinel ? " A failover pauses writes for about a second longer." : "")
     }
   }
 }

@@ -44,6 +44,14 @@ struct FeatureTests {
     #expect(renamed.first?.advice.hasSuffix("Remove rename-command for REPLICAOF.") == true)
   }
 
+  @Test func pausingIsNeededOnlyWithSentinelHostLossAndDurability() {
+    #expect([Feature.hostLoss, .durability].permissions(in: .sentinel).contains(.replicaPause))
+    #expect(![Feature.hostLoss].permissions(in: .sentinel).contains(.replicaPause))
+    #expect(!Feature.allCases.permissions(in: .cluster).contains(.replicaPause))
+    let found = findings { $0.nodes[1].denials = [Denial(.replicaPause, .command)] }
+    #expect(found.map(\.advice) == ["Run this on every node: ACL SETUSER USER +client|pause."])
+  }
+
   @Test func aCommandThatIsAlwaysNeededIsReportedOnce() throws {
     let kill = try permission("CLIENT KILL")
     let found = findings {
@@ -52,7 +60,7 @@ struct FeatureTests {
     }
     #expect(found.map(\.code) == ["acl-too-narrow"])
     // The advised rules start with -@all, so they must repeat what the features need.
-    #expect(found.first?.advice.hasSuffix("+replicaof +client|list.") == true)
+    #expect(found.first?.advice.hasSuffix("+replicaof +client|list +client|pause.") == true)
   }
 
   @Test(arguments: ["1000", "2000", "5000", "10000"])
@@ -91,7 +99,11 @@ struct FeatureTests {
     #expect(pause { _ in } == [500, 1000, 7500])
     #expect(pause { $0.hostLossMilliseconds = 1500 } == [500, 1900, 7500])
     #expect(pause { $0.repointsReplicas = false } == [1500, 2000, 7500])
-    #expect(pause { $0.isDurabilityReplicated = true } == [1500, 2000, 7500])
+    #expect(pause { $0.isDurabilityReplicated = true } == [700, 1200, 7500])
+    let unpaused = pause {
+      ($0.isDurabilityReplicated, $0.nodes[1].denials) = (true, [Denial(.replicaPause, .command)])
+    }
+    #expect(unpaused == [1500, 2000, 7500])
     #expect(pause { $0.hostLossMilliseconds = 0 } == [500, 7500, 7500])
     #expect(pause { $0.nodes[1].denials = [Denial(list, .command)] } == [500, 7500, 7500])
     #expect(pause { $0.isHastened = false } == [6500, 7500, 7500])

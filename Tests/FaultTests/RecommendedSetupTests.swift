@@ -53,7 +53,8 @@ struct RecommendedSetupTests {
   @Test("With Sentinel, init, status and doctor name what is missing, and init's commands fix it")
   func sentinel() async throws {
     // Without ACL DRYRUN, the checks send the commands themselves.
-    let node = try Self.user("redis", without: ["+replicaof", "+client|list", "+acl|dryrun"])
+    let node = try Self.user(
+      "redis", without: ["+replicaof", "+client|list", "+client|pause", "+acl|dryrun"])
     let sentinel = try Self.user("sentinel", without: ["+sentinel|failover", "+acl|dryrun"])
     let options = TopologyOptions {
       $0.downAfterMilliseconds = 30_000
@@ -97,7 +98,7 @@ struct RecommendedSetupTests {
         #expect(!second.contains("redis-cli"), "\(second)")
         let findings = try await user.ask("doctor", daemon)
         #expect(!findings.contains("-denied]"), "\(findings)")
-        #expect(findings.contains("expected pause: about 1.5 s for a crash"), "\(findings)")
+        #expect(findings.contains("expected pause: about 0.7 s for a crash"), "\(findings)")
         try await eventually("a status without the warning") {
           try await !user.ask("status", daemon).contains("WARNING")
         }

@@ -147,7 +147,7 @@ struct FastFailover {
     let evidence = HostLossDetector.Evidence(
       replicas: input.failover == nil ? replicas.filter { !input.nodes.isRefusing($0) } : [],
       heardAt: input.votes.filter { $0.master == generation.address }
-        .map { $0.receivedAt - $0.silentMilliseconds }.max() ?? .min,
+        .map { $0.askedAt - $0.silentMilliseconds }.max() ?? .min,
       obstacle: conditions.whyUnsafe(input))
     effects.linkQueries += detector.update(evidence, now: now)
     guard detector.isLost else {

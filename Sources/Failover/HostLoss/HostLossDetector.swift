@@ -10,7 +10,7 @@ struct HostLossDetector {
   struct Evidence {
     /// The replicas that a failover could promote.
     var replicas: [NodeAddress]
-    /// When a voter last got a reply from the master.
+    /// The earliest time at which a voter can have had its last reply from the master.
     var heardAt = Int64.min
     /// Why no failover could be requested anyway. Replication is not disturbed in that case.
     var obstacle: String?

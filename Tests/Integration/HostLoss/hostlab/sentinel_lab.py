@@ -31,7 +31,6 @@ class SentinelLab(HostLab):
 
     def start_replicated(self) -> None:
         for node in self.nodes:
-            node.grant("+replicaof +client|list +client|kill")
             if node is not self.first_master:
                 node.set("replicaof", f"{MASTER_HOST} {NODE_PORT}")
             self._start_server(node, "redis-server")
