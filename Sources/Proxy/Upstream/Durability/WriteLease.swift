@@ -34,7 +34,7 @@ struct WriteLease {
   private var hasUnpromotable = false
   /// Whether the view shows that rounds cannot succeed.
   private var lacksReplica = false
-  /// Whether the last round was rejected, or timed out without a confirmation of its own.
+  /// Whether the last round was rejected, or timed out before a replica confirmed it.
   private var hasRoundFailed = false
   /// When the first round since the last renewal that failed was started.
   private var failingSince: Int64?
