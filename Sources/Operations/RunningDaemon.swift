@@ -18,6 +18,7 @@ package struct RunningDaemon: Sendable {
   let samples = SessionSamples()
   let recorder = TrafficRecorder()
   let certificates = CertificateWatch()
+  let clusterTimeout = ClusterTimeoutCache()
   let version: String
   private let started = ContinuousClock.now
 

@@ -36,7 +36,7 @@ struct Snapshot: Sendable {
   /// Failed handshakes on the TLS listener since startup.
   var unfinishedHandshakes = 0
   var troubles: [Troubles.Trouble] = []
-  /// Nil if unknown. Only `HOLDFAST.STATUS` reads it.
+  /// Nil if unknown. Only `RunningDaemon.statusSnapshot()` sets it.
   var serverTimeout: ServerTimeout?
   /// Events by kind.
   var eventCounts: [Event: UInt64] = [:]

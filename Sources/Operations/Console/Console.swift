@@ -12,7 +12,6 @@ import Systemd
 package struct Console: Sendable {
   let daemon: RunningDaemon
   let reloader: Reloader
-  let clusterTimeout = ClusterTimeoutCache()
 
   package init(daemon: RunningDaemon, reloader: Reloader) {
     self.daemon = daemon
@@ -23,7 +22,8 @@ package struct Console: Sendable {
     let words = ask.words.dropFirst()
     switch ask.words.first?.uppercased() {
     case "HOLDFAST.HELP": return ConsoleAnswer(.array(Self.help.map { .text($0) }))
-    case "HOLDFAST.STATUS": return ConsoleAnswer(await status())
+    case "HOLDFAST.STATUS":
+      return ConsoleAnswer((try? await daemon.statusSnapshot())?.status ?? Self.stopping)
     case "HOLDFAST.EVENTS": return ConsoleAnswer(eventList(Array(words)))
     case "HOLDFAST.WATCH": return watch(Array(words), ask.version)
     case "HOLDFAST.CONFIG": return ConsoleAnswer(daemon.live.answer)

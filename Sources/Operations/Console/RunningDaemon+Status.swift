@@ -1,20 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
 import Failover
-import RESP
 import SentinelMonitor
 
-extension Console {
-  /// `HOLDFAST.STATUS`.
-  func status() async -> RESPValue {
+extension RunningDaemon {
+  /// A snapshot with the servers' timeout, for `HOLDFAST.STATUS` and `/status.json`.
+  func statusSnapshot() async throws -> Snapshot {
     let timeout = await serverTimeout()
-    guard var snapshot = try? await daemon.snapshot() else { return Self.stopping }
-    snapshot.serverTimeout = timeout
-    return snapshot.status
+    var result = try await snapshot()
+    result.serverTimeout = timeout
+    return result
   }
 
   private func serverTimeout() async -> ServerTimeout? {
-    let monitor = daemon.monitor
     let status = monitor.status
     guard let cluster = status.cluster else {
       return status.downAfterMilliseconds.map { ServerTimeout(milliseconds: $0, isCluster: false) }
