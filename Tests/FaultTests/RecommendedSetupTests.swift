@@ -147,12 +147,13 @@ struct RecommendedSetupTests {
             try await user.ask("status", daemon), try await user.ask("doctor", daemon)
           )
           return status.contains("WARNING cluster-node-timeout is 15000")
-            && findings.contains("holdfast +cluster|failover. [fast-failover-denied]")
+            && findings.contains("not allowed to run CLUSTER FAILOVER")
+            && findings.contains("[acl-too-narrow]")
         }
         try await user.follow(first)
         #expect(try await !user.initialize(nodes + login).contains("redis-cli"))
         let findings = try await user.ask("doctor", daemon)
-        #expect(!findings.contains("-denied]"), "\(findings)")
+        #expect(!findings.contains("-denied]") && !findings.contains("[acl-too"), "\(findings)")
         #expect(findings.contains("about 0.5 s for a crash, about 1 s for a lost host"))
         #expect(try await daemon.connect().command("SET", "k", "v") == .okay)
       }

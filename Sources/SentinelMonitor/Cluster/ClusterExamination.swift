@@ -54,7 +54,9 @@ extension SentinelMonitor {
     let dialer = Dialer(node: address, .operators, configuration, group)
     if report.failure == nil {
       let user = configuration.redisCredentials()?.username ?? "default"
-      let missing = await denials(of: Permission.cluster, user: user, dialer)
+      // Scripts rely on the code and the exit status of the finding for this command.
+      let needs = Permission.cluster + permissions.filter { $0.name == "CLUSTER FAILOVER" }
+      let missing = await denials(of: needs, user: user, dialer)
         .filter { $0.cause != .absent }.map(\.permission.name)
       if !missing.isEmpty {
         report.missingPermissions = (report.missingPermissions ?? []) + missing

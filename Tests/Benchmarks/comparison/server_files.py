@@ -26,15 +26,12 @@ def minimal(down_after_milliseconds: int) -> ServerFiles:
 
 
 def examples(more_redis: str = "") -> ServerFiles:
-    """The example files as their comments recommend for fast failover, with the ACL users enabled.
+    """The example files, with the ACL users enabled.
 
     The user `default` stays enabled for the benchmark's own checks and for the peers.
     """
     redis = _example("redis", ["user holdfast", "user sentinel", "user replica", "masteruser", "masterauth"])
     sentinel = _example("sentinel", ["user holdfast", "sentinel auth-user", "sentinel auth-pass"])
-    redis = _replace(redis, "^user holdfast .*", r"\g<0> +replicaof")
-    sentinel = _replace(sentinel, "^user holdfast .*", r"\g<0> +sentinel|failover")
-    sentinel = _replace(sentinel, r"^(sentinel down-after-milliseconds \S+) \d+", r"\1 5000")
     sentinel = _replace(sentinel, "^sentinel monitor .*", "")
     passwords = {name: re.findall(r"^user holdfast on >(\S+)", text, re.MULTILINE)[0]
                  for name, text in (("redis", redis), ("sentinel", sentinel))}

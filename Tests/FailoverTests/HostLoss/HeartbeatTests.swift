@@ -127,6 +127,7 @@ import Testing
     connection.retransmissionCount = 1
     connection.run(for: age)
     connection.cut()
+    connection.run(for: 200)
     connection.retransmissionCount = 2
     connection.run(for: 500)
     #expect(connection.silences.last?.isNetworkLossy == isLossy)

@@ -24,6 +24,11 @@ struct CombinedFaultTests {
     try await check(Scenario(seed: seed, mode: mode, usesInSyncSet: true))
   }
 
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster], TestRun.seeds([6]))
+  func hostLoss(mode: Scenario.Mode, seed: UInt64) async throws {
+    try await check(Scenario(seed: seed, mode: mode, detectsHostLoss: true))
+  }
+
   @Test(arguments: TestRun.seeds([3, 7])) func address(seed: UInt64) async throws {
     try await check(Scenario(seed: seed, mode: .address))
   }
@@ -35,7 +40,11 @@ struct CombinedFaultTests {
     var seed = TestRun.newSeed()
     repeat {
       try await check(Scenario(seed: seed, mode: mode))
-      if mode != .address { try await check(Scenario(seed: seed, mode: mode, usesInSyncSet: true)) }
+      if mode != .address {
+        let detects = seed.isMultiple(of: 2)
+        try await check(
+          Scenario(seed: seed, mode: mode, usesInSyncSet: true, detectsHostLoss: detects))
+      }
       seed += 1
     } while ContinuousClock.now < end
   }

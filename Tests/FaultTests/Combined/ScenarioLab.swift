@@ -78,7 +78,8 @@ extension Scenario.Settings {
   fileprivate var daemonArguments: [String] {
     var arguments = setting(
       "failover.waitMilliseconds=\(waitMilliseconds)", "failover.fastFailover=\(usesFastFailover)",
-      "failover.repointReplicas=\(repointsReplicas)")
+      "failover.repointReplicas=\(repointsReplicas)",
+      "failover.hostLossMilliseconds=\(hostLossMilliseconds)")
     if durability != .async {
       // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.
       arguments += setting("durability.mode=replicated", "durability.timeoutMilliseconds=1500")

@@ -20,6 +20,8 @@ final class SimulatedClusterHost {
     self.model = model
     var configuration = ClusterTracker.Configuration(seeds: model.nodes.indices.map(model.address))
     configuration.isFastFailoverEnabled = scenario.settings.usesFastFailover
+    configuration.hostLoss = HostLossTiming(
+      limitMilliseconds: scenario.settings.hostLossMilliseconds)
     tracker = ClusterTracker(configuration: configuration)
     rig = Rig {
       $0.cluster = ClusterOptions(foldsDatabases: false)

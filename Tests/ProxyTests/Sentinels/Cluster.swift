@@ -66,6 +66,7 @@ final class Cluster {
       seeds: (1...3).map { NodeAddress(host: "sentinel-\($0)", port: 26_379) })
     configuration.earlyCutOver = earlyCutOver
     configuration.haste = haste
+    configuration.hostLoss = rig.shard.configuration.hostLoss
     tracker = MasterTracker(configuration: configuration)
     sentinels = (1...3).map { ClusterSentinel(number: $0, master: 7001, cluster: self) }
     for node in nodes { rig.masters[node.port] = node.server }
