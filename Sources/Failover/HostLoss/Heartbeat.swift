@@ -64,6 +64,8 @@ package struct Heartbeat: Sendable {
   private var isAcknowledged = true
   /// When the first probe since the last sign of life was sent.
   private var silentSince: Int64?
+  /// When the first connection since then was tried.
+  private var connectingSince: Int64?
   private var isReported = false
   private var isClosed = false
   private var isUnreachable = false
@@ -104,6 +106,7 @@ package struct Heartbeat: Sendable {
     }
     if now >= nextPingAt() {
       actions += (isClosed ? [] : [.ping]) + (isAcknowledged ? [] : [.connect])
+      if !isAcknowledged { connectingSince = connectingSince ?? now }
       (pingCount, pingedAt, isAcknowledged) = (pingCount + 1, now, false)
       silentSince = silentSince ?? now
     }
@@ -113,9 +116,10 @@ package struct Heartbeat: Sendable {
       dueMilliseconds = min(dueMilliseconds, now + Self.reportMilliseconds)
     }
     let roundTrip = roundTripMilliseconds ?? 0
-    guard now - silentSince >= timing.suspicionMilliseconds + roundTrip else {
-      return actions
-    }
+    // On a busy host, the first ping may have left late, so the connection must get its time too.
+    guard now - silentSince >= timing.suspicionMilliseconds + roundTrip,
+      now - (connectingSince ?? now) >= Self.pingMilliseconds / 2 + roundTrip
+    else { return actions }
     isReported = true
     let silence = HostSilence(
       sinceMilliseconds: silentSince, checkedMilliseconds: now,
@@ -146,7 +150,7 @@ package struct Heartbeat: Sendable {
   }
 
   private mutating func endSilence() -> [Action] {
-    defer { (silentSince, isReported) = (nil, false) }
+    defer { (silentSince, connectingSince, isReported) = (nil, nil, false) }
     return isReported ? [.report(.silenceEnded(master))] : []
   }
 }

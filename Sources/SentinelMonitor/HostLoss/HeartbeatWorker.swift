@@ -107,8 +107,9 @@ struct HeartbeatWorker {
       case .closed(let retryAt): if SentinelMonitor.nowMilliseconds >= retryAt { open(address) }
       case .open(let link, var heartbeat):
         let replyCount = link.replies.count.load(ordering: .relaxed)
-        let socket = await link.connection.socketState(replyCount: replyCount)
+        // The time comes first, so that a delay cannot make an old reading look like a silence.
         let now = SentinelMonitor.nowMilliseconds
+        let socket = await link.connection.socketState(replyCount: replyCount)
         let actions = heartbeat.tick(socket, isActive: isActive, nowMilliseconds: now)
         masters[address] = .open(link, heartbeat)
         for action in actions { perform(action, address, link) }

@@ -109,6 +109,17 @@ import Testing
     #expect(connection.actions.suffix(2) == [.report(.silenceEnded(nodeA)), .replaceConnection])
   }
 
+  @Test func aLateTickIsNoSilenceUntilAConnectionHasHadItsTime() throws {
+    var connection = try Connection()
+    connection.cut()
+    connection.run(for: 100)
+    connection.now += 190
+    connection.run(for: 40)
+    #expect(connection.actions.last == .connect && connection.silences == [])
+    connection.run(for: 40)
+    #expect(!connection.silences.isEmpty)
+  }
+
   @Test func aStallRestartsTheSilence() throws {
     var connection = try Connection()
     connection.cut()
