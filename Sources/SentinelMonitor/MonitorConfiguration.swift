@@ -88,7 +88,7 @@ public struct MonitorConfiguration: Sendable {
   public var whenHopeless: WhenHopeless
   /// Nil unless a master whose host is silent is replaced.
   package var hostLoss: HostLossTiming?
-  /// How many commands apps have sent. While that does not change, the masters are pinged less often.
+  /// How many commands apps have sent. An idle host pings the masters less often.
   package var commandCount: @Sendable () -> UInt64 = { 0 }
   /// Whether writes wait until the sentinels have confirmed a promotion.
   package var areWritesReplicated: @Sendable () -> Bool = { false }

@@ -42,7 +42,7 @@ package enum ReplicationLink: Sendable, Equatable {
   case open(localAddress: String, offset: UInt64)
   /// The replica is waiting for the master to accept its connection.
   case connecting
-  /// Its last attempt has failed. The master may be unreachable, or may have rejected the handshake.
+  /// Its last attempt has failed. The master is unreachable, or has rejected the handshake.
   case failed
   /// The master has accepted the connection, and the handshake or a resync is in progress.
   case synchronizing

@@ -6,12 +6,12 @@ import NIOPosix
 import RESP
 import Synchronization
 
-/// Runs a `Heartbeat` for each master, on a connection of its own. The tracker hears only about a
+/// Runs a `Heartbeat` for each master, on a dedicated connection. The tracker hears only about a
 /// silence, so the pings cost it nothing.
 struct HeartbeatWorker {
   /// Each producer has a bounded number of these pending.
   enum Input: Sendable {
-    /// - Parameter isUrgent: Whether an incident is in progress, so that even an idle host must ping.
+    /// - Parameter isUrgent: Whether an incident is in progress. Even an idle host pings then.
     case watch(Set<NodeAddress>, isUrgent: Bool)
     case opened(NodeAddress, Link)
     case notOpened(NodeAddress, retryMilliseconds: Int64)
