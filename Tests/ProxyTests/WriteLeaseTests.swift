@@ -147,6 +147,35 @@ import Testing
     #expect(replies.count == 1 && replies.first?.hasPrefix("-") == false)
   }
 
+  @Test(arguments: [true, false]) func aWriteJustBeforeMultiIsHeld(usesWriteLease: Bool) {
+    let shard = Shard {
+      guard !usesWriteLease else { return }
+      ($0.hostLoss, $0.durability) = (nil, .replicated(.all, timeoutMilliseconds: 5000))
+    }
+    #expect(shard.send("WATCH b", for: 10) == ["+OK"])
+    shard.acknowledging = []
+    for command in ["INCR a", "MULTI"] { shard.rig.push(shard.client, command) }
+    #expect(shard.run(for: 1000) == [])
+    shard.heal()
+    #expect(shard.run(for: 200) == [":1", "+OK"])
+  }
+
+  @Test func aPopInATransactionIsDeliveredWhenItsWaitExpires() {
+    let shard = Shard()
+    shard.acknowledging = []
+    for command in ["MULTI", "LPOP queue", "EXEC"] { shard.rig.push(shard.client, command) }
+    let replies = shard.run(for: 4000)
+    #expect(replies.count == 3 && replies.last?.contains("job") == true)
+  }
+
+  @Test func allReplicasTogetherRenewItWithoutTheVoters() {
+    let shard = Shard()
+    shard.acknowledging = []
+    #expect(shard.send("SET a 1", for: 600) == [])
+    shard.acknowledging = [1, 2]
+    #expect(shard.run(for: 200) == ["+OK"])
+  }
+
   @Test func aPopThatBlockedBeforeThePartitionIsHeld() {
     let shard = Shard()
     #expect(shard.send("BLPOP later 60", for: 100).isEmpty)
@@ -182,7 +211,8 @@ import Testing
     shard.acknowledging = [1]
     let (rounds, requests) = (shard.roundCount, shard.requestCount)
     #expect(shard.run(for: 900).isEmpty)
-    #expect(shard.roundCount - rounds <= 1 && shard.requestCount > requests)
+    #expect(shard.requestCount > requests)
+    #expect(shard.roundCount - rounds <= 20, "each round for the other replica takes 50 ms")
     #expect(shard.run(for: 200) == ["+OK"], "the replica suffices if they stay silent")
     #expect(shard.write(count: 50) == 50)
   }

@@ -56,7 +56,7 @@ extension DedicatedCommands {
   /// - Parameter index: Nil for an unknown command, which counts as a write.
   private func noteQueued(_ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments) {
     client.pinned.queued(isWrite: index.map { table.facts($0).isWrite } ?? true)
-    guard client.durability.isReplicated else { return }
+    guard client.durability.isReplicated || configuration.hostLoss != nil else { return }
     client.pinned.transactionContent.queued(index, arguments, table)
   }
 

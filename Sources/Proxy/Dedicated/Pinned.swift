@@ -64,7 +64,7 @@ struct Pinned {
       updateIsPlain()
     }
   }
-  /// What the reply to the last transaction carries. Tracked only with replicated durability.
+  /// What the reply to the last transaction carries. Tracked only if its wait can expire.
   var transactionContent = TransactionContent()
   /// The position of its transaction's first command.
   private var firstPosition: UInt64 = 0
@@ -123,6 +123,10 @@ struct Pinned {
     transactionContent = TransactionContent()
     firstPosition = position
   }
+
+  /// Whether the command at this position is part of a transaction. A pipeline can send `MULTI`
+  /// before earlier commands are answered.
+  func isQueued(at position: UInt64) -> Bool { transaction != .none && position >= firstPosition }
 
   /// Whether the transaction can restart if Redis rejects the command at this position: no other
   /// command is queued, and no other state would be lost.

@@ -29,7 +29,8 @@ extension Upstream {
     }
     guard let client = clients[entry.client],
       // Inside a transaction the command was queued, not executed.
-      client.pinned.transaction == .none || link.isShared, let command = reader.first(of: link),
+      link.isShared || !client.pinned.isQueued(at: entry.position + UInt64(entry.answered)),
+      let command = reader.first(of: link),
       reader.isWrite(command)
     else { return nil }
     return command
@@ -140,6 +141,7 @@ extension Upstream {
   }
 
   private func finishHeld(_ client: Client) {
+    if client.lease != nil, client.order.isSettled { client.pinned.unblocked() }
     if let lease = client.lease, let link = links[lease] { leases.releaseLeaseIfOver(client, link) }
     context.reconsider(client)
   }

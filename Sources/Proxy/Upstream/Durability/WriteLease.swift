@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 
-/// The time until which writes may be acknowledged, because no other master can have been promoted.
+/// The time until which writes may be acknowledged, because this master was recently not cut off.
 ///
 /// A promotable replica renews it by confirming a round of the ``Barrier``. If none does, a
 /// majority of the voters renews it through the view. Either counts from when it was asked, so a
@@ -32,6 +32,7 @@ struct WriteLease {
   private var rejectedAt = Int64.min / 2
 
   private var hasUnpromotable = false
+  private var replicaCount = 0
   /// Whether the view shows that rounds cannot succeed.
   private var lacksReplica = false
   /// Whether the last round was rejected, or timed out before a replica confirmed it.
@@ -58,7 +59,7 @@ struct WriteLease {
     }
     // Nothing can confirm a provisional master yet, and a fence follows if that takes too long.
     isNeeded = view.mayBeReplaced && !view.isProvisional
-    hasUnpromotable = view.hasUnpromotableReplica
+    (hasUnpromotable, replicaCount) = (view.hasUnpromotableReplica, view.replicaCount)
     lacksReplica = view.availableReplicaCount == 0
     if view.confirmedMilliseconds > confirmedAt { (failingSince, returnedAt) = (nil, nil) }
     renew(from: view.confirmedMilliseconds)
@@ -89,7 +90,7 @@ struct WriteLease {
   func wantedReplicas(isAwaited: Bool, at now: Int64) -> Int? {
     guard isAwaited || isWanted(at: now) && now - rejectedAt >= Self.rejectedPauseMilliseconds
     else { return nil }
-    return awaitsVoters(at: now) ? nil : wantedCount
+    return awaitsVoters(at: now) ? (hasUnpromotable ? nil : replicaCount) : wantedCount
   }
 
   /// Whether the next round must read the replicas' offsets, because their count will not do.
@@ -115,7 +116,9 @@ struct WriteLease {
     if let confirmed {
       let wasInterrupted = now - (failingSince ?? askedAt) >= timing.writeLeaseMilliseconds
       if wasInterrupted, view.replicaCount > 1 { returnedAt = returnedAt ?? now }
-      guard !awaitsVoters(at: now) else { return }
+      // If all replicas still follow this master, none has been promoted.
+      let isUnanimous = !hasUnpromotable && answer.count >= replicaCount
+      guard isUnanimous || !awaitsVoters(at: now) else { return }
       (pending, failingSince, returnedAt) = (nil, nil, nil)
       renew(from: confirmed)
     }
