@@ -61,8 +61,14 @@ struct HostLossDetector {
   private var isExplained = false
   /// Set once the master has answered: when it may be used again.
   private var overAt: Int64?
+  /// The same for an earlier silence, which this one must not cut short.
+  private let notOverBefore: Int64
 
-  init(master: NodeAddress, _ silence: HostSilence, _ timing: HostLossTiming, now: Int64) {
+  init(
+    master: NodeAddress, _ silence: HostSilence, _ timing: HostLossTiming,
+    after previous: HostLossDetector? = nil, now: Int64
+  ) {
+    notOverBefore = previous?.overAt ?? previous?.notOverBefore ?? .min
     (self.master, self.silence, self.timing) = (master, silence, timing)
     (since, suspectedAt) = (silence.sinceMilliseconds, now)
   }
@@ -87,7 +93,7 @@ struct HostLossDetector {
     dismiss("it answers again")
     isExplained = true
     let wasLong = now - silentSince >= timing.limitMilliseconds - Self.headStartMilliseconds
-    overAt = overAt ?? now + (wasLong ? Self.settleMilliseconds : 0)
+    overAt = overAt ?? max(notOverBefore, now + (wasLong ? Self.settleMilliseconds : 0))
   }
 
   mutating func stillSilent(_ silence: HostSilence) { self.silence = silence }

@@ -25,7 +25,8 @@ struct SilentHosts {
       if detectors[master]?.silentSince == silence.sinceMilliseconds {
         detectors[master]?.stillSilent(silence)
       } else if disproved[master] != silence.sinceMilliseconds {
-        detectors[master] = HostLossDetector(master: master, silence, timing, now: now)
+        detectors[master] = HostLossDetector(
+          master: master, silence, timing, after: detectors[master], now: now)
       }
     case .silenceEnded(let master): detectors[master]?.masterAnswered(at: now)
     case .replicaAnswered(let query, let link, let roundTrip):

@@ -138,6 +138,17 @@ import Testing
     #expect(incident.explanations == ["replica \(nodeB): NOPERM"])
   }
 
+  @Test func aShortSilenceDoesNotEndTheWaitAfterALongOne() {
+    var hosts = SilentHosts()
+    let timing = HostLossTiming(limitMilliseconds: 600)
+    for (since, end) in [(0, 600), (650, 820)] as [(Int64, Int64)] {
+      let silence = HostSilence(sinceMilliseconds: since, checkedMilliseconds: end)
+      hosts.handle(.silent(nodeA, silence), timing, now: end)
+      hosts.handle(.silenceEnded(nodeA), timing, now: end)
+    }
+    #expect([999, 1000].map { hosts[nodeA]?.isOver(at: $0) } == [false, true])
+  }
+
   @Test func withoutAReplicaNothingConfirmsTheLoss() throws {
     var incident = try Incident()
     incident.evidence.replicas = []
