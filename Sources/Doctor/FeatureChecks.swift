@@ -29,7 +29,7 @@ extension Doctor {
         .advice, "host-loss-denied", node.address,
         "Holdfast cannot run CLIENT PAUSE, so a failover pauses replicated writes a second longer",
         denial.rule.map {
-          "Run this on every node: ACL SETUSER \(node.info["acl-user"] ?? "USER") \($0)."
+          "Run this on every node: ACL SETUSER \(node.info["acl-user"] ?? "USER") \($0)"
         } ?? "Remove rename-command for CLIENT.")
     }
   }
@@ -46,15 +46,18 @@ extension Doctor {
       case .durability: ("durability-denied", "No write can be confirmed.")
       }
     let barrier = Feature.barrier(in: facts.kind)
-    let stopsWrites = denials.contains { barrier.contains($0.permission) }
-    var advice = [stopsWrites ? "No write can be confirmed." : effect]
+    let lacksBarrier = denials.contains { barrier.contains($0.permission) }
+    let stopsWrites = lacksBarrier && facts.isDurabilityReplicated
+    let polling = "Holdfast must keep polling the other servers to renew its write lease."
+    var advice = [stopsWrites ? "No write can be confirmed." : lacksBarrier ? polling : effect]
     if !denials.absentCommands.isEmpty {
       advice.append("Remove rename-command for \(denials.absentCommands.joined(separator: ", ")).")
     }
     if !denials.rules.isEmpty {
+      // A final period would be pasted as part of a key pattern.
       advice.append(
         "Run this on every \(server.role == "sentinel" ? "sentinel" : "node"): ACL SETUSER "
-          + "\(server.info["acl-user"] ?? "USER") \(denials.rules.joined(separator: " ")).")
+          + "\(server.info["acl-user"] ?? "USER") \(denials.rules.joined(separator: " "))")
     }
     let names = denials.map(\.permission.name).withoutDuplicates.joined(separator: ", ")
     return Finding(
