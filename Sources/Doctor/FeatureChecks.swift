@@ -28,9 +28,7 @@ extension Doctor {
       return Finding(
         .advice, "host-loss-denied", node.address,
         "Holdfast cannot run CLIENT PAUSE, so a failover pauses replicated writes a second longer",
-        denial.rule.map {
-          "Run this on every node: ACL SETUSER \(node.info["acl-user"] ?? "USER") \($0)"
-        } ?? "Remove rename-command for CLIENT.")
+        denial.rule.map { grant([$0], at: node) } ?? "Remove rename-command for CLIENT.")
     }
   }
 
@@ -54,15 +52,18 @@ extension Doctor {
       advice.append("Remove rename-command for \(denials.absentCommands.joined(separator: ", ")).")
     }
     if !denials.rules.isEmpty {
-      // A final period would be pasted as part of a key pattern.
-      advice.append(
-        "Run this on every \(server.role == "sentinel" ? "sentinel" : "node"): ACL SETUSER "
-          + "\(server.info["acl-user"] ?? "USER") \(denials.rules.joined(separator: " "))")
+      advice.append(grant(denials.rules, at: server))
     }
     let names = denials.map(\.permission.name).withoutDuplicates.joined(separator: ", ")
     return Finding(
       stopsWrites ? .critical : .warning, code, server.address,
       "\(feature.key) is set, but Holdfast cannot run \(names)", advice.joined(separator: " "))
+  }
+
+  /// The command does not end the sentence, or its period would be pasted as part of a pattern.
+  private static func grant(_ rules: [String], at server: DeploymentFacts.Server) -> String {
+    "Run ACL SETUSER \(server.info["acl-user"] ?? "USER") \(rules.joined(separator: " ")) on every "
+      + "\(server.role == "sentinel" ? "sentinel" : "node")."
   }
 
   /// Such as `Set failover.fastFailover: true`.

@@ -29,7 +29,7 @@ struct FeatureTests {
       }.first { $0.title.hasPrefix(feature.key) }
       let rule = Permission.rules(allowing: [permission.name]).joined()
       let server = permission.isForSentinels ? "sentinel" : "node"
-      #expect(found?.advice.hasSuffix("every \(server): ACL SETUSER USER \(rule)") == true)
+      #expect(found?.advice.hasSuffix("ACL SETUSER USER \(rule) on every \(server).") == true)
       #expect(found?.severity ?? .advice >= .warning)
     }
   }
@@ -38,7 +38,7 @@ struct FeatureTests {
     let (exists, replicaOf) = (try permission("EXISTS"), try permission("REPLICAOF"))
     let key = findings { $0.nodes[0].denials = [Denial(exists, .keyOrChannel)] }
     #expect(key.map(\.code) == ["fast-failover-denied"])
-    #expect(key.first?.advice.hasSuffix("USER ~holdfast:maintenance") == true)
+    #expect(key.first?.advice.hasSuffix("USER ~holdfast:maintenance on every node.") == true)
     let renamed = findings { $0.nodes[0].denials = [Denial(replicaOf, .absent)] }
     #expect(renamed.map(\.code) == ["repoint-denied"])
     #expect(renamed.first?.advice.hasSuffix("Remove rename-command for REPLICAOF.") == true)
@@ -49,7 +49,7 @@ struct FeatureTests {
     #expect(![Feature.hostLoss].permissions(in: .sentinel).contains(.replicaPause))
     #expect(!Feature.allCases.permissions(in: .cluster).contains(.replicaPause))
     let found = findings { $0.nodes[1].denials = [Denial(.replicaPause, .command)] }
-    #expect(found.map(\.advice) == ["Run this on every node: ACL SETUSER USER +client|pause"])
+    #expect(found.map(\.advice) == ["Run ACL SETUSER USER +client|pause on every node."])
   }
 
   @Test func aCommandThatIsAlwaysNeededIsReportedOnce() throws {

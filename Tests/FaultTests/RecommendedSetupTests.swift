@@ -90,7 +90,9 @@ struct RecommendedSetupTests {
         let codes = ["[fast-failover-denied]", "[repoint-denied]", "[host-loss-denied]"]
         try await eventually("all denials") {
           let findings = try await user.ask("doctor", daemon)
-          return (codes + ["holdfast +sentinel|failover ["]).allSatisfy { findings.contains($0) }
+          return (codes + ["holdfast +sentinel|failover on every"]).allSatisfy {
+            findings.contains($0)
+          }
         }
 
         try await user.follow(first)
