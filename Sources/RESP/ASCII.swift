@@ -48,6 +48,11 @@ extension UnsafeRawBufferPointer {
     return true
   }
 
+  /// Whether CR LF is at `position`. Both bytes must be within the buffer.
+  @inline(__always) func hasLineEnd(at position: Int) -> Bool {
+    UInt16(littleEndian: loadUnaligned(fromByteOffset: position, as: UInt16.self)) == 0x0A0D
+  }
+
   /// The first place of `byte` at or behind `position`, eight bytes at a time; nil if there is
   /// none.
   @inline(__always)

@@ -41,6 +41,23 @@ struct DecimalLine {
     return .incomplete
   }
 
+  /// Reads a whole line that holds a positive number of up to nine digits, as nearly every length
+  /// does. For anything else it returns nil and leaves `cursor` unchanged, for ``read(_:at:)``.
+  @inline(__always)
+  static func readShort(_ bytes: UnsafeRawBufferPointer, at cursor: inout Int) -> Int? {
+    guard let base = bytes.baseAddress?.assumingMemoryBound(to: UInt8.self) else { return nil }
+    let end = Swift.min(cursor &+ 9, bytes.count &- 2)
+    guard cursor < end, base[cursor] &- ASCII.zero &- 1 < 9 else { return nil }
+    var (number, position) = (Int(base[cursor] &- ASCII.zero), cursor &+ 1)
+    while position < end, ASCII.isDigit(base[position]) {
+      number = number &* 10 &+ Int(base[position] &- ASCII.zero)
+      position &+= 1
+    }
+    guard bytes.hasLineEnd(at: position) else { return nil }
+    cursor = position &+ 2
+    return number
+  }
+
   /// The number, if 64 bits hold it.
   var value: Int64? {
     if sign != ASCII.minus { return Int64(exactly: magnitude) }

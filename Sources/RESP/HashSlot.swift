@@ -14,10 +14,22 @@ package struct HashSlot: Hashable, Comparable, Sendable, CustomStringConvertible
 
   /// The slot of a key: the CRC-16 (XMODEM) of its hash tag, or of the whole key if it has none.
   package init(key: UnsafeRawBufferPointer) {
-    var crc: UInt16 = 0
+    let bytes = Self.hashTag(of: key) ?? key
+    var (crc, position) = (UInt32(0), 0)
     Self.crcTable.withUnsafeBufferPointer { table in
-      for byte in Self.hashTag(of: key) ?? key {
-        crc = crc << 8 ^ table[Int(UInt8(truncatingIfNeeded: crc >> 8) ^ byte)]
+      func entry(_ zeroCount: Int, _ byte: UInt32) -> UInt32 {
+        UInt32(table[zeroCount &* 256 &+ Int(byte & 0xFF)])
+      }
+      // Four bytes at a time ("slicing by 4"), because every command on a cluster needs a slot.
+      while position &+ 4 <= bytes.count {
+        let next = UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: position, as: UInt32.self))
+        let word = next ^ crc << 16
+        crc = entry(3, word >> 24) ^ entry(2, word >> 16) ^ entry(1, word >> 8) ^ entry(0, word)
+        position &+= 4
+      }
+      while position < bytes.count {
+        crc = crc << 8 & 0xFFFF ^ entry(0, crc >> 8 ^ UInt32(bytes[position]))
+        position &+= 1
       }
     }
     index = Int(crc) % Self.count
@@ -29,8 +41,8 @@ package struct HashSlot: Hashable, Comparable, Sendable, CustomStringConvertible
 
   /// The bytes between the first `{` and the next `}`; nil if there are none.
   package static func hashTag(of key: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-    guard let open = key.firstIndex(of: UInt8(ascii: "{")),
-      let close = key[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
+    guard let open = key.firstIndex(of: UInt8(ascii: "{"), from: 0),
+      let close = key.firstIndex(of: UInt8(ascii: "}"), from: open), close > open + 1
     else { return nil }
     return UnsafeRawBufferPointer(rebasing: key[(open + 1)..<close])
   }
@@ -50,8 +62,11 @@ package struct HashSlot: Hashable, Comparable, Sendable, CustomStringConvertible
 
   package static func < (left: HashSlot, right: HashSlot) -> Bool { left.index < right.index }
 
-  private static let crcTable: [UInt16] = (0..<256).map { (byte: UInt16) in
-    (0..<8).reduce(byte << 8) { crc, _ in crc & 0x8000 == 0 ? crc << 1 : crc << 1 ^ 0x1021 }
+  /// The CRC of each byte, then of each byte followed by one, two and three zero bytes.
+  private static let crcTable: [UInt16] = (0..<4 * 256).map { (index: Int) -> UInt16 in
+    var crc = UInt16(index % 256) << 8
+    for _ in 0..<8 * (1 + index / 256) { crc = crc & 0x8000 == 0 ? crc << 1 : crc << 1 ^ 0x1021 }
+    return crc
   }
 
   private static let tagOfSlotZero = 0x1bf2

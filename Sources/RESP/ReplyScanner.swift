@@ -18,10 +18,8 @@ public struct Frame: Sendable {
 
 /// Finds replies of RESP2 and RESP3 in a stream of bytes.
 ///
-/// One counter of elements still due stands for all nesting, so memory is constant, and no byte is
-/// scanned twice however the stream is split (the few bytes of a double, boolean, null or big
-/// number are checked once more when their line is whole). After an error the scanner is of no use
-/// until `reset()`.
+/// One counter of elements still due stands for all nesting, so memory is constant. The time is
+/// linear however the stream is split. After an error the scanner is of no use until `reset()`.
 public struct ReplyScanner: Sendable {
   private let limits: ScanLimits
   private var state = State()
@@ -99,6 +97,39 @@ public struct ReplyScanner: Sendable {
     in bytes: UnsafeRawBufferPointer, from start: Int
   ) throws(ProtocolError) -> Frame? {
     precondition(start >= 0 && start <= bytes.count, "the reply starts outside of the bytes")
+    if state.phase == .type, state.offset == 0, state.replyType == 0, state.elementsDue == 1,
+      let end = endOfWholeString(bytes, start), end &- start <= shortestLimit
+    {
+      return Frame(byteCount: end &- start, type: bytes[start], replyOffset: 0)
+    }
+    return try scanStepwise(bytes, start)
+  }
+
+  /// Returns the end of a bulk or simple string that has arrived completely, as most replies are.
+  /// Returns nil for anything else, including a malformed string.
+  @inline(__always)
+  private func endOfWholeString(_ bytes: UnsafeRawBufferPointer, _ start: Int) -> Int? {
+    guard start < bytes.count else { return nil }
+    var cursor = start &+ 1
+    if bytes[start] == ReplyType.bulk, let length = DecimalLine.readShort(bytes, at: &cursor) {
+      cursor &+= length
+    } else if bytes[start] == ReplyType.simple {
+      cursor = bytes.firstIndex(of: ASCII.carriageReturn, from: cursor) ?? bytes.count
+    } else {
+      return nil
+    }
+    return cursor &+ 2 <= bytes.count && bytes.hasLineEnd(at: cursor) ? cursor &+ 2 : nil
+  }
+
+  /// A string of at most this many bytes is within all limits.
+  @inline(__always) private var shortestLimit: Int {
+    Swift.min(limits.frameBytesMax, Swift.min(limits.bulkBytesMax, limits.lineBytesMax))
+  }
+
+  @inline(never)
+  private mutating func scanStepwise(
+    _ bytes: UnsafeRawBufferPointer, _ start: Int
+  ) throws(ProtocolError) -> Frame? {
     var state = self.state
     var cursor = start &+ state.offset
     while try step(bytes, start, &cursor, &state) {
@@ -153,8 +184,7 @@ public struct ReplyScanner: Sendable {
     case .body:
       let end = cursor &+ state.bodyCount
       guard end &+ 2 <= bytes.count else { return false }
-      guard bytes[end] == ASCII.carriageReturn, bytes[end &+ 1] == ASCII.lineFeed
-      else { throw .bulkEnd }
+      guard bytes.hasLineEnd(at: end) else { throw .bulkEnd }
       if state.type == ReplyType.verbatim, bytes[cursor &+ 3] != ASCII.colon { throw .verbatim }
       cursor = end &+ 2
       finishElement(&state)

@@ -33,9 +33,8 @@ public struct ArgumentRange: Equatable, Sendable {
 
 /// Finds requests in a stream of bytes: arrays of bulk strings, and inline commands.
 ///
-/// Memory is constant but for the argument ranges, and no byte is scanned twice however the stream
-/// is split (an inline command is split into arguments once its line is whole). After an error the
-/// scanner is of no use until `reset()`.
+/// Memory is constant except for the argument ranges, and the time is linear however the stream is
+/// split. After an error the scanner is of no use until `reset()`.
 public struct RequestScanner: Sendable {
   /// The arguments of the last request, as offsets from its start, or into `rewritten` if it was
   /// inline. Valid until the next call of `next`; the storage is used again.
@@ -100,7 +99,43 @@ public struct RequestScanner: Sendable {
     in bytes: UnsafeRawBufferPointer, from start: Int
   ) throws(ProtocolError) -> Request? {
     precondition(start >= 0 && start <= bytes.count, "the request starts outside of the bytes")
-    if state.phase == .start { clearStorage() }
+    if state.phase == .start {
+      clearStorage()
+      if let request = try scanWhole(bytes, start) { return request }
+    }
+    return try scanStepwise(bytes, start)
+  }
+
+  /// Scans an array that has arrived completely, without keeping any state between its elements.
+  /// If it meets anything unusual, it returns nil and leaves the rest to ``scanStepwise(_:_:)``.
+  @inline(__always)
+  private mutating func scanWhole(
+    _ bytes: UnsafeRawBufferPointer, _ start: Int
+  ) throws(ProtocolError) -> Request? {
+    var cursor = start &+ 1
+    guard start < bytes.count, bytes[start] == ReplyType.array,
+      var due = DecimalLine.readShort(bytes, at: &cursor)
+    else { return nil }
+    try check(count: due, at: cursor &- start)
+    while due > 0 {
+      var body = cursor &+ 1
+      guard cursor < bytes.count, bytes[cursor] == ReplyType.bulk,
+        let length = DecimalLine.readShort(bytes, at: &body), body &+ length &+ 2 <= bytes.count
+      else {
+        state = State(phase: .marker, offset: cursor &- start, argumentsDue: due)
+        return nil
+      }
+      try check(length: length, at: body &- start)
+      cursor = try takeBody(bytes, start, at: body, count: length)
+      due &-= 1
+    }
+    return Request(byteCount: cursor &- start, isInline: false, isEmpty: false)
+  }
+
+  @inline(never)
+  private mutating func scanStepwise(
+    _ bytes: UnsafeRawBufferPointer, _ start: Int
+  ) throws(ProtocolError) -> Request? {
     var state = self.state
     var cursor = start &+ state.offset
     scanning: while true {
@@ -129,12 +164,8 @@ public struct RequestScanner: Sendable {
       case .length:
         guard try readLength(bytes, start, &cursor, &state) else { break scanning }
       case .body:
-        let bodyEnd = cursor &+ state.bodyCount
-        guard bodyEnd &+ 2 <= bytes.count else { break scanning }
-        guard bytes[bodyEnd] == ASCII.carriageReturn, bytes[bodyEnd &+ 1] == ASCII.lineFeed
-        else { throw .bulkEnd }
-        arguments.append(ArgumentRange(start: cursor &- start, count: state.bodyCount))
-        cursor = bodyEnd &+ 2
+        guard cursor &+ state.bodyCount &+ 2 <= bytes.count else { break scanning }
+        cursor = try takeBody(bytes, start, at: cursor, count: state.bodyCount)
         state.argumentsDue &-= 1
         if state.argumentsDue == 0 {
           self.state = State()
@@ -163,9 +194,8 @@ public struct RequestScanner: Sendable {
     case .invalid: throw .multibulkLength
     case .complete: break
     }
-    guard let count = state.number.length, count <= limits.elementsMax
-    else { throw .multibulkLength }
-    guard cursor &- start <= limits.frameBytesMax else { throw .requestTooBig }
+    guard let count = state.number.length else { throw .multibulkLength }
+    try check(count: count, at: cursor &- start)
     state.number = DecimalLine()
     state.argumentsDue = count
     state.phase = .marker
@@ -182,13 +212,35 @@ public struct RequestScanner: Sendable {
     case .invalid: throw .bulkLength
     case .complete: break
     }
-    guard let length = state.number.length, length >= 0, length <= limits.bulkBytesMax
-    else { throw .bulkLength }
-    guard cursor &- start &+ length &+ 2 <= limits.frameBytesMax else { throw .requestTooBig }
+    guard let length = state.number.length, length >= 0 else { throw .bulkLength }
+    try check(length: length, at: cursor &- start)
     state.number = DecimalLine()
     state.bodyCount = length
     state.phase = .body
     return true
+  }
+
+  /// - Parameter offset: Where the count's line ends, from the request's start.
+  @inline(__always) private func check(count: Int, at offset: Int) throws(ProtocolError) {
+    guard count <= limits.elementsMax else { throw .multibulkLength }
+    guard offset <= limits.frameBytesMax else { throw .requestTooBig }
+  }
+
+  /// - Parameter offset: Where the argument's body begins, from the request's start.
+  @inline(__always) private func check(length: Int, at offset: Int) throws(ProtocolError) {
+    guard length <= limits.bulkBytesMax else { throw .bulkLength }
+    guard offset &+ length &+ 2 <= limits.frameBytesMax else { throw .requestTooBig }
+  }
+
+  /// Records an argument whose bytes have all arrived. Returns the position after its CR LF.
+  @inline(__always)
+  private mutating func takeBody(
+    _ bytes: UnsafeRawBufferPointer, _ start: Int, at body: Int, count: Int
+  ) throws(ProtocolError) -> Int {
+    let end = body &+ count
+    guard bytes.hasLineEnd(at: end) else { throw .bulkEnd }
+    arguments.append(ArgumentRange(start: body &- start, count: count))
+    return end &+ 2
   }
 
   /// The bytes of an inline request without its LF. Nil if it is incomplete.
