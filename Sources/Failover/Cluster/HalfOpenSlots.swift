@@ -7,6 +7,11 @@
 struct HalfOpenSlots {
   /// The slots that both masters have reported in this state since it was first seen.
   private(set) var slots = SlotSet()
+  /// The part of ``slots`` that each master is importing, by its ID.
+  private var importers: [String: SlotSet] = [:]
+  /// Half-open slots whose importer was replaced too, by the index of their shard. Its successor has
+  /// the keys but reports no open slot, so these last until they are opened again or have moved.
+  private var stranded: [Int: SlotSet] = [:]
   /// Reports from different times can make any migration look half open, so these need a check.
   private var suspects = SlotSet()
   private var suspectedAt: Int64 = 0
@@ -35,12 +40,14 @@ struct HalfOpenSlots {
     refreshAroundFailovers(input, &probes)
 
     var (found, proven) = (SlotSet(), slots)
+    var hiddenByImporter: [String: SlotSet] = [:]
     for importer in reports where !importer.node.openSlots.isEmpty {
       for owner in reports where owner.node.id != importer.node.id {
         let hidden = importer.node.openSlots.subtracting(importer.node.slots)
           .intersection(owner.node.slots).subtracting(owner.node.openSlots)
         guard !hidden.isEmpty else { continue }
         found.formUnion(hidden)
+        hiddenByImporter[importer.node.id, default: SlotSet()].formUnion(hidden)
         // Revocations that waited for the failover are sent before any check could finish.
         if promotedAt[owner.node.id] != nil { proven.formUnion(hidden) }
         if min(importer.askedAt, owner.askedAt) >= suspectedAt {
@@ -52,6 +59,21 @@ struct HalfOpenSlots {
     }
     if !found.isSubset(of: suspects) { suspectedAt = input.now }
     (suspects, slots) = (found, proven.intersection(found))
+    updateStranded(input.table, reports)
+    importers = hiddenByImporter.mapValues { $0.intersection(slots) }
+    for part in stranded.values { slots.formUnion(part) }
+  }
+
+  private mutating func updateStranded(_ table: ShardTable, _ reports: [Report]) {
+    var abandoned = SlotSet()
+    for (id, hidden) in importers where !table.isMaster(id) { abandoned.formUnion(hidden) }
+    guard !abandoned.isEmpty || !stranded.isEmpty else { return }
+    let open = reports.reduce(into: SlotSet()) { $0.formUnion($1.node.openSlots) }
+    for (index, shard) in table.shards.enumerated() {
+      let left = abandoned.union(stranded[index] ?? SlotSet()).subtracting(open)
+        .intersection(shard?.slots ?? SlotSet())
+      stranded[index] = left.isEmpty ? nil : left
+    }
   }
 
   /// Only a master's own report lists its open slots, and the regular queries take minutes to reach

@@ -10,7 +10,7 @@ extension ClusterStatus {
       text: "migrated keys appear to be missing, because these hash slots are open only on the "
         + "importing master: \(halfOpenSlots.slotList)",
       advice:
-        "Stop all writes, run redis-cli --cluster fix without --cluster-replace, and then repeat the logouts that "
-        + "returned pending.")
+        "Stop all writes but not holdfastd, and repair the slots as described under \"Failovers "
+        + "during a migration\" in guides/cluster.md.")
   }
 }

@@ -82,6 +82,24 @@ struct ShardFaultTests {
     #expect(host.view.halfOpenSlots.isEmpty)
   }
 
+  @Test func aSlotStaysHalfOpenIfItsImporterFailsOverToo() {
+    let host = startedHost()
+    for node in [0, 1] { cluster[node].openSlots = slot }
+    cluster.set(0, .dead)
+    cluster.run(for: 3000)
+    cluster.set(0, .running)
+    cluster.run(for: 3000)
+    cluster.set(1, .dead)
+    cluster.run(for: 10_000)
+    #expect(host.route(8000) == 4 && host.view.halfOpenSlots == slot)
+    cluster[4].openSlots = slot
+    cluster.run(for: 60_000)
+    #expect(host.view.halfOpenSlots == slot)
+    cluster[4].openSlots = SlotSet()
+    cluster.run(for: 2500)
+    #expect(host.view.halfOpenSlots.isEmpty)
+  }
+
   @Test func anOrdinaryMigrationIsNeverHalfOpen() {
     let host = startedHost()
     for node in [0, 1] { cluster[node].openSlots = slot }
