@@ -38,6 +38,8 @@ public struct RedisCall: Sendable, Equatable {
   private(set) var isOptional = false
   /// Whether a read of the global epoch waits for its shard, instead of using an earlier reply.
   package internal(set) var needsCurrentEpoch = false
+  /// Where a cluster executes it.
+  package private(set) var target = CallTarget.anyShard
   private var lead = Lead()
 
   enum Effect {
@@ -89,6 +91,7 @@ public struct RedisCall: Sendable, Equatable {
       var frame: [UInt8] = []
       frame.writeCommand(arguments)
       self.init(frame, nil, keyCount: 0, replay, isWrite)
+      if arguments.count > 1 { target = .key(arguments[1]) }
     case .script(let script, let keys, let arguments):
       let words =
         [keys.count < Self.digits.count ? Self.digits[keys.count] : bytes(keys.count)]
@@ -100,6 +103,7 @@ public struct RedisCall: Sendable, Equatable {
         for word in words { writer.write(word) }
       }
       self.init(frame, script, keyCount: keys.count, replay, isWrite)
+      if let key = keys.first { target = .key(key) }
     }
   }
 
@@ -113,9 +117,30 @@ public struct RedisCall: Sendable, Equatable {
     acknowledgesWrite = effect == .write
   }
 
-  /// A plain command that is safe to retry.
+  /// A plain command that is safe to retry. Its first argument, if any, is its key.
   static func command(_ name: String, _ words: [[UInt8]], _ effect: Effect = .read) -> RedisCall {
     RedisCall(.command([bytes(name)] + words), effect)
+  }
+
+  static func multiGet(_ keys: [[UInt8]]) -> RedisCall { read("MGET", keys, at: .keys(keys)) }
+
+  package static func reading(globalEpochOf keys: SessionKeys) -> RedisCall {
+    RedisCall(reading: multiGet([keys.globalEpoch]).frame, at: .keys([keys.globalEpoch]))
+  }
+
+  /// `INFO` or `CLUSTER`, on every master that the session command depends on.
+  static func askingMasters(_ name: String, _ subject: String) -> RedisCall {
+    read(name, [bytes(subject)], at: .usedShards)
+  }
+
+  static func scan(from cursor: [UInt8], _ options: [[UInt8]]) -> RedisCall {
+    read("SCAN", [cursor] + options, at: .scan(cursor: cursor, options: options))
+  }
+
+  private static func read(_ name: String, _ words: [[UInt8]], at target: CallTarget) -> RedisCall {
+    var call = command(name, words)
+    call.target = target
+    return call
   }
 
   /// A read of keys that may be in key format 1.
@@ -148,8 +173,11 @@ public struct RedisCall: Sendable, Equatable {
   /// keys on different shards.
   package var separated: [RedisCall] {
     var calls = lead.count == 0 ? [self] : lead.calls
-    if calls.isEmpty {
-      forEachRequest { request, _ in calls.append(RedisCall(reading: Array(request))) }
+    if case .pipeline(let targets) = target {
+      var rest = targets[...]
+      forEachRequest { request, _ in
+        calls.append(RedisCall(reading: Array(request), at: rest.popFirst() ?? .anyShard))
+      }
       // The first read is the session's own.
       calls[0].acknowledgesWrite = acknowledgesWrite
     }
@@ -159,6 +187,9 @@ public struct RedisCall: Sendable, Equatable {
     }
     return calls
   }
+
+  /// Whether it removes entries from a user's index.
+  package var removesIndexEntries: Bool { script?.name == UserScript.drop.name }
 
   /// Returns a read with another request, which is a part of this one or has another cursor.
   package func replacing(request: [UInt8]) -> RedisCall {
@@ -190,8 +221,9 @@ public struct RedisCall: Sendable, Equatable {
   }
 
   /// An already encoded read, with its leading requests.
-  init(reading frame: [UInt8], after lead: Lead = Lead()) {
+  init(reading frame: [UInt8], after lead: Lead = Lead(), at target: CallTarget) {
     self.init(frame, nil, keyCount: 0, .read, false)
+    self.target = target
     self.lead = lead
   }
 
@@ -211,6 +243,7 @@ public struct RedisCall: Sendable, Equatable {
   /// Frees the encoded request after it was sent. The sender keeps its own copy for retries.
   public mutating func forgetFrame() {
     frame = []
+    target = .anyShard
     lead.byteCount = 0
     lead.furtherOffsets = []
     lead.calls = []

@@ -102,6 +102,13 @@ extension KeyTable {
       "Allow `CONFIG SET notify-keyspace-events`, which Spring Session sends, and repeat it on "
         + "each new master.",
       details: "It is better to set `notify-keyspace-events` in `redis.conf` on every node."),
+    Field(
+      "countCrossSlot", \.countsCrossSlot, .flag,
+      "Count the commands whose keys are in several hash slots, to check apps before moving them "
+        + "to a cluster.",
+      details:
+        "The counts are in the metric `holdfast_cross_slot_commands_total`. Pipelines cost more "
+        + "CPU time while this is on."),
   ]
 
   static let access: [Field<Settings.Access>] = [

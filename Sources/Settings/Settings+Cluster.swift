@@ -15,6 +15,8 @@ extension Settings {
     /// Nodes to contact first; others are discovered. Empty unless a cluster is used.
     package var addresses: [NodeAddress] = []
     package var databases = Databases.reject
+    package var splitsTransactions = false
+    package var renamesAcrossSlots = false
 
     package var isEnabled: Bool { !addresses.isEmpty }
   }
@@ -36,5 +38,14 @@ extension KeyTable {
       details:
         "With `fold`, apps that use the same key in different databases overwrite each other, "
         + "and `FLUSHDB` is rejected."),
+    Field(
+      "splitTransactions", \.splitsTransactions, .flag,
+      "Split a transaction without `WATCH` by hash slot, instead of returning `CROSSSLOT`.",
+      details: "Each slot's commands are atomic, but the whole transaction is not."),
+    Field(
+      "renameAcrossSlots", \.renamesAcrossSlots, .flag,
+      "Run `RENAME` and `RENAMENX` between hash slots as a copy and a deletion, instead of "
+        + "returning `CROSSSLOT`.",
+      details: "Such a rename is not atomic. The Redis user needs `+restore`."),
   ]
 }

@@ -100,7 +100,8 @@ extension Reader {
     }
     guard !isMisspelt, !wrong.contains("cluster.addresses") else { return }
     guard !settings.cluster.isEnabled else { return checkCluster(wrong) }
-    checkUnused(["databases"], of: "cluster", without: "addresses")
+    checkUnused(
+      ["databases", "splitTransactions", "renameAcrossSlots"], of: "cluster", without: "addresses")
     let isSentinel = !settings.sentinel.addresses.isEmpty
     if wrong.isDisjoint(with: ["sentinel.addresses", "redis.address"]) {
       if isSentinel, settings.redis.address != nil {

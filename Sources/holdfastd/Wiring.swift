@@ -84,7 +84,10 @@ struct Wiring {
     proxy.knowsReplicas = settings.redis.address == nil
     proxy.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     if settings.cluster.isEnabled {
-      proxy.cluster = ClusterOptions(foldsDatabases: settings.cluster.databases == .fold)
+      proxy.cluster = ClusterOptions(
+        foldsDatabases: settings.cluster.databases == .fold,
+        splitsTransactions: settings.cluster.splitsTransactions,
+        renamesAcrossSlots: settings.cluster.renamesAcrossSlots)
     }
     if !settings.locks.prefixes.isEmpty { proxy.driverLocks = settings.locks }
     if !settings.repairs.ttlPrefixes.isEmpty || !settings.repairs.tombstonePrefixes.isEmpty {

@@ -44,7 +44,6 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
     let stallsBefore = stallCount()
     let failures = Mutex((excused: 0, recorded: 0))
     let filter = IssueHandlingTrait.filterIssues { issue in
-      if issue.error is KnownFault.Occurrence { return true }
       let isExcused = mayRerun && issue.error is MissedDeadline && stallCount() != stallsBefore
       failures.withLock { if isExcused { $0.excused += 1 } else { $0.recorded += 1 } }
       return !isExcused

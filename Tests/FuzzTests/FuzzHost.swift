@@ -299,6 +299,10 @@ extension ProxyConfiguration {
     sessions.database = Int64(random.pick([0, 1]))
     sessions.compressionBytesMin = random.pick([10, 1024])
     sessions.confirmationMilliseconds = random.pick([10, 100])
-    if isCluster { cluster = ClusterOptions(foldsDatabases: random.chance(50)) }
+    guard isCluster else { return countsCrossSlot = sessions.database == 1 && repairs != nil }
+    let crossesSlots = sessions.idStorage == .plain
+    cluster = ClusterOptions(
+      foldsDatabases: random.chance(50), splitsTransactions: crossesSlots,
+      renamesAcrossSlots: crossesSlots)
   }
 }

@@ -24,8 +24,6 @@ final class Simulation {
   private var clientCount = 0
   private let usesLeases: Bool
   private(set) var problems: [String] = []
-  /// An occurrence of ``KnownFault/clusterExceedsInFlightLimit``.
-  private(set) var knownExcess: String?
 
   init(seed: UInt64, isCluster: Bool = false, usesFastPaths: Bool = true) {
     random = SimulationRandom(state: seed)
@@ -195,10 +193,8 @@ final class Simulation {
         problems.append("\(client.order.outstanding) in flight for one client")
       }
     }
-    if rig.shard.context.budget.commands > Self.inFlightMax {
-      let text = "\(rig.shard.context.budget.commands) in flight in total"
-      if cluster == nil { problems.append(text) } else { knownExcess = text }
-    }
+    let inFlight = max(rig.shard.context.budget.commands, rig.shard.context.budget.inFlightCount)
+    if inFlight > Self.inFlightMax { problems.append("\(inFlight) in flight in total") }
     if rig.shard.context.budget.commands < 0 || rig.shard.context.budget.commandBytes < 0
       || rig.shard.context.budget.inputBytes < 0
     {

@@ -33,7 +33,6 @@ import Testing
 
   private func simulate(_ seeds: [UInt64], isCluster: Bool) async -> Coverage {
     var coverage = Coverage()
-    var excesses: [String] = []
     for seed in seeds {
       // Other tests have deadlines.
       await Task.yield()
@@ -43,9 +42,7 @@ import Testing
         simulation.problems.isEmpty,
         "HOLDFAST_SEED=\(seed): \(simulation.problems.prefix(5).joined(separator: "; "))")
       coverage += simulation.coverage
-      if let excess = simulation.knownExcess { excesses.append("HOLDFAST_SEED=\(seed): \(excess)") }
     }
-    if isCluster { KnownFault.clusterExceedsInFlightLimit.expect(excesses) }
     return coverage
   }
 }

@@ -94,6 +94,14 @@ extension Metric {
       name: "holdfast_request_duration_seconds", kind: .histogram,
       help: "Time from sending a command to Redis until its reply, excluding waits for a master."
     ) { $0.byClass(durations) },
+    Metric(
+      name: "holdfast_cross_slot_commands_total", kind: .counter,
+      help: "Commands and transactions with keys in several hash slots (commands.countCrossSlot)."
+    ) { snapshot in
+      snapshot.counts.crossSlot.map { use, count in
+        Sample(count, ("command", use.command), ("keys", use.keys), ("remedy", use.remedy.rawValue))
+      }.sorted { "\($0.labels)" < "\($1.labels)" }
+    },
   ]
 
   private static func durations(_ name: String, _ one: Traffic.Class) -> [Sample] {

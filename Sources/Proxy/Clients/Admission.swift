@@ -18,6 +18,7 @@ final class Admission: WorkerComponent {
     fileprivate(set) var restrictedMilliseconds: Int64
     /// The access rule; nil allows everything except administration.
     @Rare fileprivate(set) var rule: AccessPolicy.Rule?
+    var hasRule: Bool { _rule.isPresent }
     /// Limits on the client's unanswered commands.
     fileprivate(set) var requestsMax: Int
     fileprivate(set) var bytesMax: Int

@@ -5,6 +5,7 @@ struct Budget {
   /// One client's part of the totals.
   struct Usage {
     fileprivate(set) var inFlightBytes = 0
+    fileprivate var laneCommands = 0
     fileprivate var countedInputBytes = 0
     fileprivate var countedOutputBytes = 0
     /// When the client began a large request that is still incomplete.
@@ -18,6 +19,10 @@ struct Budget {
 
   /// Unanswered commands: in flight, waiting for a retry, or with a held reply.
   private(set) var commands = 0
+  /// How many of those belong to a cluster's lanes.
+  private var laneCommands = 0
+  /// The commands that a cluster's router has accepted from clients and not answered.
+  private(set) var routedRequests = 0
   private(set) var commandBytes = 0
   /// Bytes of unprocessed requests.
   private(set) var inputBytes = 0
@@ -36,9 +41,13 @@ struct Budget {
   /// commands cannot starve the rest.
   private static let smallBytesMax = 64 << 10
 
+  /// What `limits.inFlightTotal` applies to. On a cluster, a client's command counts once, whether
+  /// it waits for a shard or is in flight on several.
+  var inFlightCount: Int { commands - laneCommands + routedRequests }
+
   func admits(_ byteCount: Int, _ limits: ProxyConfiguration) -> Bool {
     let kept = byteCount > Self.smallBytesMax ? limits.inFlightBytesMax / 4 : 0
-    return commands < limits.inFlightMax
+    return inFlightCount < limits.inFlightMax
       && commandBytes + inputBytes + byteCount <= limits.inFlightBytesMax - kept
   }
 
@@ -56,6 +65,9 @@ struct Budget {
     commands += 1
     commandBytes += byteCount
     client.usage.inFlightBytes += byteCount
+    guard client.origin == .commandLane else { return }
+    laneCommands += 1
+    client.usage.laneCommands += 1
   }
 
   /// Reverses the charges for `count` commands. `client` is nil if it has disconnected.
@@ -64,10 +76,14 @@ struct Budget {
     commandBytes -= byteCount
     client?.usage.inFlightBytes -= byteCount
     assert(commands >= 0 && commandBytes >= 0)
+    guard let client, client.usage.laneCommands > 0 else { return }
+    laneCommands -= count
+    client.usage.laneCommands -= count
   }
 
-  /// Counts bytes that a session command keeps between its calls. A negative count releases them.
-  mutating func keep(_ client: Client, _ byteCount: Int) {
+  /// Counts what a session command or a cluster's router keeps. Negative counts release it.
+  mutating func keep(_ client: Client, _ byteCount: Int, requests: Int = 0) {
+    routedRequests += requests
     commandBytes += byteCount
     client.usage.inFlightBytes += byteCount
   }
@@ -85,6 +101,8 @@ struct Budget {
   }
 
   mutating func gone(_ client: Client) {
+    laneCommands -= client.usage.laneCommands
+    client.usage.laneCommands = 0
     inputBytes -= client.usage.countedInputBytes
     outputBytes -= client.usage.countedOutputBytes
     client.usage.countedInputBytes = 0

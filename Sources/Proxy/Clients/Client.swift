@@ -152,6 +152,7 @@ public final class Client {
   var libraryVersion: [UInt8] = []
   var wrongPasswordCount = 0
   @Rare var keysScan: KeysScan?
+  @Rare var crossSlotAudit: CrossSlotAudit?
   /// The text of the access rule whose connection limit it counts against.
   @Rare var countedRule: String?
 

@@ -7,6 +7,9 @@
 
   init() { self = .absent }
 
+  /// Cheaper than comparing the value with nil, which copies it.
+  var isPresent: Bool { if case .present = self { true } else { false } }
+
   var wrappedValue: Value? {
     get { if case .present(let value) = self { value } else { nil } }
     set { self = newValue.map(Self.present) ?? .absent }

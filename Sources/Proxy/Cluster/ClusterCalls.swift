@@ -91,42 +91,37 @@ final class ClusterCalls: WorkerComponent {
   private func plan(_ call: RedisCall, of run: SessionRun, _ client: Client, _ keys: SessionKeys)
     -> ([Planned], ReplyMerge)
   {
-    let home = ClusterTarget.shard(cluster.homeUpstream(of: client).id.index)
-    return reader.withArguments(call.request) { arguments in
-      let index = table.find(arguments)
-      var names: [[UInt8]] = []
-      if let index { table.forEachKey(of: index, arguments: arguments) { names.append(Array($0)) } }
-      guard !arguments.matches(0, "MGET") else {
-        // Each key has its own role, even if two share a slot.
-        let parts = names.map { name in
-          var read: [UInt8] = []
-          read.writeCommand([Array(arguments[0]), name])
-          return plan(call.replacing(request: read), key: name, of: run, keys)
-        }
-        return (parts, .values(positions: names.indices.map { [$0] }))
+    var home: ClusterTarget { .shard(cluster.homeUpstream(of: client).id.index) }
+    switch call.target {
+    case .key(let key): return ([plan(call, key: key, of: run, keys)], .first)
+    case .keys(let names):
+      // Each key has its own role, even if two share a slot.
+      let parts = names.map { name in
+        var read: [UInt8] = []
+        read.writeCommand([Array("MGET".utf8), name])
+        return plan(call.replacing(request: read), key: name, of: run, keys)
       }
-      if let name = names.first { return ([plan(call, key: name, of: run, keys)], .first) }
-      // These are about every shard that the command depends on.
-      if arguments.matches(0, "INFO") || arguments.matches(0, "CLUSTER") {
-        let shards = run.isWalk ? cluster.map.owners.map(\.shard) : run.shards.keys.sorted()
-        let parts = shards.map { plan(call, at: .shard($0), of: run, keys) }
-        if !parts.isEmpty { return (parts, .text) }
-      }
-      switch cluster.planner.decide(index, arguments, cluster.map, keysMax: 0) {
+      return (parts, .values(partOfKey: Array(names.indices)))
+    case .usedShards:
+      let shards = run.isWalk ? cluster.map.owners.map(\.shard) : run.shards.keys.sorted()
+      let parts = shards.map { plan(call, at: .shard($0), of: run, keys) }
+      if !parts.isEmpty { return (parts, .text) }
+    case .scan(let cursor, let options):
+      var error = ErrorReply.noMaster(cluster.unassignedReason(nil))
+      switch cluster.planner.scan(from: cursor, options, cluster.map) {
       case .plan(let plan):
         let parts = plan.parts.map {
           Planned(
             target: $0.target, call: call.replacing(request: $0.command), fallback: $0.fallback)
         }
         return (parts, plan.merge)
-      case .anyShard: return ([plan(call, at: home, of: run, keys)], .first)
-      case .noShards:
-        let error = ErrorReply.noMaster(cluster.unassignedReason(nil))
-        return ([Planned(target: home, call: call, reply: .error(error))], .first)
-      case .refused(let text):
-        return ([Planned(target: home, call: call, reply: .error(text))], .first)
+      case .refused(let text): error = text
+      case .anyShard, .noShards, .rename: break
       }
+      return ([Planned(target: home, call: call, reply: .error(error))], .first)
+    case .anyShard, .pipeline: break
     }
+    return ([plan(call, at: home, of: run, keys)], .first)
   }
 
   private func plan(_ call: RedisCall, key: [UInt8], of run: SessionRun, _ keys: SessionKeys)
@@ -140,6 +135,10 @@ final class ClusterCalls: WorkerComponent {
     _ keys: SessionKeys
   ) -> Planned {
     var planned = Planned(target: target, call: call)
+    // A key that seems to be gone may be hidden, and only its index entry lets a logout find it.
+    if run.usedHalfOpenSlot, call.removesIndexEntries {
+      planned.reply = Array("*1\r\n$2\r\nOK\r\n".utf8)
+    }
     switch keys.role(of: call, key: key) {
     case .required: break
     case .optional: planned.fallback = Array("$-1\r\n".utf8)
@@ -168,8 +167,7 @@ final class ClusterCalls: WorkerComponent {
     guard let last = epochRequestMilliseconds, now - last >= Self.epochRefreshMilliseconds else {
       return nil
     }
-    return RedisCall(
-      .command([Array("MGET".utf8), keys.globalEpoch]), replay: .read, isWrite: false)
+    return .reading(globalEpochOf: keys)
   }
 
   /// Switches to the cached epoch while its shard is silent, and back. Call at every tick.

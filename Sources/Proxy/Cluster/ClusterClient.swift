@@ -52,17 +52,36 @@ final class ClusterClient {
   private var sharedSlots: Set<HashSlot> = []
   /// The bytes of pending commands, which are kept for a redirect.
   var keptBytes = 0
+  /// How many of the client's commands are pending, however many parts each has.
+  var requestCount = 0
+  /// The generation of the last write on each shard, unless a lane or the client itself has it.
+  private var lastWrites: [Int: UInt64] = [:]
   /// Whether it is in ``ClusterRouter/delayedClients``.
   var isListedAsDelayed = false
   var transaction: QueuedTransaction?
   /// The slot of the watched keys; meaningless unless the client is watching any.
   var watchedSlot: HashSlot?
+  /// Whether a `WATCH` was refused since the last transaction, which must then not be split.
+  var hasRefusedWatch = false
   /// The last subscription command that was redirected, by its ``Client/commandCount``.
   var redirectedSubscription: (number: UInt64, deadlineMilliseconds: Int64)?
   /// The position of a blocking command that was answered with `ASK`, and the shard that it named.
   var askedBlocking: (position: UInt64, shard: Int)?
   /// Nil unless the client is in ``ClusterRouter/keyspaceClients``.
   var keyspace: KeyspaceSubscriber?
+
+  /// Takes over the last write of a lane, or of the client before it changes its shard.
+  func noteLastWrite(of writer: Client) {
+    guard writer.writeGeneration > 0 else { return }
+    let shard = writer.upstream.id.index
+    lastWrites[shard] = max(lastWrites[shard] ?? 0, writer.writeGeneration)
+    writer.writeGeneration = 0
+  }
+
+  func takeLastWrites() -> [(shard: Int, generation: UInt64)] {
+    defer { lastWrites = [:] }
+    return lastWrites.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+  }
 
   /// Whether a command can be sent now without overtaking an earlier one for the same keys.
   func mayFollow(_ plan: CommandPlan, isWrite: Bool, revision: UInt64) -> Bool {

@@ -3,21 +3,41 @@ import RESP
 
 /// The commands between `MULTI` and `EXEC`, before any shard has seen them.
 struct QueuedTransaction {
-  var commands = [UInt8].command(["MULTI"])
-  var count = 1
-  /// Nil while no command has named a key.
-  var slot: HashSlot?
+  /// Whether its keys may be in several slots.
+  let maySplit: Bool
+  var commands: [UInt8] = []
+  var count = 0
+  /// The slot of the first key; nil while no command has named one.
+  private(set) var slot: HashSlot?
+  private(set) var spansSlots = false
+
+  init(maySplit: Bool) { self.maySplit = maySplit }
+
+  mutating func add(_ command: UnsafeRawBufferPointer, _ keys: CommandPlanner.Keys) {
+    commands += command
+    count += 1
+    switch keys {
+    case .none: break
+    case .slot(let own, _):
+      slot = slot ?? own
+      spansSlots = spansSlots || own != slot
+    case .severalSlots: spansSlots = true
+    }
+  }
 }
 
-// Without `WATCH`, a transaction is queued here and sent as a whole at `EXEC`. Its slot is then
+// Without `WATCH`, a transaction is queued here and sent as a whole at `EXEC`. Its slots are then
 // known, and a redirect can repeat it. With `WATCH`, it runs on the connection that watches.
 extension ClusterCommands {
+  private static let nestedWatch = "ERR WATCH inside MULTI is not allowed"
+
   /// Returns nil if the transaction belongs on the client's dedicated connection.
   func beginTransaction(_ client: Client) -> Disposition? {
+    let state = client.joinCluster()
+    defer { state.hasRefusedWatch = false }
     guard client.pinned.watch == .none else { return nil }
-    let (state, transaction) = (client.joinCluster(), QueuedTransaction())
-    state.transaction = transaction
-    cluster.keep(transaction.commands.count, for: client, state)
+    state.transaction = QueuedTransaction(
+      maySplit: configuration.cluster?.splitsTransactions == true && !state.hasRefusedWatch)
     client.pinned.began(at: client.order.issued + 1)
     context.reply(client) { $0.writeSimple("OK") }
     return .done
@@ -44,24 +64,21 @@ extension ClusterCommands {
       context.reply(client) { $0.writeSimple("OK") }
       return .done
     case .pinned(.transaction): return refuse(client, "ERR MULTI calls can not be nested")
-    case .pinned(.watch): return refuse(client, "ERR WATCH inside MULTI is not allowed")
+    case .pinned(.watch): return refuse(client, Self.nestedWatch)
     default: break
     }
     if let index, let result = dedicated.handleUnqueueable(client, index, arguments) {
       return result
     }
-    if let refusal = refusal(index, arguments, slot: state.transaction?.slot) {
+    let maySplit = state.transaction?.maySplit ?? false
+    if let refusal = refusal(index, arguments, slot: state.transaction?.slot, maySplit: maySplit) {
       return dedicated.poison(client, refusal)
     }
     let frame = arguments.frame
     guard state.keptBytes + frame.count <= client.admission.bytesMax,
       context.budget.admits(frame.count, configuration)
     else { return context.refuseOverload(client) }
-    if case .slot(let slot, _) = cluster.planner.keys(of: index, arguments) {
-      state.transaction?.slot = slot
-    }
-    state.transaction?.commands += frame
-    state.transaction?.count += 1
+    state.transaction?.add(frame, cluster.planner.keys(of: index, arguments))
     cluster.keep(frame.count, for: client, state)
     context.reply(client) { $0.writeSimple("QUEUED") }
     return .done
@@ -71,23 +88,31 @@ extension ClusterCommands {
   func checkWatchedSlot(
     _ client: Client, _ index: CommandIndex?, _ route: Route, _ arguments: RequestArguments
   ) -> Disposition? {
-    guard client.pinned.isOpen, route == .pass || route == .pinned(.blocking) else { return nil }
-    return refusal(index, arguments, slot: client.cluster?.watchedSlot).map {
+    guard client.pinned.isOpen else { return nil }
+    // The node would check the keys' slot first, and abort the transaction.
+    if route == .pinned(.watch), arguments.count > 1 { return refuse(client, Self.nestedWatch) }
+    guard route == .pass || route == .pinned(.blocking) else { return nil }
+    return refusal(index, arguments, slot: client.cluster?.watchedSlot, maySplit: false).map {
       dedicated.poison(client, $0)
     }
   }
 
   /// Why a command cannot be part of a transaction in this slot.
-  private func refusal(_ index: CommandIndex?, _ arguments: RequestArguments, slot: HashSlot?)
-    -> String?
-  {
+  private func refusal(
+    _ index: CommandIndex?, _ arguments: RequestArguments, slot: HashSlot?, maySplit: Bool
+  ) -> String? {
     if let index, cluster.planner.needsAllShards(index) {
       return dedicated.refusalInTransaction(index)
     }
     switch cluster.planner.keys(of: index, arguments) {
     case .none: return nil
-    case .slot(let own, _): return own == slot ?? own ? nil : ErrorReply.crossSlot
-    case .severalSlots: return ErrorReply.crossSlot
+    case .slot(let own, _): return maySplit || own == slot ?? own ? nil : ErrorReply.crossSlot
+    case .severalSlots:
+      switch maySplit ? cluster.planner.decideByKeys(index, arguments) : nil {
+      case .plan: return nil
+      case .refused(let text): return text
+      case .rename, .anyShard, .noShards, nil: return ErrorReply.crossSlot
+      }
     }
   }
 
@@ -103,21 +128,28 @@ extension ClusterCommands {
       context.reply(client) { $0.writeNullArray(version) }
       return .done
     }
-    let target =
-      transaction.slot.map(ClusterTarget.slot) ?? .shard(cluster.homeUpstream(of: client).id.index)
-    if let result = awaitShard(client, target) {
+    let home = cluster.homeUpstream(of: client).id.index
+    let plan = TransactionPlan(transaction, home: home, cluster.planner)
+    if let result = checkAdmission(client, plan) {
       // For the client, any reply to `EXEC` ends the transaction.
       if case .rejected = result { end(client, state) }
       return result
     }
     end(client, state)
-    let commands = transaction.commands + .command(["EXEC"])
-    let request = cluster.beginRequest(of: client, .first, partCount: 1, isWrite: true)
-    request.keptBytes = commands.count
-    cluster.keep(commands.count, for: client, state)
-    let payload = ClusterPart.Payload.transaction(commands, count: transaction.count + 1)
-    cluster.submit(ClusterPart(request, index: 0, target, payload), of: client)
+    let request = cluster.beginRequest(
+      of: client, plan.merge, partCount: plan.parts.count, isWrite: true)
+    for part in plan.parts { request.keptBytes += part.commands.count }
+    cluster.keep(request.keptBytes, for: client, state)
+    for (index, part) in plan.parts.enumerated() {
+      let payload = ClusterPart.Payload.transaction(part.commands, count: part.count)
+      cluster.submit(ClusterPart(request, index: index, part.target, payload), of: client)
+    }
     return .doneBefore(.settle)
+  }
+
+  private func checkAdmission(_ client: Client, _ plan: TransactionPlan) -> Disposition? {
+    for part in plan.parts { if let result = awaitShard(client, part.target) { return result } }
+    return context.budget.admits(0, configuration) ? nil : context.refuseOverload(client)
   }
 
   private func end(_ client: Client, _ state: ClusterClient) {

@@ -42,7 +42,10 @@ struct ClusterCommands: WorkerComponent {
       }
     }
     guard let index else { return arguments.isHTTP ? nil : forward(client, nil, arguments) }
-    guard route == .pass || context.hasFittingArity(index, arguments) else { return nil }
+    guard route == .pass || context.hasFittingArity(index, arguments) else {
+      // A subscriber gets this error as a message, which could overtake a lane's reply.
+      return client.pinned.stream == .none || client.order.isSettled ? nil : .wait(.settle)
+    }
     switch route {
     case .pass, .local(.keys): return forward(client, index, arguments)
     case .local(.wait): return forwardWait(client, arguments)
@@ -67,21 +70,49 @@ struct ClusterCommands: WorkerComponent {
   {
     if isFolding, arguments.matches(0, "FLUSHDB") { return refuse(client, ErrorReply.foldedFlush) }
     let plan: CommandPlan
-    switch cluster.planner.decide(index, arguments, cluster.map, keysMax: configuration.keysMax) {
+    switch cluster.planner.decideByKeys(index, arguments)
+      ?? cluster.planner.decideByName(index, arguments, cluster.map, keysMax: configuration.keysMax)
+    {
     case .plan(let decided): plan = decided
     case .anyShard:
       let home = ClusterTarget.shard(cluster.homeUpstream(of: client).id.index)
       plan = CommandPlan(parts: [.init(target: home, command: Array(arguments.frame))])
     case .noShards: return awaitOwner(client, of: nil)
+    case .rename(let rename): return begin(rename, of: client)
     case .refused(let text): return refuse(client, text)
     }
+    // An earlier `SCRIPT LOAD` is remembered only once it is answered.
+    let isScriptFlush = arguments.isScriptFlush
+    if isScriptFlush, !client.order.isSettled { return .wait(.settle) }
     let isWrite = index.map { table.facts($0).isWrite } ?? true
     let byteCount = arguments.frame.count
     if let result = checkAdmission(client, plan, isWrite: isWrite, byteCount: byteCount) {
       return result
     }
     if case .existing = plan.merge { loadScripts(namedBy: arguments, of: client, ahead: plan) }
+    if isScriptFlush { forgetScripts() }
     return submit(plan, of: client, isWrite: isWrite, byteCount: byteCount)
+  }
+
+  private func begin(_ rename: CrossSlotRename, of client: Client) -> Disposition {
+    guard configuration.cluster?.renamesAcrossSlots == true else {
+      return refuse(client, ErrorReply.crossSlot)
+    }
+    guard client.order.isSettled else { return .wait(.settle) }
+    let parts = [rename.source, rename.destination].map {
+      CommandPlan.Part(target: .slot(HashSlot(key: $0)), command: [])
+    }
+    if let result = checkAdmission(client, CommandPlan(parts: parts), isWrite: true, byteCount: 0) {
+      return result
+    }
+    let (position, isSilent) = cluster.beginCommand(of: client)
+    cluster.perform(rename.firstStep, of: rename, for: client, at: position, isSilent: isSilent)
+    return .doneBefore(.settle)
+  }
+
+  private func forgetScripts() {
+    context.scripts = AppScripts(configuration)
+    for upstream in cluster.router.upstreams { upstream.scriptLoads.forgetLoaded() }
   }
 
   /// `EVAL` gives a script to only one master, but `SCRIPT EXISTS` asks all of them.
@@ -90,7 +121,7 @@ struct ClusterCommands: WorkerComponent {
   ) {
     let digests = (2..<max(2, arguments.count)).compactMap { ScriptDigest(arguments[$0]) }
     for case .shard(let shard) in plan.parts.map(\.target) {
-      let key = Lane.Key(destination: .init(shard: shard), isForCalls: false)
+      let key = Lane.Key(destination: .init(shard: shard))
       let lane = cluster.lane(key, of: client, client.joinCluster()).client
       let upstream = lane.upstream
       guard upstream.view.isServing, let link = upstream.sharedLink(of: lane), link.isReady else {
@@ -131,7 +162,9 @@ struct ClusterCommands: WorkerComponent {
     for (index, planned) in plan.parts.enumerated() {
       let part = ClusterPart(request, index: index, planned.target, .command(planned.command))
       part.hasSeveralKeys = planned.hasSeveralKeys
-      part.fallback = planned.fallback
+      if let fallback = planned.fallback {
+        (part.fallback, part.lanePurpose) = (fallback, .slotlessMaster)
+      }
       cluster.submit(part, of: client)
     }
     return .done
@@ -140,12 +173,7 @@ struct ClusterCommands: WorkerComponent {
   /// `WAIT` asks every shard that the client has written to, and returns the lowest count.
   private func forwardWait(_ client: Client, _ arguments: RequestArguments) -> Disposition {
     guard client.order.isSettled else { return .wait(.settle) }
-    let state = client.joinCluster()
-    let writers = state.lanes.map(\.client) + [client]
-    for writer in writers { cluster.moveLastWrite(of: writer, toLaneOf: client) }
-    let written = state.lanes.map(\.client).filter {
-      $0.writeGeneration > 0 && $0.upstream.ownsKeys
-    }
+    let written = cluster.writtenLanes(of: client, client.joinCluster()).filter(\.upstream.ownsKeys)
     let upstreams = written.isEmpty ? [cluster.homeUpstream(of: client)] : written.map(\.upstream)
     let command = Array(arguments.frame)
     let plan = CommandPlan(
@@ -217,7 +245,12 @@ struct ClusterCommands: WorkerComponent {
     guard keys != .none else { return bindToHome(client) }
     guard case .slot(let slot, _) = keys,
       !isWatch || !client.pinned.isWatching || slot == state.watchedSlot
-    else { return context.reject(client, .denied, ErrorReply.crossSlot) }
+    else {
+      guard isWatch else { return context.reject(client, .denied, ErrorReply.crossSlot) }
+      // As on a node, this error does not abort the next transaction.
+      state.hasRefusedWatch = true
+      return refuse(client, ErrorReply.crossSlot)
+    }
     if isWatch {
       state.watchedSlot = slot
       if client.pinned.isWatching { return nil }
@@ -251,5 +284,13 @@ struct ClusterCommands: WorkerComponent {
     client.pinned.rejected.select = nil
     context.reply(client) { $0.writeSimple("OK") }
     return .done
+  }
+}
+
+extension RequestArguments {
+  /// Whether this is a well-formed `SCRIPT FLUSH`.
+  fileprivate var isScriptFlush: Bool {
+    matches(0, "SCRIPT") && matches(1, "FLUSH")
+      && (count == 2 || count == 3 && (matches(2, "SYNC") || matches(2, "ASYNC")))
   }
 }

@@ -5,8 +5,18 @@ import Sessions
 package struct ClusterOptions: Sendable {
   /// Whether `SELECT` accepts every database and maps it to 0.
   package var foldsDatabases: Bool
+  /// Whether a transaction without `WATCH` is split by slot, instead of being refused.
+  package var splitsTransactions: Bool
+  /// Whether a rename between slots becomes a copy and a deletion, instead of being refused.
+  package var renamesAcrossSlots: Bool
 
-  package init(foldsDatabases: Bool) { self.foldsDatabases = foldsDatabases }
+  package init(
+    foldsDatabases: Bool, splitsTransactions: Bool = false, renamesAcrossSlots: Bool = false
+  ) {
+    self.foldsDatabases = foldsDatabases
+    self.splitsTransactions = splitsTransactions
+    self.renamesAcrossSlots = renamesAcrossSlots
+  }
 }
 
 extension ProxyConfiguration {

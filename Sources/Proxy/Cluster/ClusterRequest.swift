@@ -7,6 +7,8 @@ final class ClusterRequest {
   enum Receiver {
     /// The client gets the merged reply.
     case client(ReplyMerge, isSilent: Bool, isWrite: Bool)
+    /// The replies decide the next step of the client's rename.
+    case rename(CrossSlotRename, isSilent: Bool)
     /// The run gets one reply for each request of its call, merged from this many parts.
     case call(SessionRun, [(merge: ReplyMerge, partCount: Int)])
     /// The run learns whether replicas have confirmed on every shard.
@@ -43,7 +45,7 @@ final class ClusterRequest {
   var run: SessionRun? {
     switch receiver {
     case .call(let run, _), .confirmation(let run): run
-    case .client, .probe: nil
+    case .client, .rename, .probe: nil
     }
   }
 
@@ -96,6 +98,7 @@ final class ClusterPart {
   let index: Int
   let target: ClusterTarget
   let payload: Payload
+  var lanePurpose: Lane.Purpose
   var state = State.sent
   /// See ``CommandPlan/Part/hasSeveralKeys``.
   var hasSeveralKeys = false
@@ -117,12 +120,13 @@ final class ClusterPart {
     self.index = index
     self.target = target
     self.payload = payload
+    lanePurpose = request.run == nil ? .commands : .calls
   }
 
   var isDone: Bool { if case .done = state { true } else { false } }
 
   /// Whether an app sent it, so that it must keep its order with others for the same keys.
-  var isOrdered: Bool { request.run == nil }
+  var isOrdered: Bool { lanePurpose != .calls }
 
   /// Nil unless the part is a single command of an app.
   var command: [UInt8]? { if case .command(let bytes) = payload { bytes } else { nil } }

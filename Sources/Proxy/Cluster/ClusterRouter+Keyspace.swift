@@ -81,7 +81,7 @@ extension ClusterRouter {
       if isIdle(client) { subscriber.keepNames(in: client.pinned.subscriptions) }
       if subscriber.names.isEmpty {
         state.keyspace = nil
-        for lane in state.lanes where lane.key.isListener { removeLane(lane, of: state) }
+        for lane in state.lanes where lane.key.purpose == .listener { removeLane(lane, of: state) }
       } else {
         keyspaceClients.append(id)
         _ = updateListeners(of: client, state, subscriber)
@@ -94,14 +94,14 @@ extension ClusterRouter {
     of client: Client, _ state: ClusterClient, _ subscriber: KeyspaceSubscriber
   ) -> Bool {
     // A listener is closed if its shard stays down. It is replaced when the shard serves again.
-    for lane in state.lanes where lane.key.isListener && lane.client.isClosed {
+    for lane in state.lanes where lane.key.purpose == .listener && lane.client.isClosed {
       removeLane(lane, of: state)
     }
     let wanted = Set(subscriber.names.keys)
     var isComplete = true
     for upstream in router.upstreams where upstream.view.isServing {
       let shard = upstream.id.index
-      let key = Lane.Key(destination: .init(shard: shard), isForCalls: false, isListener: true)
+      let key = Lane.Key(destination: .init(shard: shard), purpose: .listener)
       let existing = state.lanes.first(where: { $0.key == key })
       let listener = (existing ?? addLane(key, of: client, state)).client
       guard isIdle(listener), subscribe(listener, to: wanted) else {

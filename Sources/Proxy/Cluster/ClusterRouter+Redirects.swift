@@ -82,25 +82,27 @@ extension ClusterRouter {
 
   // MARK: Order
 
-  /// Handles a command that was executed although an earlier one for the same key was not. A read
-  /// is repeated after that command. A write ends it, because it would now run out of order.
+  /// Handles a command that was executed although earlier ones for its slot were redirected. Returns
+  /// whether it is repeated after them.
   func mustRepeat(_ part: ClusterPart, of client: Client, _ state: ClusterClient) -> Bool {
     guard let command = part.command else { return false }
-    let isLaterWrite = isWrite(part)
+    var later: Unanswered?
     for earlier in state.index?[part.target] ?? [] {
       if earlier === part { break }
       examinedPartCount &+= 1
-      guard earlier.attempts > 0, !earlier.isDone,
-        isLaterWrite || isWrite(earlier), let other = earlier.command, mayShareKeys(command, other)
-      else { continue }
       switch earlier.state {
       case .sent, .done: continue
-      case .probing: earlier.mayHaveRun = earlier.mayHaveRun || isLaterWrite
-      case .parked: break
+      case .probing, .parked: break
       }
-      guard isLaterWrite else {
+      guard let other = earlier.command else { continue }
+      let executed = later ?? reader.factsWithinSlot(command, of: client.id)
+      later = executed
+      switch Replay.reordering(of: reader.factsWithinSlot(other, of: client.id), by: executed) {
+      case .harmless: continue
+      case .repeatLater:
         park(part, of: client, state, pauseMilliseconds: 0, reason: Redirect.tryAgain.reason)
         return true
+      case .endEarlier: if case .probing = earlier.state { earlier.mayHaveRun = true }
       }
       finish(earlier, .error(ErrorReply.overtaken), of: client, state)
     }
@@ -123,12 +125,6 @@ extension ClusterRouter {
       table.forEachKey(of: index, arguments: arguments) { keys.append(Array($0)) }
       return keys
     }
-  }
-
-  /// An unknown command may touch any key of its slot.
-  private func mayShareKeys(_ left: [UInt8], _ right: [UInt8]) -> Bool {
-    let (left, right) = (keys(of: left), keys(of: right))
-    return left.isEmpty || right.isEmpty || !Set(left).isDisjoint(with: right)
   }
 
   // MARK: Sending again

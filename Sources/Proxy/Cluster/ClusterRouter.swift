@@ -29,7 +29,8 @@ final class ClusterRouter: WorkerComponent {
 
   private(set) var map = ShardMap()
   var handovers = MasterHandovers()
-  private(set) var laneCount = 0
+  var laneCount = 0
+  var lanesCheckedMilliseconds = Int64.min / 2
   /// Replies that did not come through a lane's output. `lane` is nil if no shard sent the reply.
   private var answers: Deque<(part: ClusterPart, reply: [UInt8], lane: Lane?)> = []
   /// The clients that may have parked parts.
@@ -56,22 +57,12 @@ final class ClusterRouter: WorkerComponent {
 
   /// Binds a client that has no lease and no unanswered command to another shard.
   func bind(_ client: Client, to upstream: Upstream) {
-    moveLastWrite(of: client, toLaneOf: client)
+    if client.writeGeneration > 0 { client.joinCluster().noteLastWrite(of: client) }
     let durability = client.durability
     client.upstream.held.setDurability(client, .async)
     client.upstream = upstream
     client.link = nil
     upstream.setDurability(client, durability)
-  }
-
-  /// Records a write on the lane that answers `WAIT` for the writer's shard.
-  func moveLastWrite(of writer: Client, toLaneOf client: Client) {
-    let generation = writer.writeGeneration
-    guard generation > 0 else { return }
-    writer.writeGeneration = 0
-    let key = Lane.Key(destination: .init(shard: writer.upstream.id.index), isForCalls: false)
-    let lane = self.lane(key, of: client, client.joinCluster()).client
-    lane.writeGeneration = max(lane.writeGeneration, generation)
   }
 
   // MARK: The view
@@ -97,20 +88,34 @@ final class ClusterRouter: WorkerComponent {
 
   // MARK: Sending
 
-  /// Gives a client's command its position in the reply order, and returns its request.
+  /// Gives a client's command its position in the reply order. It ends with
+  /// ``complete(_:with:_:_:)``.
+  func beginCommand(of client: Client) -> (position: UInt64, isSilent: Bool) {
+    keep(0, requests: 1, for: client, client.joinCluster())
+    let isSilent = context.consumeReplyMode(client)
+    return (client.order.issue(), isSilent)
+  }
+
+  func complete(_ position: UInt64, with reply: [UInt8], _ client: Client, _ state: ClusterClient) {
+    keep(0, requests: -1, for: client, state)
+    reply.withUnsafeBytes { context.answer(client, position, $0) }
+  }
+
+  /// Begins a client's command whose parts are all sent together.
   func beginRequest(of client: Client, _ merge: ReplyMerge, partCount: Int, isWrite: Bool)
     -> ClusterRequest
   {
-    let isSilent = context.consumeReplyMode(client)
+    let (position, isSilent) = beginCommand(of: client)
     return ClusterRequest(
-      of: client.id, at: client.order.issue(), .client(merge, isSilent: isSilent, isWrite: isWrite),
+      of: client.id, at: position, .client(merge, isSilent: isSilent, isWrite: isWrite),
       partCount: partCount, deadlineMilliseconds: now + configuration.waitMilliseconds)
   }
 
-  /// Charges bytes that are kept for a client. A negative count releases them.
-  func keep(_ byteCount: Int, for client: Client, _ state: ClusterClient) {
+  /// Charges bytes and commands that are kept for a client. Negative counts release them.
+  func keep(_ byteCount: Int, requests: Int = 0, for client: Client, _ state: ClusterClient) {
     state.keptBytes += byteCount
-    context.budget.keep(client, byteCount)
+    state.requestCount += requests
+    context.budget.keep(client, byteCount, requests: requests)
   }
 
   /// Sends a new part to its shard, or parks it until its slot has one.
@@ -140,11 +145,9 @@ final class ClusterRouter: WorkerComponent {
       part.resentMilliseconds = now
     }
     (part.state, part.wasSent) = (.sent, true)
-    let lane = lane(.init(destination: destination, isForCalls: !part.isOrdered), of: client, state)
+    let lane = lane(.init(destination: destination, purpose: part.lanePurpose), of: client, state)
     switch part.payload {
     case .command(let bytes), .transaction(let bytes, _):
-      // Only a master without slots has a fallback here, and it has no slot for a barrier key.
-      if part.fallback != nil { lane.client.upstream.setDurability(lane.client, .async) }
       lane.expect(part)
       bytes.withUnsafeBytes { delegate?.dispatch($0, on: lane.client) }
       if part.attempts > 0 { probeAhead(part, on: lane, of: client, state) }
@@ -152,66 +155,6 @@ final class ClusterRouter: WorkerComponent {
     case .confirmation(let timeout):
       delegate?.start(.confirm(timeoutMilliseconds: timeout), of: part, on: lane.client)
     }
-  }
-
-  // MARK: Lanes
-
-  /// Returns a lane with the client's current protocol version and durability.
-  func lane(_ key: Lane.Key, of client: Client, _ state: ClusterClient) -> Lane {
-    let lane = state.lanes.first { $0.key == key } ?? addLane(key, of: client, state)
-    let inner = lane.client
-    if !key.isForCalls, inner.version != client.version {
-      inner.version = client.version
-      inner.link = nil
-    }
-    if inner.durability != client.durability {
-      inner.upstream.setDurability(inner, client.durability)
-    }
-    return lane
-  }
-
-  func addLane(_ key: Lane.Key, of client: Client, _ state: ClusterClient) -> Lane {
-    let origin: Client.Origin =
-      !key.isForCalls ? .commandLane : client.origin == .statistics ? .statistics : .callLane
-    let upstream = upstream(key.destination.shard)
-    let inner = context.clients.insert {
-      Client(
-        id: $0, number: client.number, peer: client.peer, entrance: .inside, origin: origin,
-        upstream: upstream, configuration: configuration, nowMilliseconds: now)
-    }
-    inner.hasOwnDurability = true
-    // A link is not ready until it has killed its stale connections. All lanes keep the same link,
-    // so none of the client's lanes can overtake a command that such a connection still holds.
-    inner.linkChoice = client.linkChoice
-    let lane = Lane(key, client: inner, owner: client.id, limits: configuration.replyLimits)
-    inner.clusterRole = .lane(lane)
-    state.lanes.append(lane)
-    laneCount += 1
-    return lane
-  }
-
-  /// Removes the lanes of a client that is being removed. Their pending replies are dropped.
-  func removeLanes(of client: Client) {
-    guard let state = client.cluster else { return }
-    keep(-state.keptBytes, for: client, state)
-    client.clusterRole = .none
-    for lane in state.lanes { discard(lane.client) }
-  }
-
-  /// Removes a lane that has no pending replies.
-  func removeLane(_ lane: Lane, of state: ClusterClient) {
-    state.lanes.removeAll { $0 === lane }
-    discard(lane.client)
-  }
-
-  private func discard(_ inner: Client) {
-    inner.clusterRole = .none
-    inner.upstream.held.setDurability(inner, .async)
-    context.budget.gone(inner)
-    context.clients.remove(inner.id)
-    inner.upstream.leases.abandonLease(of: inner)
-    delegate?.laneRemoved(inner)
-    laneCount -= 1
   }
 
   // MARK: Replies
@@ -236,14 +179,14 @@ final class ClusterRouter: WorkerComponent {
       var output: [UInt8] = []
       swap(&output, &inner.output)
       context.budget.outputChanged(inner)
-      if lane.key.isListener {
+      if lane.key.purpose == .listener {
         output.withUnsafeBytes { relay($0, from: lane) }
       } else {
         if let owner = clients[lane.owner] { leaveFastPath(owner) }
         output.withUnsafeBytes { lane.match($0) { receive($1, to: $0, on: lane) } }
       }
       context.outbox.recycle(&output)
-      guard !lane.key.isListener, let owner = clients[lane.owner] else { continue }
+      guard lane.key.purpose != .listener, let owner = clients[lane.owner] else { continue }
       // An upstream closes a client if it can no longer keep the client's commands in order.
       if inner.isClosed { context.close(owner) } else { resendParked(of: owner) }
     }
@@ -271,6 +214,11 @@ final class ClusterRouter: WorkerComponent {
     {
       return
     }
+    if part.lanePurpose == .slotlessMaster, let fallback = part.fallback,
+      reply.withUnsafeBytes({ ServerReply.rejection($0, isScript: false) }) == .noReplicas
+    {
+      return finish(part, fallback, of: client, state)
+    }
     if state.redirectedCount > 0, mustRepeat(part, of: client, state) { return }
     if let run = part.request.run {
       run.noteShard(lane.client.upstream, for: part)
@@ -297,12 +245,22 @@ final class ClusterRouter: WorkerComponent {
       let began = request.deadlineMilliseconds - configuration.waitMilliseconds
       upstream(map.shard(of: target) ?? 0).meter.waited(milliseconds: now - began, for: .master)
     }
-    guard case .client(let merge, let isSilent, let isWrite) = request.receiver else {
-      delegate?.sessionStepAnswered(request, of: client)
-      return
+    switch request.receiver {
+    case .client(_, isSilent: true, _): complete(request.position, with: [], client, state)
+    case .client(let merge, _, let isWrite):
+      let merged = merge.merge(request.replies, isWrite: isWrite, client.version)
+      // A failure in one slot of a split transaction is inside the reply, where nothing counts it.
+      if case .transaction = merge, !ReplyMerge.isError(merged) {
+        request.replies.first(where: ReplyMerge.isError)?.withUnsafeBytes {
+          context.countError($0, to: client)
+        }
+      }
+      complete(request.position, with: merged, client, state)
+    case .rename(var rename, let isSilent):
+      let step = rename.received(request.replies, bytesMax: configuration.requestBytesMax)
+      perform(step, of: rename, for: client, at: request.position, isSilent: isSilent)
+    case .call, .confirmation, .probe: delegate?.sessionStepAnswered(request, of: client)
     }
-    let merged = isSilent ? [] : merge.merge(request.replies, isWrite: isWrite, client.version)
-    merged.withUnsafeBytes { context.answer(client, request.position, $0) }
   }
 
   /// Replaces an error that claims that nothing was executed.

@@ -7,12 +7,20 @@ import RESP
 /// To its upstream, a lane is an ordinary client of one master. Waits, retries and durability
 /// therefore work on each shard exactly as they do with Sentinel.
 final class Lane {
+  enum Purpose {
+    case commands
+    /// The calls of session commands, which have no order among themselves.
+    case calls
+    /// Keyspace notifications.
+    case listener
+    /// Commands for all masters, at one that owns no slot. They never wait for its replicas: it has
+    /// no slot for the ``Barrier``'s key, and may be about to join or leave the cluster.
+    case slotlessMaster
+  }
+
   struct Key: Hashable {
     let destination: ClusterPart.Destination
-    /// Whether it carries the calls of session commands, which have no order among themselves.
-    let isForCalls: Bool
-    /// Whether it only receives keyspace notifications.
-    var isListener = false
+    var purpose = Purpose.commands
   }
 
   let key: Key
@@ -25,6 +33,8 @@ final class Lane {
   /// How many replies to the first part have arrived, and the first error among them.
   private var progress: (count: Int, error: [UInt8]?) = (0, nil)
   private var scanner: ReplyScanner
+  /// The client's ``ReplyOrder/issued`` at the last ``checkIdle()``.
+  private var checkedCount: UInt64?
 
   init(_ key: Key, client: Client, owner: ClientID, limits: ScanLimits) {
     self.key = key
@@ -34,6 +44,14 @@ final class Lane {
   }
 
   func expect(_ part: ClusterPart) { due.append(part) }
+
+  /// Returns whether it has been unused since the last call, and has no state that matters.
+  func checkIdle() -> Bool {
+    defer { checkedCount = client.order.issued }
+    return checkedCount == client.order.issued && key.purpose != .listener && due.isEmpty
+      && client.order.isSettled && client.block == nil && client.pinned.isUntouched
+      && !client.upstream.mayStillExecute(client)
+  }
 
   /// Passes each part that the lane's output answers to `body`, with its reply.
   func match(_ output: UnsafeRawBufferPointer, _ body: (ClusterPart, [UInt8]) -> Void) {

@@ -168,6 +168,18 @@ struct CommandReader {
     }
   }
 
+  /// The facts of a command on a cluster, where a script must declare all the keys that it uses.
+  func factsWithinSlot(_ command: [UInt8], of client: ClientID) -> Unanswered {
+    withArguments(command) { arguments in
+      var facts = facts(arguments, of: client, wasSent: true, isRepairing: false, call: nil)
+      guard facts.keys == .any, let index = table.find(arguments) else { return facts }
+      var declared = KeyHashes.none
+      table.forEachKey(of: index, arguments: arguments) { declared.insert(Self.hash($0)) }
+      if declared != .none { (facts.keys, facts.sources) = (declared, declared) }
+      return facts
+    }
+  }
+
   private func facts(
     _ arguments: RequestArguments, of client: ClientID, wasSent: Bool, isRepairing: Bool,
     call: RedisCall?

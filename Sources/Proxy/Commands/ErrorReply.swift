@@ -116,6 +116,15 @@ enum ErrorReply {
       + "\(code); it may have been executed in part"
   }
 
+  static func partlyRenamed(code: Substring) -> String {
+    "\(ErrorWord.uncertain) this rename spans two hash slots, and one of its steps failed with "
+      + "\(code); both keys may exist"
+  }
+
+  static let tooLargeToRename =
+    "\(ErrorWord.tooBig) the value is too large to rename across hash slots (limits.requestBytes, "
+    + "limits.outputBytesPerClient); nothing was executed; give both keys the same hash tag"
+
   static let oneDatabase =
     "ERR SELECT is not allowed: a cluster has only database 0; set cluster.databases to fold to "
     + "map every database to it"

@@ -12,7 +12,7 @@ extension DedicatedCommands {
     guard let link = client.lease.flatMap({ links[$0] }) else { return missingLease() }
     guard context.hasRoom(client, frame.count) else { return .wait(.inFlight) }
     guard let index else {
-      guard context.budget.admits(frame.count, configuration) else {
+      guard context.admits(client, frame.count) else {
         return context.refuseOverload(client)
       }
       noteQueued(client, nil, arguments)
@@ -44,7 +44,7 @@ extension DedicatedCommands {
       return .done
     case .pass, .local, .session, .pinned, .pinnedOnly, .refused, .forbidden: break
     }
-    guard context.budget.admits(frame.count, configuration) else {
+    guard context.admits(client, frame.count) else {
       return context.refuseOverload(client)
     }
     noteQueued(client, index, arguments)

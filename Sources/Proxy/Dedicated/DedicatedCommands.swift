@@ -132,7 +132,7 @@ struct DedicatedCommands: WorkerComponent {
     guard context.hasRoom(client, byteCount) else { return .wait(.inFlight) }
     // Session commands use a different connection.
     guard client.sessionRuns.isEmpty else { return .wait(.settle) }
-    return context.budget.admits(byteCount, configuration) ? nil : context.refuseOverload(client)
+    return context.admits(client, byteCount) ? nil : context.refuseOverload(client)
   }
 
   private func beginPinned(

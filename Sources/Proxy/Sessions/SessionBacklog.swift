@@ -14,6 +14,7 @@ struct SessionBacklog {
   private var sessions: SessionConfiguration
   /// Retries revocations until a replica has them.
   var pendingRevocations = PendingRevocations()
+  var postponedRevocations = PostponedRevocations()
   /// Cleanup that clients' commands have left. At most 64 are queued; later commands clean up the
   /// rest lazily.
   private var cleanups: [SessionOperation] = []
@@ -127,7 +128,10 @@ struct SessionBacklog {
     reconfigure(sessions)
   }
 
-  var hasOwnWork: Bool { !pendingRevocations.isEmpty || !cleanups.isEmpty || !absent.isEmpty }
+  var hasOwnWork: Bool {
+    !pendingRevocations.isEmpty || postponedRevocations.hasWork || !cleanups.isEmpty
+      || !absent.isEmpty
+  }
 
   private static let cleanupsMax = 64
 

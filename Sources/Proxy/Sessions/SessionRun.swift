@@ -60,6 +60,8 @@ final class SessionRun {
   var hasLostMaster = false
   /// In a cluster: it may have missed a key, because the key's slot was half open.
   var usedHalfOpenSlot = false
+  /// In a cluster: the command, if it must run again after using a half-open slot.
+  @Rare var revocation: PostponedRevocations.Command?
 
   init(operation: SessionOperation?, purpose: Purpose, scope: SessionScope? = nil) {
     self.operation = operation

@@ -98,9 +98,12 @@ extension SessionRunner {
     if kind == .create, let activation = operation.activation {
       queueActivation(activation, of: client)
     }
+    // These depend on what they find. The other revocations are repeated as pending ones.
+    let isSearch = clusterCalls != nil && (kind == .kill || kind == .logoutAll && !operation.isWalk)
     begin(
       client, operation, step, .client(isSilent: context.consumeReplyMode(client)), scope,
-      keeping: keptBytes, on: link)
+      keeping: keptBytes, on: link,
+      revocation: isSearch ? backlog.postponedRevocations.command(kind, arguments.frame) : nil)
     return .done
   }
 

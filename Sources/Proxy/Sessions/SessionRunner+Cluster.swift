@@ -30,6 +30,38 @@ extension SessionRunner {
     calls.cluster.answer(part, reply, on: lane)
   }
 
+  /// Applies the pending revocations again, because keys that they missed are visible now.
+  func halfOpenSlotClosed() {
+    backlog.pendingRevocations.masterChanged(at: now)
+    backlog.postponedRevocations.slotRepaired()
+  }
+
+  /// Keeps a revocation that has ended, if it may have missed keys in a half-open slot.
+  func finishRevocation(_ run: SessionRun, _ answer: SessionReply) {
+    guard let command = run.revocation else { return }
+    var isRepetition = false
+    if case .cleanup = run.purpose, let operation = run.operation {
+      isRepetition = true
+      learn(from: operation, answer, isApplied: run.isAppliedOnShards)
+    }
+    if case .error = answer {
+      // A client that gets an error repeats the command itself.
+      if isRepetition { backlog.postponedRevocations.retry(command, at: now) }
+    } else if run.usedHalfOpenSlot {
+      backlog.postponedRevocations.add(command)
+    }
+  }
+
+  func repeatRevocation(_ command: PostponedRevocations.Command, on client: Client) {
+    let parsed = reader.withArguments(command.frame) {
+      SessionOperation.parse(
+        .of(command.kind), $0, backlog.context, clientDatabase: 0, random: &context.host.random)
+    }
+    guard case .operation(var operation) = parsed else { return }
+    let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
+    begin(client, operation, step, .cleanup, revocation: command)
+  }
+
   /// Restarts scans after slots have moved, because keys may have moved behind their cursors.
   func restartScans() {
     for client in clients.all {

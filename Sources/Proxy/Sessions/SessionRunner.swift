@@ -7,8 +7,8 @@ import Sessions
 final class SessionRunner: WorkerComponent {
   let context: WorkerContext
   /// Carries the daemon's own calls: revocation retries, cleanup, statistics and locks.
-  private let backgroundUpstream: Upstream
-  private(set) var backlog: SessionBacklog
+  let backgroundUpstream: Upstream
+  var backlog: SessionBacklog
   /// In a cluster, this sends the calls, except for those that are already on a lane.
   let clusterCalls: ClusterCalls?
   /// Whether any call has been large. Until then, no call has to be ordered against such a call.
@@ -31,12 +31,13 @@ final class SessionRunner: WorkerComponent {
   func begin(
     _ client: Client, _ operation: consuming SessionOperation?, _ step: SessionStep,
     _ purpose: SessionRun.Purpose, _ scope: SessionScope? = nil, keeping keptBytes: Int = 0,
-    on link: Link? = nil
+    on link: Link? = nil, revocation: PostponedRevocations.Command? = nil
   ) {
     let position = client.order.issue()
     if client.origin != .statistics, client.origin != .callLane { context.meter.sent() }
     let run = SessionRun(operation: operation, purpose: purpose, scope: scope)
     run.keptBytes = keptBytes
+    if let revocation { run.revocation = revocation }
     if case .part(let part) = purpose {
       run.deadlineMilliseconds = part.request.deadlineMilliseconds
     }
@@ -227,10 +228,8 @@ final class SessionRunner: WorkerComponent {
     }
   }
 
-  /// Applies the pending revocations again, because keys that they missed are visible now.
-  func halfOpenSlotClosed() { backlog.pendingRevocations.masterChanged(at: now) }
-
   func finishRun(_ client: Client, _ position: UInt64, _ run: SessionRun, _ answer: SessionReply) {
+    if clusterCalls != nil { finishRevocation(run, answer) }
     // Moved out, because each access in place would copy it.
     if case .client = run.purpose, let operation = run.operation.take() {
       let isApplied =
@@ -271,7 +270,7 @@ final class SessionRunner: WorkerComponent {
     bytes.withUnsafeBytes { context.answer(client, position, $0) }
   }
 
-  private func learn(from operation: SessionOperation, _ answer: SessionReply, isApplied: Bool) {
+  func learn(from operation: SessionOperation, _ answer: SessionReply, isApplied: Bool) {
     context.meter.answered(session: operation.command.kind, answer)
     if let hint = operation.learned { backlog.learn(hint) }
     for note in operation.notes { log(note) }
@@ -357,65 +356,7 @@ final class SessionRunner: WorkerComponent {
     context.outbox.append(.allow(denial))
   }
 
-  /// Starts a few revocation retries and cleanups at a time.
-  private func runOwnWork() {
-    guard backlog.hasOwnWork else { return }
-    let upstreams = clusterCalls?.cluster.router.upstreams ?? [backgroundUpstream]
-    guard upstreams.contains(where: { $0.isUsable && !$0.isFenced }) else { return }
-    let client = ownClient(for: .ends)
-    while client.sessionRuns.count < 16 {
-      var operation: SessionOperation
-      let purpose: SessionRun.Purpose
-      if let attempt = backlog.pendingRevocations.take(at: now) {
-        operation = .retry(attempt.denial, backlog.context)
-        purpose = .end(attempt)
-      } else if client.sessionRuns.count < 8, let remainder = backlog.takeCleanup() {
-        // Cleanup can take minutes, so half of the capacity is reserved for revocations.
-        operation = remainder
-        purpose = .cleanup
-      } else {
-        return
-      }
-      let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
-      begin(client, operation, step, purpose)
-    }
-  }
-
-  /// Adds this iteration's new sessions to `sessions:active` in the same socket write. They are
-  /// batched because a script's overhead exceeds its work for one session.
-  func sendActivations() {
-    for (linkChoice, entries) in backlog.takeActivations() {
-      var operation = SessionOperation.activating(entries, backlog.context)
-      let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
-      begin(ownClient(for: .activations(linkChoice: linkChoice)), operation, step, .cleanup)
-    }
-  }
-
-  /// Returns the internal client for a kind of background work.
-  private func ownClient(for work: SessionBacklog.OwnWork) -> Client {
-    if let client = backlog.ownClients[work].flatMap({ clients[$0] }) { return client }
-    let client = context.clients.insert {
-      Client(
-        id: $0, number: context.host.nextClientNumber(), peer: nil, entrance: .inside,
-        origin: work.origin, upstream: backgroundUpstream, configuration: configuration,
-        nowMilliseconds: now)
-    }
-
-    // An unreplicated lock could be granted twice. Revocations wait for a replica in any case.
-    if work == .locks { route(client).held.setDurability(client, WritePolicy(configuration)) }
-    client.hasOwnDurability = work != .locks
-    if case .activations(let linkChoice) = work { client.linkChoice = linkChoice }
-    backlog.ownClients[work] = client.id
-    return client
-  }
-
   func applyConfiguration() { backlog.reconfigure(configuration.sessions) }
-
-  /// Sends a call of the lock queue to Redis.
-  func runLockCall(_ call: RedisCall, ticket: UInt64) {
-    let call = backlog.hints.adapt(call, backlog.context)
-    begin(ownClient(for: .locks), nil, .call(call), .call(ticket: ticket))
-  }
 
   func enforce(_ denial: PendingDenial, isOwner: Bool) {
     backlog.deny(denial, at: now)

@@ -13,7 +13,7 @@ struct Inspector: WorkerComponent {
 
   var snapshot: WorkerStatistics {
     var result = totals
-    result.inFlight = context.budget.commands
+    result.inFlight = context.budget.inFlightCount
     result.inFlightBytes = context.budget.commandBytes + context.budget.inputBytes
     result.unreadBytes = context.budget.outputBytes
     result.linksReady = links.all.reduce(0) { $0 + ($1.isReady ? 1 : 0) }

@@ -47,6 +47,15 @@ struct Meter {
   mutating func sent() {
     if withdrawnCount > 0 { withdrawnCount -= 1 } else { counts.commands += 1 }
   }
+
+  /// Apps choose their key prefixes, so further ones share one entry for each command.
+  private static let crossSlotUsesMax = 100
+
+  mutating func crossedSlots(_ use: CrossSlotUse) {
+    let hasRoom = counts.crossSlot[use] != nil || counts.crossSlot.count < Self.crossSlotUsesMax
+    counts.crossSlot[hasRoom ? use : use.withoutKeys, default: 0] += 1
+  }
+
   mutating func answeredHere() { counts.answeredHere += 1 }
 
   /// Redirected commands are about to be retried, and must not be counted twice.

@@ -59,6 +59,8 @@ public struct WorkerStatistics: Sendable, Equatable {
   var consoleCommands: UInt64 = 0
   /// Errors that apps received and could not have avoided.
   package internal(set) var failed: [FailureCause: UInt64] = [:]
+  /// Empty unless `commands.countCrossSlot` has been on.
+  package internal(set) var crossSlot: [CrossSlotUse: UInt64] = [:]
   package internal(set) var recent = RecentRequests()
 
   package var failedTotal: UInt64 { failed.values.reduce(0, +) }
@@ -101,6 +103,7 @@ public struct WorkerStatistics: Sendable, Equatable {
     left.replies += right.replies
     left.consoleCommands += right.consoleCommands
     left.failed.merge(right.failed, uniquingKeysWith: +)
+    left.crossSlot.merge(right.crossSlot, uniquingKeysWith: +)
     left.recent += right.recent
     left.waits += right.waits
     left.linkLosses += right.linkLosses

@@ -58,11 +58,19 @@ struct ScriptLoader: UpstreamComponent {
     command.withUnsafeBytes { upstream.enqueue($0, .nobody, 0, .own, on: link) }
   }
 
-  /// Returns the command that loads an app's script, or nil if the script must stay missing.
+  /// Whether apps may flush scripts. They must then see that the scripts are gone.
+  private var mayBeFlushed: Bool { configuration.opened.contains("SCRIPT|FLUSH") }
+
+  /// Returns the command that gives the master an app's script for the first time, or nil if the
+  /// script must stay missing. A cluster needs it in any case, because `EVAL` reaches one master.
   func loadCommand(of digest: ScriptDigest) -> [UInt8]? {
     guard let command = context.scripts.loadCommand(of: digest) else { return nil }
-    // A client that may flush scripts must see that they are gone.
-    return configuration.opened.contains("SCRIPT|FLUSH") ? nil : command
+    return mayBeFlushed && configuration.cluster == nil ? nil : command
+  }
+
+  /// The same after the master has reported the script as missing.
+  func reloadCommand(of digest: ScriptDigest) -> [UInt8]? {
+    mayBeFlushed ? nil : loadCommand(of: digest)
   }
 
   /// Remembers the script of a client's `SCRIPT LOAD` that is being answered.

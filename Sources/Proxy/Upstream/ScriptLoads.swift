@@ -36,5 +36,7 @@ struct ScriptLoads {
     loaded.insert(digest)
   }
 
+  mutating func forgetLoaded() { loaded = [] }
+
   mutating func connectionLost(_ link: LinkID) { loading[link] = nil }
 }

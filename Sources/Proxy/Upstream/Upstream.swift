@@ -49,6 +49,7 @@ final class Upstream: WorkerComponent {
   var held: HeldReplies
   var primed = PrimedState()
   var scriptLoads = ScriptLoads()
+  var rejoin = RejoinCheck()
   /// When the master last rejected a command, or replaced another master.
   var unsteadyMilliseconds = Int64.min / 2
   var answers = MasterAnswers()
@@ -114,10 +115,13 @@ final class Upstream: WorkerComponent {
     if !view.allowsLocks { meter.noteUnrest() }
     if !view.isServing, self.view.isServing { meter.lostMaster() }
     held.follow(view, after: self.view, isStallSuspected: stall.isSuspected, at: now)
+    let keepsHeldWrites =
+      view.generation == self.view.generation + 1 && rejoin.result == .hasAllWrites
+    if keepsHeldWrites { held.carryWritesOver(to: view.generation, at: now) }
     self.view = view
     if isNewGeneration {
       pool.databases.askAgain(now: now)
-      scriptLoads = ScriptLoads()
+      (scriptLoads, rejoin) = (ScriptLoads(), RejoinCheck())
       if hadMaster { unsteadyMilliseconds = now }
       let writesBehind = writesBehindHeld()
       for link in pool.all where link.state != .idle && link.generation != view.generation {
@@ -130,6 +134,7 @@ final class Upstream: WorkerComponent {
       }
       endHeldOfOldGenerations(writesBehind)
       delegate?.masterReplaced(self)
+      if keepsHeldWrites { releaseHeld() }
     } else {
       if !view.isProvisional, view.isServing { _ = held.endProvisional() }
       followFence(was: wasFenced)

@@ -111,6 +111,9 @@ public struct ProxyConfiguration: Sendable {
   package var cluster: ClusterOptions?
   /// Tests turn this off to compare the fast paths with the general path. No setting changes it.
   package var usesFastPaths = true
+  /// Whether commands with keys in several hash slots are counted.
+  package var countsCrossSlot = false
+  var batchesRequests: Bool { usesFastPaths && !countsCrossSlot }
   /// The daemon's version, for `INFO` and `HELLO`.
   public var version = productVersion
 

@@ -129,7 +129,7 @@ extension Worker {
 extension Client {
   /// Whether nothing in the client's own state affects how its next command is forwarded.
   var isPlain: Bool {
-    pinned.isPlain && !admission.isRestricted && admission.rule == nil && replyMode == .on
+    pinned.isPlain && !admission.isRestricted && !admission.hasRule && replyMode == .on
       && deferred.count == 0 && sessionLink == nil
   }
 }

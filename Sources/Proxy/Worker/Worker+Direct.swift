@@ -27,8 +27,7 @@ extension Worker {
     guard case .slot(let slot, count: 1) = keys, state.allowsDirect(revision: revision),
       let shard = cluster.map.shard(of: .slot(slot))
     else { return nil }
-    let key = Lane.Key(destination: .init(shard: shard), isForCalls: false)
-    let lane = cluster.lane(key, of: client, state)
+    let lane = cluster.lane(.init(destination: .init(shard: shard)), of: client, state)
     let inner = lane.client
     guard inner.isPlain, inner.block == nil, inner.inputCount == 0,
       inner.order.outstanding == lane.direct.count,
@@ -40,7 +39,7 @@ extension Worker {
         position: client.order.issue(), slot: slot, isWrite: command.isWrite,
         byteCount: frame.count, sentMilliseconds: now), frame)
     state.addDirect(revision: revision)
-    cluster.keep(frame.count, for: client, state)
+    cluster.keep(frame.count, requests: 1, for: client, state)
     client.commandCount += 1
     context.meter.took(command.index)
     context.meter.currentClass = command.isWrite ? .write : .read
@@ -69,7 +68,7 @@ extension Worker {
       context.budget.refund(inner, due.releasedBytes)
       inner.order.skip()
       state.finishDirect()
-      cluster.keep(-command.byteCount, for: owner, state)
+      cluster.keep(-command.byteCount, requests: -1, for: owner, state)
       let reply = UnsafeRawBufferPointer(rebasing: bytes[end..<end + frame.byteCount])
       context.answer(owner, command.position, reply)
       end += frame.byteCount

@@ -142,9 +142,11 @@ extension Worker {
   public func reconfigure(_ configuration: ProxyConfiguration) {
     let former = WritePolicy(self.configuration)
     context.configuration = configuration.effective
+    batchesRequests = configuration.batchesRequests
     sessions.applyConfiguration()
     let needsGroups = configuration.access?.needsGroups ?? false
     for client in clients.all where !client.isInternal {
+      if !configuration.countsCrossSlot { client.crossSlotAudit = nil }
       admission.applyRule(client, groups: needsGroups ? context.host.groupsOf(client.id) : [])
       if !client.admission.isRestricted { client.scanner.setLimits(configuration.requestLimits) }
     }

@@ -103,6 +103,7 @@ extension Worker {
     switch kind {
     case .own:
       upstream.scriptLoads.answered(on: link.id, number: link.queue.answeredCount)
+      upstream.rejoin.answered(on: link.id, number: link.queue.answeredCount, reply)
       if upstream.reauthenticator.isAuthReplyDue(link) {
         upstream.reauthenticator.receiveAuthReply(link, reply)
       }

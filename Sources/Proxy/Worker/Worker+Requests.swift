@@ -78,7 +78,7 @@ extension Worker {
     {
       do throws(ProtocolError) {
         guard let request = try client.scanner.next(in: bytes, from: offset) else { break reading }
-        if usesFastPaths, let byteCount = forwardBatch(client, request, bytes, from: offset) {
+        if batchesRequests, let byteCount = forwardBatch(client, request, bytes, from: offset) {
           offset += byteCount
           continue
         }
@@ -142,6 +142,7 @@ extension Worker {
     sessions.discardCompressed(of: client)
     client.commandCount += 1
     if client.origin != .commandLane { context.meter.took(index) }
+    if configuration.countsCrossSlot { context.auditSlots(of: client, index, arguments) }
     return taken
   }
 
@@ -302,10 +303,7 @@ extension Worker {
     _ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind, to upstream: Upstream
   ) -> Disposition {
     guard context.hasRoom(client, frame.count) else { return .wait(.inFlight) }
-    // A lane's command was admitted for its owner.
-    guard context.budget.admits(frame.count, configuration) || client.origin == .commandLane else {
-      return context.refuseOverload(client)
-    }
+    guard context.admits(client, frame.count) else { return context.refuseOverload(client) }
     guard let link = upstream.sharedLink(of: client), link.isReady, upstream.view.isServing else {
       return upstream.awaitMaster(client)
     }

@@ -49,7 +49,7 @@ extension Worker {
   /// Describes what is still held for clients. It is empty once all are answered.
   package var leftovers: [String] {
     var found: [String] = []
-    if context.budget.commands != 0 {
+    if context.budget.commands != 0 || context.budget.inFlightCount != 0 {
       found.append("\(context.budget.commands) commands in flight")
     }
     if context.budget.commandBytes != 0 {
@@ -104,6 +104,10 @@ extension Worker {
     var found: [String] = []
     if commands != context.budget.commands {
       found.append("\(context.budget.commands) in flight, \(commands) found")
+    }
+    let routed = clients.all.reduce(0) { $0 + ($1.cluster?.requestCount ?? 0) }
+    if routed != context.budget.routedRequests {
+      found.append("\(context.budget.routedRequests) routed, \(routed) found")
     }
     if bytes != context.budget.commandBytes {
       found.append("\(context.budget.commandBytes) bytes in flight, \(bytes) found")

@@ -31,6 +31,7 @@ extension Worker {
       cluster.resendParked()
       cluster.rerouteSubscribers()
       cluster.updateListeners()
+      cluster.releaseIdleLanes()
     }
     sessions.resumeWaiting()
     locks.settleExits()

@@ -14,6 +14,8 @@ public final class Worker: WorkerComponent {
   let cluster: ClusterRouter?
   /// A copy of the configuration's flag, which is cheaper to read for each request.
   let usesFastPaths: Bool
+  /// Whether requests may take a fast path, which does not audit their slots.
+  var batchesRequests: Bool
   let access: AccessControl
   let admission: Admission
   let authenticator: Authenticator
@@ -33,6 +35,7 @@ public final class Worker: WorkerComponent {
     router = Router(routing, context: context)
     cluster = configuration.cluster == nil ? nil : ClusterRouter(context: context, router: router)
     usesFastPaths = configuration.usesFastPaths
+    batchesRequests = configuration.batchesRequests
     access = AccessControl(context: context)
     admission = Admission(context: context)
     authenticator = Authenticator(context: context, admission: admission)

@@ -27,6 +27,11 @@ extension WorkerContext {
     return .rejected(cause)
   }
 
+  /// Whether the worker's total limits allow a command. A lane's was admitted for its owner.
+  func admits(_ client: Client, _ byteCount: Int) -> Bool {
+    budget.admits(byteCount, configuration) || client.origin == .commandLane
+  }
+
   /// Answers `OVERLOADED`, because the worker has reached its total in-flight limit.
   func refuseOverload(_ client: Client) -> Disposition {
     client.upstream.meter.overloaded()

@@ -83,6 +83,17 @@ package final class RedisCluster: Sendable {
     return node
   }
 
+  /// Stops a master without slots or replicas, and makes the other nodes forget it.
+  package func remove(_ node: Node) async throws {
+    try await waitUntilConverged()
+    let id = try await node.clusterID()
+    await node.kill()
+    for other in nodes where other.isAnswering {
+      // Since Redis 7.2, a node may already have forgotten it through gossip.
+      _ = try await other.query(["CLUSTER", "FORGET", id])
+    }
+  }
+
   /// Sends `CLUSTER FAILOVER` to a replica and waits for its promotion.
   /// - Parameter force: Whether to add `FORCE`, which works without the master.
   package func failOver(to replica: Node, force: Bool = false) async throws {

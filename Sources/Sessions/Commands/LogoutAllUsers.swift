@@ -46,7 +46,7 @@ struct EverybodyLogout: ScanningProcedure {
   private mutating func findCompletionMarker(then next: @escaping Then<[UInt8]>) -> SessionStep {
     let name = nonce + bytes(":done")
     guard keys.isCluster else { return next(&self, keys.once(name, beside: keys.globalEpoch)) }
-    return send([.command("INFO", [bytes("server")])]) { work, replies in
+    return send([.askingMasters("INFO", "server")]) { work, replies in
       let lines = (replies[0].text ?? "").split(whereSeparator: \.isNewline)
       let masters = bytes(lines.filter { $0.hasPrefix("run_id:") }.sorted().joined())
       let digest = bytes(masters.withUnsafeBytes { Script.digest(of: $0) })

@@ -35,7 +35,7 @@ struct Epochs: Sendable {
     let names =
       (user.map { [keys.epoch(ofUser: $0)] } ?? [])
       + (withGlobal ? [keys.globalEpoch, keys.layout] : [])
-    return .command("MGET", names)
+    return .multiGet(names)
   }
 
   /// The same read for either key format. The concatenated replies equal the reply to that call.
@@ -107,7 +107,7 @@ extension Procedure {
   /// one waits for the shard.
   mutating func verifyGlobalEpoch(then next: @escaping Then<Bool>) -> SessionStep {
     guard keys.isCluster else { return next(&self, true) }
-    var call = RedisCall.command("MGET", [keys.globalEpoch])
+    var call = RedisCall.multiGet([keys.globalEpoch])
     call.needsCurrentEpoch = true
     return send([call]) { work, replies in
       guard let stored = replies[0].elements?.first else { return .unexpected }

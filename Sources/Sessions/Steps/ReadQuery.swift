@@ -131,7 +131,18 @@ struct ReadQuery: Sendable {
     }
     if epochCount == 0 { lead.secondOffset = lead.byteCount }
     if !readsTTL { lead.byteCount = lead.secondOffset }
-    return RedisCall(reading: frame, after: lead)
+    // Only a cluster needs the keys apart from the frame, and building them costs allocations.
+    let target = keys.isCluster ? CallTarget.pipeline(targets(stored, keys, shared)) : .anyShard
+    return RedisCall(reading: frame, after: lead, at: target)
+  }
+
+  private func targets(_ stored: [UInt8], _ keys: SessionKeys, _ shared: [[UInt8]]) -> [CallTarget]
+  {
+    let session = CallTarget.key(keys.session(stored))
+    let epochs = (expectedUser.map { [keys.epoch(ofUser: $0)] } ?? []) + shared
+    var targets = [session]
+    if let first = epochs.first { targets.append(readsGlobalEpoch ? .keys(epochs) : .key(first)) }
+    return readsTTL ? targets + [session] : targets
   }
 
   static func epochCall(of user: [UInt8], _ keys: SessionKeys) -> RedisCall {
@@ -140,7 +151,7 @@ struct ReadQuery: Sendable {
       reading: RequestWriter.requests(headCount: 1, byteCount: get.count + key.count) { writer in
         writer.begin(encoded: get, argumentsDue: 1)
         writer.write(key)
-      })
+      }, at: .key(key))
   }
 
   // MARK: The reply

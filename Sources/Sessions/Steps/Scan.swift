@@ -59,7 +59,7 @@ struct Scan: Sendable {
     guard database.isEmpty else {
       return .call(RedisCall(KeyScript.scan, [], [database, cursor, pattern, bytes(batch)], .read))
     }
-    return .call(.command("SCAN", [cursor, bytes("MATCH"), pattern, bytes("COUNT"), bytes(batch)]))
+    return .call(.scan(from: cursor, [bytes("MATCH"), pattern, bytes("COUNT"), bytes(batch)]))
   }
 
   /// Returns the keys in a reply, or nil if it is malformed.

@@ -30,7 +30,7 @@ struct SlotPlacement: Sendable, Equatable {
 extension Procedure {
   /// Asks the masters themselves, because the worker's slot map lags and omits open slots.
   mutating func readPlacement(then next: @escaping Then<SlotPlacement?>) -> SessionStep {
-    send([.command("CLUSTER", [bytes("NODES")])]) { work, replies in
+    send([.askingMasters("CLUSTER", "NODES")]) { work, replies in
       next(&work, SlotPlacement(nodes: replies[0].text ?? ""))
     }
   }

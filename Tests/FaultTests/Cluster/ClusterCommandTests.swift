@@ -15,7 +15,33 @@ struct ClusterCommandTests {
         Self.evaluatedScriptRunsOnOtherShards, Self.transactionsRun, Self.watchDetectsChanges,
         Self.blockingPopIsServed, Self.messagesReachSubscribers, Self.resp3KeepsItsTypes,
         Self.selectIsRejected, Self.selectIsFolded, Self.waitCoversAllWrittenShards,
-        Self.keyspaceEventsComeFromAllShards)
+        Self.keyspaceEventsComeFromAllShards,
+        Self.transactionsAndRenamesCrossSlots)
+    }
+  }
+
+  private static func transactionsAndRenamesCrossSlots(_ rig: ClusterRig) async throws {
+    let arguments = setting(
+      "cluster.splitTransactions=true", "cluster.renameAcrossSlots=true",
+      "rewrites.tombstonePrefixes={")
+    try await rig.withAnotherDaemon(arguments: arguments) { rig in
+      let (app, keys) = (try await rig.connect(), try rig.keys("crossing"))
+      let replies = try await app.pipeline([
+        "MULTI", "HSET \(keys[0]) cart 7", "SET \(keys[2]) taken", "EXPIRE \(keys[0]) 600",
+        "EXISTS \(keys.joined(separator: " "))", "EXEC",
+      ])
+      #expect(replies.last == .array([.integer(1), .okay, .integer(1), .integer(2)]))
+      try await app.expect("RENAMENX \(keys[0]) \(keys[2])", .integer(0))
+      try await app.expect("RENAMENX \(keys[0]) \(keys[1])", .integer(1))
+      #expect(
+        try await app.pipeline([
+          "RENAME \(keys[1]) \(keys[2])", "HGET \(keys[2]) cart", "EXISTS \(keys[0]) \(keys[1])",
+        ]) == [.okay, .text("7"), .integer(0)])
+      #expect(1...600 ~= (try await app.ask("TTL \(keys[2])").integerValue ?? 0))
+      try await app.expect("RENAME \(keys[0]) \(keys[2])", .error("ERR no such key"))
+      // A rename leaves no tombstone.
+      try await app.expect("SET \(keys[0]) again", .okay)
+      try await app.expect("GET \(keys[0])", .text("again"))
     }
   }
 

@@ -20,12 +20,21 @@ struct ClusterNemesisTests {
     try await ClusterNemesis(seed: seed).run()
   }
 
+  @Test(
+    "The same while a shard is added and removed", .enabled(if: TestRun.runsRandomFaults),
+    arguments: TestRun.seeds([2]))
+  func scaling(seed: UInt64) async throws {
+    try await ClusterNemesis(seed: seed, scales: true).run()
+  }
+
   @Test("New mixtures, for HOLDFAST_NEMESIS_SECONDS", .enabled(if: explorationTime != nil))
   func newMixtures() async throws {
     let end = ContinuousClock.now + (try #require(Self.explorationTime))
     var seed = TestRun.newSeed()
     repeat {
-      try await TestRun.naming(seed) { [seed] in try await ClusterNemesis(seed: seed).run() }
+      try await TestRun.naming(seed) { [seed] in
+        try await ClusterNemesis(seed: seed, scales: seed.isMultiple(of: 2)).run()
+      }
       seed &+= 1
     } while ContinuousClock.now < end
   }
@@ -46,8 +55,11 @@ private struct ClusterNemesis: Sendable {
   /// One step per shard, because Redis limits how often a node may start an election.
   private let steps: [Step]
   private let wake: RedisCluster.Wake
+  /// Whether slots move to a new master during the first step, and back during the second.
+  private let scales: Bool
 
-  init(seed: UInt64) {
+  init(seed: UInt64, scales: Bool = false) {
+    self.scales = scales
     var random = SeededGenerator(seed: seed)
     isFastFailover = Bool.random(using: &random)
     steps = [0, 1, 2].shuffled(using: &random).map { shard in
@@ -75,10 +87,24 @@ private struct ClusterNemesis: Sendable {
     var excused: [TimeSpan] = []
     var failure: (any Error)?
     do {
-      for step in steps {
+      let added = scales ? try await cluster.addMaster() : nil
+      // Otherwise it would become a replica when it loses its last slot.
+      try await added?.query(["CONFIG", "SET", "cluster-allow-replica-migration", "no"])
+      for (index, step) in steps.enumerated() {
         for load in loads { try await load.waitForProgress() }
+        let shards = try await cluster.shards().filter { $0.master !== added }
+        try #require(shards.count == 3)
+        // Durability does not cover a migration whose own masters fail.
+        let bystander = shards[(step.shard + 2) % 3].master
+        var migration: SlotMigration?
+        if let added, index < 2 {
+          migration = try await openSlots(
+            from: index == 0 ? bystander : added, to: index == 0 ? added : bystander, in: cluster)
+        }
         async let disturbance: Void = disturb(disturbed, step)
-        excused += try await inject(step, into: cluster)
+        excused += try await inject(step, into: cluster, shards)
+        try await migration?.finish()
+        if let added, index == 1 { try await cluster.remove(added) }
         try await disturbance
         try await cluster.waitUntilConverged()
       }
@@ -95,10 +121,24 @@ private struct ClusterNemesis: Sendable {
     try await histories[1].verify(owner: owner, excused: excused, mayRefuse: true)
   }
 
+  /// Opens all slots of a master with few of them, or else some that have keys. Moves one key.
+  private func openSlots(from source: Node, to target: Node, in cluster: RedisCluster) async throws
+    -> SlotMigration
+  {
+    let shard = try #require(try await cluster.shards().first { $0.master === source })
+    let keys = try await source.query(["KEYS", "*"]).elements?.compactMap(\.text).prefix(8) ?? []
+    var slots = Set(keys.map { HashSlot(key: $0.utf8) })
+    let owned = shard.slots.joined().compactMap(HashSlot.init(index:))
+    slots.formUnion(owned.suffix(owned.count < 100 ? 100 : 4))
+    let migration = try await cluster.openSlots(slots.sorted(), to: target)
+    if let key = keys.first { try await migration.move(keys: [key]) }
+    return migration
+  }
+
   /// Injects the fault and repairs it. Returns when acknowledged writes may have been lost.
-  private func inject(_ step: Step, into cluster: RedisCluster) async throws -> [TimeSpan] {
-    let shards = try await cluster.shards()
-    try #require(shards.count == 3)
+  private func inject(_ step: Step, into cluster: RedisCluster, _ shards: [RedisCluster.Shard])
+    async throws -> [TimeSpan]
+  {
     let (shard, began) = (shards[step.shard], Moment())
     switch step.fault {
     case .kill:

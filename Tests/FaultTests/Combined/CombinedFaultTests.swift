@@ -55,12 +55,10 @@ struct CombinedFaultTests {
     } catch {
       throw LabError.failed("\(scenario): \(error)")
     }
-    var known = KnownFindings()
-    for finding in known.sift(run).prefix(5) {
+    for finding in run.findings.prefix(5) {
       let text = "\(run.summary)\n\(finding.text)"
       if finding.rule.dependsOnTiming { expectInTime(false, text) } else { Issue.record("\(text)") }
     }
-    known.record(certain: [])
     let coverage = run.coverage
     let outcomes = ["status sampled", "message delivered", "function succeeded", "set succeeded"]
     #expect(outcomes.filter { coverage[$0] == 0 } == [], "\(scenario)")

@@ -20,6 +20,8 @@ final class FaultInjector: Sendable {
   /// Overlapping faults can hold the same cut, so it is listed once for each of them.
   private let cuts = Mutex<[Cut]>([])
   private let isOperatorBusy = Mutex(false)
+  /// See ``ScenarioRun/unmovedKeys``.
+  let unmovedKeys = Mutex<Set<String>>([])
 
   init(_ servers: ScenarioServers, _ daemon: Daemon) {
     self.servers = servers
@@ -59,7 +61,10 @@ final class FaultInjector: Sendable {
         _ = try? await runProgram(Program.find("holdfast"), arguments, in: TestFolder())
       }
     case .openSlot:
-      try await asOperator { try? await ScenarioMigration(servers: servers, fault: fault).begin() }
+      try await asOperator {
+        let keys = try? await ScenarioMigration(servers: servers, fault: fault).begin()
+        unmovedKeys.withLock { $0.formUnion(keys ?? []) }
+      }
       _ = try await outlast(fault)
     }
   }

@@ -34,6 +34,7 @@ struct ScenarioLab: Sendable {
     }
     var run = apps.run.withLock { $0 }
     run.data = try await servers.read(run.traffic.keys)
+    run.unmovedKeys = injector.unmovedKeys.withLock { $0 }
     return run
   }
 

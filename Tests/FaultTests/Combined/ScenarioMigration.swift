@@ -11,11 +11,13 @@ struct ScenarioMigration: Sendable {
 
   var slot: HashSlot { AppCommand.slot(ofGroup: fault.shard) }
 
-  /// Opens the slot and moves some of its keys.
-  func begin() async throws {
-    guard let migration = try await open() else { return }
-    let keys = try await migration.source.query(["CLUSTER", "GETKEYSINSLOT", "\(slot)", "8"])
-    try await migration.move(keys: keys.elements?.compactMap(\.text) ?? [])
+  /// Opens the slot and moves some of its keys. Returns the others.
+  @discardableResult func begin() async throws -> [String] {
+    guard let migration = try await open() else { return [] }
+    let reply = try await migration.source.query(["CLUSTER", "GETKEYSINSLOT", "\(slot)", "1000"])
+    let keys = reply.elements?.compactMap(\.text) ?? []
+    try await migration.move(keys: Array(keys.prefix(8)))
+    return Array(keys.dropFirst(8))
   }
 
   /// Moves the remaining keys and closes the slot.

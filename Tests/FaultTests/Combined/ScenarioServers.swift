@@ -45,7 +45,7 @@ struct ScenarioServers: Sendable {
     }
     let options = RedisCluster.Options {
       $0.replicasPerMaster = settings.replicas
-      $0.nodeTimeoutMilliseconds = 2000
+      $0.nodeTimeoutMilliseconds = Int(Scenario.nodeTimeoutMilliseconds)
       $0.isRelayed = isRelayed
       $0.extraConfiguration =
         common + [

@@ -8,36 +8,30 @@ import Testing
 @Suite struct CombinedSimulationTests {
   @Test func sentinel() async {
     await simulate(
-      .sentinel, seeds: [2, 5, 7, 9, 10, 11],
-      finding: [])
+      .sentinel, seeds: [2, 5, 7, 9, 10, 11])
   }
 
   @Test func cluster() async {
     await simulate(
-      .cluster, seeds: [2, 3, 9, 21, 22, 30, 45] + (TestRun.isFull ? [1043] : []),
-      finding: [])
+      .cluster, seeds: [2, 3, 9, 21, 22, 30, 45] + (TestRun.isFull ? [1043] : []))
   }
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func inSync(mode: Scenario.Mode) async {
-    var known = KnownFindings()
     for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 24 : 3)), exploring: 500) {
       await Task.yield()
-      _ = simulate(Scenario(seed: seed, mode: mode, usesInSyncSet: true), &known)
+      _ = simulate(Scenario(seed: seed, mode: mode, usesInSyncSet: true))
     }
-    known.record(certain: [])
   }
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func hostLoss(mode: Scenario.Mode) async {
-    var known = KnownFindings()
     for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 12 : 3)), exploring: 500) {
       await Task.yield()
       let scenario = Scenario(
         seed: seed, mode: mode, usesInSyncSet: seed.isMultiple(of: 3), detectsHostLoss: true)
-      _ = simulate(scenario, &known)
+      _ = simulate(scenario)
     }
-    known.record(certain: [])
   }
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
@@ -51,26 +45,23 @@ import Testing
     }
   }
 
-  /// - Parameters:
-  ///   - seeds: The default tier's seeds, chosen to cover every kind of fault.
-  ///   - finding: The known faults that those seeds find.
-  private func simulate(_ mode: Scenario.Mode, seeds: [UInt64], finding: Set<KnownFault>) async {
-    var (coverage, known) = (Coverage(), KnownFindings())
+  /// - Parameter seeds: The default tier's seeds, chosen to cover every kind of fault.
+  private func simulate(_ mode: Scenario.Mode, seeds: [UInt64]) async {
+    var coverage = Coverage()
     for seed in TestRun.seeds(seeds + (TestRun.isFull ? Array(1...50) : []), exploring: 500) {
       await Task.yield()
-      coverage += simulate(Scenario(seed: seed, mode: mode), &known)
+      coverage += simulate(Scenario(seed: seed, mode: mode))
     }
-    known.record(certain: finding)
     coverage.expectReached(
       ScenarioRun.basicOutcomes + Scenario.Fault.Kind.weighted(for: mode).map { "fault \($0)" }
         + ["fast failover", "NOMASTER", "UNCERTAIN", "UNREPLICATED"],
       by: "the combined simulator (\(mode))")
   }
 
-  private func simulate(_ scenario: Scenario, _ known: inout KnownFindings) -> Coverage {
+  private func simulate(_ scenario: Scenario) -> Coverage {
     let simulation = ScenarioSimulation(scenario)
     simulation.runRounds()
-    let problems = simulation.problems + known.sift(simulation.run).map(\.text)
+    let problems = simulation.problems + simulation.run.findings.map(\.text)
     if !problems.isEmpty {
       Issue.record("\(simulation.run.summary)\n\(problems.prefix(5).joined(separator: "\n"))")
     }

@@ -60,6 +60,7 @@ final class ScenarioSimulation {
     for (key, _) in run.traffic.keys {
       run.data[key] = deployment.value(of: key)?.split(separator: ",").compactMap { Int($0) }
     }
+    run.unmovedKeys = (deployment as? SimulatedShards)?.unmovedKeys ?? []
     problems += rig.complaints + rig.shard.miscounts
   }
 

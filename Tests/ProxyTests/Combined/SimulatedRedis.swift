@@ -22,7 +22,11 @@ final class SimulatedRedis: FakeCommands {
     var wanted: (count: Int, offset: Int)?
   }
 
+  /// The state of a replica's link to its master, by the kind of its last synchronization.
+  enum MasterLink { case down, full, partial }
+
   let server: FakeMaster
+  var masterLink = MasterLink.down
   /// The connected replicas by port, with their last acknowledgment.
   var replicas: [Int: (offset: Int, time: Int64)] = [:]
   /// Delivers a message to the subscribers of all nodes that it reaches.
@@ -150,7 +154,14 @@ final class SimulatedRedis: FakeCommands {
     let lines = replicas.sorted { $0.key < $1.key }.enumerated().map { index, replica in
       "slave\(index):ip=127.0.0.1,port=\(replica.key),state=online,offset=\(replica.value.offset)"
     }
-    return (["role:\(server.role)"] + lines + ["master_repl_offset:\(offset)", ""])
+    let link = [
+      "master_link_status:\(masterLink == .down ? "down" : "up")",
+      "master_replid2:\(masterLink == .partial ? 1 : 0)",
+    ]
+    return
+      (["role:\(server.role)"] + (server.role == "master" ? lines : link) + [
+        "master_repl_offset:\(offset)", "",
+      ])
       .joined(separator: "\r\n")
   }
 

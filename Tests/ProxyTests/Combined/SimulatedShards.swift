@@ -9,7 +9,7 @@ import TestSupport
 /// The gossip model of a cluster, with data on its nodes, as a scenario's deployment.
 final class SimulatedShards: SimulatedDeployment {
   private static let stepMilliseconds: Int64 = 8
-  private static let nodeTimeoutMilliseconds: Int64 = 2000
+  private static let nodeTimeoutMilliseconds = Scenario.nodeTimeoutMilliseconds
 
   private struct NodeState {
     /// Since when the other nodes cannot reach it.
@@ -19,6 +19,8 @@ final class SimulatedShards: SimulatedDeployment {
     var link: (master: Int, readyAt: Int64)?
     /// While it is a master that is handing over: to which replica, and since when.
     var switchover: (replica: Int, since: Int64)?
+    /// Whether it last gave up its role in a switchover, so that its successor has all its writes.
+    var hasHandedOver = false
   }
 
   private let model: SimulatedCluster
@@ -27,6 +29,8 @@ final class SimulatedShards: SimulatedDeployment {
   private var states: [NodeState]
   /// An open slot. Only these two nodes know about it, and only until they become replicas.
   private var migration: (slot: HashSlot, source: Int?, target: Int?, targetPort: Int)?
+  /// See ``ScenarioRun/unmovedKeys``.
+  private(set) var unmovedKeys: Set<String> = []
 
   init(_ scenario: Scenario, _ configure: (inout ProxyConfiguration) -> Void) {
     model = SimulatedCluster(replicasEach: scenario.settings.replicas, seed: scenario.seed) {
@@ -97,8 +101,12 @@ final class SimulatedShards: SimulatedDeployment {
         states[node].switchover = nil
       } else if isCurrent, model.now - since > 30, states[node].lostSince == nil {
         model.promote(replica)
+        states[node].hasHandedOver = true
       }
     }
+    if isMaster, states[node].switchover == nil { states[node].hasHandedOver = false }
+    let isLinkUp = model.master(of: node).map { isLinked(node, to: $0) } ?? false
+    servers[node].masterLink = isLinkUp ? (states[node].hasHandedOver ? .partial : .full) : .down
     server.isFrozen = model.nodes[node].condition != .running || states[node].switchover != nil
     guard isMaster, isTimedOut(node), nodes(of: node % 3).master == node else { return }
     let candidates = nodes(of: node % 3).replicas.filter { model.master(of: $0) == node }
@@ -124,7 +132,11 @@ final class SimulatedShards: SimulatedDeployment {
     }
     if master != states[node].link?.master {
       for server in servers { server.replicas[port] = nil }
-      states[node].link = master.map { ($0, model.now + Int64(model.random.number(in: 20..<600))) }
+      // A partial resynchronization takes only a few round trips.
+      let divisor = states[node].hasHandedOver ? 5 : 1
+      states[node].link = master.map {
+        ($0, model.now + Int64(model.random.number(in: 20..<600) / divisor))
+      }
     }
     guard let master, isLinked(node, to: master), !states[node].isLagging,
       states[master].lostSince == nil
@@ -205,6 +217,7 @@ final class SimulatedShards: SimulatedDeployment {
     if isIdle, states[source].lostSince == nil, states[target].lostSince == nil {
       migration = (slot, source, target, servers[target].server.port)
       moveKeys(in: slot, from: source, to: target) { model.random.oneIn(2) }
+      unmovedKeys = Set((store(source).values[0] ?? [:]).keys)
     }
     return { [unowned self] in
       let (source, target) = (nodes(of: fault.shard).master, nodes(of: fault.targetShard).master)

@@ -62,6 +62,28 @@ import Testing
     #expect(rig.send(client, "SET {a} 1") == ["+OK"])
   }
 
+  @Test(arguments: [
+    ("role:slave\r\nmaster_link_status:up\r\nmaster_replid2:0a1", ":1"),
+    ("role:slave\r\nmaster_link_status:up\r\nmaster_replid2:000", "-\(ErrorReply.uncertain)"),
+    ("role:slave\r\nmaster_link_status:down\r\nmaster_replid2:0a1", "-\(ErrorReply.uncertain)"),
+    ("role:master\r\nmaster_replid2:0a1", "-\(ErrorReply.uncertain)"),
+  ])
+  func aHeldWriteIsConfirmedOnlyIfTheOldMasterRejoinsWithoutLoss(info: String, expected: String) {
+    let (client, old) = (rig.connect(), cluster.masters[2])
+    rig.send(client, "HOLDFAST.DURABILITY REPLICATED REPLICAS 1 TIMEOUT 5000")
+    old.replicaCount = 0
+    #expect(rig.send(client, "INCR {a}") == [])
+    old.info = info
+    switchOver()
+    cluster.masters[2].replicaCount = 0
+    rig.advance(700)
+    if expected == ":1" { #expect(client.replies() == [], "no replica follows the new master") }
+    cluster.masters[2].replicaCount = 1
+    rig.advance(200)
+    #expect(client.replies() == [expected] && executedCount(of: "INCR") == 1)
+    rig.expectNothingHeld()
+  }
+
   // MARK: Scripts that could imitate a redirect
 
   @Test func aScriptsRedirectIsFollowedIfTheNewMasterAnswersItsProbe() {
@@ -110,6 +132,18 @@ import Testing
     rig.advance(100)
     #expect(client.replies().last == "[ran]")
     #expect(rig.send(client, "SCRIPT EXISTS \(digest)") == ["[:1]"])
+  }
+
+  @Test func aScriptIsSharedUntilItIsFlushed() {
+    let cluster = FakeCluster { $0.opened = ["SCRIPT|FLUSH"] }
+    for master in cluster.masters { master.digest = { Script("test", $0).digest } }
+    let (rig, client, digest) = (cluster.rig, cluster.rig.connect(), Script("test", "s").digest)
+    rig.send(client, "EVAL s 1 {a}")
+    #expect(rig.send(client, "EVALSHA \(digest) 1 {b}") == ["ran"])
+    rig.send(client, "SCRIPT FLUSH")
+    for master in cluster.masters { master.scripts = [] }
+    #expect(rig.send(client, "SCRIPT EXISTS \(digest)") == ["[:0]"])
+    #expect(rig.send(client, "EVALSHA \(digest) 1 {c}").first?.hasPrefix("-NOSCRIPT") == true)
   }
 
   // MARK: Masters without slots

@@ -207,7 +207,7 @@ import Testing
     let commands = (0..<500).map { "SET {b}\($0) 1" }
     rig.push(affected, Rig.bytes(commands))
     #expect(rig.send(other, "INCR {a}", "PUBLISH a b", "MGET {a} {c}") == [":1", ":0", "[1 nil]"])
-    #expect(rig.shard.statistics.inFlight == 1, "waiting commands use none of the budget")
+    #expect(rig.shard.statistics.inFlight == 2, "the 500 unread commands use none of the budget")
     cluster.promote(0)
     cluster.publish()
     let replies = affected.replies()

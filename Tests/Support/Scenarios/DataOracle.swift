@@ -91,18 +91,22 @@ extension ScenarioRun {
   private func mustSurvive(_ write: AppExchange) -> Bool {
     guard write.succeeded, let time = write.answered else { return false }
     return !rounds.indices.contains {
-      lossWindow(of: write.command.group, inRound: $0)?.contains(time) == true
+      lossWindow(of: write.command, inRound: $0)?.contains(time) == true
     }
   }
 
   /// When the writes that a round may lose were acknowledged.
-  private func lossWindow(of group: Int?, inRound index: Int) -> ClosedRange<Int64>? {
-    let (round, lag) = (rounds[index], Self.replicationLagMilliseconds)
+  private func lossWindow(of command: AppCommand, inRound index: Int) -> ClosedRange<Int64>? {
+    let (round, lag, group) = (rounds[index], Self.replicationLagMilliseconds, command.group)
     let situation = situation(of: group, inRound: index)
     // The master at a fixed address restarts with its append-only file.
     guard scenario.mode != .address else { return nil }
     // "Durability does not cover keys that are migrated one by one", however old they are.
-    if situation.has(.openSlot), situation.mayLoseMaster { return Int64.min...round.settled }
+    // A queue that runs empty is created again on the importing node.
+    let mayHaveMoved = !unmovedKeys.contains(command.key) || command.kind == .enqueue
+    if situation.has(.openSlot), situation.mayLoseMaster, mayHaveMoved {
+      return Int64.min...round.settled
+    }
     switch scenario.settings.durability {
     case .allReplicas: return nil
     case .oneReplica where scenario.settings.replicas == 1: return nil

@@ -35,7 +35,8 @@ extension ScenarioRun {
     let mayLoseReplies =
       situation.mayBreakConnections || scenario.mode == .sentinel && situation.has(.switchover)
     let mayGiveUp =
-      hasTimedOut(exchange) || isFailoverImpossible(situation) || isSuperseded(exchange)
+      hasTimedOut(exchange) || isFailoverImpossible(situation) && mayKnowOfLoss(exchange)
+      || isSuperseded(exchange)
     // A transaction waits only if Redis rejects its first queued command.
     let isLateRejection = exchange.kind.isTransaction && error.position > 1
 
@@ -64,6 +65,19 @@ extension ScenarioRun {
       return exchange.kind.isPop
         && (situation.mayBreakConnections || isDisturbed && hasTimedOut(exchange))
     default: return false
+    }
+  }
+
+  /// A cluster's node counts as down only once the others have flagged it, after the node timeout.
+  private func mayKnowOfLoss(_ exchange: AppExchange) -> Bool {
+    guard scenario.mode == .cluster, let answered = exchange.answered else { return true }
+    return zip(rounds, scenario.rounds).contains { round, faults in
+      faults.contains { fault in
+        let flagged = round.start + fault.delayMilliseconds + Scenario.nodeTimeoutMilliseconds
+        let isCurrent = fault.isPermanent || exchange.sent <= round.end
+        return (fault.kind.losesMaster || fault.kind.stopsNode) && isCurrent
+          && answered >= flagged - Self.toleranceMilliseconds
+      }
     }
   }
 

@@ -9,6 +9,9 @@ import TestSupport
 package struct Scenario: Sendable, CustomStringConvertible {
   package enum Mode: Sendable { case sentinel, cluster, address }
 
+  /// A cluster's `cluster-node-timeout`.
+  package static let nodeTimeoutMilliseconds: Int64 = 2000
+
   package let seed: UInt64
   package let mode: Mode
   package let settings: Settings

@@ -38,6 +38,8 @@ package struct ScenarioRun: Sendable {
   package var statusSamples: [StatusSample] = []
   /// The tokens that each of the traffic's keys holds after the run.
   package var data: [String: [Int]] = [:]
+  /// The keys that stayed on the source while their slot was open.
+  package var unmovedKeys: Set<String> = []
 
   package init(_ scenario: Scenario) {
     self.scenario = scenario

@@ -88,6 +88,14 @@ struct HeldReplies {
     items.append(item)
   }
 
+  /// The new master has all of its predecessor's writes, so its replicas can confirm them.
+  mutating func carryWritesOver(to generation: UInt64, at now: Int64) {
+    for index in items.indices where items[index].purpose == .write {
+      (items[index].generation, items[index].progress) = (generation, HeldReply.Progress())
+    }
+    replicatingMilliseconds = max(replicatingMilliseconds, now)
+  }
+
   mutating func take(where isOver: (HeldReply) -> Bool) -> [HeldReply] {
     var taken: [HeldReply] = []
     // Replies usually end oldest first, which leaves the others in place.

@@ -29,7 +29,7 @@ struct HeldReply {
   /// The command, in case it must be retried.
   let command: [UInt8]
   let reply: [UInt8]
-  let generation: UInt64
+  var generation: UInt64
   let arrivedMilliseconds: Int64
   /// The replicas that must have the write, if any.
   let replicas: WritePolicy.Replicas?

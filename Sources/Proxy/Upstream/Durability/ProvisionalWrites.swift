@@ -18,12 +18,15 @@ public struct ProvisionalWrites: Sendable, Equatable {
     list += other.list.prefix(Self.listMax - list.count)
   }
 
-  /// Describes a write for the log. Only the key's prefix is shown, because the rest may be a
-  /// session id.
+  /// Describes a write for the log.
   static func describe(name: String, key: [UInt8]?) -> String {
-    guard let key else { return name }
-    guard let colon = key.firstIndex(of: UInt8(ascii: ":")), colon < 64 else { return "\(name) *" }
+    key.map { "\(name) \(mask($0))" } ?? name
+  }
+
+  /// Returns only a key's prefix, because the rest may be a session id.
+  static func mask(_ key: [UInt8]) -> String {
+    guard let colon = key.firstIndex(of: UInt8(ascii: ":")), colon < 64 else { return "*" }
     let prefix = key[...colon].allSatisfy { $0 > 32 && $0 < 127 } ? key[...colon] : []
-    return "\(name) \(String(decoding: prefix, as: UTF8.self))*"
+    return String(decoding: prefix, as: UTF8.self) + "*"
   }
 }

@@ -26,8 +26,12 @@ struct ErrorHandler: UpstreamComponent {
     }
     let isAppScript = isAppScriptFirst(link)
     let isScript = isAppScript || entry.kind == .sessionCall || isRepairScriptFirst(link)
-    noteTrouble(reply, isScript: isScript)
     let rejection = ServerReply.rejection(reply, isScript: isScript)
+    // The router skips such a master.
+    if rejection == .noReplicas, clients[entry.client]?.lane?.key.purpose == .slotlessMaster {
+      return false
+    }
+    noteTrouble(reply, isScript: isScript)
     if rejection != nil { upstream.unsteadyMilliseconds = now }
     func deferRejected(refusal: UnsafeRawBufferPointer?, pause: Int64) -> Bool {
       guard isAppScript, let rejection else {
@@ -132,7 +136,7 @@ struct ErrorHandler: UpstreamComponent {
     }
     let position = entry.position + UInt64(entry.answered)
     guard position >= clients[entry.client]?.deferred.unknownScriptsEnd ?? 0 else { return nil }
-    return upstream.scriptLoader.loadCommand(of: digest).map { load in (digest, { load }) }
+    return upstream.scriptLoader.reloadCommand(of: digest).map { load in (digest, { load }) }
   }
 
   /// Defers the rejected command that is being answered. The client's later reads are repeated too,

@@ -14,9 +14,9 @@ struct Unanswered {
   let isWrite: Bool
   /// Whether its last byte was handed to the connection; if not, it was not executed.
   let wasSent: Bool
-  let keys: KeyHashes
+  var keys: KeyHashes
   /// The keys whose values determine its reply or what it stores elsewhere.
-  let sources: KeyHashes
+  var sources: KeyHashes
   var effect = WriteEffect.other
 }
 
@@ -53,6 +53,22 @@ enum Replay {
     return verdicts(commands, policy: policy, behind: &behind)
   }
 
+  enum Reordering {
+    case harmless
+    /// The later command only reads, so it runs again after the earlier one.
+    case repeatLater
+    /// The earlier command cannot be retried.
+    case endEarlier
+  }
+
+  /// Decides what happens if a node has declined a command, and executed a later one.
+  static func reordering(of earlier: Unanswered, by later: Unanswered) -> Reordering {
+    guard later.isWrite, later.replay != .read else {
+      return earlier.isWrite && earlier.keys.mayTouch(later.sources) ? .repeatLater : .harmless
+    }
+    return WritesBehind(executed: later).supersedes(earlier) ? .endEarlier : .harmless
+  }
+
   private static func isRepeatable(
     _ command: Unanswered, _ policy: ProxyConfiguration.ReplayPolicy
   ) -> Bool {
@@ -75,6 +91,11 @@ struct WritesBehind {
   /// Keys that these writes read.
   private var sources = KeyHashes.none
 
+  init() {}
+
+  /// One write that is known to have been executed.
+  init(executed write: Unanswered) { add(write, .uncertain) }
+
   mutating func add(_ command: Unanswered, _ verdict: Verdict) {
     guard command.isWrite, command.replay != .read else { return }
     sources.formUnion(command.sources)
@@ -92,9 +113,9 @@ struct WritesBehind {
     final.formUnion(keys)
   }
 
-  /// The one rule for lost, rejected and held commands: a command is not retried if a later
-  /// write reads or changes its keys. The only exception is an idempotent write whose later writes
-  /// are all retried after it and leave the same result (``WriteEffect/mayPrecede(_:)``).
+  /// The one rule for lost, rejected, redirected and held commands: a command is not retried if a
+  /// later write reads or changes its keys. The only exception is an idempotent write whose later
+  /// writes are all retried after it and leave the same result (``WriteEffect/mayPrecede(_:)``).
   func supersedes(_ command: Unanswered) -> Bool {
     if all.mayTouch(command.sources) { return true }
     guard command.isWrite else { return false }

@@ -141,9 +141,7 @@ struct Retries: UpstreamComponent {
     guard write.isWrite, let client = clients[write.client],
       client.deferred.keys.mayTouch(write.keys)
     else { return }
-    var behind = WritesBehind()
-    behind.add(write, .uncertain)
-    endSuperseded(link, of: client, by: behind, before: position)
+    endSuperseded(link, of: client, by: WritesBehind(executed: write), before: position)
     client.deferred.forgetKeys()
     for command in link.deferred.commands(of: client.id) {
       client.deferred.note(command.facts.keys)

@@ -14,7 +14,14 @@ enum ClusterDifferences {
   /// The refusal depends on the connection's current shard, which ``ClusterModel`` cannot know.
   ///
   /// - Parameter movedSlot: The slot that moved just before the sequence, if any.
-  static func endsComparison(_ exchange: Exchange, movedSlot: HashSlot?) -> Bool {
+  static func endsComparison(_ exchange: Exchange, executed: [Request], movedSlot: HashSlot?)
+    -> Bool
+  {
+    if executed.contains(where: { isRefusedByNodes($0, in: exchange) }) { return true }
+    // "If Redis rejects a command while queuing it, only that slot's commands are discarded."
+    if exchange.request.cluster?.isSplit == true, exchange.plainStarts(with: "-EXECABORT ") {
+      return exchange.holdfastContains("-EXECABORT Transaction discarded because of: ")
+    }
     let watched = exchange.request.cluster?.watchedSlot
     let hasWatchedSlotMoved = watched != nil && watched == movedSlot
     // "If a watched slot moves, `EXEC` returns nil."
@@ -28,6 +35,12 @@ enum ClusterDifferences {
     guard request.isBlocking else { return false }
     return exchange.isSubscribed || hasWatchedSlotMoved
       || watched != nil && watched != request.cluster?.slots.first
+  }
+
+  /// "The nodes themselves refuse `FAILOVER`, and `SORT` with most `BY` and `GET` patterns."
+  private static func isRefusedByNodes(_ request: Request, in exchange: Exchange) -> Bool {
+    request.name.hasPrefix("SORT") && exchange.holdfastContains("SORT denied in Cluster mode")
+      || request.name == "FAILOVER" && exchange.holdfastContains("not allowed in cluster mode")
   }
 
   /// The syntax is checked before a command is refused.
@@ -49,7 +62,12 @@ enum ClusterDifferences {
         && exchange.plainStarts(with: "-ERR ") && exchange.holdfastStarts(with: "-ERR ")
         && exchange.holdfastContains("not allowed") && exchange.holdfastContains("cluster")
     },
-    // The same inside a transaction. With one database, `SWAPDB` has no effect.
+    // Without `STORE`, such a refusal leaves both sides with the same data.
+    { exchange in
+      isRefusedByNodes(exchange.request, in: exchange)
+        && !exchange.request.arguments.contains(Array("STORE".utf8))
+    },
+    // `SELECT` and `SWAPDB` inside a transaction. With one database, `SWAPDB` has no effect.
     { exchange in
       let refusal = Array("-ERR SWAPDB is not allowed in cluster mode\r\n".utf8)
       guard exchange.request.name == "EXEC", let plain = exchange.plain.first,

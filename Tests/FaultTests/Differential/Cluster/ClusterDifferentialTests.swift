@@ -19,7 +19,7 @@ struct ClusterDifferentialTests {
       "several keys", "several keys in MULTI", "split command", "CROSSSLOT", "DENIED", "EVAL",
       "EVAL in MULTI", "EVALSHA", "EVALSHA in MULTI", "FCALL", "FCALL in MULTI", "committed WATCH",
       "blocking command", "blocking command in MULTI", "message from PUBLISH",
-      "message from SPUBLISH", "slot moved", "redirect",
+      "message from SPUBLISH", "slot moved", "redirect", "split transaction", "rename across slots",
     ] + (0..<4).map { "keys on master \($0)" }
     + SequenceKind.allCases.map { "complete \($0) sequence" }
 
@@ -55,11 +55,17 @@ struct ClusterDifferentialTests {
     for master in masters where try await master.info("errorstats")["errorstat_MOVED"] != nil {
       findings.coverage.count("redirect")
     }
-    let permissive = setting("commands.profile=permissive")
+    let permissive = setting(
+      "commands.profile=permissive", "cluster.splitTransactions=true",
+      "cluster.renameAcrossSlots=true")
     try await rig.withAnotherDaemon(arguments: permissive) { [findings] other in
       try await other.daemon.waitUntilServing()
-      let pair = ClusterPair(plain: plain, masters: masters, daemon: other.daemon.endpoint)
+      let pair = ClusterPair(
+        plain: plain, masters: masters, daemon: other.daemon.endpoint, crossesSlots: true)
       var findings = findings
+      for kind in [SequenceKind.data, .transactions] {
+        findings += try await compare(kind, count: 25, on: pair, resharding: rig.cluster)
+      }
       findings += try await compare(.administration, count: 10, on: pair, resharding: nil)
       report(findings)
     }
@@ -99,10 +105,6 @@ struct ClusterDifferentialTests {
 
   private static func report(_ findings: ClusterPair.Findings) {
     for difference in findings.unexpected { Issue.record("\(difference)") }
-    for symptom in ClusterSymptom.all {
-      let examples = findings.known[symptom.fault].map { [$0] } ?? []
-      symptom.fault.expect(examples, isIntermittent: symptom.isIntermittent)
-    }
     findings.coverage.expectReached(outcomes, by: "The differential test on a cluster")
   }
 }

@@ -11,6 +11,6 @@ struct ClusterExpectation: Sendable, Equatable {
   var isInTransaction = false
   /// The slot of the keys that the connection is watching when the request arrives.
   var watchedSlot: HashSlot?
-  /// Whether a `WATCH` was refused since the last transaction or `UNWATCH`.
-  var followsRefusedWatch = false
+  /// Whether the transaction so far has keys in several slots.
+  var isSplit = false
 }

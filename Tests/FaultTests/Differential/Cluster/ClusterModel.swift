@@ -19,18 +19,24 @@ struct ClusterModel {
   private var watchedSlot: HashSlot?
   private var queuedSlot: HashSlot?
   private var hasRefusedWatch = false
+  private var maySplit = false
+  private var isSplit = false
+  private let crossesSlots: Bool
 
-  init(plain: BlockingClient) { self.plain = plain }
+  init(plain: BlockingClient, crossesSlots: Bool) {
+    self.plain = plain
+    self.crossesSlots = crossesSlots
+  }
 
   /// Whether a transaction or a `WATCH` restricts the next keys to one slot.
-  var isBoundToSlot: Bool { isInTransaction || watchedSlot != nil }
+  var isBoundToSlot: Bool { isInTransaction && !maySplit || watchedSlot != nil }
 
   mutating func expectation(for request: Request) throws -> ClusterExpectation {
     var expectation = ClusterExpectation(
       slots: try keys(of: request).map { HashSlot(key: $0) }, isInTransaction: isInTransaction,
-      watchedSlot: watchedSlot, followsRefusedWatch: hasRefusedWatch)
+      watchedSlot: watchedSlot, isSplit: isSplit)
     expectation.refusal = refusal(of: request, slots: expectation.slots)
-    if expectation.refusal == nil { advance(request, slot: expectation.slots.first) }
+    if expectation.refusal == nil { advance(request, slots: expectation.slots) }
     if expectation.refusal != nil, request.name == "WATCH" { hasRefusedWatch = true }
     return expectation
   }
@@ -52,22 +58,30 @@ struct ClusterModel {
     case ("WATCH", false): if let watchedSlot { slots.insert(watchedSlot) }
     case (let name, true):
       if Self.commandsForAllMasters.contains(name) { return "DENIED" }
-      if let slot = watchedSlot ?? queuedSlot { slots.insert(slot) }
-    case (let name, false): if Self.splitCommands.contains(name) { return nil }
+      if maySplit, Self.splitCommands.contains(name) { return nil }
+      if !maySplit, let slot = watchedSlot ?? queuedSlot { slots.insert(slot) }
+    case (let name, false):
+      if Self.splitCommands.contains(name) || crossesSlots && name.hasPrefix("RENAME") {
+        return nil
+      }
     }
     return slots.count > 1 ? "CROSSSLOT" : nil
   }
 
-  private mutating func advance(_ request: Request, slot: HashSlot?) {
+  private mutating func advance(_ request: Request, slots: [HashSlot]) {
     switch (request.name, request.arguments.count, isInTransaction) {
-    case ("MULTI", 1, _): isInTransaction = true
+    case ("MULTI", 1, false):
+      maySplit = crossesSlots && watchedSlot == nil && !hasRefusedWatch
+      (isInTransaction, hasRefusedWatch) = (true, false)
     // A malformed `EXEC` also ends the transaction and the `WATCH`.
     case ("EXEC", 1, true), ("EXEC", 2..., _), ("DISCARD", 1, true), ("UNWATCH", 1, false),
       ("RESET", 1, _):
-      self = ClusterModel(plain: plain)
-    case ("WATCH", _, false): watchedSlot = watchedSlot ?? slot
+      (isInTransaction, watchedSlot, queuedSlot, isSplit) = (false, nil, nil, false)
+    case ("WATCH", _, false): watchedSlot = watchedSlot ?? slots.first
     case ("WATCH", _, true): break
-    case (_, _, true): queuedSlot = queuedSlot ?? slot
+    case (_, _, true):
+      queuedSlot = queuedSlot ?? slots.first
+      isSplit = isSplit || slots.contains { $0 != queuedSlot }
     default: break
     }
   }

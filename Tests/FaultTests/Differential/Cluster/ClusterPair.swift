@@ -9,13 +9,10 @@ struct ClusterPair: Sendable {
   /// What one or more sequences have shown.
   struct Findings: Sendable {
     var coverage = Coverage()
-    /// The first example of each known fault.
-    var known: [KnownFault: String] = [:]
     var unexpected: [String] = []
 
     static func += (left: inout Findings, right: Findings) {
       left.coverage += right.coverage
-      left.known.merge(right.known) { first, _ in first }
       left.unexpected += right.unexpected
     }
   }
@@ -23,13 +20,15 @@ struct ClusterPair: Sendable {
   let plain: Node
   let masters: [Node]
   let daemon: Endpoint
+  /// Whether the daemon has `cluster.splitTransactions` and `cluster.renameAcrossSlots`.
+  var crossesSlots = false
 
   /// Runs one sequence, starting without keys. Call it on a thread that may block.
   func compare(_ kind: SequenceKind, seed: UInt64, movedSlot: HashSlot?) throws -> Findings {
     let direct = try plain.connectBlocking()
     let nodes = try masters.map { try $0.connectBlocking() }
     try reset([direct] + nodes, loadsScripts: seed.isMultiple(of: 2))
-    var placement = KeyPlacement(seed: seed, plain: direct)
+    var placement = KeyPlacement(seed: seed, plain: direct, crossesSlots: crossesSlots)
     let sequence = try placement.place(kind.sequence(seed: seed))
     let referee = ClusterReferee(kind: kind, seed: seed, movedSlot: movedSlot)
     var comparison = try SequenceComparison(

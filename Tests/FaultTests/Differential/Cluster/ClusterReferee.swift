@@ -8,7 +8,7 @@ final class ClusterReferee {
   private let seed: UInt64
   private let movedSlot: HashSlot?
   private var findings = ClusterPair.Findings()
-  /// Whether a documented difference or a known fault has ended the comparison.
+  /// Whether a documented difference has ended the comparison.
   private var isEndExplained = false
   /// The commands that the current transaction has queued.
   private var queued: [Request] = []
@@ -27,14 +27,8 @@ final class ClusterReferee {
       count(exchange, executed: executed)
       return true
     }
-    if let symptom = ClusterSymptom.all.first(where: { $0.matches(exchange, executed) }) {
-      findings.coverage.count("known fault \(symptom.fault)")
-      findings.known[symptom.fault] =
-        findings.known[symptom.fault] ?? describe(ReplyDifference(exchange))
-      isEndExplained = !symptom.keepsState(exchange)
-      return !isEndExplained
-    }
-    isEndExplained = ClusterDifferences.endsComparison(exchange, movedSlot: movedSlot)
+    isEndExplained = ClusterDifferences.endsComparison(
+      exchange, executed: executed, movedSlot: movedSlot)
     if isEndExplained { findings.coverage.count("documented divergence") }
     return false
   }
@@ -70,11 +64,15 @@ final class ClusterReferee {
     if exchange.request.name == "EXEC", cluster.watchedSlot != nil {
       findings.coverage.count(executed.isEmpty ? "empty or aborted WATCH" : "committed WATCH")
     }
+    if cluster.isSplit, !executed.isEmpty { findings.coverage.count("split transaction") }
     let suffix = cluster.isInTransaction ? " in MULTI" : ""
     for request in executed {
       let slots = request.cluster?.slots ?? []
       if slots.count > 1 {
         findings.coverage.count((Set(slots).count > 1 ? "split command" : "several keys") + suffix)
+      }
+      if request.name.hasPrefix("RENAME"), Set(slots).count > 1 {
+        findings.coverage.count("rename across slots")
       }
       if request.isBlocking { findings.coverage.count("blocking command" + suffix) }
       if ["EVAL", "EVALSHA", "FCALL"].contains(request.name) {

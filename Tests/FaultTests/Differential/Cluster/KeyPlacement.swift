@@ -12,14 +12,16 @@ struct KeyPlacement {
   private static let tags = slots.map { Array("{\($0.tag)}".utf8) }
 
   private let plain: BlockingClient
+  private let crossesSlots: Bool
   private var random: SeededGenerator
   /// The tag of the current run of commands.
   private var tag: [UInt8]
   /// The shard channels of one connection must be on one shard.
   private let channelTag: [UInt8]
 
-  init(seed: UInt64, plain: BlockingClient) {
+  init(seed: UInt64, plain: BlockingClient, crossesSlots: Bool) {
     self.plain = plain
+    self.crossesSlots = crossesSlots
     var random = SeededGenerator(seed: seed ^ 0x5107 << 48)
     tag = random.pick(Self.tags)
     channelTag = random.pick(Self.tags)
@@ -28,7 +30,8 @@ struct KeyPlacement {
 
   /// Returns the sequence with hash tags, and with an expectation for each request.
   mutating func place(_ sequence: TestSequence) throws -> TestSequence {
-    var (model, otherModel) = (ClusterModel(plain: plain), ClusterModel(plain: plain))
+    var model = ClusterModel(plain: plain, crossesSlots: crossesSlots)
+    var otherModel = model
     let rounds = try sequence.rounds.map { round in
       Round(
         requests: try round.requests.map { try place($0, &model) },
@@ -42,7 +45,9 @@ struct KeyPlacement {
     _ request: Request, _ model: inout ClusterModel, keepsTag: Bool = false
   ) throws -> Request {
     if !keepsTag, random.oneIn(model.isBoundToSlot ? 25 : 5) { tag = random.pick(Self.tags) }
-    let isSplit = ClusterModel.splitCommands.contains(request.name) && !model.isBoundToSlot
+    let isSplit =
+      ClusterModel.splitCommands.contains(request.name) && !model.isBoundToSlot
+      || crossesSlots && request.name.hasPrefix("RENAME")
     let isScattered = !keepsTag && random.oneIn(isSplit ? 2 : 20)
     let hasOnlyShardChannels = ["SSUBSCRIBE", "SUNSUBSCRIBE"].contains(request.name)
     var placed = request

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+import Sessions
+
+// The daemon's own session commands, which run on internal clients.
+extension SessionRunner {
+  /// Starts a few revocation retries and cleanups at a time.
+  func runOwnWork() {
+    guard backlog.hasOwnWork else { return }
+    let upstreams = clusterCalls?.cluster.router.upstreams ?? [backgroundUpstream]
+    guard upstreams.contains(where: { $0.isUsable && !$0.isFenced }) else { return }
+    let client = ownClient(for: .ends)
+    while client.sessionRuns.count < 16 {
+      var operation: SessionOperation
+      let purpose: SessionRun.Purpose
+      if let attempt = backlog.pendingRevocations.take(at: now) {
+        operation = .retry(attempt.denial, backlog.context)
+        purpose = .end(attempt)
+      } else if let command = backlog.postponedRevocations.takeDue(at: now) {
+        repeatRevocation(command, on: client)
+        continue
+      } else if client.sessionRuns.count < 8, let remainder = backlog.takeCleanup() {
+        // Cleanup can take minutes, so half of the capacity is reserved for revocations.
+        operation = remainder
+        purpose = .cleanup
+      } else {
+        return
+      }
+      let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
+      begin(client, operation, step, purpose)
+    }
+  }
+
+  /// Adds this iteration's new sessions to `sessions:active` in the same socket write. They are
+  /// batched because a script's overhead exceeds its work for one session.
+  func sendActivations() {
+    for (linkChoice, entries) in backlog.takeActivations() {
+      var operation = SessionOperation.activating(entries, backlog.context)
+      let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
+      begin(ownClient(for: .activations(linkChoice: linkChoice)), operation, step, .cleanup)
+    }
+  }
+
+  /// Returns the internal client for a kind of background work.
+  func ownClient(for work: SessionBacklog.OwnWork) -> Client {
+    if let client = backlog.ownClients[work].flatMap({ clients[$0] }) { return client }
+    let client = context.clients.insert {
+      Client(
+        id: $0, number: context.host.nextClientNumber(), peer: nil, entrance: .inside,
+        origin: work.origin, upstream: backgroundUpstream, configuration: configuration,
+        nowMilliseconds: now)
+    }
+
+    // An unreplicated lock could be granted twice. Revocations wait for a replica in any case.
+    if work == .locks { route(client).held.setDurability(client, WritePolicy(configuration)) }
+    client.hasOwnDurability = work != .locks
+    if case .activations(let linkChoice) = work { client.linkChoice = linkChoice }
+    backlog.ownClients[work] = client.id
+    return client
+  }
+
+  /// Sends a call of the lock queue to Redis.
+  func runLockCall(_ call: RedisCall, ticket: UInt64) {
+    let call = backlog.hints.adapt(call, backlog.context)
+    begin(ownClient(for: .locks), nil, .call(call), .call(ticket: ticket))
+  }
+}
