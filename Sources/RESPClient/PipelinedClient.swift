@@ -205,8 +205,11 @@ final class PipelineHandler: ChannelDuplexHandler {
       if !setup.onPush(value) { context.close(promise: nil) }
       return
     }
-    waiters[waiters.startIndex].replies.append(value)
-    waiters[waiters.startIndex].repliesDue -= 1
+    // The subscript would copy all earlier replies of a long pipeline.
+    waiters.modify(waiters.startIndex) { (waiter: inout Waiter) in
+      waiter.replies.append(value)
+      waiter.repliesDue -= 1
+    }
     guard waiters[waiters.startIndex].repliesDue == 0 else { return }
     let waiter = waiters.removeFirst()
     waiter.timer?.cancel()
