@@ -152,10 +152,19 @@ let package = Package(
         nioTLS,
       ],
       swiftSettings: strict),
+    // `holdfast cluster migrate`: copies a master's data to a cluster.
+    .target(
+      name: "Migration",
+      dependencies: [
+        "Failover", "Gateway", "Proxy", "RESP", "Resolver", "SentinelMonitor", "Sessions",
+        "Settings", "Wording", nioTLS,
+      ],
+      swiftSettings: strict),
     .executableTarget(
       name: "holdfast",
       dependencies: [
-        "Doctor", "Failover", "Platform", "RESP", "RESPBlockingClient", "Setup", "Wording",
+        "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient", "Setup",
+        "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),
@@ -280,7 +289,8 @@ let package = Package(
     .testTarget(
       name: "OperatorTests",
       dependencies: [
-        "Doctor", "Failover", "holdfast", "RESP", "Settings", "Setup", "TestSupport", "Wording",
+        "Doctor", "Failover", "holdfast", "Migration", "RESP", "Sessions", "Settings", "Setup",
+        "TestSupport", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),

@@ -34,7 +34,7 @@ struct ConnectionError: Error {
 
 /// A request-reply connection that closes at its first timeout.
 struct RESPConnection: Sendable {
-  private static let limits = ScanLimits(
+  static let monitorLimits = ScanLimits(
     bulkBytesMax: 1 << 20, elementsMax: 65_536, frameBytesMax: 4 << 20, lineBytesMax: 4096)
   private static let waitingMax = 8
 
@@ -49,6 +49,7 @@ struct RESPConnection: Sendable {
   static func connect(
     to address: NodeAddress, tls: TLS?, names: NameResolver, timeoutMilliseconds: Int64,
     group: any EventLoopGroup, endpoint: SocketAddress? = nil,
+    limits: ScanLimits = RESPConnection.monitorLimits,
     onPush: (@Sendable (RESPValue) -> Bool)? = nil,
     onClose: @escaping @Sendable () -> Void = {},
     verify: (
@@ -110,14 +111,21 @@ struct RESPConnection: Sendable {
   func ask(
     _ commands: [[String]], timeoutMilliseconds: Int64
   ) async throws(ConnectionError) -> [RESPValue] {
-    let hasPassword = commands.contains { $0.first == "AUTH" }
+    try await ask(
+      encoded: Self.request(commands), replyCount: commands.count,
+      hasPassword: commands.contains { $0.first == "AUTH" },
+      timeoutMilliseconds: timeoutMilliseconds)
+  }
+
+  func ask(
+    encoded request: [UInt8], replyCount: Int, hasPassword: Bool, timeoutMilliseconds: Int64
+  ) async throws(ConnectionError) -> [RESPValue] {
     func redacted(_ reply: RESPValue) -> RESPValue {
       hasPassword ? Redaction.loginReply(reply, command: "AUTH") : reply
     }
     do {
       let replies = try await withTaskCancellationHandler {
-        try await client.ask(
-          Self.request(commands), replies: commands.count, timeoutMilliseconds: timeoutMilliseconds)
+        try await client.ask(request, replies: replyCount, timeoutMilliseconds: timeoutMilliseconds)
       } onCancel: {
         client.close()
       }

@@ -345,13 +345,13 @@ _holdfast_cluster() {
     unset 'unparsed_words[0]'
     unparsed_words=("${unparsed_words[@]}")
     case "${subcommand}" in
-    accept)
+    accept|migrate)
         # Offer subcommand argument completions
         "_holdfast_cluster_${subcommand}"
         ;;
     *)
         # Offer subcommand completions
-        COMPREPLY+=($(compgen -W 'accept' -- "${cur}"))
+        COMPREPLY+=($(compgen -W 'accept migrate' -- "${cur}"))
         ;;
     esac
 }
@@ -371,6 +371,32 @@ _holdfast_cluster_accept() {
         ;;
     '--password-file')
         __holdfast_add_completions -f
+        return
+        ;;
+    esac
+}
+
+_holdfast_cluster_migrate() {
+    repeating_flags=()
+    non_repeating_flags=(--dry-run --version -h --help)
+    repeating_options=(--cluster-set)
+    non_repeating_options=(--config --cluster-password-file --cluster-username)
+    __holdfast_offer_flags_options -1
+
+    # Offer option value completions
+    case "${prev}" in
+    '--config')
+        __holdfast_add_completions -f
+        return
+        ;;
+    '--cluster-password-file')
+        __holdfast_add_completions -f
+        return
+        ;;
+    '--cluster-username')
+        return
+        ;;
+    '--cluster-set')
         return
         ;;
     esac

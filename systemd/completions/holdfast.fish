@@ -40,6 +40,8 @@ function __holdfast_parse_tokens -S
             switch $unparsed_tokens[1]
             case 'accept'
                 __holdfast_parse_subcommand 0 'yes' 'socket=' 'password-file=' 'version' 'h/help'
+            case 'migrate'
+                __holdfast_parse_subcommand -r 1 'dry-run' 'config=' 'cluster-password-file=' 'cluster-username=' 'cluster-set=+' 'version' 'h/help'
             end
         case 'doctor'
             __holdfast_parse_subcommand 0 'json' 'socket=' 'password-file=' 'version' 'h/help'
@@ -149,7 +151,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'init' -d 'Write a configuration file for your Redis deployment.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'config' -d 'Check a configuration file or show active settings.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'reload' -d 'Reload the configuration and show what changed.'
-complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'cluster' -d 'Choose the cluster that this host uses.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'cluster' -d 'Migrate to a cluster, or choose the one that this host uses.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'doctor' -d 'Check the deployment and recommend fixes.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'version' -d 'Print the version of this command.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'status' -d 'Show the master, sentinels, replicas and traffic.'
@@ -208,11 +210,19 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast cluster" -eq 1' -fa 'accept' -d 'Switch this host to a rebuilt or new cluster.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast cluster" -eq 1' -fa 'migrate' -d 'Copy all data from the current master to a cluster.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster accept" yes' -l 'yes' -d 'Do not ask for confirmation.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster accept" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster accept" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster accept" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster accept" h help' -s 'h' -l 'help' -d 'Show help information.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster migrate" dry-run' -l 'dry-run' -d 'Report what would be copied and what prevents it. Safe while apps run.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster migrate" config' -l 'config' -d 'The configuration that names the source. (default: the daemon\'s)' -rF
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster migrate" cluster-password-file' -l 'cluster-password-file' -d 'A file with the cluster\'s password. (default: the configured login)' -rF
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster migrate" cluster-username' -l 'cluster-username' -d 'The ACL user for the cluster.' -rfka ''
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster migrate"' -l 'cluster-set' -d 'Override redis.addressMap or a redis.tls.* setting for the cluster. Can be repeated.' -rfka ''
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster migrate" version' -l 'version' -d 'Show the version.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast cluster migrate" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast doctor" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast doctor" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast doctor" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF

@@ -56,7 +56,7 @@ _holdfast() {
             'init:Write a configuration file for your Redis deployment.'
             'config:Check a configuration file or show active settings.'
             'reload:Reload the configuration and show what changed.'
-            'cluster:Choose the cluster that this host uses.'
+            'cluster:Migrate to a cluster, or choose the one that this host uses.'
             'doctor:Check the deployment and recommend fixes.'
             'version:Print the version of this command.'
             'status:Show the master, sentinels, replicas and traffic.'
@@ -202,12 +202,13 @@ _holdfast_cluster() {
     command)
         local -ar subcommands=(
             'accept:Switch this host to a rebuilt or new cluster.'
+            'migrate:Copy all data from the current master to a cluster.'
         )
         _describe -V subcommand subcommands && ret=0
         ;;
     arg)
         case "${words[1]}" in
-        accept)
+        accept|migrate)
             "_holdfast_cluster_${words[1]}" && ret=0
             ;;
         esac
@@ -223,6 +224,23 @@ _holdfast_cluster_accept() {
         '--yes[Do not ask for confirmation.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_cluster_migrate() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '*:address:'
+        '--dry-run[Report what would be copied and what prevents it. Safe while apps run.]'
+        '--config[The configuration that names the source. (default\: the daemon'\''s)]:path:_files'
+        '--cluster-password-file[A file with the cluster'\''s password. (default\: the configured login)]:path:_files'
+        '--cluster-username[The ACL user for the cluster.]:name:'
+        '*--cluster-set[Override redis.addressMap or a redis.tls.* setting for the cluster. Can be repeated.]:key=value:'
         '--version[Show the version.]'
         '(-h --help)'{-h,--help}'[Show help information.]'
     )

@@ -197,7 +197,7 @@ enum UserScript {
     """)
 
   /// No browser keeps a cookie for longer than 400 days (RFC 6265bis).
-  private static let attachedMilliseconds = 400 * 86_400_000
+  static let attachedMilliseconds = 400 * 86_400_000
 
   /// Adds the entry `ARGV[1]` to a user's attached keys, whose limit is `ARGV[2]`. The entry stays
   /// while its key exists, however that key's expiry slides. Returns the excess and the oldest

@@ -5,7 +5,8 @@ import Wording
 
 struct Cluster: ParsableCommand {
   static let configuration = CommandConfiguration(
-    abstract: "Choose the cluster that this host uses.", subcommands: [Accept.self])
+    abstract: "Migrate to a cluster, or choose the one that this host uses.",
+    subcommands: [Accept.self, Migrate.self])
 
   struct Accept: ParsableCommand {
     static let configuration = CommandConfiguration(

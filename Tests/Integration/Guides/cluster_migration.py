@@ -2,12 +2,14 @@
 """Follows the guide for moving from Sentinel to a cluster on real servers, and checks the result through holdfastd.
 
 Every block runs as written, with local addresses and paths. Only `systemctl` is replaced, by starting and stopping the
-daemon directly.
+daemon directly. Holdfast logs in as the user of the example files.
 """
+import contextlib
 import os
 import re
 import signal
 import subprocess
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import resp
@@ -15,15 +17,22 @@ import topology
 from topology import HOST, ask, wait_until
 
 PAGE = "Sources/Documentation/guides/cluster-migration.md"
-LANGUAGES = ["sh", "lua", "sh", "sh", "sh", "sh", "sh", "yaml", "sh", "sh"]
+LANGUAGES = ["sh", "sh", "sh", "sh", "sh", "yaml", "sh", "sh", "sh"]
 COMMAND_SECONDS = 60
-# MIGRATE sends the remaining TTL, so an expiry moves by the time that the key is in transit.
+# RESTORE gets the remaining TTL, so an expiry moves by the time that the key is in transit.
 DRIFT_MILLISECONDS = 20_000
-SETTINGS = 'rewrites:\n  tombstonePrefixes: ["app:"]\n  tombstoneSeconds: 600\nsessions:\n  prefix: "hf-1:"\n'
+SETTINGS = ('rewrites:\n  tombstonePrefixes: ["app:"]\n  tombstoneSeconds: 600\nsessions:\n  prefix: "hf-1:"\n'
+            "  confirmationMilliseconds: 5000\n"
+            "redis:\n  username: holdfast\n  passwordFile: FOLDER/redis.password\n")
+ADMIN_PASSWORD = "admin-secret"
+SESSION_ID = "0123456789abcdefghij"
+LIBRARY = "#!lua name=shop\nredis.register_function('answer', function() return 42 end)"
 # Enough names to use every bit of a slot number, and each form of hash tag.
 DELETED = [f"app:deleted{number}" for number in range(40)] + ["app:{tag}x", "app:{}{x}", "app:}{é", "app:{{x}}"]
 # Apps' keys by database. The last two are named like Holdfast's own.
-PLAIN = [(0, "cart"), (2, "cache"), (15, b"binary \xff\n"), (1, "hf-1:user:app:keys"), (2, "hf-1:user:app:about")]
+PLAIN = [(0, "cart"), (2, "cache"), (15, b"binary \xff\0\n"), (1, "hf-1:user:app:keys"), (2, "hf-1:user:ann:about")]
+# Several batches, and a value that exceeds one.
+BULK = {b"large": bytes(range(256)) * 40_000, **{b"bulk:%d" % number: b"%d" % number * 100 for number in range(2000)}}
 # The user, the database and the key.
 ATTACHED = [("ann", 0, "app:ann0"), ("ann", 2, "app:ann2"), ("{bob}", 1, "app:bob"), ("a:b", 2, "app:ab")]
 
@@ -37,38 +46,57 @@ def expect(what: str, actual: object, expected: object) -> None:
         raise Failure(f"{what}: expected {expected!r}, got {actual!r}")
 
 
+def example_rules() -> list[str]:
+    """The ACL of Holdfast's user in the example files."""
+    def find(name: str, pattern: str) -> list[str]:
+        with open(os.path.join(topology.PROJECT, "config", name), encoding="utf-8") as file:
+            return re.findall(pattern, file.read(), re.MULTILINE)[0].split()
+    return find("redis.conf.example", "^#user holdfast (.*)") + find("redis-cluster.conf.example", r"(\+asking .*)")
+
+
+def info(port: int, field: str) -> str:
+    return re.findall(rf"(?m)^{field}:(\S*)", ask((HOST, port), "INFO").decode())[0]
+
+
 class Site:
-    """A Sentinel deployment, an empty cluster, and one host's daemon."""
+    """A Sentinel deployment, an empty cluster whose first master has a replica, and one host's daemon."""
 
     def __init__(self, lab: topology.Topology) -> None:
         self.lab = lab
         self.daemon: subprocess.Popen[bytes] | None = None
-        self.nodes = self.start_cluster()
+        self.servers: dict[int, subprocess.Popen[bytes]] = {}
+        *self.nodes, self.replica = self.start_cluster()
+        # The only failover is the one that the test asks for.
+        lab.down_after_milliseconds = 60_000
         lab.start_replicated()
-        self.master = (HOST, lab.master_port)
+        first = ask((HOST, self.nodes[0]), "CLUSTER", "MYID")
+        wait_until("a replica", lambda: ask((HOST, self.replica), "CLUSTER", "REPLICATE", first))
         wait_until("a cluster", lambda: all(
             b"cluster_state:ok" in ask((HOST, port), "CLUSTER", "INFO") for port in self.nodes))
-        os.mkdir(self.path("bin"))
+        wait_until("a synchronized replica", lambda: "state=online" in str(ask((HOST, self.nodes[0]), "INFO")))
+        for port in [*lab.ports, *self.servers]:
+            ask((HOST, port), "ACL", "SETUSER", "holdfast", *example_rules())
+        for port in self.servers:
+            ask((HOST, port), "ACL", "SETUSER", "admin", "on", f">{ADMIN_PASSWORD}", "~*", "+@all")
         os.mkdir(self.path("state"), 0o700)
-        os.symlink(os.path.abspath(topology.server_program()), self.path("bin/redis-server"))
         self.program = os.path.abspath(topology.holdfastd_program())
         self.environment = {
-            **topology.without_server_variable(os.environ), "HOLDFAST_SOCKET": lab.socket, "TMPDIR": lab.folder,
-            "PATH": os.pathsep.join([self.path("bin"), os.path.dirname(self.program), os.environ["PATH"]])}
-        self.names = {
-            "10.0.0.1:6379": f"{HOST}:{lab.master_port}", "PORT=6399": f"PORT={lab.free_port()}",
-            "PREFIX=''": "PREFIX='hf-1:'", "/var/lib/holdfast": self.path("state"), "sudo ": "",
-            **{f"10.0.1.{number}:6379": f"{HOST}:{port}" for number, port in enumerate(self.nodes, 1)}}
+            **topology.without_server_variable(os.environ), "HOLDFAST_SOCKET": lab.socket,
+            "PATH": os.pathsep.join([os.path.dirname(self.program), os.environ["PATH"]])}
+        self.save("redis.password", "CHANGE-ME")
+        self.save("admin.password", ADMIN_PASSWORD)
 
     def start_cluster(self) -> list[int]:
-        buses = {self.lab.free_port(): self.lab.free_port() for _ in range(3)}
+        buses = {self.lab.free_port(): self.lab.free_port() for _ in range(4)}
         for number, (port, bus) in enumerate(buses.items()):
-            self.lab.run(f"node{number}", topology.server_program(), [
+            self.servers[port] = self.lab.run(f"node{number}", topology.server_program(), [
                 "redis-server", "--bind", HOST, "--port", str(port), "--save", "", "--cluster-enabled", "yes",
-                "--cluster-port", str(bus), "--cluster-config-file", f"nodes{number}.conf"])
+                "--cluster-port", str(bus), "--cluster-config-file", f"nodes{number}.conf",
+                "--dbfilename", f"node{number}.rdb", "--repl-diskless-sync-delay", "0"])
             wait_until("a cluster node", lambda port=port: ask((HOST, port), "PING"))
             ask((HOST, port), "CLUSTER", "SET-CONFIG-EPOCH", number + 1)
-            ask((HOST, port), "CLUSTER", "ADDSLOTS", *range(number * 16384 // 3, (number + 1) * 16384 // 3))
+            if number < 3:
+                ask((HOST, port), "CLUSTER", "ADDSLOTS", *range(number * 16384 // 3, (number + 1) * 16384 // 3))
             for other in list(buses)[:number]:
                 ask((HOST, port), "CLUSTER", "MEET", HOST, other, buses[other])
         return list(buses)
@@ -77,7 +105,11 @@ class Site:
         return os.path.join(self.lab.folder, name)
 
     def local(self, text: str) -> str:
-        for name, value in self.names.items():
+        names = {
+            "10.0.0.1:6379": f"{HOST}:{self.lab.master_port}", "/var/lib/holdfast": self.path("state"), "sudo ": "",
+            "FOLDER": self.lab.folder, "cluster migrate": "cluster migrate --config source.yaml",
+            **{f"10.0.1.{number}:6379": f"{HOST}:{port}" for number, port in enumerate(self.nodes, 1)}}
+        for name, value in names.items():
             text = text.replace(name, value)
         expect("example addresses without a local one", re.findall(r"\b10\.\d+\.\d+\.\d+", text), [])
         return text
@@ -88,8 +120,9 @@ class Site:
 
     def configure(self, section: str = "") -> None:
         seeds = ", ".join(f"{HOST}:{port}" for port in self.lab.sentinels)
-        section = section or f"sentinel:\n  addresses: [{seeds}]\n  master: {topology.MASTER_NAME}\n"
-        self.save("holdfastd.yaml", section + SETTINGS)
+        sentinel = f"sentinel:\n  addresses: [{seeds}]\n  master: {topology.MASTER_NAME}\n"
+        self.save("source.yaml", sentinel + SETTINGS)
+        self.save("holdfastd.yaml", (section or sentinel) + SETTINGS)
 
     def start(self) -> None:
         self.daemon = self.lab.run(
@@ -103,16 +136,10 @@ class Site:
             expect("holdfastd's exit status", self.daemon.wait(COMMAND_SECONDS), 0)
 
     def shell(self, command: str) -> tuple[int, str]:
-        with subprocess.Popen(["bash", "-c", command], cwd=self.lab.folder, env=self.environment, text=True,
-                              errors="replace", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, start_new_session=True) as process:
-            try:
-                output = process.communicate(timeout=COMMAND_SECONDS)[0]
-            except BaseException:
-                # The group includes the guide's temporary Redis.
-                os.killpg(process.pid, signal.SIGKILL)
-                raise
-        return process.returncode, output
+        done = subprocess.run(["bash", "-c", command], cwd=self.lab.folder, env=self.environment, text=True,
+                              errors="replace", input=ADMIN_PASSWORD + "\n", stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, timeout=COMMAND_SECONDS, check=False)
+        return done.returncode, done.stdout
 
     def follow(self, block: str) -> str:
         """Runs a block's commands, which must succeed, and returns the output of the last one."""
@@ -125,13 +152,42 @@ class Site:
             expect(f"the exit status of `{command}`, which printed {output!r}", status, 0)
         return output
 
-    def expect_refusal(self, reason: str) -> None:
-        status, output = self.shell("sh copy.sh")
-        expect(f"a refusal with '{reason}' in {output!r}", status != 0 and reason in output, True)
+    @contextlib.contextmanager
+    def unchanged(self, *ports: int) -> Iterator[None]:
+        before = [info(port, "rdb_changes_since_last_save") for port in ports]
+        yield
+        expect("the number of changes", [info(port, "rdb_changes_since_last_save") for port in ports], before)
+
+    def expect_refusal(self, command: str, *reasons: str, status: int = 1) -> None:
+        """The command must fail with these texts, without a change to the cluster and without revealing a secret."""
+        with self.unchanged(*self.nodes):
+            actual, output = self.shell(self.local(command))
+        expect(f"the exit status after {output!r}", actual, status)
+        expect(f"reasons missing in {output!r}", [reason for reason in reasons if reason not in output], [])
+        expect(f"a secret in {output!r}", SESSION_ID[:8] in output or ADMIN_PASSWORD in output, False)
+
+    def hold(self, command: str, meanwhile: Callable[[subprocess.Popen[bytes]], object]) -> tuple[int, str]:
+        """Runs a copy that cannot finish before `meanwhile` has, because the cluster's replica is frozen."""
+        self.save("copy.log", "")
+        self.servers[self.replica].send_signal(signal.SIGSTOP)
+        try:
+            process = self.lab.run("copy", "bash", ["bash", "-c", f"exec {self.local(command)}"], env=self.environment)
+            meanwhile(process)
+        finally:
+            self.servers[self.replica].send_signal(signal.SIGCONT)
+        return process.wait(COMMAND_SECONDS), self.lab.log_of("copy", 100)
+
+    def wait_for_copy(self) -> None:
+        wait_until("a copy that waits for the replica", lambda: info(self.nodes[0], "blocked_clients") == "1",
+                   COMMAND_SECONDS)
+
+    def cluster_keys(self) -> set[bytes]:
+        return {key for port in self.nodes for key in ask((HOST, port), "KEYS", "*")}
 
     def call(self, *command: object, database: int = 0, direct: bool = False) -> Any:
         """Sends a command through holdfastd, or directly to the old master. Returns the text of an error."""
-        with resp.Connection(self.master if direct else self.lab.socket, COMMAND_SECONDS, database) as connection:
+        address = (HOST, self.lab.master_port) if direct else self.lab.socket
+        with resp.Connection(address, COMMAND_SECONDS, database) as connection:
             reply = connection.pipeline([command])[0]
         return str(reply) if isinstance(reply, resp.ErrorReply) else reply
 
@@ -170,6 +226,8 @@ class Data:
             call("ZADD", index, 2**42, f"k2:{key}", database=1, direct=True)
         for key in DELETED:
             call("DEL", key, database=2)
+        call("MSET", *(part for pair in BULK.items() for part in pair), database=4, direct=True)
+        expect("FUNCTION LOAD", call("FUNCTION", "LOAD", LIBRARY, direct=True), b"shop")
 
     def create(self, data: str, *options: object) -> bytes:
         return self.call("SESSION.CREATE", data, *options)[0]
@@ -226,6 +284,11 @@ class Data:
             expect(what, reply, self.before[what])
         for database, key in PLAIN:
             expect(f"the key {key!r}", call("GET", key, database=database), b"plain")
+        expect("a function", call("FCALL", "answer", 1, "cart"), 42)
+        small = list(BULK)[1:]
+        expect("the bulk keys are equal", call("MGET", *small) == [BULK[key] for key in small], True)
+        expect("the large value", [call("STRLEN", "large"), call("GETRANGE", "large", -300, -1)],
+               [len(BULK[b"large"]), BULK[b"large"][-300:]])
         for key in DELETED:
             call("SET", key, "late", "EX", 600, database=2)
             expect(f"a late write to {key}", call("GET", key, database=2), None)
@@ -246,45 +309,138 @@ class Data:
         expect("sessions after LOGOUTALL *", [call("SESSION.GET", each) for each in self.live], [None] * len(self.live))
 
 
+def check_conflicts(site: Site, dry_run: str, copy: str, list_shared: str) -> None:
+    conflicts = [(3, "cart"), (0, f"sess:{SESSION_ID}"), (3, f"sess:{SESSION_ID}"), (0, "hf-1:user:{a:b}:keys"),
+                 (1, "hf-1:user:{}x}:epoch")]
+    for database, key in conflicts:
+        site.call("SET", key, "x", database=database, direct=True)
+    for command in (dry_run, copy):
+        site.expect_refusal(command, "databases 0 and 3: 1 key named 'cart'", "databases 0 and 3: 1 key named 'sess:*'",
+                            "databases 0 and 1: 1 key named 'hf-1:user:a:b:*'", "begins with }")
+    expect("the shared keys", site.follow(list_shared).split(), ["cart", f"sess:{SESSION_ID}"])
+    for database, key in conflicts:
+        site.call("DEL", key, database=database, direct=True)
+
+
+def check_refusals(site: Site, copy: str, empty: str) -> None:
+    site.expect_refusal(f"HOLDFAST_SESSIONS_PREFIX=other {copy}", "key format 2")
+    site.expect_refusal(f"{copy} --config missing.yaml", "missing.yaml", status=78)
+    site.expect_refusal(f"{copy} --cluster-set redis.unknown=1", "--cluster-set expects", status=64)
+    site.expect_refusal(copy.replace("10.0.1.1:6379", f"redis://:{ADMIN_PASSWORD}@10.0.1.1:6379"), status=64)
+    site.expect_refusal(copy.replace("admin.password", "redis.password"), "WRONGPASS", "--cluster-password-file")
+    # The key "b" is in the first master's slots.
+    ask((HOST, site.nodes[0]), "SET", "b", "foreign")
+    ask((HOST, site.nodes[1]), "FUNCTION", "LOAD", LIBRARY.replace("42", "43"))
+    site.expect_refusal(copy, "holds keys that no recent migration wrote", "different function library 'shop'")
+    ask((HOST, site.nodes[1]), "FUNCTION", "DELETE", "shop")
+    site.follow(empty)
+
+
+def check_interruptions(site: Site, copy: str) -> None:
+    """Each run starts from what the one before has left."""
+    def kill(process: subprocess.Popen[bytes]) -> None:
+        wait_until("a first key", lambda: len(site.cluster_keys()) > len(site.nodes), COMMAND_SECONDS)
+        process.kill()
+    expect("an interrupted copy", site.hold(copy, kill)[0], -signal.SIGKILL)
+
+    def write(_: object) -> None:
+        site.wait_for_copy()
+        site.call("EVAL", "redis.call('SET', KEYS[1], 'x', 'EX', 600)", 1, "expiring", direct=True)
+    status, output = site.hold(copy, write)
+    expect(f"a write during the copy, which printed {output!r}", (status, "being written to" in output), (1, True))
+
+    def expire(_: object) -> None:
+        site.wait_for_copy()
+        wait_until("an expiry", lambda: not site.call("EXISTS", "expiring", direct=True))
+        wait_until("progress", lambda: re.search(r"(?m)^[A-Z][ -~]+\.\.\. \(\d+ s\)$", site.lab.log_of("copy", 100)))
+    site.call("PEXPIRE", "expiring", 1500, direct=True)
+    status, output = site.hold(copy, expire)
+    expect(f"an expiry during the copy, which printed {output!r}", status, 0)
+
+
+def check_other_source(site: Site, copy: str) -> None:
+    """A single Redis with TLS must not replace the copy of another source."""
+    tls = topology.TLS(site.lab.free_port(), site.lab.folder)
+    site.lab.run("other", topology.server_program(), [
+        "redis-server", "--bind", HOST, "--port", "0", "--unixsocket", "other.sock", "--dbfilename", "other.rdb",
+        "--save", "", "--tls-port", str(tls.port), "--tls-cert-file", tls.certificate, "--tls-key-file", tls.key,
+        "--tls-auth-clients", "no"])
+    wait_until("another Redis", lambda: ask(site.path("other.sock"), "PING"))
+    site.save("other.yaml", f"redis:\n  address: {HOST}:{tls.port}\n  tls:\n    enabled: true\n"
+              f"    caFile: {tls.certificate}\n")
+    site.expect_refusal(f"{copy} --config other.yaml --cluster-set redis.tls.enabled=false", "another source")
+
+
+def check_failover(site: Site, copy: str) -> None:
+    def fail_over(_: object) -> None:
+        site.wait_for_copy()
+        site.lab.command_failover()
+        site.lab.adopt_new_master()
+        wait_until("the end of the failover", lambda: not any(
+            "failover_in_progress" in str(ask((HOST, port), "SENTINEL", "MASTERS")) for port in site.lab.sentinels))
+    status, output = site.hold(copy, fail_over)
+    expect(f"a failover during the copy, which printed {output!r}", (status, "failed over" in output), (1, True))
+
+
 def migrate(site: Site, blocks: list[str]) -> None:
-    script, lua, upgrade, rehearse, empty, stop, copy, section, start, roll_back = blocks
-    site.save("copy.sh", script)
-    site.save("convert.lua", lua)
+    upgrade, dry_run, list_shared, stop, reject_and_copy, section, start, empty, roll_back = blocks
+    dry_run, copy = dry_run.strip(), reject_and_copy.splitlines()[-1]
     site.configure()
     site.start()
     site.follow(upgrade)
     data = Data(site)
 
-    site.follow(rehearse)
-    site.expect_refusal("not empty")
-    for key, database, reason in [("cart", 3, "collides"), ("hf-1:user:{}x}:epoch", 1, "begins with }"),
-                                  ("zero\0byte", 0, "not copied")]:
-        site.follow(empty)
-        site.call("SET", key, "x", database=database, direct=True)
-        site.expect_refusal(reason)
-        site.call("DEL", key, database=database, direct=True)
-
-    def move() -> None:
-        site.follow(empty)
+    def stop_daemon() -> None:
         site.wait_for_confirmations()
         expect("the denials file", site.follow(stop), "holdfast-denials 2\n")
-        expect("the copy is reported as complete", "The copy is complete." in site.follow(copy), True)
-        expect("a write to the old master", site.call("SET", "late", 1, direct=True)[:10], "NOREPLICAS")
-        site.configure(section)
-        site.follow(start)
 
-    move()
+    def follow_copy() -> None:
+        with site.unchanged(site.lab.master_port):
+            expect("the copy is reported as complete", "The copy is complete" in site.follow(reject_and_copy), True)
+        expect("a write to the old master", site.call("SET", "late", 1, direct=True)[:10], "NOREPLICAS")
+        expect("the replica's bulk keys", *(set(ask((HOST, port), "KEYS", "bulk:*"))
+                                            for port in (site.replica, site.nodes[0])))
+
+    with site.unchanged(*site.nodes):
+        output = site.follow(dry_run)
+    expect(f"the count in {output!r}", f"database 4: {len(BULK)} keys" in output, True)
+    site.expect_refusal(dry_run.split(" --cluster-username")[0], "rejected RESTORE", "--cluster-username")
+    site.expect_refusal(copy, "holdfastd is connected to the source")
+    stop_daemon()
+    check_conflicts(site, dry_run, copy, list_shared)
+    check_refusals(site, copy, empty)
+    check_interruptions(site, copy)
+    check_other_source(site, copy)
+
+    # A cluster that apps have used is protected, even if they only deleted a key.
+    site.configure(section)
+    site.follow(start)
+    status, output = site.shell(site.local(copy))
+    expect(f"a cluster in use, which printed {output!r}", (status, "connected to the cluster" in output), (1, True))
+    expect("DEL", site.call("DEL", "cart"), 1)
     site.stop()
+    site.expect_refusal(copy, "has been written to")
+    site.follow(empty)
+
+    site.call("SET", "deleted between copies", "x", direct=True)
+    follow_copy()
     site.configure()
     site.follow(roll_back)
+    site.call("DEL", "deleted between copies")
     data.destroy_one()
     data.record()
     for session in data.live:
         expect("a session after the rollback", bool(site.call("SESSION.GET", session, "NOTOUCH")), True)
 
-    move()
+    stop_daemon()
+    check_failover(site, copy)
+    follow_copy()
+    expect("a key that was deleted between copies", b"deleted between copies" in site.cluster_keys(), False)
+    site.configure(section)
+    site.follow(start)
     # Nothing can come from the old deployment.
-    site.lab.kill_master()
+    for process in site.lab.ports.values():
+        process.kill()
     data.check_move()
 
 

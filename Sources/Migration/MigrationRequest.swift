@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Gateway
+import NIOSSL
+import Proxy
+import RESP
+import Resolver
+import SentinelMonitor
+import Sessions
+import Settings
+
+/// The options of `holdfast cluster migrate`.
+package struct MigrationRequest: Sendable {
+  /// Nodes of the cluster, as the operator wrote them.
+  package var addresses: [String]
+  /// The configuration that names the source; nil for the default file.
+  package var configurationFile: String?
+  package var environment: [String: String] = [:]
+  /// The login for the cluster. Without a password file, the configured one is used.
+  package var username: String?
+  package var passwordFile: String?
+  /// Settings that are different for the cluster, such as `redis.tls.caFile`.
+  package var overrides: [(key: String, value: String)] = []
+  package var isDryRun = false
+
+  package init(addresses: [String]) { self.addresses = addresses }
+}
+
+/// How to reach the source and the cluster.
+struct Endpoints {
+  enum Master {
+    case fixed(NodeAddress)
+    case monitored(name: String, sentinels: [NodeAddress], ServerProbe)
+  }
+
+  let master: Master
+  let source: ServerProbe
+  let keyNames: ClusterKeyNames
+  let seeds: [NodeAddress]
+  let cluster: ServerProbe
+  let clusterUsesTLS: Bool
+
+  init(_ request: MigrationRequest) throws {
+    let list = request.addresses.joined(separator: ",")
+    // The error does not quote the list, because a URL may contain a password.
+    guard !list.contains("@"), let parsed = Draft.settings(key: "cluster.addresses", value: list),
+      parsed.cluster.isEnabled
+    else { throw MigrationError("Give each node of the cluster as host:port.", kind: .usage) }
+    seeds = parsed.cluster.addresses
+
+    let settings = try Self.load(request)
+    guard !settings.cluster.isEnabled else {
+      throw MigrationError(
+        "The configuration already names a cluster. Pass one that names the source with --config.")
+    }
+    let sessions = settings.gateway.proxy.sessions
+    keyNames = ClusterKeyNames(prefix: sessions.prefix, database: Int(sessions.database))
+    let (redis, sentinel) = (settings.redis, settings.sentinel)
+    let login = try Self.login(redis.username, redis.passwordFile, "redis.passwordFile")
+    source = try Self.probe(login, redis.tls, redis.addressMap)
+    if let address = redis.address {
+      master = .fixed(address)
+    } else {
+      let login = try Self.login(sentinel.username, sentinel.passwordFile, "sentinel.passwordFile")
+      let probe = try Self.probe(login, sentinel.tls, redis.addressMap)
+      master = .monitored(name: sentinel.master, sentinels: sentinel.addresses, probe)
+    }
+
+    var target = redis
+    for (key, value) in request.overrides { try Self.override(key, with: value, in: &target) }
+    let clusterLogin =
+      try Self.login(request.username, request.passwordFile, "--cluster-password-file")
+    cluster = try Self.probe(clusterLogin ?? login, target.tls, target.addressMap)
+    clusterUsesTLS = target.tls.enabled
+  }
+
+  /// The result is not validated as a whole, because the source's other settings need not suit it.
+  private static func override(
+    _ key: String, with value: String, in redis: inout Settings.Redis
+  ) throws {
+    switch (key, Draft.settings(key: key, value: value)?.redis) {
+    case ("redis.addressMap", let given?): redis.addressMap = given.addressMap
+    case ("redis.tls.enabled", let given?): redis.tls.enabled = given.tls.enabled
+    case ("redis.tls.caFile", let given?): redis.tls.caFile = given.tls.caFile
+    case ("redis.tls.certificateFile", let given?):
+      redis.tls.certificateFile = given.tls.certificateFile
+    case ("redis.tls.keyFile", let given?): redis.tls.keyFile = given.tls.keyFile
+    case ("redis.tls.serverName", let given?): redis.tls.serverName = given.tls.serverName
+    case ("redis.tls.verify", let given?): redis.tls.verify = given.tls.verify
+    default:
+      throw MigrationError(
+        "--cluster-set expects KEY=VALUE, with a valid value for redis.addressMap or a "
+          + "redis.tls.* setting.", kind: .usage)
+    }
+  }
+
+  private static func load(_ request: MigrationRequest) throws -> Settings {
+    var environment = request.environment
+    // The packaged units, which read these files, pass their credentials to the daemon from here.
+    if (request.configurationFile ?? Settings.defaultFile).hasPrefix("/etc/holdfast/") {
+      environment.merge(["CREDENTIALS_DIRECTORY": "/etc/credstore"]) { given, _ in given }
+    }
+    do throws(SettingsError) {
+      return try Settings.load(file: request.configurationFile, environment: environment, flags: [])
+    } catch {
+      throw MigrationError(error.description, kind: .configuration)
+    }
+  }
+
+  private static func login(_ user: String?, _ file: String?, _ origin: String) throws
+    -> Credentials?
+  {
+    guard let file else { return nil }
+    do throws(SecretFileError) {
+      return Credentials(username: user, password: try SecretFile(file).read())
+    } catch {
+      // The path is not quoted, because people pass the password itself by mistake.
+      throw MigrationError("Cannot use \(origin): \(error.reason).")
+    }
+  }
+
+  private static func probe(
+    _ login: Credentials?, _ tls: Settings.TLS, _ addressMap: [Settings.AddressMapping]
+  ) throws -> ServerProbe {
+    let names = NameResolver()
+    for entry in addressMap {
+      names.map(
+        .init(host: entry.announced.host, port: entry.announced.port),
+        to: .init(host: entry.reachable.host, port: entry.reachable.port))
+    }
+    guard tls.enabled else { return ServerProbe(credentials: login, tls: nil, names: names) }
+    do throws(TLSContext.Failure) {
+      let context = try TLSContext.client(
+        caFile: tls.caFile, certificateFile: tls.certificateFile, keyFile: tls.keyFile,
+        verify: tls.verify)
+      let client = TLS(context: { context }, serverName: tls.serverName)
+      return ServerProbe(credentials: login, tls: client, names: names)
+    } catch {
+      switch error {
+      case .unreadable(let role, let path, let reason), .invalid(let role, let path, let reason):
+        throw MigrationError("Cannot use the TLS \(role.rawValue) \(path): \(reason).")
+      case .keyMismatch:
+        throw MigrationError("The TLS keyFile does not match the certificateFile.")
+      }
+    }
+  }
+}
