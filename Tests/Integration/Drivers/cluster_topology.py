@@ -3,6 +3,7 @@
 import binascii
 import itertools
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
@@ -106,6 +107,18 @@ class ClusterTopology(topology.Topology):
     def backend_options(self) -> list[str]:
         return ["--cluster", self.seeds]
 
+    def environment(self) -> dict[str, str]:
+        """DRIVER_FOLDED tells the clients that all databases have the same keys."""
+        folded = {"DRIVER_FOLDED": "1"} if "cluster.databases=fold" in self.settings else {}
+        return super().environment() | folded
+
+    def master_address(self) -> str:
+        """No single node has all the data, so it is read through holdfastd."""
+        return self.socket
+
+    def history(self) -> str:
+        return self.log_of("holdfastd", 40)
+
     def command_failover(self) -> None:
         ask(self.shards[0].replica, "CLUSTER", "FAILOVER")
 
@@ -133,11 +146,22 @@ class ClusterTopology(topology.Topology):
         if not first.slots_of("session:*"):
             raise RuntimeError("no key matches session:*; update gather_sessions to the daemon's key format")
 
-    def reshard(self) -> None:
-        """Moves every slot that has a key to the next shard."""
-        occupied = [shard.slots_of("*") for shard in self.shards]
+    def gather(self, keys: Iterable[str]) -> None:
+        """Moves the slots of these keys to the first shard, so that a crash affects them."""
+        first, *others = self.shards
+        slots = self._slots(keys)
+        for shard in others:
+            self._move_slots(slots & shard.slots, shard, first)
+
+    def reshard(self, keys: Iterable[str] = ()) -> None:
+        """Moves every slot that has a key to the next shard, and the slots of `keys`, which may not exist."""
+        named = self._slots(keys)
+        occupied = [shard.slots_of("*") | (named & shard.slots) for shard in self.shards]
         for index, slots in enumerate(occupied):
             self._move_slots(slots, self.shards[index], self.shards[(index + 1) % SHARD_COUNT])
+
+    def _slots(self, keys: Iterable[str]) -> set[int]:
+        return {ask(self.shards[0].master, "CLUSTER", "KEYSLOT", key) for key in keys}
 
     def _move_slots(self, slots: set[int], source: Shard, target: Shard) -> None:
         """Migrates key by key, as `redis-cli --cluster reshard` does, and pauses before and after the keys move."""

@@ -2,8 +2,9 @@
 """Runs every client against one holdfastd: a session's work each, then all of them while the master is killed, and then
 while holdfastd is restarted. Each is set as its page in Sources/Documentation/frameworks advises.
 
-    python3 drivers.py [--plain | --table] [--quick] [NAME ...]
+    python3 drivers.py [--plain | --table | --cluster] [--quick] [NAME ...]
 
+--cluster on a Redis Cluster, where the master of one shard is killed
 --plain   against a Redis' own Unix socket, without the kill: shows that the tests themselves are right
 --table   both, and writes what came of it into Sources/Documentation/frameworks/TESTED.md
 --quick   only a few clients from small Debian packages
@@ -33,6 +34,7 @@ from dataclasses import dataclass, field, replace
 import resp
 import table
 import topology
+from cluster_topology import ClusterTopology
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SESSION_SECONDS = 60
@@ -46,6 +48,10 @@ CONNECTION_LOST = re.compile(
     r"EPIPE|ECONNRESET|ECONNREFUSED|Broken pipe|Connection (lost|refused|reset|closed)|closed (the|by)|went away|"
     r"Socket closed|read error on connection|socket error on|Error while (reading|writing)|EOF", re.IGNORECASE)
 LOOPS_AT_ONCE = 12  # What two cores carry; more go in groups, each with its own master to kill.
+# The second is for the caches of Django and Laravel.
+CLUSTER_SETTINGS = ["cluster.databases=fold", "cluster.splitTransactions=true"]
+# cluster_apps.py runs the job queues with their settings for a cluster. The bad input assumes a single master.
+NOT_ON_CLUSTER = ("RQ", "Celery", "bad input")
 
 
 @dataclass
@@ -226,7 +232,7 @@ def under_load(drivers, lab):
             lab.kill_master()
             began = time.monotonic()
             address = lab.wait_for_new_master()
-            print(f"   all sentinels name the new master {time.monotonic() - began:.1f} s after the kill")
+            print(f"   the new master is known {time.monotonic() - began:.1f} s after the kill")
         go_on(drivers, files, dict.fromkeys(files, 0), ROUNDS_MIN)
         if not lab.plain:
             marks = {name: os.path.getsize(path) for name, path in files.items()}
@@ -239,6 +245,8 @@ def under_load(drivers, lab):
             complaint, status = finish(driver, 30)
             if status != 0:
                 driver.failures.append(f"under load: {complaint or f'exit status {status}'}")
+    if isinstance(lab, ClusterTopology):
+        return files, marks, lab.master_address()
     if not lab.plain and (last := lab.wait_for_new_master()) != address:
         print(f"   then they named another one: {address[1]}, now {last[1]}")
         address = last
@@ -353,9 +361,11 @@ def report(driver):
     return result
 
 
-def start_topology(plain, tolerates_stalls=False):
+def start_topology(plain, cluster, tolerates_stalls=False):
     """One whose restart closes connections, as in a container: drivers must find their way back by themselves."""
-    lab = topology.Topology(plain)
+    lab = ClusterTopology() if cluster else topology.Topology(plain)
+    if cluster:
+        lab.settings += CLUSTER_SETTINGS
     lab.keeps_connections = False
     if tolerates_stalls:
         # A client that never reads makes Redis allocate 1 GiB of replies, which can block it for seconds. A failover
@@ -366,12 +376,14 @@ def start_topology(plain, tolerates_stalls=False):
     return lab
 
 
-def through(names, plain, quick):
+def through(names, plain, quick, cluster):
     """Runs the drivers so named against one kind of server; returns them and the words reported about them."""
     drivers = [d for d in (quick_drivers() if quick else all_drivers()) if not (plain and d.needs_holdfastd)
                and (not names or any(n in d.name for n in names))]
+    if cluster:
+        drivers = [d for d in drivers if d.name not in NOT_ON_CLUSTER]
     print(f"== {'Plain Redis' if plain else 'holdfastd'}")
-    lab = start_topology(plain, tolerates_stalls=True)
+    lab = start_topology(plain, cluster, tolerates_stalls=True)
     began = time.monotonic()
     loops = [d for d in drivers if d.loops]
     with ThreadPoolExecutor(4) as pool:
@@ -387,7 +399,7 @@ def through(names, plain, quick):
     for number in range(groups if not ended else 0):
         began = time.monotonic()
         lab.stop()
-        lab = start_topology(plain)
+        lab = start_topology(plain, cluster)
         kill_phase(loops[number::groups], lab)
         print(f"   group {number + 1} of {groups} under load done in {time.monotonic() - began:.1f} s", flush=True)
         ended = ended or lab.ended()
@@ -410,7 +422,7 @@ def main():
         os.environ["HOLDFAST_DRIVERS_TCP"] = "0"  # None of these clients uses TLS.
     try:
         for plain in (True, False) if both else ("--plain" in options,):
-            done[plain], found = through(names, plain, quick)
+            done[plain], found = through(names, plain, quick, "--cluster" in options)
             results += found
     except topology.Missing as missing_program:
         print(f"SKIPPED: {missing_program}")

@@ -102,6 +102,8 @@ install_quick_clients() {
   command -v redis-cli >/dev/null || say "redis-cli is not in PATH: install redis-tools"
 }
 
+install_long_tier_queues() { install_venv "$cache/venv-queues" 'bullmq, dramatiq' bullmq 'dramatiq[redis]'; }
+
 install_all_clients() {
   local modules='redis, hiredis, django, django_redis, flask_session, starsessions, starlette, httpx2, rq, celery'
   want_other_clients

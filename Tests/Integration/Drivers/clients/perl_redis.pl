@@ -33,7 +33,7 @@ sub session {
     my ($client, $key, $value) = (connect_to($socket), "session:$name", "cart=1\r\n\0" . 'x' x 100_000);
     check 'create', $client->setex($key, 60, $value), 'OK';
     check 'read', $client->get($key), $value;
-    check 'on database 1 only', connect_to($socket, 0)->get($key), 'nothing';
+    check 'on database 1 only', connect_to($socket, 0)->get($key), 'nothing' unless $ENV{DRIVER_FOLDED};
     check 'touch', $client->expire($key, 120), 1;
     my $ttl = $client->ttl($key);
     check 'TTL', $ttl > 60 && $ttl <= 120, 1;

@@ -24,7 +24,7 @@ function session(string $socket, string $name): void
     $value = "cart=1\r\n\0" . str_repeat('x', 100000);
     check('create', (string) $client->setex($key, 60, $value), 'OK');
     check('read', $client->get($key), $value);
-    check('on database 1 only', connect($socket, 0)->get($key), null);
+    getenv('DRIVER_FOLDED') || check('on database 1 only', connect($socket, 0)->get($key), null);
     checkBetween('TTL', $client->ttl($key), 1, 60);
     check('touch', $client->expire($key, 120), 1);
     checkBetween('TTL after the touch', $client->ttl($key), 61, 120);

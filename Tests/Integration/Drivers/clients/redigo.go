@@ -68,7 +68,9 @@ func session(socket, name string) {
 	do("create", "OK", "SETEX", key, 60, value)
 	do("read", value, "GET", key)
 	found, err := connect(socket, 0).Do("GET", key)
-	check("on database 1 only", found, err, nil)
+	if os.Getenv("DRIVER_FOLDED") == "" {
+		check("on database 1 only", found, err, nil)
+	}
 	do("touch", 1, "EXPIRE", key, 120)
 	do("write", "OK", "SET", key, "cart=2", "EX", 120)
 	do("read again", "cart=2", "GET", key)

@@ -30,7 +30,7 @@ session() {
   echo "version $(redis-cli --version | cut -d' ' -f2)"
   check create OK SETEX "$key" 60 cart=1
   check read cart=1 GET "$key"
-  check "on database 1 only" "" -n 0 GET "$key"
+  [ -n "${DRIVER_FOLDED:-}" ] || check "on database 1 only" "" -n 0 GET "$key"
   check_between TTL 1 60 TTL "$key"
   check touch 1 EXPIRE "$key" 120
   check_between "TTL after the touch" 61 120 TTL "$key"

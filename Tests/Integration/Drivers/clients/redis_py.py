@@ -61,7 +61,8 @@ def session(socket, name):
         check_password(socket)
     check("create", client.setex(key, 60, value), True)
     check("read", client.get(key), value)
-    check("on database 1 only", connect(socket, 0).get(key), None)
+    if not os.environ.get("DRIVER_FOLDED"):
+        check("on database 1 only", connect(socket, 0).get(key), None)
     common.check_between("TTL", client.ttl(key), 1, 60)
     check("touch", client.expire(key, 120), True)
     common.check_between("TTL after the touch", client.ttl(key), 61, 120)

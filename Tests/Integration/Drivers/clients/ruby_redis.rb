@@ -24,7 +24,7 @@ def session(socket, name)
   value = "cart=1\r\n\0#{'x' * 100_000}"
   check 'create', client.setex(key, 60, value), 'OK'
   check 'read', client.get(key), value
-  check 'on database 1 only', connect(socket, 0).get(key), nil
+  check 'on database 1 only', connect(socket, 0).get(key), nil unless ENV['DRIVER_FOLDED']
   check 'TTL', (1..60).cover?(client.ttl(key)), true
   check 'touch', client.expire(key, 120), true
   check 'TTL after the touch', (61..120).cover?(client.ttl(key)), true
