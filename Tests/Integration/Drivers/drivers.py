@@ -50,8 +50,9 @@ CONNECTION_LOST = re.compile(
 LOOPS_AT_ONCE = 12  # What two cores carry; more go in groups, each with its own master to kill.
 # The second is for the caches of Django and Laravel.
 CLUSTER_SETTINGS = ["cluster.databases=fold", "cluster.splitTransactions=true"]
-# cluster_apps.py runs the job queues with their settings for a cluster. The bad input assumes a single master.
-NOT_ON_CLUSTER = ("RQ", "Celery", "bad input")
+# cluster_apps.py runs the job queues with their settings for a cluster. The bad input assumes a single master, and
+# redis-benchmark's time limit is too short for a debug build that routes by slot.
+NOT_ON_CLUSTER = ("RQ", "Celery", "bad input", "redis-benchmark")
 
 
 @dataclass
