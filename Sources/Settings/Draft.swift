@@ -17,6 +17,15 @@ package enum Draft {
     return reader.problems.isEmpty && reader.sources.isEmpty && reader.implied.isEmpty
   }
 
+  /// A file's `redis.addressMap`, whether or not the rest of the file is complete and valid.
+  package static func addressMap(file: String) -> (map: [Settings.AddressMapping], problem: String?)
+  {
+    var reader = Reader()
+    reader.read(file: file)
+    let problem = reader.problems.first { $0.key == "redis.addressMap" }
+    return (reader.settings.redis.addressMap, problem?.text)
+  }
+
   /// A string as a YAML scalar, quoted if necessary.
   package static func scalar(_ text: String) -> String { Spelling.element(text) }
 }

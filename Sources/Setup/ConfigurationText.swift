@@ -22,6 +22,10 @@ struct ConfigurationText {
     case .single: redis = ["address: \(addresses[0])"]
     }
     if target.database != 0 { redis.append("database: \(target.database)") }
+    if target.kind != .single {
+      redis += Self.section(
+        "addressMap", request.addressMap.entries.map { "- \(Draft.scalar($0))" })
+    }
     var lines = ["# Written by 'holdfast init'. For all settings, see 'man holdfastd.yaml'."]
     lines += Self.section("sentinel", sentinel) + Self.section("cluster", cluster)
     lines += Self.section("redis", redis + connection(.redis))

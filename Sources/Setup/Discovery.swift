@@ -42,9 +42,9 @@ struct Discovery {
     target = try Target(request)
     var tls: TLS?
     if target.usesTLS { tls = try request.tls.client() }
-    sentinels = try Prober(.sentinel, login: request.sentinel, tls: tls)
-    redis = try Prober(.redis, login: request.redis, tls: tls)
-    anonymous = try Prober(nil, login: SetupRequest.Login(), tls: tls)
+    sentinels = try Prober(.sentinel, login: request.sentinel, tls: tls, map: request.addressMap)
+    redis = try Prober(.redis, login: request.redis, tls: tls, map: request.addressMap)
+    anonymous = try Prober(nil, login: SetupRequest.Login(), tls: tls, map: request.addressMap)
     self.progress = progress
   }
 
@@ -225,7 +225,9 @@ struct Discovery {
     do throws(SetupError) {
       answer = try await redis.ask([["INFO", "replication"]] + select, at: address)
     } catch {
-      throw SetupError("Cannot connect to \(isDiscovered ? "the master" : "Redis") at \(error)")
+      let hint = isDiscovered && !error.isLoginRefused ? " \(AddressMap.hint)" : ""
+      throw SetupError(
+        "Cannot connect to \(isDiscovered ? "the master" : "Redis") at \(error)\(hint)")
     }
     switch answer.hello["mode"]?.text {
     case "sentinel": throw SetupError("The sentinels monitor \(address), which is a sentinel.")

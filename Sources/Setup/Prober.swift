@@ -14,8 +14,11 @@ struct Prober: Sendable {
   /// The ACL user that it logs in as.
   let user: String
   private let usesTLS: Bool
+  private let map: AddressMap
 
-  init(_ role: SetupRequest.Role?, login: SetupRequest.Login, tls: TLS?) throws(SetupError) {
+  init(
+    _ role: SetupRequest.Role?, login: SetupRequest.Login, tls: TLS?, map: AddressMap = AddressMap()
+  ) throws(SetupError) {
     var credentials: Credentials?
     if let role, let file = login.passwordFile {
       do throws(SecretFileError) {
@@ -26,6 +29,7 @@ struct Prober: Sendable {
       }
     }
     self.role = role
+    self.map = map
     probe = ServerProbe(credentials: credentials, tls: tls)
     hasPassword = credentials != nil
     user = credentials?.username ?? "default"
@@ -38,7 +42,7 @@ struct Prober: Sendable {
   ) async throws(SetupError) -> (hello: [String: RESPValue], replies: [RESPValue]) {
     let replies: [RESPValue]
     do throws(ServerProbe.Failure) {
-      replies = try await probe.ask([["HELLO", "2"]] + commands, at: address)
+      replies = try await probe.ask([["HELLO", "2"]] + commands, at: map.reachable(address))
     } catch {
       if case .authentication(let text) = error.cause { throw refusal(text, at: address) }
       throw SetupError("\(address): \(advice(error.cause))")

@@ -49,7 +49,8 @@ package struct Recommendation {
     let timeoutWarning = Self.timeoutWarning(facts)
     warnings = Self.serverWarnings(facts) + [timeoutWarning].compactMap { $0 }
     let preparation = ServerPreparation(
-      facts, setsTimeout: timeoutWarning != nil, tls: usesTLS ? request.tls : nil)
+      facts, setsTimeout: timeoutWarning != nil, tls: usesTLS ? request.tls : nil,
+      map: request.addressMap)
     serverCommands = preparation.commands
     pause = ExpectedPause(preparation.result).map {
       "\(serverCommands.isEmpty ? "Expect" : "After step 1 below, expect") a pause of \($0.text)."
@@ -93,6 +94,9 @@ package struct Recommendation {
   private static func serverWarnings(_ facts: DeploymentFacts) -> [String] {
     let servers = facts.sentinels + facts.nodes
     var warnings = servers.compactMap(\.failure).map { "Cannot check \($0)" }
+    if facts.cluster != nil, facts.nodes.allSatisfy({ $0.failure != nil }) {
+      warnings.append("No node answers at the address that it announces. \(AddressMap.hint)")
+    }
     let denied = servers.flatMap(\.denials).filter { $0.cause != .absent }.map(\.permission.name)
     if !denied.isEmpty {
       warnings.append(

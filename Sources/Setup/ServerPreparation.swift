@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
+import Failover
 import Wording
 
 /// The `redis-cli` commands that give the servers the recommended timeout and missing permissions.
@@ -8,9 +9,12 @@ struct ServerPreparation {
   /// The deployment after these commands.
   private(set) var result: DeploymentFacts
   private let client: [String]
+  private let map: AddressMap
 
   /// - Parameter tls: Nil without TLS.
-  init(_ facts: DeploymentFacts, setsTimeout: Bool, tls: SetupRequest.TLSOptions?) {
+  init(_ facts: DeploymentFacts, setsTimeout: Bool, tls: SetupRequest.TLSOptions?, map: AddressMap)
+  {
+    self.map = map
     result = facts
     let files = [
       ("--cacert", tls?.caFile), ("--cert", tls?.certificateFile), ("--key", tls?.keyFile),
@@ -56,7 +60,8 @@ struct ServerPreparation {
     if masterName == nil ? !changes.isEmpty : !rules.isEmpty {
       changes.append(masterName == nil ? ["CONFIG", "REWRITE"] : ["SENTINEL", "FLUSHCONFIG"])
     }
-    let prefix = client + ["-h", server.host, "-p", "\(server.port)"]
+    let address = map.reachable(NodeAddress(host: server.host, port: server.port))
+    let prefix = client + ["-h", address.host, "-p", "\(address.port)"]
     commands += changes.map { (prefix + $0).map(shellQuoted).joined(separator: " ") }
     return prepared
   }

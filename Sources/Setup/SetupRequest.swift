@@ -56,6 +56,9 @@ package struct SetupRequest: Sendable {
   /// The recommended features to leave off.
   package var declined: Set<Feature> = []
 
+  /// `redis.addressMap` of the file that is replaced.
+  var addressMap = AddressMap()
+
   package init(addresses: [String]) { self.addresses = addresses }
 
   func login(_ role: Role) -> Login { role == .sentinel ? sentinel : redis }

@@ -20,6 +20,14 @@ extension SetupRequest {
   /// Checks the deployment and writes the configuration. Nothing is written unless the checks pass.
   package func run(progress: @escaping (String) -> Void) async throws(SetupError) -> SetupResult {
     let file = try ConfigurationFile(output, mayReplace: replacesConfiguration)
+    var request = self
+    request.addressMap = try AddressMap(file: file.path)
+    return try await request.write(file, progress: progress)
+  }
+
+  private func write(
+    _ file: ConfigurationFile, progress: @escaping (String) -> Void
+  ) async throws(SetupError) -> SetupResult {
     var discovery = try Discovery(self, progress: progress)
     let servers = try await discovery.run()
     let survey = Survey(

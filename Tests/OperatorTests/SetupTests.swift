@@ -72,6 +72,19 @@ struct SetupTests {
     #expect(settings.sentinel.addresses.map(\.description) == ["[::1]:1", "b:2"])
   }
 
+  @Test func theAddressMapOfTheReplacedFileIsKept() throws {
+    let folder = try TestFolder()
+    var request = SetupRequest(addresses: ["a:1", "b:2"])
+    request.master = "main"
+    request.addressMap = try AddressMap(
+      file: folder.write("old.yaml", "redis:\n  addressMap: ['[::2]:1=b:2']\n"))
+    #expect(request.addressMap.reachable(NodeAddress(host: "::2", port: 1)).description == "b:2")
+    let yaml = ConfigurationText(request: request, target: try Target(request)).yaml
+    #expect(try AddressMap(file: folder.write("new.yaml", yaml)).entries == ["[::2]:1=b:2"])
+    let invalid = try folder.write("invalid.yaml", "redis:\n  addressMap: [a]\n")
+    #expect(throws: SetupError.self) { try AddressMap(file: invalid) }
+  }
+
   @Test func aSystemdCredentialIsNotNamedAsAFile() throws {
     var request = SetupRequest(addresses: ["a", "b"])
     request.redis = .init(passwordFile: "/etc/credstore/redis-password")
