@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Prometheus alerting rules for the metrics that holdfastd serves on metrics.listen. Each host reports its own view.
 # The scrape job's name must contain "holdfast", which HoldfastDown matches. If two deployments use the same master name,
-# scrape them as separate jobs. If you publish the manual, add a runbook_url annotation that points to it.
+# scrape them as separate jobs. Clusters have no name, so each needs its own job. If you publish the manual, add a
+# runbook_url annotation that points to it.
 groups:
   - name: holdfast
     rules:
@@ -42,11 +43,15 @@ groups:
           runbook: "troubleshooting.md in the manual, section HoldfastDown"
 
       - alert: HoldfastHostsDisagree
-        expr: count by (job, name) (count by (job, name, master) (holdfast_master_info{name!=""})) > 1
+        # Hosts number a cluster's shards differently, so the last lines compare the masters in use with the shard count.
+        expr: >-
+          count by (job, name) (count by (job, name, master) (holdfast_master_info{name!=""})) > 1
+          or count by (job) (count by (job, master) (holdfast_shard_info and on (job, instance, shard) holdfast_shard_serving == 1))
+          > max by (job) (count by (job, instance) (holdfast_shard_info))
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Hosts use different masters for {{ $labels.name }}"
+          summary: "Hosts use different masters for {{ or $labels.name $labels.job }}"
           description: >-
             Writes to one of the masters will be lost. Run `holdfast status` on each side, and take the hosts with the
             lower epoch out of the load balancer.

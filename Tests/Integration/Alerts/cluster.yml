@@ -30,3 +30,35 @@ tests:
         eval_time: 2m
         exp_samples:
           - {labels: '{alertname="HoldfastSlotsUnassigned", instance="partial"}', value: 1}
+  - name: hosts that use different masters page, unless they only number the shards differently or one of them waits
+    interval: 15s
+    input_series:
+      - {series: 'holdfast_shard_info{job="agree", instance="a", shard="0", master="m1"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="agree", instance="a", shard="0"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="agree", instance="a", shard="1", master="m2"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="agree", instance="a", shard="1"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="agree", instance="b", shard="0", master="m2"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="agree", instance="b", shard="0"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="agree", instance="b", shard="1", master="m1"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="agree", instance="b", shard="1"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="split", instance="a", shard="0", master="m1"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="split", instance="a", shard="0"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="split", instance="a", shard="1", master="m2"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="split", instance="a", shard="1"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="split", instance="b", shard="0", master="m2"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="split", instance="b", shard="0"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="split", instance="b", shard="1", master="m3"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="split", instance="b", shard="1"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="behind", instance="a", shard="0", master="m1"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="behind", instance="a", shard="0"}', values: '0x8'}
+      - {series: 'holdfast_shard_info{job="behind", instance="a", shard="1", master="m2"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="behind", instance="a", shard="1"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="behind", instance="b", shard="0", master="m2"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="behind", instance="b", shard="0"}', values: '1x8'}
+      - {series: 'holdfast_shard_info{job="behind", instance="b", shard="1", master="m3"}', values: '1x8'}
+      - {series: 'holdfast_shard_serving{job="behind", instance="b", shard="1"}', values: '1x8'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="HoldfastHostsDisagree", alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{job="split"}', value: 1}
