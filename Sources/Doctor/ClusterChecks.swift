@@ -22,10 +22,17 @@ package struct ClusterFacts: Sendable, Equatable {
   package static let openSlotsField = "open-slots"
   /// The entry that lists the IDs of nodes with neither an address nor slots.
   package static let replacedNodesField = "replaced-nodes"
+  /// The entry with the node's own ID, and the one that lists the IDs that it flags as failing.
+  package static let nodeIDField = "node-id"
+  package static let flaggedNodesField = "flagged-nodes"
+  /// The failure of a node whose address now leads to another cluster.
+  package static let foreignFailure = "a node of a different cluster answers at this address"
 
   package var shards: [Shard] = []
   /// How many of ``shards`` have a verified master.
   package var servingShardCount = 0
+  /// Whether the cluster is gone, and the seeds lead to one that an operator can accept.
+  package var awaitsAcceptance = false
   /// Whether a sample of the keys has a user's attached keys under the name used with Sentinel.
   package var hasUntaggedIndexes = false
   /// Why each seed that is not a member leads to no cluster.
@@ -38,7 +45,7 @@ extension Doctor {
   static let clusterChecks: [Check] =
     [
       coverage, openSlots, voters, shardReplicas, nodeTimeout, fullCoverage, emptyRestarts,
-      untaggedIndexes, seeds, replacedNodes,
+      untaggedIndexes, seeds, replacedNodes, masterHosts, bus, shortNodeTimeout,
     ]
     + nodeChecks + shardChecks.map(forEachShard)
 
@@ -114,8 +121,52 @@ extension Doctor {
     ]
   }
 
+  private static let masterHosts: Check = { facts in
+    let masters = Set(facts.cluster?.shards.map(\.master) ?? [])
+    // Fewer masters have their own finding.
+    guard masters.count > 2 else { return [] }
+    let voters = facts.nodes.filter { masters.contains($0.address) }
+    return sharedHosts(of: voters).filter(\.isFatal).map { shared in
+      Finding(
+        .warning, "masters-share-host", shared.host,
+        "\(shared.count) of \(voters.count) masters share one host",
+        "If that host fails, the other masters have no majority and cannot elect replicas. Move "
+          + "masters to other hosts with `holdfast switchover`. Ignore this if the host is a load "
+          + "balancer.")
+    }
+  }
+
+  private static let bus: Check = { facts in
+    let flagged = facts.reachableNodes.flatMap {
+      ($0.info[ClusterFacts.flaggedNodesField] ?? "").split(separator: " ").map(String.init)
+    }
+    let ids = Set(flagged)
+    return facts.reachableNodes.filter { ids.contains($0.info[ClusterFacts.nodeIDField] ?? "") }
+      .map {
+        Finding(
+          .warning, "node-flagged-down", $0.address,
+          "this host reaches it, but other nodes flag it as failing",
+          "This is normal just after a restart. Otherwise the node cannot take part in a "
+            + "failover: check that all nodes can reach its cluster bus port.")
+      }
+  }
+
+  private static let shortNodeTimeout: Check = { facts in
+    let name = ServerTimeout.name(isCluster: true)
+    guard let value = facts.reachableNodes.compactMap({ $0.number(name) }).min(),
+      value < ServerTimeout.safeMillisecondsMin
+    else { return [] }
+    let command = ServerTimeout.command(masterName: nil).joined(separator: " ")
+    return [
+      Finding(
+        .warning, "node-timeout-short", deployment, "\(name) is \(value)",
+        "A fork or a slow command can trigger a failover. Run \(command) on every node.")
+    ]
+  }
+
   private static let shardReplicas: Check = { facts in
-    (facts.cluster?.shards ?? []).compactMap { shard in
+    guard facts.cluster?.awaitsAcceptance != true else { return [] }
+    return (facts.cluster?.shards ?? []).compactMap { shard in
       let isCovered = facts.replicas.contains {
         shard.replicas.contains($0.address) && $0.settings["cluster-replica-no-failover"] != "yes"
       }

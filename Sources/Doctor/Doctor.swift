@@ -41,9 +41,13 @@ public enum Doctor {
   /// Which servers were checked. Without this, an empty list could also mean that none answered.
   public static func scope(_ facts: DeploymentFacts) -> String {
     func part(_ servers: [DeploymentFacts.Server], _ name: String) -> String {
-      let silent = servers.filter { $0.failure != nil }.map(\.address)
-      return "\(servers.count - silent.count) of \(servers.count) \(name)"
-        + (silent.isEmpty ? "" : " (no reply from \(silent.joined(separator: ", ")))")
+      let failed = servers.filter { $0.failure != nil }
+      func list(_ cause: String, isForeign: Bool) -> String {
+        let listed = failed.filter { ($0.failure == ClusterFacts.foreignFailure) == isForeign }
+        return listed.isEmpty ? "" : " (\(cause) \(listed.map(\.address).joined(separator: ", ")))"
+      }
+      return "\(servers.count - failed.count) of \(servers.count) \(name)"
+        + list("no reply from", isForeign: false) + list("a different cluster at", isForeign: true)
     }
     let asked =
       (facts.masterName == nil ? [] : [part(facts.sentinels, "sentinels")])

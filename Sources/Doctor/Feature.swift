@@ -55,10 +55,7 @@ package enum Feature: Sendable, CaseIterable {
         Permission("SENTINEL FAILOVER", ["no such master"], isForSentinels: true), maintenance,
       ]
     case (.fastFailover, .cluster):
-      return [
-        Permission("EVAL", ["return 1", "0"]), Permission("CLUSTER FAILOVER", ["invalid"]),
-        maintenance,
-      ]
+      return [Permission("EVAL", ["return 1", "0"]), .clusterFailover, maintenance]
     case (.repointing, .sentinel): return [Permission("REPLICAOF", ["localhost", "invalid"])]
     case (.hostLoss, _):
       return [

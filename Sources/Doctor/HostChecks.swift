@@ -40,7 +40,10 @@ extension Doctor {
     }
     var advice = "Check that the nodes in cluster.addresses are up and belong to one cluster, then "
     advice += "check redis.username, redis.passwordFile and redis.tls."
-    if total > 0 {
+    if cluster.awaitsAcceptance {
+      advice = "If the cluster was rebuilt or replaced, run `holdfast cluster accept` on every "
+      advice += "host. Otherwise restore its nodes, and correct cluster.addresses."
+    } else if total > 0 {
       advice = "Fix any findings below. If other hosts are not affected, check this host's "
       advice += "network, credentials and settings."
     }

@@ -21,10 +21,12 @@ package struct Permission: Sendable, Hashable {
     self.isForSentinels = isForSentinels
   }
 
-  /// What Holdfast needs on a cluster, whichever features are on.
-  package static let cluster = [
-    "ASKING", "CLUSTER INFO", "CLUSTER MYID", "CLUSTER NODES", "CLUSTER SLOTS",
-  ].map { Permission($0) }
+  /// What Holdfast needs on a cluster, whichever features are on. Probes also work without
+  /// `CLUSTER MYID`.
+  package static let cluster = ["ASKING", "CLUSTER INFO", "CLUSTER NODES", "CLUSTER SLOTS"]
+    .map { Permission($0) }
+
+  package static let clusterFailover = Permission("CLUSTER FAILOVER", ["invalid"])
 
   /// With Sentinel, host loss detection pauses the replicas if writes are replicated. Both features
   /// work without that, but more slowly.

@@ -17,6 +17,13 @@ extension Doctor {
       func refusal(_ code: String, _ advice: String) -> Finding {
         Finding(.critical, code, node.address, failure, advice)
       }
+      // The nodes of a replaced cluster are not expected to answer.
+      guard facts.cluster?.awaitsAcceptance != true else { return nil }
+      if failure == ClusterFacts.foreignFailure {
+        return Finding(
+          .warning, "node-foreign", node.address, failure,
+          "Restore the node, or remove it with CLUSTER FORGET on every other node.")
+      }
       if node.isProtected {
         return refusal(
           "protected-mode",
@@ -121,7 +128,7 @@ extension Doctor {
   private static let drift: Check = { facts in
     [
       "maxmemory", "maxmemory-policy", "appendonly", "save", "min-replicas-to-write",
-      "repl-backlog-size", "timeout",
+      "repl-backlog-size", "timeout", "cluster-node-timeout",
     ].compactMap { name in
       let values = Dictionary(grouping: facts.reachableNodes.filter { $0.settings[name] != nil }) {
         $0.settings[name] ?? ""

@@ -236,17 +236,25 @@ extension Doctor {
     }
   }
 
+  /// The hosts with several voters, and whether the other voters would have no majority.
+  static func sharedHosts(
+    of voters: [DeploymentFacts.Server]
+  ) -> [(host: String, count: Int, isFatal: Bool)] {
+    let byHost: [String: [DeploymentFacts.Server]] = Dictionary(grouping: voters) { $0.host }
+    return byHost.keys.sorted().compactMap { host in
+      let count: Int = byHost[host]?.count ?? 0
+      guard count > 1, !isLoopback(host) else { return nil }
+      return (host: host, count: count, isFatal: voters.count - count <= voters.count / 2)
+    }
+  }
+
   private static let sentinelHosts: Check = { facts in
-    let byHost = Dictionary(grouping: facts.sentinels) { $0.host }
-    let needed = facts.sentinels.count / 2 + 1
-    return byHost.sorted { $0.key < $1.key }.compactMap { host, sentinels in
-      guard sentinels.count > 1, !isLoopback(host) else { return nil }
-      let isFatal = facts.sentinels.count - sentinels.count < needed
+    sharedHosts(of: facts.sentinels).compactMap { host, count, isFatal in
       // The master's host has a separate finding.
       guard !isFatal || host != facts.master?.host else { return nil }
       return Finding(
         isFatal ? .critical : .warning, "sentinels-share-host", host,
-        "\(sentinels.count) of \(facts.sentinels.count) sentinels share one host",
+        "\(count) of \(facts.sentinels.count) sentinels share one host",
         isFatal
           ? "If that host fails, the other sentinels have no majority. Run them on separate hosts."
           : "They will fail together. Run them on separate hosts, ideally in separate zones.")
@@ -322,7 +330,7 @@ extension Doctor {
             + "failover.waitMilliseconds to \(timeout.waitMillisecondsMin).")
       ]
     }
-    if value < 1000 {
+    if value < ServerTimeout.safeMillisecondsMin {
       return [
         Finding(
           .warning, "down-after-short", deployment, "down-after-milliseconds is \(value)",

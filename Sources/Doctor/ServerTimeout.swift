@@ -4,6 +4,8 @@
 package struct ServerTimeout: Sendable, Equatable {
   /// Long enough for a fork or a slow command, and for Holdfast to detect a failure first.
   package static let recommendedMilliseconds: Int64 = 5000
+  /// With less, a fork or a slow command can trigger a failover.
+  static let safeMillisecondsMin: Int64 = 1000
   /// A fast failover is requested only while the sentinels' own timers have at least 2.5 s left.
   static let fastFailoverMillisecondsMin: Int64 = 3000
 

@@ -65,6 +65,33 @@ struct ClusterCheckTests {
     #expect(findings { $0.cluster?.shards.removeLast() } == ["masters-too-few deployment"])
   }
 
+  @Test func aHostWithMostMastersIsReported() {
+    let found = findings {
+      $0.nodes[1].host = "10.0.1.0"
+      $0.cluster?.shards[1] = .init(master: "10.0.1.0:7001", replicas: ["10.0.1.4:7004"])
+    }
+    #expect(found == ["masters-share-host 10.0.1.0"])
+  }
+
+  @Test func aNodeThatOnlyThisHostReachesIsReported() {
+    let found = findings {
+      $0.nodes[4].info[ClusterFacts.nodeIDField] = "abc"
+      $0.nodes[0].info[ClusterFacts.flaggedNodesField] = "abc def"
+    }
+    #expect(found == ["node-flagged-down 10.0.1.4:7004"])
+  }
+
+  @Test func aReplacedClusterIsOneFinding() {
+    let reused = findings { $0.nodes[0].failure = ClusterFacts.foreignFailure }
+    #expect(reused == ["node-foreign 10.0.1.0:7000"])
+    let replaced = findings { facts in
+      for index in 0..<6 { facts.nodes[index].failure = ClusterFacts.foreignFailure }
+      facts.outage = .init(reason: "replaced", seconds: 1)
+      facts.cluster?.awaitsAcceptance = true
+    }
+    #expect(replaced == ["not-serving this host"])
+  }
+
   @Test func theAdvisedRulesIncludeThoseForACluster() {
     var facts = DeploymentFacts.healthy
     facts.cluster = ClusterFacts()
@@ -82,7 +109,11 @@ struct ClusterCheckTests {
 
   @Test func settingsAreChecked() {
     let slow = findings { $0.nodes[3].settings["cluster-node-timeout"] = "15000" }
-    #expect(slow == ["node-timeout-long deployment"])
+    #expect(slow == ["node-timeout-long deployment", "nodes-differ deployment"])
+    let hasty = findings { facts in
+      for index in 0..<6 { facts.nodes[index].settings["cluster-node-timeout"] = "500" }
+    }
+    #expect(hasty == ["node-timeout-short deployment"])
     let strict = findings { $0.nodes[0].settings["cluster-require-full-coverage"] = "yes" }
     #expect(strict == ["full-coverage-required 10.0.1.0:7000"])
     let volatile = findings {

@@ -14,7 +14,8 @@ extension ClusterStatus {
     func view(_ host: String, _ state: MasterView.State) -> MasterView {
       MasterView(generation: 1, address: NodeAddress(host: host, port: 1), runID: "r", state: state)
     }
-    let replica = Replica(address: .init(host: "c", port: 1), isLinked: true, isPromotable: true)
+    let replica = Replica(
+      address: .init(host: "c", port: 1), isLinked: true, isPromotable: true, lagBytes: 2048)
     let shards = [
       Shard(
         index: 0, view: view("a", .serving(isProvisional: false)), epoch: 1,
@@ -49,6 +50,7 @@ struct ClusterStatusTests {
     #expect(shards.map { $0.text("slots") } == ["0-99", "100-16383"])
     #expect(shards.map { $0.text("state") } == ["serving", "waiting"])
     #expect(shards.map { $0.list("replicas").map { $0.text("address") } } == [["c:1"], []])
+    #expect(shards.first?.list("replicas").first?.number("behind-bytes") == 2048)
   }
 
   @Test func metricsArePerShardAndOnlyForClusters() {
@@ -57,6 +59,7 @@ struct ClusterStatusTests {
     #expect(lines.contains(#"holdfast_shard_slots{shard="0"} 100"#))
     #expect(lines.contains(#"holdfast_shard_generation{shard="0"} 1"#))
     #expect(lines.contains(#"holdfast_replica_linked{replica="c:1"} 1"#))
+    #expect(lines.contains(#"holdfast_replica_behind_bytes{replica="c:1"} 2048"#))
     #expect(lines.contains("holdfast_replicas_promotable 0"))
     #expect(!Snapshot().metrics.contains("holdfast_shard_"))
   }
@@ -88,9 +91,28 @@ struct ClusterStatusTests {
     let body = page.split(separator: "<body>").last ?? ""
     let line = StatusService.line(
       snapshot.monitor, waiting: 0, refusedDatabases: [], isFixed: false)
-    #expect(body.contains("1 of 2 shards serving") && body.contains("b:1: timed out"))
+    #expect(body.contains("1 of 2 shards serving") && body.contains(">timed out</p>"))
     #expect(line.contains("2 of 3 cluster nodes reachable"))
     #expect(!(body + line).lowercased().contains("sentinel"))
+  }
+
+  @Test func thePageShowsProblemsFirstAndPastFailoversLast() {
+    let page = StatusPage(snapshot, isPaused: false).html.markup
+    let parts = [
+      "Shards with problems", "100-16383", "Requests per second", "Healthy shards", "0-99",
+      "lag 2.0 KiB", "Recent failovers",
+    ]
+    let positions = parts.compactMap { page.firstRange(of: $0)?.lowerBound }
+    #expect(positions.count == parts.count && positions == positions.sorted())
+  }
+
+  @Test func fragmentedSlotsAreSummarized() {
+    var changed = snapshot
+    var slots = SlotSet()
+    for index in 0..<50 { slots.insert(contentsOf: 2 * index..<2 * index + 1) }
+    changed.monitor.cluster?.shards[0].slots = slots
+    let page = StatusPage(changed, isPaused: false).html.markup
+    #expect(page.contains("50 in 50 ranges") && !page.contains("<span>6</span>"))
   }
 
   @Test func aHostIsReadyWhileOneShardServes() {

@@ -58,6 +58,39 @@ struct ShardScreenTests {
     #expect(text.contains("STARTED SHARD KIND") && text.contains(" 7 crash switched"))
   }
 
+  @Test func aReplicaShowsItsLag() {
+    let replica = RESPValue.fields([
+      ("address", .text("r:1")), ("linked", .boolean(true)), ("promotable", .boolean(true)),
+      ("behind-bytes", .integer(2048)),
+    ])
+    let shard = RESPValue.fields([("replicas", .array([replica]))])
+    let reply = RESPValue.fields([("mode", .text("cluster")), ("shards", .array([shard]))])
+    #expect(StatusScreen().text(Fields(reply)).contains("r:1 (lag 2.0 KiB)"))
+  }
+
+  @Test func acceptingAClusterShowsBothClusters() {
+    func masters(_ id: String) -> RESPValue {
+      .array([.fields([("id", .text(id)), ("address", .text("m:1"))])])
+    }
+    let older: [(String, RESPValue)] = [
+      ("seed", .text("s:1")), ("masters", .array([.text("m:1")])),
+    ]
+    let added: [(String, RESPValue)] = [
+      ("current-masters", masters("old")), ("new-masters", masters("new")),
+    ]
+    let expected = """
+      Current cluster (0 of 1 shard serving):
+        MASTER  NODE ID
+        m:1     old
+      New cluster (found at s:1):
+        MASTER  NODE ID
+        m:1     new
+
+      """
+    #expect(Cluster.Accept.comparison(Fields(.fields(older + added))) == expected)
+    #expect(Cluster.Accept.comparison(Fields(.fields(older))).hasSuffix("the masters m:1.\n"))
+  }
+
   @Test func theSummaryCountsShardsWithSlots() {
     #expect(
       StatusScreen().line(status)

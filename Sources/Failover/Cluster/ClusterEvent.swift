@@ -43,6 +43,8 @@ package enum ClusterEvent: Sendable, Equatable {
   case hostLoss(HostLossEvent)
   /// An operator has accepted the cluster that sent this topology.
   case accepted(NodeAddress, ClusterReply, askedBy: String)
+  /// The answer to the query that ``ClusterProbe/checksName`` asks for.
+  case nameChecked(NodeAddress, ClusterReply)
   /// Time has passed. Due after ``ClusterTracker/tickMilliseconds``.
   case tick
 }
@@ -53,6 +55,9 @@ package struct ClusterProbe: Sendable, Equatable {
   package var withMaintenance = false
   /// Whether to use a new connection, because the address may lead to another node by now.
   package var reconnects = false
+  /// Whether to also ask for the topology on a separate connection, to see where a member's host
+  /// name leads now. The probe keeps its connection, because a healthy node may refuse new ones.
+  package var checksName = false
 
   package init(withTopology: Bool = false) { self.withTopology = withTopology }
 }
@@ -90,6 +95,8 @@ package enum ClusterNote: Sendable, Equatable, CustomStringConvertible {
   case clusterAdopted(NodeAddress, reason: String)
   case failoverForced(NodeAddress, replica: NodeAddress)
   case failoverNotForced(NodeAddress, reason: String)
+  /// Too few masters answer for an election, or enough answer again.
+  case quorum(alive: Int, needed: Int)
 
   package var description: String {
     switch self {
@@ -102,6 +109,9 @@ package enum ClusterNote: Sendable, Equatable, CustomStringConvertible {
     case .failoverNotForced(let master, let reason):
       "master \(master) is unreachable; skipping fast failover and waiting for the cluster: "
         + reason
+    case .quorum(let alive, let needed):
+      "quorum \(alive < needed ? "lost" : "restored"): this host reaches \(alive) of the masters, "
+        + "and a failover needs \(needed)"
     }
   }
 }

@@ -2,7 +2,7 @@
 
 /// What distinguishes the cluster in use from all others. It outlives the process.
 ///
-/// A cluster has no ID of its own, so it is identified by the IDs of its nodes.
+/// A cluster has no ID, so it is identified by the IDs of its nodes.
 package struct ClusterIdentity: Sendable, Equatable {
   package struct Node: Sendable, Equatable {
     package var id: String
@@ -36,12 +36,22 @@ package struct ClusterIdentity: Sendable, Equatable {
   /// The seeds with host names that led to this cluster the last time both answered.
   package var names: Set<NodeAddress>
 
-  /// The configured seeds. An operator who replaces all of them has chosen a new cluster.
+  /// The configured seeds that have ever belonged to this cluster. An operator who removes all of
+  /// them has chosen a new cluster.
   package var seeds: Set<NodeAddress> = []
 
   package init(nodes: [Node], names: Set<NodeAddress>) {
     self.nodes = nodes
     self.names = names
+  }
+
+  /// This identity under the seeds that are configured now; nil if they choose a new cluster.
+  func restricted(to configured: [NodeAddress]) -> ClusterIdentity? {
+    guard seeds.isEmpty || !seeds.isDisjoint(with: configured) else { return nil }
+    var identity = self
+    identity.seeds.formIntersection(configured)
+    identity.names.formIntersection(configured)
+    return identity
   }
 
   /// Where to look for the cluster in addition to the seeds, masters first.

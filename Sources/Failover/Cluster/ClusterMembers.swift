@@ -54,6 +54,11 @@ struct ClusterMember {
     return isMaster ? slots == node.slots : masterID == node.masterID
   }
 
+  /// Whether it could replace its master, as far as this host knows.
+  func isPromotable(_ probes: ClusterProbes) -> Bool {
+    !isMaster && allowsFailover && probes.failure(of: self) == nil
+  }
+
   /// Whether a probe's answer agrees with this record, so that no topology query is needed.
   func isConfirmed(by identity: NodeIdentity) -> Bool {
     identity.isMaster == isMaster && (!isMaster || identity.runID == verifiedRunID)

@@ -26,6 +26,7 @@ struct ClusterProbes {
     fileprivate var isReplyStale = false
     fileprivate var wantsProbe = false
     fileprivate var wantsNewConnection = false
+    fileprivate var wantsNameCheck = false
     /// Set while a topology is wanted: the minimum time since the previous topology query.
     fileprivate var topologySpacing: Int64?
   }
@@ -71,9 +72,14 @@ struct ClusterProbes {
   }
 
   /// Asks for the topology on a new connection, which resolves a host name again.
-  mutating func requestRecheck(_ address: NodeAddress) {
-    requestTopology(address, spacing: 0)
+  mutating func requestRecheck(_ address: NodeAddress, spacing: Int64 = 0) {
+    requestTopology(address, spacing: spacing)
     endpoints[address]?.wantsNewConnection = true
+  }
+
+  /// Sets ``ClusterProbe/checksName`` in the next probe.
+  mutating func requestNameCheck(_ address: NodeAddress) {
+    endpoints[address]?.wantsNameCheck = true
   }
 
   /// Discards an address's result, including that of a probe in flight, and probes it again.
@@ -94,7 +100,10 @@ struct ClusterProbes {
     (endpoint.isInFlight, endpoint.wantsProbe, endpoint.sentAt) = (true, false, now)
     if withTopology { (endpoint.topologySpacing, endpoint.topologySentAt) = (nil, now) }
     var probe = ClusterProbe(withTopology: withTopology)
-    (probe.reconnects, endpoint.wantsNewConnection) = (endpoint.wantsNewConnection, false)
+    if withTopology {
+      (probe.reconnects, endpoint.wantsNewConnection) = (endpoint.wantsNewConnection, false)
+    }
+    (probe.checksName, endpoint.wantsNameCheck) = (endpoint.wantsNameCheck, false)
     endpoints[address] = endpoint
     return probe
   }

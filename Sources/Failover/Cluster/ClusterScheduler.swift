@@ -21,7 +21,7 @@ struct ClusterScheduler {
   private static let incidentMilliseconds: Int64 = 60_000
   private static let outageProbeMilliseconds: Int64 = 500
   private static let seedMilliseconds: Int64 = 250
-  /// The interval for a seed that is not a member's address, and for one that did not answer.
+  /// The interval for finding out where a seed leads, and the same for one that did not answer.
   private static let seedCheckMilliseconds: Int64 = 20_000
   private static let seedRetryMilliseconds: Int64 = 5000
   /// Healthy replicas are probed, and one node is asked for the topology, every this many ticks.
@@ -149,7 +149,7 @@ struct ClusterScheduler {
     for voter in input.voters { probes.requestTopology(voter.address, spacing: relaxed) }
   }
 
-  /// Finds out where a seed leads now. A member's own address is covered by its probes.
+  /// Finds out where a seed leads now. A member's own IP address is covered by its probes.
   private mutating func recheckIfDue(
     _ seed: NodeAddress, _ input: ClusterInput, _ probes: inout ClusterProbes
   ) {
@@ -158,7 +158,11 @@ struct ClusterScheduler {
     if case .failed = probes.result(at: seed) { interval = Self.seedRetryMilliseconds }
     guard input.now - checkedAt >= interval else { return }
     seedsCheckedAt[seed] = input.now
-    if !input.members.all.contains(where: { $0.address == seed }) { probes.requestRecheck(seed) }
+    if !input.members.all.contains(where: { $0.address == seed }) {
+      probes.requestRecheck(seed)
+    } else if !seed.isLiteral {
+      probes.requestNameCheck(seed)
+    }
   }
 
   /// Asks the reachable nodes in turn, so that no outdated node can hide a change.
@@ -186,6 +190,9 @@ struct ClusterScheduler {
       // did not settle the question.
       let spacing = reply.topology == nil ? 0 : ClusterProbes.promptSpacingMilliseconds
       probes.requestTopology(member.address, spacing: spacing)
+    } else if endpoint.isForeign, let address = member.address, !address.isLiteral {
+      // The name may lead to the member by now, and only a new connection finds out.
+      probes.requestRecheck(address, spacing: ClusterProbes.relaxedSpacingMilliseconds)
     } else if identity == nil || member.isClusterDown {
       probes.requestTopology(member.address, spacing: ClusterProbes.relaxedSpacingMilliseconds)
     }

@@ -10,6 +10,8 @@ struct ClusterSearch {
     case found(SeedElection.Winner)
     /// The seeds' host names lead to a rebuilt cluster, and the remembered one is gone.
     case rebuilt(SeedElection.Winner)
+    /// The remembered cluster is gone, and only an operator can accept the one that the seeds name.
+    case unaccepted(reason: String)
     case waiting(reason: String)
   }
 
@@ -52,7 +54,7 @@ struct ClusterSearch {
       }
     }
     guard let other = election.largest else { return .waiting(reason: election.obstacle) }
-    return .waiting(
+    return .unaccepted(
       reason: "the cluster that this host has used is unreachable, and \(other.origin) belongs to "
         + "a different one; if that replaces it, run holdfast cluster accept")
   }

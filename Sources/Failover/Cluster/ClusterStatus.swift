@@ -8,6 +8,8 @@ package struct ClusterStatus: Sendable, Equatable {
     package var failure: String?
     package var isLinked: Bool
     package var isPromotable: Bool
+    /// How far it is behind its master's replication stream; nil if unknown.
+    package var lagBytes: Int64?
   }
 
   package struct Shard: Sendable, Equatable {
@@ -41,6 +43,12 @@ package struct ClusterStatus: Sendable, Equatable {
   package var unusableSeeds: [UnusableSeed] = []
   /// The nodes of the cluster in use.
   package var nodeIDs: [String] = []
+  /// The masters of the cluster that is in use or being looked for.
+  package var rememberedMasters: [ClusterIdentity.Node] = []
+  /// The members' addresses at which a node of a different cluster answers.
+  package var foreignAddresses: Set<NodeAddress> = []
+  /// Whether the cluster is gone, and the seeds lead to one that an operator can accept.
+  package var awaitsAcceptance = false
 
   /// The shards that own slots.
   package var owners: [Shard] { shards.filter { !$0.slots.isEmpty } }
@@ -55,7 +63,8 @@ package struct ClusterStatus: Sendable, Equatable {
 
 extension ClusterTracker {
   /// One view for the whole cluster, which is serving if every shard with slots is. It has no
-  /// address, and its generation is the sum of the shards' generations.
+  /// address, and its generation is the sum of the shards' generations. Failover counts as
+  /// impossible if it is for every unavailable shard.
   package var overallView: MasterView {
     let owners = view.shards.indices.filter { table[$0]?.slots.isEmpty == false }
     let waiting = owners.filter { !view.shards[$0].isServing }
@@ -64,8 +73,11 @@ extension ClusterTracker {
     overall.replicaCount = owners.map { view.shards[$0].replicaCount }.min() ?? 0
     if let first = waiting.first {
       let others = waiting.count > 1 ? " (\(waiting.count) of \(owners.count) shards wait)" : ""
-      overall.state = .waiting(
-        reason: "shard \(first): \(view.shards[first].unavailableReason ?? "")\(others)")
+      let reason =
+        unacceptedReason
+        ?? "shard \(first): \(view.shards[first].unavailableReason ?? "")\(others)"
+      let isImpossible = waiting.allSatisfy { view.shards[$0].isHopeless }
+      overall.state = isImpossible ? .hopeless(reason: reason) : .waiting(reason: reason)
     } else if owners.isEmpty {
       overall.state = .waiting(reason: view.shards[0].unavailableReason ?? "no slot is assigned")
     } else {
@@ -76,15 +88,23 @@ extension ClusterTracker {
 
   package var status: TrackerStatus {
     let shards = table.shards.indices.compactMap(status(ofShard:))
-    let cluster = ClusterStatus(
+    var cluster = ClusterStatus(
       shards: shards, nodesReachable: members.all.count { probes.identity(of: $0) != nil },
       nodesKnown: members.ids.count,
       unusableSeeds: configuration.seeds.compactMap(status(ofSeed:)), nodeIDs: members.ids)
+    cluster.rememberedMasters = identity?.nodes.filter(\.ownsSlots) ?? []
+    cluster.foreignAddresses = Set(
+      members.all.compactMap(\.address).filter { address in
+        guard case .answered = probes.result(at: address) else { return false }
+        return probes[address]?.isForeign == true
+      })
+    cluster.awaitsAcceptance = unacceptedReason != nil
     var status = TrackerStatus(
       view: overallView, configEpoch: shards.map(\.epoch).max() ?? 0,
       failoversHastened: fastFailover.count, isMaintained: fastFailover.maintenance == .marked)
     status.cluster = cluster
     status.cluster?.halfOpenSlots = view.halfOpenSlots
+    status.awaited = awaited(cluster)
     let unassigned = cluster.unassignedSlotCount
     switch RiskKind(unassignedSlotCount: unassigned) {
     case .failover:
@@ -100,7 +120,31 @@ extension ClusterTracker {
     return status
   }
 
+  /// What must happen before the first shard with an unreachable master is served again.
+  private func awaited(_ cluster: ClusterStatus) -> String? {
+    guard !cluster.awaitsAcceptance else { return nil }
+    for shard in cluster.owners where !shard.view.isServing {
+      guard let master = members[table[shard.index]?.masterID], let address = master.address,
+        probes.failure(of: master) != nil
+      else { continue }
+      let input = ClusterInput(members: members, table: table, now: 0)
+      if let (alive, needed) = input.quorum(probes), alive < needed {
+        return
+          "more masters to recover (this host reaches \(alive), and a failover needs \(needed))"
+      }
+      let alternative =
+        shard.promotableCount == 0
+        ? "a replica that can be promoted"
+        : master.isFailed
+          ? "the masters to elect a replica"
+          : "the other masters to mark it as failed (after cluster-node-timeout)"
+      return "\(address) to recover, or \(alternative)"
+    }
+    return nil
+  }
+
   private func status(ofSeed seed: NodeAddress) -> ClusterStatus.UnusableSeed? {
+    if movedNames.contains(seed) { return .init(address: seed, failure: nil) }
     if let nodes = probes.topologyReply(at: seed)?.topology?.table {
       guard probes[seed]?.isForeign == true else { return nil }
       return .init(address: seed, failure: nodes.hasSlots ? nil : "the node is in no cluster")
@@ -113,15 +157,23 @@ extension ClusterTracker {
     return .init(address: seed, failure: failure.reason)
   }
 
+  /// A member's last answer, even if it has stopped answering.
+  private func lastReport(of id: String) -> NodeIdentity? {
+    guard let reply = probes[members[id]?.address]?.lastAnswer?.reply, reply.nodeID == id else {
+      return nil
+    }
+    return reply.identity
+  }
+
   private func status(ofShard index: Int) -> ClusterStatus.Shard? {
     guard let shard = table[index] else { return nil }
     let replicas: [ClusterStatus.Replica] = shard.followerIDs.compactMap { id in
       guard let member = members[id], let address = member.address else { return nil }
-      let failure = probes.failure(of: member)
       return ClusterStatus.Replica(
-        address: address, failure: failure,
+        address: address, failure: probes.failure(of: member),
         isLinked: probes.identity(of: member)?.isLinkedToMaster == true,
-        isPromotable: failure == nil && !member.isMaster && member.allowsFailover)
+        isPromotable: member.isPromotable(probes),
+        lagBytes: lastReport(of: shard.masterID)?.lagBytes(of: lastReport(of: id), at: address))
     }
     return ClusterStatus.Shard(
       index: index, view: view.shards[index], epoch: shard.epoch, slots: shard.slots,

@@ -29,10 +29,24 @@ package struct ClusterTracker: Sendable {
     }
   }
 
+  /// A change from one cluster to another.
+  struct Switch {
+    /// Counts the switches since startup.
+    let number: Int
+    let reason: String
+  }
+
+  private static let foreignReason = "it belongs to a different cluster; check cluster.addresses"
+
   /// The last published view.
   package private(set) var view = ClusterView.initial
   /// The cluster in use or being looked for; nil until one is known.
   package private(set) var identity: ClusterIdentity?
+  private(set) var lastSwitch: Switch?
+  /// Why requests wait, if the cluster is gone and an operator can accept another one.
+  private(set) var unacceptedReason: String?
+  /// The seeds that are members' host names, but lead new connections to another cluster.
+  private(set) var movedNames: Set<NodeAddress> = []
   let configuration: Configuration
   private(set) var probes = ClusterProbes()
   private(set) var members = ClusterMembers()
@@ -43,7 +57,9 @@ package struct ClusterTracker: Sendable {
   private var halfOpen = HalfOpenSlots()
   private var scheduler: ClusterScheduler
   private var heardMilliseconds = Int64.min
-  private var migrationTargets: [Int: Int] = [:]
+  private var quorum = QuorumWatch()
+  /// Whether an earlier process has saved a cluster that these seeds do not replace.
+  private let isRemembered: Bool
   /// Since when every member has been unreachable.
   private var lostSince: Int64?
   /// The last logged reason for ignoring each address that answers.
@@ -51,13 +67,17 @@ package struct ClusterTracker: Sendable {
 
   package init(configuration: Configuration) {
     self.configuration = configuration
-    identity = configuration.identity
-    if let seeds = identity?.seeds, !seeds.isEmpty, seeds.isDisjoint(with: configuration.seeds) {
-      identity = nil
-    }
-    identity?.seeds = Set(configuration.seeds)
-    identity?.names.formIntersection(configuration.seeds)
+    let remembered = configuration.identity?.restricted(to: configuration.seeds)
+    identity = remembered
+    isRemembered = remembered != nil
     scheduler = ClusterScheduler(configuration)
+  }
+
+  /// The identity to save. A first choice may rest on one wrong seed while the others are down, so
+  /// it is nil until most seeds have belonged to that cluster.
+  package var confirmedIdentity: ClusterIdentity? {
+    let isMajority = 2 * (identity?.seeds.count ?? 0) > configuration.seeds.count
+    return isRemembered || lastSwitch != nil || isMajority ? identity : nil
   }
 
   /// The time within which the next tick is due.
@@ -79,10 +99,12 @@ package struct ClusterTracker: Sendable {
     case .accepted(let seed, let reply, let asker):
       guard let nodes = reply.topology?.table, !members.recognizes(nodes) else { break }
       adopt((seed, reply), replacingBecause: "accepted by \(asker)", now, &notes)
+    case .nameChecked(let seed, let reply): nameChecked(seed, reply, &notes)
     case .tick: break
     }
     let isLost = members.all.allSatisfy { probes.failure(of: $0) != nil }
     lostSince = isLost ? lostSince ?? now : nil
+    unacceptedReason = nil
     let vacancy = isLost ? joinIfPossible(now, &notes) : nil
 
     silentHosts.prune(at: now) { [view] address in view.shards.contains { $0.address == address } }
@@ -90,6 +112,7 @@ package struct ClusterTracker: Sendable {
     let input = ClusterInput(
       members: members, table: table, now: now, silentMasters: silentHosts.addresses)
     var actions = publish(input, vacancy: vacancy, &notes)
+    logQuorum(input, &notes)
     let keeper = maintenanceKeeper
     if configuration.isFastFailoverEnabled {
       if let keeper { readMaintenance(from: keeper) }
@@ -108,6 +131,14 @@ package struct ClusterTracker: Sendable {
       actions.append(.probe(address, probe))
     }
     return actions + notes.map { .note($0) }
+  }
+
+  private mutating func logQuorum(_ input: ClusterInput, _ notes: inout [ClusterNote]) {
+    guard let (alive, needed) = input.quorum(probes) else { return }
+    let delay = ShardPublisher.impossibleMilliseconds
+    if quorum.update(isShort: alive < needed, delayMilliseconds: delay, now: input.now) {
+      notes.append(.quorum(alive: alive, needed: needed))
+    }
   }
 
   /// The master that stores the maintenance key.
@@ -165,12 +196,33 @@ package struct ClusterTracker: Sendable {
     setForeign(address, !isOwn, &notes)
     guard configuration.seeds.contains(address), !address.isLiteral else { return isOwn }
     if isOwn {
-      identity?.names.insert(address)
-    } else if nodes.hasSlots, members.all.contains(where: { probes.identity(of: $0) != nil }) {
-      // Both clusters exist, so a later outage of this one does not mean that it was rebuilt.
-      identity?.names.remove(address)
+      if !members.all.contains(where: { $0.address == address }) { movedNames.remove(address) }
+      if !movedNames.contains(address) { identity?.names.insert(address) }
+    } else if nodes.hasSlots {
+      distrustName(address)
     }
     return isOwn
+  }
+
+  /// Handles a name that leads to another cluster. If both clusters exist, a later outage of this
+  /// one does not mean that it was rebuilt.
+  private mutating func distrustName(_ seed: NodeAddress) {
+    guard members.all.contains(where: { probes.identity(of: $0) != nil }) else { return }
+    identity?.names.remove(seed)
+  }
+
+  private mutating func nameChecked(
+    _ seed: NodeAddress, _ reply: ClusterReply, _ notes: inout [ClusterNote]
+  ) {
+    guard let nodes = reply.topology?.table else { return }
+    guard nodes.hasSlots, !members.recognizes(nodes) else {
+      movedNames.remove(seed)
+      return
+    }
+    distrustName(seed)
+    if movedNames.insert(seed).inserted, probes[seed]?.isForeign != true {
+      notes.append(.addressIgnored(seed, reason: Self.foreignReason))
+    }
   }
 
   private mutating func setForeign(
@@ -178,7 +230,7 @@ package struct ClusterTracker: Sendable {
   ) {
     probes.setForeign(address, isForeign)
     guard isForeign else { return ignored[address] = nil }
-    ignore(address, "it belongs to a different cluster; check cluster.addresses", &notes)
+    ignore(address, Self.foreignReason, &notes)
   }
 
   private mutating func merge(_ reply: ClusterReply, from address: NodeAddress, _ now: Int64) {
@@ -188,11 +240,12 @@ package struct ClusterTracker: Sendable {
     let known = Set(members.all.compactMap(\.address) + configuration.seeds)
     probes.keep(only: known)
     ignored = ignored.filter { known.contains($0.key) }
-    migrationTargets = table.migrationTargets(members)
     let nodes = members.identifyingNodes
-    guard nodes.contains(where: \.ownsSlots), nodes != identity?.nodes else { return }
-    var current = ClusterIdentity(nodes: nodes, names: identity?.names ?? [])
-    current.seeds = Set(configuration.seeds)
+    guard nodes.contains(where: \.ownsSlots) else { return }
+    var current = identity ?? ClusterIdentity(nodes: [], names: [])
+    current.nodes = nodes
+    let own = Set(nodes.compactMap(\.address) + [address])
+    current.seeds.formUnion(own.intersection(configuration.seeds))
     identity = current
   }
 
@@ -234,6 +287,9 @@ package struct ClusterTracker: Sendable {
     }
     switch search.outcome(remembering: identity, lostMilliseconds: now - (lostSince ?? now)) {
     case .waiting(let reason): return reason
+    case .unaccepted(let reason):
+      unacceptedReason = reason
+      return reason
     case .found(let winner):
       guard let nodes = winner.reply.topology?.table, !members.recognizes(nodes) else {
         return search.election.obstacle
@@ -254,7 +310,8 @@ package struct ClusterTracker: Sendable {
     _ notes: inout [ClusterNote]
   ) {
     if let reason {
-      identity = nil
+      (identity, movedNames) = (nil, [])
+      lastSwitch = Switch(number: (lastSwitch?.number ?? 0) + 1, reason: reason)
       notes.append(.clusterAdopted(winner.origin, reason: reason))
     }
     members = ClusterMembers()
@@ -264,12 +321,16 @@ package struct ClusterTracker: Sendable {
       if let address = node.address { probes.setForeign(address, false) }
     }
     merge(winner.reply, from: winner.origin, now)
-    for seed in configuration.seeds {
-      // An operator's decision rests on newer replies than those of the last regular check.
-      if reason != nil, !members.all.contains(where: { $0.address == seed }) {
-        probes.invalidate(seed)
-        probes.requestRecheck(seed)
+    if reason != nil {
+      // The decision rests on newer replies, and open connections may lead to the former cluster.
+      let verified = Set(members.all.filter { probes.identity(of: $0) != nil }.map(\.address))
+      for address in configuration.seeds + members.all.compactMap(\.address)
+      where !verified.contains(address) {
+        probes.invalidate(address)
+        probes.requestRecheck(address)
       }
+    }
+    for seed in configuration.seeds {
       guard let reply = probes.topologyReply(at: seed), let nodes = reply.topology?.table,
         checkCluster(of: nodes, at: seed, &notes)
       else { continue }
@@ -325,7 +386,10 @@ package struct ClusterTracker: Sendable {
       }
       shards.append(publishers[index].view)
       shards[index].heardMilliseconds = heardMilliseconds
-      if case .waiting(let reason) = shards[index].state, mayBeMisaddressed(shard: index) {
+      if let reason = unacceptedReason, !shards[index].isServing {
+        shards[index].state =
+          shards[index].isHopeless ? .hopeless(reason: reason) : .waiting(reason: reason)
+      } else if case .waiting(let reason) = shards[index].state, mayBeMisaddressed(shard: index) {
         shards[index].state = .waiting(reason: "\(reason); \(ProbeFailure.addressingHint)")
       }
     }
@@ -333,6 +397,7 @@ package struct ClusterTracker: Sendable {
       table.map.version != view.slots.version
       || !shards.elementsEqual(view.shards) { $0.generation == $1.generation }
     if isRerouted { scheduler.routingChanged() }
+    let migrationTargets = table.migrationTargets(members)
     guard
       isRerouted || shards != view.shards || halfOpen.slots != view.halfOpenSlots
         || migrationTargets != view.migrationTargets

@@ -23,11 +23,11 @@ struct SeedElection {
     (self.seeds, self.probes) = (seeds, probes)
     for seed in seeds {
       guard let reply = probes.topologyReply(at: seed),
-        let nodes = reply.topology?.table.nodes, nodes.contains(where: { !$0.slots.isEmpty })
+        let table = reply.topology?.table, table.hasSlots
       else { continue }
-      let ids = Set(nodes.map(\.id))
+      let ids = Set(table.nodes.map(\.id))
       // A seed that is down still counts for the cluster that lists it.
-      let listed = Set(nodes.compactMap(\.address)).intersection(seeds).filter {
+      let listed = Set(table.nodes.compactMap(\.address)).intersection(seeds).filter {
         if case .answered = probes.result(at: $0) { false } else { true }
       }
       if let index = groups.firstIndex(where: { !$0.nodeIDs.isDisjoint(with: ids) }) {

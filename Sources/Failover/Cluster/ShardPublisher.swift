@@ -6,7 +6,7 @@ struct ShardPublisher {
   /// election within one second of the flag, and the next one a second later.
   private static let electionMilliseconds: Int64 = 3000
   /// How long a failover must be impossible before requests fail, in case a report was outdated.
-  private static let impossibleMilliseconds: Int64 = 1500
+  static let impossibleMilliseconds: Int64 = 1500
 
   private(set) var view = MasterView.initial
   /// Since when the shard has been served, or not served.
@@ -22,6 +22,7 @@ struct ShardPublisher {
   private var answeringSince: Int64?
   private var confirmation = VoterConfirmation()
   private var impossibleSince: Int64?
+  private var replicaChanges = ReplicaChanges()
 
   mutating func stalled() { (isStalled, isNewlyPromoted) = (isStalled || view.isServing, false) }
 
@@ -87,6 +88,20 @@ struct ShardPublisher {
       if !isContinuing { resumed(shard, &notes) }
     }
     if sinceMilliseconds == nil || view.isServing != wasServing { sinceMilliseconds = input.now }
+    logReplicaChanges(followers, probes, &notes)
+  }
+
+  private mutating func logReplicaChanges(
+    _ followers: [ClusterMember], _ probes: ClusterProbes, _ notes: inout [ClusterNote]
+  ) {
+    var current: [NodeAddress: Bool] = [:]
+    for follower in followers {
+      guard let address = follower.address else { continue }
+      // A stall discards all results, which says nothing about the replicas.
+      guard probes.result(at: address) != .unknown else { return }
+      current[address] = current[address] == true || follower.isPromotable(probes)
+    }
+    notes += replicaChanges.notes(current, includesNew: false).map { .common($0) }
   }
 
   private func isHealthy(_ id: String?, _ input: ClusterInput, _ probes: ClusterProbes) -> Bool {

@@ -22,6 +22,8 @@ struct ShardTable {
   /// The slots that shards keep although no master claims them, and when the last was added.
   private var unclaimed = SlotSet()
   private var unclaimedSince: Int64 = 0
+  /// The highest config epoch of any shard.
+  private(set) var highestEpoch: UInt64 = 0
 
   subscript(index: Int) -> Shard? { shards.indices.contains(index) ? shards[index] : nil }
 
@@ -72,6 +74,7 @@ struct ShardTable {
     hasUnplacedNode = members.all.contains { member in
       !placed.contains(member.id) && !member.isAlone && member.unlistedSince == nil
     }
+    highestEpoch = shards.compactMap { $0?.epoch }.max() ?? 0
     updateMap()
   }
 
@@ -185,6 +188,14 @@ struct ClusterInput {
 
   func followers(of shard: ShardTable.Shard) -> [ClusterMember] {
     shard.followerIDs.compactMap { members[$0] }
+  }
+
+  /// How many masters with slots are not known to be unreachable, and how many an election needs.
+  /// Nil until a shard is known.
+  func quorum(_ probes: ClusterProbes) -> (alive: Int, needed: Int)? {
+    let voters = voters
+    guard !voters.isEmpty else { return nil }
+    return (voters.count { probes.failure(of: $0) == nil }, voters.count / 2 + 1)
   }
 
   func replicas(of shard: ShardTable.Shard) -> [ClusterMember] {

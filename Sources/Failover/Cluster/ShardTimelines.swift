@@ -11,10 +11,16 @@ package struct ShardTimelines: Sendable {
     let id: String
     let address: NodeAddress
     let generation: UInt64
+    /// ``ClusterTracker/Switch/number`` when it was first served.
+    let switchNumber: Int?
+    /// The cluster's current epoch, as far as it was known when this master was last healthy.
+    var knownEpoch: UInt64
     /// Its last report as a master.
     var identity: NodeIdentity
     var troubledSince: Int64?
     var hasFailed = false
+    /// Whether it has answered as a new process, whose history its replicas may have adopted.
+    var hasRestarted = false
     var forcedAt: Int64?
     /// When a failed probe made it unusable, and why; nil while it is served.
     var outage: (since: Int64, reason: String)?
@@ -72,19 +78,29 @@ package struct ShardTimelines: Sendable {
     guard view.isServing, let address = view.address,
       let identity = tracker.probes.identity(of: member)
     else { return nil }
-    if let last = masters[index], last.generation == view.generation, last.outage == nil {
+    if let last = masters[index], last.generation == view.generation, last.outage == nil,
+      !identity.wasPromotedAgain(since: last.identity)
+    {
       return nil
     }
 
     let new = Master(
-      id: member.id, address: address, generation: view.generation, identity: identity)
+      id: member.id, address: address, generation: view.generation,
+      switchNumber: tracker.lastSwitch?.number,
+      knownEpoch: Self.knownEpoch(at: address, tracker), identity: identity)
     guard let old = masters.updateValue(new, forKey: index) else { return nil }
     var timeline: FailoverTimeline
-    // A process that only changed its address is still the same master.
-    if old.identity.runID != identity.runID {
-      lastNumber += 1
+    if let change = tracker.lastSwitch, change.number != old.switchNumber {
+      timeline = begin(from: old, to: new, now)
+      (timeline.isMove, timeline.history) = (true, .unknown)
+      timeline.evidence = "this host switched to another cluster: \(change.reason)"
+    } else if old.identity.runID != identity.runID {
+      // A process that only changed its address is still the same master.
       timeline = describe(from: old, to: new, now)
       requests[address] = nil
+    } else if identity.wasPromotedAgain(since: old.identity) {
+      timeline = begin(from: old, to: new, now)
+      (timeline.evidence, timeline.history) = (address.promotedAgainEvidence, .unknown)
     } else if let outage = old.outage {
       lastNumber += 1
       timeline = FailoverTimeline(
@@ -102,6 +118,13 @@ package struct ShardTimelines: Sendable {
     return timeline
   }
 
+  /// No shard has the current epoch in a new cluster, or after an election has failed.
+  private static func knownEpoch(at address: NodeAddress, _ tracker: ClusterTracker) -> UInt64 {
+    let reported = tracker.probes[address]?.lastTopology?.reply.topology?.currentEpoch ?? 0
+    // A server may report any number, and the caller adds one.
+    return max(tracker.table.highestEpoch, min(reported, UInt64(UInt32.max)))
+  }
+
   private static func observe(
     _ last: Master, _ view: MasterView, _ tracker: ClusterTracker, _ now: Int64
   ) -> Master {
@@ -116,13 +139,17 @@ package struct ShardTimelines: Sendable {
       {
         master.outage = (since: now, reason: reason)
       }
+      if let runID = tracker.probes.identity(of: member)?.runID, runID != last.identity.runID {
+        master.hasRestarted = true
+      }
       if let identity = tracker.probes.identity(of: member), identity.isMaster,
-        identity.runID == last.identity.runID
+        identity.runID == last.identity.runID, !identity.wasPromotedAgain(since: last.identity)
       {
         master.identity = identity
       }
     }
     if view.isServing, view.generation == last.generation, !isFailing {
+      master.knownEpoch = knownEpoch(at: last.address, tracker)
       master.troubledSince = nil
       master.hasFailed = false
       master.forcedAt = nil
@@ -134,7 +161,9 @@ package struct ShardTimelines: Sendable {
     return master
   }
 
-  private func describe(from old: Master, to new: Master, _ now: Int64) -> FailoverTimeline {
+  /// A new timeline with the steps that all changes of a master have.
+  private mutating func begin(from old: Master, to new: Master, _ now: Int64) -> FailoverTimeline {
+    lastNumber += 1
     var timeline = FailoverTimeline(
       number: lastNumber, kind: .unknown, oldAddress: old.address, oldGeneration: old.generation)
     timeline.newAddress = new.address
@@ -144,6 +173,12 @@ package struct ShardTimelines: Sendable {
     timeline.cutOverMilliseconds = now
     timeline.endedMilliseconds = now
     timeline.outcome = .switched
+    return timeline
+  }
+
+  private mutating func describe(from old: Master, to new: Master, _ now: Int64) -> FailoverTimeline
+  {
+    var timeline = begin(from: old, to: new, now)
     guard old.id != new.id else {
       timeline.kind = .restart
       timeline.evidence = "restarted (new run_id)"
@@ -159,7 +194,9 @@ package struct ShardTimelines: Sendable {
     }
     timeline.possiblyLostBytes = new.identity.lostBytes(since: old.identity)
     if new.identity.isUnrelated(to: old.identity) {
-      timeline.history = .unknown
+      timeline.history =
+        old.hasRestarted
+        ? .unknown : .unrelated(epoch: new.knownEpoch, lastKnownEpoch: old.knownEpoch)
     } else if let lost = timeline.possiblyLostBytes, lost > 0 {
       timeline.history = .behind
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Logs when too few sentinels have been alive for a while, and when there are enough again.
+/// Logs when too few voters have been alive for a while, and when there are enough again. The
+/// voters are the sentinels, or a cluster's masters.
 struct QuorumWatch {
   private var shortage: (since: Int64, isLogged: Bool)?
 
@@ -8,14 +9,22 @@ struct QuorumWatch {
 
   mutating func update(_ input: TrackerInput, _ effects: inout Effects) {
     let (alive, needed) = (input.sentinels.aliveIDs.count, input.sentinels.neededCount(input.votes))
-    guard alive < needed else {
-      if shortage?.isLogged == true { effects.log(.quorumRestored(alive: alive, needed: needed)) }
+    let delay = input.configuration.hopelessAfterMilliseconds
+    guard update(isShort: alive < needed, delayMilliseconds: delay, now: input.now) else { return }
+    effects.log(
+      isShort
+        ? .quorumLost(alive: alive, needed: needed) : .quorumRestored(alive: alive, needed: needed))
+  }
+
+  /// Returns whether the current state must be logged.
+  mutating func update(isShort: Bool, delayMilliseconds: Int64, now: Int64) -> Bool {
+    let (since, isLogged) = shortage ?? (now, false)
+    guard isShort else {
       shortage = nil
-      return
+      return isLogged
     }
-    let (since, isLogged) = shortage ?? (input.now, false)
-    let isDue = input.now - since >= input.configuration.hopelessAfterMilliseconds
-    if isDue, !isLogged { effects.log(.quorumLost(alive: alive, needed: needed)) }
+    let isDue = now - since >= delayMilliseconds
     shortage = (since, isLogged || isDue)
+    return isDue && !isLogged
   }
 }

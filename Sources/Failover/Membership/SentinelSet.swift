@@ -12,7 +12,7 @@ struct SentinelSet {
   private var listedPeers: [PeerSentinel] = []
   /// Sentinels of another deployment with the same master name. They have no vote.
   private var foreignIDs: Set<String> = []
-  private var loggedPromotable: [NodeAddress: Bool] = [:]
+  private var replicaChanges = ReplicaChanges()
 
   init(seeds: [NodeAddress]) {
     var seen: Set<NodeAddress> = []
@@ -197,13 +197,8 @@ struct SentinelSet {
       ($0.address, $0.isPromotable && ($0.runID != nil || $0.address != generation?.previous))
     }
     let current = Dictionary(replicas) { $0 || $1 }
-    for (address, isPromotable) in current.sorted(by: { $0.key.description < $1.key.description }) {
-      // At startup every replica is new, so only problems are logged.
-      if loggedPromotable[address] != isPromotable, generation != nil || !isPromotable {
-        effects.log(.replicaChanged(address, isPromotable: isPromotable))
-      }
-    }
-    loggedPromotable = current
+    // At startup every replica is new, so only problems are logged.
+    for note in replicaChanges.notes(current, includesNew: generation != nil) { effects.log(note) }
   }
 
   // MARK: Membership

@@ -55,7 +55,8 @@ public struct FailoverTimeline: Sendable, Equatable {
   public var number: UInt64
   /// What made the master change.
   public var kind: Kind
-  /// Whether `redis.address` now points to a different node. If so, ``kind`` is `unknown`.
+  /// Whether `redis.address` now points to a different node, or this host has switched to another
+  /// cluster. If so, ``kind`` is `unknown`.
   package var isMove = false
   /// The index of the cluster's shard that failed over; nil without a cluster.
   package var shard: Int?

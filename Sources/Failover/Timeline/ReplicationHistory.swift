@@ -17,6 +17,12 @@ extension NodeIdentity {
       && secondReplicationID != old.replicationID
   }
 
+  /// Whether this process has replicated another master and been promoted since its earlier report.
+  /// A full resynchronization may have replaced its data.
+  func wasPromotedAgain(since old: NodeIdentity) -> Bool {
+    secondOffset > 0 && isUnrelated(to: old)
+  }
+
   /// The offset up to which this node has the old master's history; nil if it is unknown.
   func sharedOffset(with old: NodeIdentity) -> UInt64? {
     guard !old.replicationID.isEmpty, secondReplicationID == old.replicationID, secondOffset > 0
@@ -30,10 +36,39 @@ extension NodeIdentity {
     return old.offset > shared ? Int64(clamping: old.offset - shared) : 0
   }
 
+  /// How many bytes of this master's history a replica lacks; nil if it is unknown.
+  ///
+  /// The master's list is preferred, because both offsets are then from one moment. It lacks a
+  /// replica that is disconnected, and may have another address for one that is not.
+  ///
+  /// - Parameter replica: The replica's last report.
+  func lagBytes(of replica: NodeIdentity?, at address: NodeAddress) -> Int64? {
+    var reached: UInt64?
+    if let listed = replicas.first(where: { $0.address == address }) {
+      reached = listed.offset
+    } else if let replica, !replica.isMaster, replica.replicationID == replicationID {
+      reached = replica.offset
+    }
+    return reached.map { Int64(clamping: offset - min($0, offset)) }
+  }
+
   /// What a restarted master still has of its previous process's data.
   func history(afterRestartOf old: NodeIdentity?) -> FailoverTimeline.History {
     if startupData == .nothing { return .broken }
     // A master that loaded a snapshot reports the snapshot's position in the old history.
     return startupData == .snapshot && lostBytes(since: old) ?? 0 > 0 ? .behind : .restarted
   }
+}
+
+extension FailoverTimeline.History {
+  /// The history of a new master with unrelated data. Each election takes an epoch, so a gap may
+  /// hide failovers that carried the data over.
+  static func unrelated(epoch: UInt64, lastKnownEpoch: UInt64) -> Self {
+    epoch > lastKnownEpoch + 1 ? .unknown : .broken
+  }
+}
+
+extension NodeAddress {
+  /// The evidence in a timeline if ``NodeIdentity/wasPromotedAgain(since:)`` holds.
+  var promotedAgainEvidence: String { "\(self) replicated another master, then was promoted again" }
 }

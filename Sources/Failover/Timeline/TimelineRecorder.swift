@@ -96,15 +96,10 @@ struct TimelineRecorder {
   mutating func masterVerified(
     _ identity: NodeIdentity, checkedAt: Int64, _ input: TrackerInput, _ effects: inout Effects
   ) {
-    if let generation = input.generation, identity.secondOffset > 0,
-      identity.isUnrelated(to: generation.lastIdentity)
+    if let generation = input.generation, identity.wasPromotedAgain(since: generation.lastIdentity)
     {
-      // The address and run id are unchanged, but a full resynchronization may have replaced its
-      // data.
       begin(.unknown, input, &effects)
-      cutOver(
-        to: generation, "\(generation.address) replicated another master, then was promoted again",
-        input.now)
+      cutOver(to: generation, generation.address.promotedAgainEvidence, input.now)
       current?.history = .unknown
     }
     // An earlier sign was a false alarm if the sentinels also see the master as healthy.
@@ -157,7 +152,7 @@ struct TimelineRecorder {
     // A stalled leader may report a node that it promoted before the old master even took over.
     let isOlder = identity.sharedOffset(with: old.lastIdentity).map { $0 < old.adoptedOffset }
     if identity.isUnrelated(to: old.lastIdentity) || isOlder == true {
-      return new.epoch > old.epoch + 1 ? .unknown : .broken
+      return .unrelated(epoch: new.epoch, lastKnownEpoch: old.epoch)
     }
     // A later offset of the old master may include writes from after the promotion. Times after a
     // recent stall are unreliable too.

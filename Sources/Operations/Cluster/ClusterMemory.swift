@@ -44,8 +44,9 @@ extension ClusterStatus {
     return Troubles.Trouble(
       part: "cluster.addresses",
       text: "cluster.addresses: \(seeds.joined(separator: ", ")) "
-        + "\(seeds.count == 1 ? "leads" : "lead") to a different cluster than this host's",
-      advice: "Hosts may be using different clusters. Correct cluster.addresses, or run holdfast "
-        + "cluster accept on each host if the other cluster replaces this one.")
+        + "\(seeds.count == 1 ? "leads" : "lead") to a different cluster than this host's; "
+        + "if that replaces it, run holdfast cluster accept",
+      advice: "Hosts may be using different clusters. Accept the other cluster on every host, or "
+        + "correct cluster.addresses.")
   }
 }

@@ -42,3 +42,18 @@ extension Metric {
     }
   }
 }
+
+extension ClusterStatus {
+  /// One sample for each replica's address, unless its value is unknown.
+  func replicaSamples(_ value: (Replica) -> Int64?) -> [Metric.Sample] {
+    // A replaced node keeps its address until it is forgotten, and a label must not repeat.
+    var byAddress: [String: Replica] = [:]
+    for replica in shards.flatMap(\.replicas)
+    where byAddress[replica.address.description]?.isLinked != true {
+      byAddress[replica.address.description] = replica
+    }
+    return byAddress.keys.sorted().compactMap { address in
+      byAddress[address].flatMap(value).map { Metric.Sample($0, ("replica", address)) }
+    }
+  }
+}

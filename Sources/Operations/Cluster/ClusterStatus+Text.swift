@@ -9,7 +9,8 @@ extension ClusterStatus {
     let head =
       switch overall.state {
       case .serving: "serving \(counted(owners.count, "shard"))"
-      case .waiting(let reason), .hopeless(let reason): "waiting for a master (\(reason))"
+      case .waiting(let reason): "waiting for a master (\(reason))"
+      case .hopeless(let reason): "no master (\(reason))"
       }
     return "\(head), \(nodesReachable) of \(nodesKnown) cluster nodes reachable"
   }
@@ -29,13 +30,15 @@ extension ClusterStatus {
         ("address", .text("\(replica.address)")), ("promotable", .boolean(replica.isPromotable)),
         ("linked", .boolean(replica.isLinked)),
         ("failure", replica.failure.map { .text($0) } ?? .null),
+        ("behind-bytes", replica.lagBytes.map { .integer($0) } ?? .null),
       ])
     }
     let master: RESPValue = shard.view.address.map { .text("\($0)") } ?? .null
     let age: RESPValue = shard.sinceMilliseconds.map { .integer(max(0, now - $0)) } ?? .null
+    let state = shard.view.isServing ? "serving" : shard.view.isHopeless ? "no-master" : "waiting"
     return .fields([
       ("shard", .count(shard.index)), ("master", master),
-      ("state", .text(shard.view.isServing ? "serving" : "waiting")),
+      ("state", .text(state)),
       ("reason", .text(shard.reason ?? "")), ("state-ms", age),
       ("generation", .integer(Int64(clamping: shard.view.generation))),
       ("epoch", .integer(Int64(clamping: shard.epoch))), ("slots", .text(shard.slots.slotList)),

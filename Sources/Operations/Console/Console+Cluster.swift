@@ -34,11 +34,21 @@ extension Console {
     let known = Set(status?.servingShardCount == 0 ? [] : status?.nodeIDs ?? [])
     let masters = survey.nodes.filter { !$0.slots.isEmpty }
     let addresses: [RESPValue] = masters.map { .text($0.address?.description ?? $0.id) }
+    let accepted: [RESPValue] = masters.map { Self.master(id: $0.id, at: $0.address) }
+    let current: [RESPValue] = (status?.rememberedMasters ?? []).map {
+      Self.master(id: $0.id, at: $0.address)
+    }
     return .fields([
       ("seed", .text(survey.seed.description)), ("node-id", .text(survey.reply.nodeID)),
       ("masters", .array(addresses)),
       ("in-use", .boolean(masters.allSatisfy { known.contains($0.id) })),
+      ("new-masters", .array(accepted)), ("current-masters", .array(current)),
+      ("current-shards-serving", .count(status?.servingShardCount ?? 0)),
     ])
+  }
+
+  private static func master(id: String, at address: NodeAddress?) -> RESPValue {
+    .fields([("id", .text(id)), ("address", address.map { .text("\($0)") } ?? .null)])
   }
 
   /// `HOLDFAST.DRILL PLANNED master [LAGGING]`: starts the switchover of one shard.

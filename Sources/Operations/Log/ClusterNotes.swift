@@ -13,6 +13,8 @@ extension JournalEvent {
         fields: [("HOLDFAST_NODE", "\(node)"), ("HOLDFAST_REASON", reason)])
     case .nodeUnreachable(let node, _):
       self.init(.replicaChanged, "\(note)", fields: [("HOLDFAST_NODE", "\(node)")])
+    case .quorum(let alive, let needed):
+      self.init(alive < needed ? .quorumLost : .quorumRestored, "\(note)")
     case .failoverForced(let master, _):
       self.init(.failoverHastened, "\(note)", fields: [("HOLDFAST_NODE", "\(master)")])
     case .failoverNotForced(let master, _):

@@ -306,11 +306,7 @@ extension Metric {
       help: "1 if the replica is up and connected to the master."
     ) { snapshot in
       if let cluster = snapshot.monitor.cluster {
-        // A replaced node keeps its address until it is forgotten, and a label must not repeat.
-        let replicas: [ClusterStatus.Replica] = cluster.shards.flatMap { $0.replicas }
-        let all: [String] = replicas.map { $0.address.description }
-        let linked: [String] = replicas.filter { $0.isLinked }.map { $0.address.description }
-        return Set(all).sorted().map { Sample(linked.contains($0) ? 1 : 0, ("replica", $0)) }
+        return cluster.replicaSamples { $0.isLinked ? 1 : 0 }
       }
       return snapshot.monitor.replicas.map {
         Sample($0.isFollowing ? 1 : 0, ("replica", "\($0.address)"))
@@ -319,9 +315,11 @@ extension Metric {
     Metric(
       name: "holdfast_replica_behind_bytes", kind: .gauge,
       help:
-        "Replication lag behind the most advanced replica, or behind the master if disconnected."
+        "Replication lag behind the master; with Sentinel, behind the most advanced replica "
+        + "while connected."
     ) { snapshot in
-      snapshot.monitor.replicas.compactMap { replica in
+      if let cluster = snapshot.monitor.cluster { return cluster.replicaSamples { $0.lagBytes } }
+      return snapshot.monitor.replicas.compactMap { replica in
         snapshot.behindBytes(replica).map { Sample($0, ("replica", "\(replica.address)")) }
       }
     },

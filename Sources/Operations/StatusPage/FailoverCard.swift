@@ -39,7 +39,7 @@ struct FailoverCard {
     case "planned": "Switchover"
     case "restart": "Master restart"
     case "outage": "Outage"
-    case "move": "Address change"
+    case "move": report.isNull("shard") ? "Address change" : "Switch to another cluster"
     default: "Failover"
     }
   }

@@ -39,8 +39,7 @@ struct Health {
     switch view.state {
     case .serving(let isProvisional):
       let age = status.isNull("master-ms") ? "" : ", in use for \(status.duration("master-ms"))"
-      details.append(
-        isCluster ? "Every shard has a master." : "Master: \(address ?? "unknown")\(age).")
+      if !isCluster { details.append("Master: \(address ?? "unknown")\(age).") }
       if let trouble = snapshot.trouble {
         (headline, tone, master) = ("Redis is rejecting commands", .bad, "Rejecting commands")
         details.append("Redis\(trouble.node.map { " at \($0)" } ?? "") replies: \(trouble.text)")
@@ -69,12 +68,18 @@ struct Health {
       (headline, tone) = isFailing ? ("No master", .bad) : ("Waiting for a master", .warning)
       master = "Unavailable"
       let age = status.isNull("state-ms") ? "" : " for \(status.duration("state-ms"))"
+      let isPartial: Bool = (snapshot.monitor.cluster?.servingShardCount ?? 0) > 0
       details.append(
         isCluster
-          ? "Some or all slots have been unavailable\(age)."
+          ? "\(isPartial ? "Some" : "All") slots have been unavailable\(age)."
           : "Unavailable\(age). Last master: \(address ?? "none").")
       details.append("Cause: \(reason).")
       if let awaited = snapshot.monitor.awaited { details.append("Waiting for \(awaited).") }
+    }
+    if let cluster = snapshot.monitor.cluster, !cluster.owners.isEmpty {
+      let shards = "\(cluster.servingShardCount) of \(counted(cluster.owners.count, "shard"))"
+      let nodes = "\(cluster.nodesReachable) of \(counted(cluster.nodesKnown, "node"))"
+      details.insert("\(shards) serving, \(nodes) reachable.", at: 0)
     }
     self.details = details + failing.map { "\($0.text). \($0.advice)" }
     warnings = Self.warnings(snapshot)

@@ -73,13 +73,26 @@ extension StatusPage {
 
     table{width:100%;border-collapse:collapse}td,th{padding:.3rem 1rem .3rem 0;text-align:left}
     thead th{color:var(--dim);font-weight:400}tbody tr{border-top:1px solid var(--rule)}
+    .charts.wide{grid-template-columns:1fr 1fr}h2 .dim{font-weight:400;margin-left:.4rem}
+    .shards{table-layout:fixed}.shards td,.shards th{vertical-align:baseline}
+    .shards thead th:nth-child(1){width:3.8rem}.shards thead th:nth-child(2){width:9.5rem}
+    .shards thead th:nth-child(3){width:17%}.shards thead th:nth-child(4){width:26%}
+    .shards span{display:inline-block}
 
     @media(max-width:60rem){.columns,.failover{grid-template-columns:1fr}
     .tiles{grid-template-columns:repeat(3,1fr)}}
+    @media(max-width:48rem){.charts.wide{grid-template-columns:1fr}
+    .shards thead{display:none}.shards tbody tr:first-child{border:0}
+    .shards tbody tr{display:grid;grid-template-columns:5.4rem 1fr;padding:.4rem 0}
+    .shards td,.shards th{padding:0}.shards th::before{content:attr(data-label) " "}
+    .shards td[data-label]{grid-column:1/-1;padding-left:5.4rem;position:relative}
+    .shards td[data-label]::before{content:attr(data-label);position:absolute;left:0;
+    color:var(--dim)}}
     @media(max-width:36rem){body{padding:.7rem}.card{padding:.6rem .7rem}
     header{gap:0 1rem}header b{font-size:1rem}.brand{width:100%}.clock{margin:0;width:100%}
     .banner{padding:.8rem;gap:.3rem .6rem}.banner>span,h1{font-size:1.7rem}h1{flex:1;margin:0}
-    .banner>div{font-size:1rem}.tiles{grid-template-columns:1fr 1fr}.tiles dd{font-size:1.5rem}
+    .banner>div{flex-basis:100%;font-size:1rem}
+    .tiles{grid-template-columns:1fr 1fr}.tiles dd{font-size:1.5rem}
     .topology{width:calc(100% + .8rem);margin-inline:-.4rem}
     .chart text{font-size:.7rem}.tick1,.tick2,.tick3{display:none}
     .waterfall{grid-template-columns:13.6rem 1fr;gap:.8rem;font-size:.8rem}

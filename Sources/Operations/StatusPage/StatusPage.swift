@@ -26,12 +26,24 @@ struct StatusPage {
       <!doctype html><html lang="en"><head><meta charset="utf-8">
       <title>\(health.headline) - \(snapshot.hostName) - Holdfast</title>
       <meta name="viewport" content="width=device-width,initial-scale=1">\(refresh)
-      <style>\(Self.style)</style></head><body>\(header)<main>\(banner)\(tiles)
-      <div class="columns"><section class="card"><h2>Topology</h2>
-      \(TopologyDiagram(snapshot, health).html)</section>
-      <div class="charts">\(TrafficChart.rate(snapshot).html)\(TrafficChart.latency(snapshot).html)
-      </div></div>\(failovers)\(nodes)</main>\(footer)</body></html>
+      <style>\(Self.style)</style></head><body>\(header)<main>\(banner)\(currentState)
+      \(failovers)</main>\(footer)</body></html>
 
+      """
+  }
+
+  private var currentState: HTML {
+    let charts: [HTML] = [TrafficChart.rate(snapshot).html, TrafficChart.latency(snapshot).html]
+    if let cluster = snapshot.monitor.cluster {
+      let shards = ShardList(cluster, failingAt: snapshot.failingNodes)
+      return """
+        \(shards.problems)\(tiles)<div class="charts wide">\(charts)</div>\(shards.others)
+        """
+    }
+    return """
+      \(tiles)<div class="columns"><section class="card"><h2>Topology</h2>
+      \(TopologyDiagram(snapshot, health).html)</section>
+      <div class="charts">\(charts)</div></div>\(nodes)
       """
   }
 
@@ -92,9 +104,7 @@ struct StatusPage {
   }
 
   private var nodes: HTML {
-    let shards = snapshot.monitor.cluster?.nodes(failingAt: snapshot.failingNodes)
-    let title: String = shards == nil ? "Replicas and sentinels" : "Shards"
-    let rows = (shards ?? snapshot.replicaNodes + snapshot.sentinelNodes).map { node -> HTML in
+    let rows = (snapshot.replicaNodes + snapshot.sentinelNodes).map { node -> HTML in
       """
       <tr><td>\(node.role)</td><th scope="row">\(node.name)</th>\
       <td class="state \(node.tone.rawValue)">\(node.tone.symbol) \(node.state)</td>\
@@ -103,7 +113,7 @@ struct StatusPage {
     }
     guard !rows.isEmpty else { return "" }
     return """
-      <section><h2>\(title)</h2><div class="card"><table><thead><tr><th>Role</th>\
+      <section><h2>Replicas and sentinels</h2><div class="card"><table><thead><tr><th>Role</th>\
       <th>Address</th><th>State</th><th>Details</th></tr></thead><tbody>\(rows)</tbody></table>\
       </div></section>
       """

@@ -33,12 +33,10 @@ struct TopologyDiagram {
       role: "This host", name: snapshot.hostName, tone: waiting > 0 ? .warning : .good,
       state: counted(snapshot.counts.clients, "client")
         + (waiting > 0 ? ", \(waiting) waiting" : ""))
-    master =
-      monitor.cluster?.node(health)
-      ?? Node(
-        role: isServing || monitor.view.address == nil ? "Master" : "Last master",
-        name: monitor.view.address.map { "\($0)" } ?? "None yet",
-        tone: isServing ? health.tone : .bad, state: health.master)
+    master = Node(
+      role: isServing || monitor.view.address == nil ? "Master" : "Last master",
+      name: monitor.view.address.map { "\($0)" } ?? "None yet",
+      tone: isServing ? health.tone : .bad, state: health.master)
     replicas = Array(snapshot.replicaNodes.prefix(Self.nodesMax))
     sentinels = Array(snapshot.sentinelNodes.prefix(Self.nodesMax))
     sentinelsTitle =

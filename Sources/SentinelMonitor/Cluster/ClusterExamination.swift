@@ -9,11 +9,13 @@ extension SentinelMonitor {
   func examineCluster(_ known: DeploymentFacts) async -> DeploymentFacts {
     let status = status.cluster
     // A node's `masterauth` is tested only at the other nodes of its shard.
+    let foreign = status?.foreignAddresses ?? []
     var nodes: [(address: NodeAddress, peers: [NodeAddress])] = []
     for shard in status?.shards ?? [] {
       let all: [NodeAddress] =
         [shard.view.address].compactMap { $0 } + shard.replicas.map(\.address)
-      for node in all { nodes.append((address: node, peers: all.filter { $0 != node })) }
+      let own = all.filter { !foreign.contains($0) }
+      for node in all { nodes.append((address: node, peers: own.filter { $0 != node })) }
     }
     if nodes.isEmpty {
       // A missing permission may be the reason why no shard is known.
@@ -22,9 +24,15 @@ extension SentinelMonitor {
     var facts = known
     let permissions = known.features.permissions(in: .cluster)
     facts.nodes = await inOrder(nodes) { node in
-      await self.ask(clusterNode: node.address, peers: node.peers, permissions)
+      guard foreign.contains(node.address) else {
+        return await self.ask(clusterNode: node.address, peers: node.peers, permissions)
+      }
+      var server = DeploymentFacts.Server(node.address)
+      server.failure = ClusterFacts.foreignFailure
+      return server
     }
     facts.cluster = ClusterFacts()
+    facts.cluster?.awaitsAcceptance = status?.awaitsAcceptance == true
     facts.cluster?.shards = (status?.owners ?? []).map { shard in
       ClusterFacts.Shard(
         master: shard.view.address?.description ?? "shard \(shard.index)",
@@ -58,9 +66,7 @@ extension SentinelMonitor {
     if report.failure == nil {
       let user = configuration.redisCredentials()?.username ?? "default"
       // Scripts rely on the code and the exit status of the finding for this command.
-      let forced = permissions.filter { $0.name == "CLUSTER FAILOVER" }
-      // Probes also work without `CLUSTER MYID`.
-      let needs = Permission.cluster.filter { $0.name != "CLUSTER MYID" } + forced
+      let needs = Permission.cluster + permissions.filter { $0 == .clusterFailover }
       do throws(ConnectionError) {
         let missing = try await denials(of: needs, user: user, dialer)
           .filter { $0.cause != .absent }.map(\.permission.name)
@@ -77,6 +83,9 @@ extension SentinelMonitor {
     report.info["cluster_slots_assigned"] = replies[0].infoField("cluster_slots_assigned")
     let table = ClusterNodeTable(replies[1].text ?? "", from: address, usesTLS: false)
     report.info[ClusterFacts.openSlotsField] = table?.myself?.openSlots.slotList
+    report.info[ClusterFacts.nodeIDField] = table?.myself?.id
+    let flagged = table?.nodes.filter { $0.isSuspected || $0.isFailed }
+    report.info[ClusterFacts.flaggedNodesField] = flagged?.map(\.id).joined(separator: " ")
     let replaced = table?.nodes.filter { $0.address == nil && $0.slots.isEmpty }
     report.info[ClusterFacts.replacedNodesField] = replaced?.map(\.id).joined(separator: " ")
     for reply in replies.dropFirst(2) {

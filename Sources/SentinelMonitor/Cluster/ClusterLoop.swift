@@ -96,9 +96,9 @@ struct ClusterLoop: ControlLoop {
 
   private mutating func handle(_ event: ClusterEvent, _ tasks: inout DiscardingTaskGroup) {
     let now = SentinelMonitor.nowMilliseconds
-    let earlier = tracker.identity
+    let earlier = tracker.confirmedIdentity
     let actions = tracker.handle(event, nowMilliseconds: now)
-    if let identity = tracker.identity, identity != earlier { watch.onIdentity(identity) }
+    if let identity = tracker.confirmedIdentity, identity != earlier { watch.onIdentity(identity) }
     let ended = timelines.update(tracker, actions: actions, nowMilliseconds: now)
     defer { for timeline in ended { onTimeline(timeline) } }
     for action in actions {
@@ -140,6 +140,12 @@ struct ClusterLoop: ControlLoop {
     }
     nodes[address]?.usedAt = now
     nodes[address]?.requests.yield(probe)
+    guard probe.checksName else { return }
+    tasks.addTask { [configuration, group, inbox] in
+      var worker = ClusterNodeWorker(address, configuration, group, inbox)
+      guard case .answered(_, let reply) = await worker.survey() else { return }
+      inbox.post(.cluster(.nameChecked(address, reply)))
+    }
   }
 
   private mutating func endIdleNodes() {

@@ -52,18 +52,13 @@ extension SentinelMonitor {
   private func migrationObstacle(at master: NodeAddress, in cluster: ClusterStatus) async -> String?
   {
     let serving: [NodeAddress] = cluster.shards.filter(\.view.isServing).compactMap(\.view.address)
-    let others = await withTaskGroup(of: ClusterNode?.self) { tasks -> [ClusterNode] in
-      for address in serving where address != master {
-        tasks.addTask { await self.ownLine(of: address) }
-      }
-      var lines: [ClusterNode] = []
-      for await case let line? in tasks { lines.append(line) }
-      return lines
+    let others: [ClusterNode?] = await inOrder(serving.filter { $0 != master }) {
+      await self.ownLine(of: $0)
     }
     guard let own = await ownLine(of: master) else {
       return "\(master) does not answer CLUSTER NODES"
     }
-    return ShardSwitchover.migrationObstacle(master: own, others: others)
+    return ShardSwitchover.migrationObstacle(master: own, others: others.compactMap { $0 })
   }
 
   private func ownLine(of address: NodeAddress) async -> ClusterNode? {

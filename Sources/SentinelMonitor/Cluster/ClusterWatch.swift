@@ -10,7 +10,7 @@ package struct ClusterWatch: Sendable {
   let onNote: @Sendable (ClusterNote) -> Void
   /// The cluster that an earlier process used.
   package var identity: ClusterIdentity?
-  /// Receives the identity whenever it changes.
+  /// Receives the identity to save whenever it changes.
   package var onIdentity: @Sendable (ClusterIdentity) -> Void = { _ in }
 
   package init(

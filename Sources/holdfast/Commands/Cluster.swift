@@ -22,17 +22,39 @@ struct Cluster: ParsableCommand {
 
     func run() throws {
       let found = Fields(try common.ask(["HOLDFAST.CLUSTER", "SEEDS"], timeoutSeconds: 30))
-      let masters = (found["masters"].elements ?? []).compactMap(\.text).joined(separator: ", ")
-      put("\(found.text("seed")) leads to the cluster with the masters \(clean(masters)).\n")
+      put(Self.comparison(found))
       guard !found.isTrue("in-use") else { return put("This host already uses it.\n") }
       if !yes {
-        put("All of this host's requests will go to that cluster.\nContinue? [y/N] ")
+        put("All of this host's requests will go to the new cluster.\nContinue? [y/N] ")
         guard let answer = readLine(), ["y", "yes"].contains(answer.lowercased()) else {
           throw Failure("Canceled. Nothing was changed.")
         }
       }
       _ = try common.ask(["HOLDFAST.CLUSTER", "ACCEPT", found.text("node-id")], timeoutSeconds: 30)
       put("Accepted. Check 'holdfast status', and repeat this on the other hosts.\n")
+    }
+
+    /// Both clusters by their masters. A rebuilt cluster may differ only in the node IDs.
+    static func comparison(_ found: Fields) -> String {
+      let seed = found.text("seed")
+      guard !found.isNull("new-masters"), !found.isTrue("in-use") else {
+        let masters = (found["masters"].elements ?? []).compactMap(\.text).joined(separator: ", ")
+        return "\(seed) leads to the cluster with the masters \(clean(masters)).\n"
+      }
+      let current = found.list("current-masters")
+      let serving =
+        "\(found.number("current-shards-serving")) of \(counted(current.count, "shard"))"
+      let leaving: String =
+        current.isEmpty
+        ? "This host uses no cluster yet.\n"
+        : "Current cluster (\(serving) serving):\n" + table(current)
+      return leaving + "New cluster (found at \(seed)):\n" + table(found.list("new-masters"))
+    }
+
+    private static func table(_ masters: [Fields]) -> String {
+      let rows: [[String]] = masters.map { [$0.text("address"), $0.text("id")] }
+      let sorted: [[String]] = rows.sorted { $0[0] < $1[0] }
+      return Drawing().table([["MASTER", "NODE ID"]] + sorted, indent: "  ")
     }
   }
 }

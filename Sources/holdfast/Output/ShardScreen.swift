@@ -65,7 +65,13 @@ struct ShardScreen {
   private static func describe(_ replica: Fields) -> String {
     let address = replica.text("address")
     if !replica.isNull("failure") { return "\(address) (unreachable)" }
-    if !replica.isTrue("linked") { return "\(address) (not replicating)" }
-    return replica.isTrue("promotable") ? address : "\(address) (nofailover)"
+    var facts: [String] = []
+    if !replica.isTrue("linked") {
+      facts.append("not replicating")
+    } else if !replica.isTrue("promotable") {
+      facts.append("nofailover")
+    }
+    if let lag = replica["behind-bytes"].integerValue { facts.append("lag \(size(bytes: lag))") }
+    return facts.isEmpty ? address : "\(address) (\(facts.joined(separator: ", ")))"
   }
 }

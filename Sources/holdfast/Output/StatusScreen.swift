@@ -91,7 +91,8 @@ struct StatusScreen {
     if Self.isServing(status) {
       guard !status.isNull("fence") else { return nil }
     } else if status.text("state") != "waiting" {
-      return "fail immediately with NOMASTER"
+      let scope = status.text("mode") == "cluster" ? " on the shards without a master" : ""
+      return "fail immediately with NOMASTER\(scope)"
     }
     let underway = status.list("failovers").first { $0.text("outcome") == "underway" }
     let failed = underway?.number("nomaster") ?? 0

@@ -22,7 +22,8 @@ struct Timeline {
   ]
 
   func text(_ report: Fields) -> String {
-    let isFailover = !["outage", "restart"].contains(report.text("kind"))
+    let isSwitch = report.text("kind") == "move" && !report.isNull("shard")
+    let isFailover = !isSwitch && !["outage", "restart"].contains(report.text("kind"))
     let tone: Tone = isFailover && report.text("outcome") == "switched" ? .strong : .warning
     let shard: String = report.isNull("shard") ? "" : drawing.field("  Shard", report.text("shard"))
     let head: String = drawing.paint(title(report), tone) + "\n" + shard
@@ -46,6 +47,8 @@ struct Timeline {
         ? "still ongoing when the daemon stopped"
         : report.isNull("duration-ms") ? "ongoing" : "ended after \(report.duration("duration-ms"))"
       return "Outage #\(number) \(report.isNull("old") ? "at startup" : "of \(old)"): \(end)"
+    case "move" where !report.isNull("shard"):
+      return "Switch #\(number) to another cluster, from \(old) to \(report.text("new"))"
     case let kind:
       let target = report.isNull("new") ? "" : " to \(report.text("new"))"
       return "Failover #\(number) (\(kind)) from \(old)\(target): \(outcome)"

@@ -94,6 +94,26 @@ struct ClusterIdentityTests {
     #expect(host.isServing && hasUsedOther(host) == (keptCount == 0))
   }
 
+  @Test func aFirstChoiceIsSavedOnceMostSeedsConfirmIt() {
+    let host = SimulatedHost(cluster, seeds: [cluster.address(0), name])
+    cluster.run(for: 1000)
+    #expect(host.isServing && host.tracker.confirmedIdentity == nil)
+    lead(host, [name: (cluster, 1)])
+    cluster.run(for: 7000)
+    #expect(host.tracker.confirmedIdentity?.nodes.map(\.id) == cluster.nodeIDs)
+  }
+
+  @Test func removingTheWrongSeedsCorrectsTheChoice() {
+    let mistaken = SimulatedHost(cluster, seeds: (0..<2).map(other.address) + [cluster.address(0)])
+    lead(mistaken, [:])
+    cluster.run(for: 1000)
+    #expect(hasUsedOther(mistaken))
+    let host = SimulatedHost(cluster, identity: mistaken.tracker.identity)
+    lead(host, [:])
+    cluster.run(for: 1000)
+    #expect(host.isServing && !hasUsedOther(host))
+  }
+
   @Test func formerMastersInAnotherClusterDoNotOutweighTheRemainingNodes() throws {
     var identity = try remembered()
     for index in 0..<2 {
@@ -186,6 +206,23 @@ struct ClusterIdentityTests {
     #expect(host.isServing && foreignSeeds(host) == [])
   }
 
+  @Test func aMembersNameIsResolvedAgainWithoutClosingItsConnection() throws {
+    let seed = cluster.address(0)
+    let host = SimulatedHost(cluster, seeds: [seed])
+    var reconnectCount = 0
+    host.outside = { probe, _ in
+      if probe.reconnects { reconnectCount += 1 }
+      return nil
+    }
+    cluster.run(for: 100)
+    host.nameTargets[seed] = try survey([(other, 0)]).reply
+    cluster.run(for: 36_000)
+    #expect(host.isServing && foreignSeeds(host) == [seed] && host.tracker.identity?.names == [])
+    host.nameTargets[seed] = try survey([(cluster, 0)]).reply
+    cluster.run(for: 22_000)
+    #expect(foreignSeeds(host) == [] && reconnectCount == 0)
+  }
+
   @Test func aNameLeadsToARebuiltClusterAfterARestart() throws {
     let host = SimulatedHost(cluster, seeds: [name], identity: try remembered(seeds: [name]))
     lead(host, [name: (other, 0)])
@@ -214,6 +251,28 @@ struct ClusterIdentityTests {
     #expect(host.isServing && host.view.shards.map(\.address) == (0..<3).map(other.address))
     #expect(host.tracker.identity?.nodes.map(\.id) == other.nodeIDs && foreignSeeds(host) == [])
     #expect(host.log.contains("accepted by ann"))
+  }
+
+  @Test func aClusterThatIsRebuiltAtTheSameAddressesIsNoCrash() throws {
+    func address(_ index: Int) -> NodeAddress { NodeAddress(host: "10.0.1.\(index)", port: 7000) }
+    let (first, second) = (
+      SimulatedCluster(address: address), SimulatedCluster(name: "b", address: address)
+    )
+    let host = SimulatedHost(first)
+    first.run(for: 100)
+    host.outside = second.answer
+    first.run(for: 8000)
+    let status = host.tracker.status
+    #expect(status.view.unavailableReason?.hasSuffix("run holdfast cluster accept") == true)
+    #expect(status.cluster?.awaitsAcceptance == true && status.awaited == nil)
+    #expect(status.cluster?.foreignAddresses.count == 6)
+    #expect(status.cluster?.rememberedMasters.map(\.id) == Array(first.nodeIDs.prefix(3)))
+
+    host.expectsNewCluster = true
+    host.send(.accepted(address(0), try survey([(second, 0)]).reply, askedBy: "ann"))
+    first.run(for: 1000)
+    #expect(host.isServing && host.timelines.map(\.kindName) == ["move", "move", "move"])
+    #expect(host.timelines.allSatisfy { $0.evidence.hasSuffix("accepted by ann") })
   }
 
   @Test func aSurveyFindsTheClusterOfMostReachableSeeds() throws {

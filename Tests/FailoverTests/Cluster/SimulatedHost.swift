@@ -21,6 +21,8 @@ final class SimulatedHost {
   private(set) var served: [NodeAddress] = []
   /// Answers for addresses outside the cluster, or in place of its nodes. They take precedence.
   var outside: (ClusterProbe, NodeAddress) -> ClusterEvent? = { _, _ in nil }
+  /// What a new connection finds at a member's host name, if not that member.
+  var nameTargets: [NodeAddress: ClusterReply] = [:]
   /// An additional delay for the answers of these nodes.
   var delayMilliseconds: [NodeAddress: Int64] = [:]
   /// Whether epochs may go back, because the cluster is replaced.
@@ -106,6 +108,9 @@ final class SimulatedHost {
   private func start(_ probe: ClusterProbe, at address: NodeAddress) {
     #expect(inFlight.insert(address).inserted, "two probes of \(address) are in flight")
     probeCount += 1
+    if probe.checksName, let reply = nameTargets[address] {
+      cluster.after(2) { [weak self] in self?.send(.nameChecked(address, reply)) }
+    }
     if probe.withTopology { topologyQueryCount += 1 }
     let event =
       outside(probe, address) ?? cluster.answer(probe, at: address) ?? .failed(address, .refused)

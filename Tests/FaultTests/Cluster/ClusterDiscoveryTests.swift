@@ -49,17 +49,24 @@ struct ClusterDiscoveryTests {
     }
     let former = "master \(String(repeating: "a", count: 40)) \(closed)"
     _ = try folder.write("cluster-identity", "holdfast-cluster 1\n\(former)\nend\n")
-    try await run(seeds: "\(rig.cluster.addressList),\(closed)") { daemon in
+    // This seed belongs to the cluster at first, and is gone after the restart.
+    let relay = try Relay(to: rig.shards[0].master.endpoint)
+    let removed = "\(relay.endpoint)"
+    try await run(seeds: "\(rig.cluster.addressList),\(removed)") { daemon in
+      defer { relay.stop() }
       try await waitForStatus("run holdfast cluster accept", of: daemon)
       #expect(try await daemon.troubles().contains("to a different cluster"))
       let refusal = try await daemon.connect().command("HOLDFAST.CLUSTER", "ACCEPT", "unknown")
       #expect(refusal.errorWord == "ERR")
       let accept = ["cluster", "accept", "--yes", "--socket", daemon.socketPath]
       let output = try await runProgram(Program.find("holdfast"), accept, in: TestFolder()).output
-      #expect(output.contains("Accepted."))
+      #expect(output.contains("Accepted.") && output.contains(String(repeating: "a", count: 40)))
       try await write(keys, through: daemon)
+      try await eventually("the saved seed") {
+        folder.read("cluster-identity").contains("seed \(removed)\n")
+      }
     }
-    try await run(seeds: closed) { try await write(keys, through: $0) }
+    try await run(seeds: removed) { try await write(keys, through: $0) }
 
     _ = try folder.write("cluster-identity", "holdfast-cluster 2\n")
     try await run(seeds: rig.cluster.addressList) { daemon in

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the status page in Chromium on a desktop, a phone and a wall display, in light and dark: while serving, after a
-failover and in an outage. The headline must give the state, and nothing may overflow the window or a diagram's box.
+failover and in an outage, with Sentinel and on a cluster. The headline must give the state on at most two lines, and
+nothing may overflow the window, a table cell or a diagram's box.
 
     python3 status_page.py [FOLDER]      keeps the pictures there
 
@@ -15,17 +16,21 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../Drivers"))
+import cluster_topology  # noqa: E402
 import topology  # noqa: E402
 
 # Name, width, height, and what the user prefers.
 WINDOWS = (("wide", 1100, 800, "light"), ("wide-dark", 1100, 800, "dark"), ("phone", 375, 812, "dark"),
-           ("phone-light", 375, 812, "light"), ("wall", 1920, 1080, "dark"))
+           ("phone-light", 375, 812, "light"), ("narrow", 520, 800, "light"), ("wall", 1920, 1080, "dark"))
 # What the page says of itself: its headline, whether it fits, its drawings, and where it is too dark to be read.
 LOOK = """(() => {
   const headline = document.querySelector('h1');
   const dots = [...document.querySelectorAll('svg circle')].map(dot => dot.getBoundingClientRect());
   return {
     headline: headline ? headline.textContent : document.body.textContent,
+    headlineLines: headline ? Math.round(headline.offsetHeight / parseFloat(getComputedStyle(headline).lineHeight)) : 0,
+    sections: [...document.querySelectorAll('h2')].map(title => title.firstChild.textContent.trim()),
+    crampedCells: [...document.querySelectorAll('td')].filter(cell => cell.scrollWidth > cell.clientWidth).length,
     // A phone widens its layout viewport to fit the content, so compare with the screen.
     fits: document.documentElement.scrollWidth <= Math.min(window.innerWidth, screen.width),
     nodes: [...document.querySelectorAll('.node .role')].map(role => role.textContent),
@@ -106,6 +111,44 @@ class Chromium:
         self.process.wait()
 
 
+def check_windows(browser, url, situation, mentions, roles=(), least_dots=0):
+    """Yields what is wrong in each window."""
+    for name, width, height, scheme in WINDOWS:
+        about = browser.look(url, width, height, scheme)
+        wrong = [text for text in mentions if text not in about["text"]]
+        wrong += [role for role in roles if about["nodes"].count(role) < roles.count(role)]
+        if (not about["fits"] or not about["dotsInside"] or about["overflowing"] or about["crampedCells"] or wrong
+                or about["dots"] < least_dots or about["headlineLines"] > 2
+                or about["sections"][-1:] != ["Recent failovers and outages"]):
+            yield f"{situation}, {name}: {about}, missing: {wrong}"
+        if len(sys.argv) > 1:
+            with open(os.path.join(sys.argv[1], f"{situation.replace(' ', '-')}-{name}.png"), "wb") as file:
+                file.write(browser.picture())
+
+
+def check_cluster(browser):
+    """Yields what is wrong with the page of a cluster that has lost one shard."""
+    lab = cluster_topology.ClusterTopology()
+    port = lab.free_port()
+    lab.settings = [f"metrics.listen={topology.HOST}:{port}"]
+    url = f"http://{topology.HOST}:{port}/?paused"
+    try:
+        lab.start()
+        lost = lab.shards[0]
+        for node in (lost.replica, lost.master):
+            lab.ports[node].kill()
+
+        def shows_outage():
+            about = browser.look(url, 1100, 800, "light")
+            return about["sections"][:1] == ["Shards with problems"] and "2 of 3 shards serving" in about["text"]
+
+        topology.wait_until("the page of a lost shard", shows_outage, 60.0)
+        masters = [f"{topology.HOST}:{shard.master}" for shard in lab.shards]
+        yield from check_windows(browser, url, "a lost shard", [*masters, "0-5460", "10922-16383", "lag "])
+    finally:
+        lab.stop()
+
+
 def main():
     lab = topology.Topology()
     port = lab.free_port()
@@ -130,16 +173,7 @@ def main():
                 return about["headline"] in headlines and set(roles) <= set(about["nodes"])
 
             topology.wait_until(f"the page of {situation}", has_settled, 60.0)
-            for name, width, height, scheme in WINDOWS:
-                about = browser.look(url, width, height, scheme)
-                wrong = [text for text in mentions if text not in about["text"]]
-                wrong += [role for role in roles if about["nodes"].count(role) < roles.count(role)]
-                if (not about["fits"] or not about["dotsInside"] or about["overflowing"] or wrong
-                        or about["dots"] < least_dots):
-                    failures.append(f"{situation}, {name}: {about}, missing: {wrong}")
-                if len(sys.argv) > 1:
-                    with open(os.path.join(sys.argv[1], f"{situation.replace(' ', '-')}-{name}.png"), "wb") as file:
-                        file.write(browser.picture())
+            failures.extend(check_windows(browser, url, situation, mentions, roles, least_dots))
 
         old = lab.master_port
         everywhere = ["This host", "Sentinel", "Sentinel", "Sentinel"]
@@ -156,6 +190,7 @@ def main():
             process.kill()
         check("an outage", ["Waiting for a master", "No master"], [f"Last master: {topology.HOST}:{lab.master_port}"],
               [*everywhere, "Last master"], 2)
+        failures.extend(check_cluster(browser))
     except topology.Missing as missing:
         print(f"SKIPPED status page: {missing}")
         return 1 if os.environ.get("CI") == "true" else 77
@@ -166,7 +201,7 @@ def main():
     for failure in failures:
         print(f"FAIL    status page: {failure}")
     if not failures:
-        print(f"PASS    status page in Chromium: {len(WINDOWS)} windows in 3 situations")
+        print(f"PASS    status page in Chromium: {len(WINDOWS)} windows in 4 situations")
     return 1 if failures else 0
 
 
