@@ -86,8 +86,9 @@ package struct ClusterMigration {
           + "run 'holdfast sessions upgrade --yes'.")
     }
     libraries = try await source.server.libraries()
-    guard !isDryRun else { return }
-    problems += Self.inUse("source", by: try await source.server.daemonHosts())
+    // A dry run asks too, so that a missing permission shows before the downtime.
+    let hosts = try await source.server.daemonHosts()
+    if !isDryRun { problems += Self.inUse("source", by: hosts) }
   }
 
   private mutating func checkCluster() async throws {
@@ -152,8 +153,10 @@ package struct ClusterMigration {
     let reader = self.reader
     var conflicts = Conflicts()
     var done = 0
+    var pinged = ContinuousClock.now
     try await reader.forEachBatch { batch in
       report(step("Checking", done))
+      try await keepShardsConnected(&pinged)
       let copies = try await reader.copies(of: batch.keys, in: batch.database)
       for (key, other) in try await reader.collisions(of: copies, in: batch.database) {
         conflicts.addCollision(of: key, in: batch.database, with: other)
@@ -176,12 +179,12 @@ package struct ClusterMigration {
     guard problems.isEmpty else { throw MigrationError(problems: problems) }
     try await source.verifyUnchanged()
     // The survey may have taken minutes, so the cluster is checked again before it is emptied.
-    let (replaced, refusals) = try await earlierCopies()
+    let refusals = try await earlierCopies().refusals
     guard refusals.isEmpty else { throw MigrationError(problems: refusals) }
     do {
       var markers: [CopyMarker] = []
-      for (shard, isReplaced) in zip(shards, replaced) {
-        markers.append(try await shard.claim(replacing: isReplaced, source: source.initial))
+      for shard in shards {
+        markers.append(try await shard.claim(source: source.initial))
         let present = try await shard.server.libraries()
         let missing = libraries.filter { present[$0.key] != $0.value }
         _ = try await shard.server.ask(missing.map { command("FUNCTION LOAD", [$0.value]) })
@@ -199,8 +202,10 @@ package struct ClusterMigration {
 
   private func copyKeys(_ markers: inout [CopyMarker], _ report: Report) async throws -> Int {
     var count = 0
+    var pinged = ContinuousClock.now
     try await reader.forEachBatch { batch in
       report(step("Copying", count))
+      try await keepShardsConnected(&pinged)
       let copies = try await reader.copies(of: batch.keys, in: batch.database)
       let records = try await reader.records(of: copies, in: batch.database)
       for (index, part) in Dictionary(grouping: records, by: { owner(of: $0.key) }) {
@@ -221,6 +226,13 @@ package struct ClusterMigration {
         }
       }
     }
+  }
+
+  /// A node with `timeout` closes a connection that stays idle while the source is read.
+  private func keepShardsConnected(_ pinged: inout ContinuousClock.Instant) async throws {
+    guard ContinuousClock.now - pinged >= .seconds(1) else { return }
+    for shard in shards { _ = try await shard.server.require(command("PING")) }
+    pinged = .now
   }
 
   private func owner(of key: [UInt8]) -> Int { owners[HashSlot(key: key).index] }

@@ -49,7 +49,7 @@ struct Conflicts {
   static func pattern(of key: [UInt8]) -> String {
     guard key.count > harmlessBytesMax else { return clean(String(decoding: key, as: UTF8.self)) }
     let head = key.prefix(harmlessBytesMax)
-    let end = head.lastIndex(of: UInt8(ascii: ":")) ?? head.firstIndex(of: UInt8(ascii: "_")) ?? -1
+    let end = head.lastIndex(of: UInt8(ascii: ":")) ?? -1
     return clean(String(decoding: head.prefix(end + 1), as: UTF8.self)) + "*"
   }
 }

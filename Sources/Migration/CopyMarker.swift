@@ -19,8 +19,8 @@ struct CopyMarker: Equatable {
 
   /// The source's replication ID.
   let sourceID: String
-  /// The run ID of the cluster's master, whose counters these are.
-  let runID: String
+  /// The ``ServerState/termID`` of the cluster's master, whose counters these are.
+  let termID: String
   let otherWrites: Int64
   /// The number of `RESTORE` calls after the marker was written, up to that after its batch.
   var restores: ClosedRange<Int64>
@@ -41,7 +41,7 @@ struct CopyMarker: Equatable {
   ) -> Contents {
     guard master.keyCounts.values.contains(where: { $0 != 0 }) else { return .nothing }
     guard let marker else { return .protected("holds keys that no recent migration wrote") }
-    guard marker.runID == master.runID else {
+    guard marker.termID == master.termID else {
       return .protected(
         "has restarted or failed over since the last copy, so apps may have used it")
     }
@@ -61,7 +61,7 @@ extension CopyMarker {
   /// The state of an empty master, before the first ``advance(keyCount:)``.
   init(empty master: ServerState, source: ServerState) {
     self.init(
-      sourceID: source.replicationIDs.first ?? "", runID: master.runID,
+      sourceID: source.replicationIDs.first ?? "", termID: master.termID,
       otherWrites: master.writes.others, restores: master.writes.restores...master.writes.restores)
   }
 
@@ -70,10 +70,10 @@ extension CopyMarker {
     guard fields.count == 6, fields[0] == Self.format, let others = Int64(fields[3]),
       let first = Int64(fields[4]), let last = Int64(fields[5]), first <= last
     else { return nil }
-    self.init(sourceID: fields[1], runID: fields[2], otherWrites: others, restores: first...last)
+    self.init(sourceID: fields[1], termID: fields[2], otherWrites: others, restores: first...last)
   }
 
   var text: String {
-    "\(Self.format) \(sourceID) \(runID) \(otherWrites) \(restores.lowerBound) \(restores.upperBound)"
+    "\(Self.format) \(sourceID) \(termID) \(otherWrites) \(restores.lowerBound) \(restores.upperBound)"
   }
 }

@@ -51,9 +51,16 @@ struct Shard {
   }
 
   func contents(source: ServerState) async throws -> CopyMarker.Contents {
+    try await inspect(source: source).contents
+  }
+
+  private func inspect(source: ServerState) async throws
+    -> (contents: CopyMarker.Contents, state: ServerState)
+  {
     let text = try await server.require(command("GET", [markerKey]), tolerating: ["WRONGTYPE"]).text
-    return CopyMarker.contents(
-      of: try await server.state(), marker: text.flatMap { CopyMarker($0) }, source: source)
+    let state = try await server.state()
+    let marker = text.flatMap { CopyMarker($0) }
+    return (CopyMarker.contents(of: state, marker: marker, source: source), state)
   }
 
   /// Throws if the master would reject the migration's writes. A transaction checks permissions and
@@ -67,12 +74,19 @@ struct Shard {
   }
 
   /// Removes an earlier copy, and returns the marker for the first ``write(_:marker:)``.
-  func claim(replacing: Bool, source: ServerState) async throws -> CopyMarker {
-    if replacing { _ = try await server.require(command("FLUSHALL ASYNC")) }
-    let state = try await server.state()
-    guard CopyMarker.contents(of: state, marker: nil, source: source) == .nothing else {
-      throw writtenByOthers
+  func claim(source: ServerState) async throws -> CopyMarker {
+    let (contents, before) = try await inspect(source: source)
+    var expected = before.writes
+    switch contents {
+    case .nothing: return CopyMarker(empty: before, source: source)
+    case .protected: throw writtenByOthers
+    case .earlierCopy:
+      _ = try await server.require(command("FLUSHALL ASYNC"))
+      expected.others &+= 1
     }
+    // A write between the check and the flush must not vanish unnoticed.
+    let state = try await server.state()
+    guard state.writes == expected else { throw writtenByOthers }
     return CopyMarker(empty: state, source: source)
   }
 

@@ -74,9 +74,9 @@ struct MigrationTests {
     #expect(afterSourceFailover)
     let others = [
       isReplaced(from: ["t1", "t0"]) { _ in }, isReplaced { $0.writes.others += 1 },
-      isReplaced { $0.runID = "restarted" },
+      isReplaced { $0.runID = "restarted" }, isReplaced { $0.replicationIDs = ["promoted"] },
     ]
-    #expect(others == [false, false, false])
+    #expect(others == [false, false, false, false])
   }
 
   @Test(arguments: [
@@ -88,7 +88,7 @@ struct MigrationTests {
 
   @Test(arguments: [
     ("cart", "cart"), ("sess:0123456789abcdef", "sess:*"), ("0123456789abcdef:lock", "*"),
-    ("PHPREDIS_SESSION:0123456789abcdef", "PHPREDIS_*"), ("a\u{1B}b", "a b"),
+    ("0123456_89abcdefghijk", "*"), ("a\u{1B}b", "a b"),
   ]) func conflictsDoNotRevealSessionIDs(key: String, pattern: String) {
     #expect(Conflicts.pattern(of: bytes(key)) == pattern)
   }
