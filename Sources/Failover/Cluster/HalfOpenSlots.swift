@@ -62,6 +62,10 @@ struct HalfOpenSlots {
     updateStranded(input.table, reports)
     importers = hiddenByImporter.mapValues { $0.intersection(slots) }
     for part in stranded.values { slots.formUnion(part) }
+    // A repair opens the slot only briefly.
+    for report in reports where !stranded.isEmpty {
+      probes.requestTopology(report.address, spacing: ClusterProbes.relaxedSpacingMilliseconds)
+    }
   }
 
   private mutating func updateStranded(_ table: ShardTable, _ reports: [Report]) {

@@ -49,7 +49,8 @@ final class Lane {
   func checkIdle() -> Bool {
     defer { checkedCount = client.order.issued }
     return checkedCount == client.order.issued && key.purpose != .listener && due.isEmpty
-      && client.order.isSettled && client.block == nil && client.pinned.isUntouched
+      && direct.count == 0 && client.order.isSettled && client.block == nil
+      && client.pinned.isUntouched
       && !client.upstream.mayStillExecute(client)
   }
 

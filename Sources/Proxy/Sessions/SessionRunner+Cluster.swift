@@ -38,7 +38,8 @@ extension SessionRunner {
 
   /// Keeps a revocation that has ended, if it may have missed keys in a half-open slot.
   func finishRevocation(_ run: SessionRun, _ answer: SessionReply) {
-    guard let command = run.revocation else { return }
+    // A run whose reply waits for the state file finishes twice.
+    guard let command = run.revocation.take() else { return }
     var isRepetition = false
     if case .cleanup = run.purpose, let operation = run.operation {
       isRepetition = true

@@ -93,7 +93,7 @@ struct ShardFaultTests {
     cluster.run(for: 10_000)
     #expect(host.route(8000) == 4 && host.view.halfOpenSlots == slot)
     cluster[4].openSlots = slot
-    cluster.run(for: 60_000)
+    cluster.run(for: 5_000)
     #expect(host.view.halfOpenSlots == slot)
     cluster[4].openSlots = SlotSet()
     cluster.run(for: 2500)

@@ -24,6 +24,19 @@ import Testing
     #expect(rig.shard.miscounts == [])
   }
 
+  /// The command's deadline and the check for unused lanes fall in the same tick.
+  @Test func aLaneIsKeptUntilItsLastReplyIsDelivered() {
+    let cluster = FakeCluster()
+    let (rig, client) = (cluster.rig, cluster.rig.connect())
+    rig.send(client, "GET {a}")
+    cluster.masters[2].isFrozen = true
+    #expect(rig.send(client, "GET {a}") == [])
+    cluster.kill(2)
+    rig.advance(20_000, step: 5_000)
+    #expect(client.replies().first?.hasPrefix("-NOMASTER") == true)
+    rig.expectNothingHeld()
+  }
+
   @Test func commandsThatWaitForTheirSlotCountTowardTheTotalLimit() {
     let cluster = FakeCluster { $0.inFlightMax = 3 }
     let clients = (0..<5).map { _ in cluster.rig.connect() }
