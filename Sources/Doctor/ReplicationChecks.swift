@@ -18,8 +18,8 @@ extension Doctor {
         Finding(.critical, code, node.address, failure, advice)
       }
       // The nodes of a replaced cluster are not expected to answer.
-      guard facts.cluster?.awaitsAcceptance != true else { return nil }
-      if failure == ClusterFacts.foreignFailure {
+      let isReplaced = facts.cluster?.awaitsAcceptance == true
+      if failure == ClusterFacts.foreignFailure, !isReplaced {
         return Finding(
           .warning, "node-foreign", node.address, failure,
           "Restore the node, or remove it with CLUSTER FORGET on every other node.")
@@ -45,6 +45,7 @@ extension Doctor {
             + "every node, and look for apps that bypass Holdfast."
         )
       }
+      guard !isReplaced else { return nil }
       let risk =
         if facts.masterName == nil {
           ""

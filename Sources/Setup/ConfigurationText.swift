@@ -19,7 +19,10 @@ struct ConfigurationText {
     case .sentinel:
       sentinel = list + Self.lines([("master", target.master)]) + connection(.sentinel)
     case .cluster: cluster = list
-    case .single: redis = ["address: \(addresses[0])"]
+    case .single:
+      // A single Redis announces nothing, so it needs no map.
+      let address = request.addressMap.reachable(target.addresses[0])
+      redis = ["address: \(Draft.scalar(address.description))"]
     }
     if target.database != 0 { redis.append("database: \(target.database)") }
     if target.kind != .single {

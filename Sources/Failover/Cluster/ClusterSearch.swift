@@ -54,8 +54,10 @@ struct ClusterSearch {
       }
     }
     guard let other = election.largest else { return .waiting(reason: election.obstacle) }
-    return .unaccepted(
-      reason: "the cluster that this host has used is unreachable, and \(other.origin) belongs to "
-        + "a different one; if that replaces it, run holdfast cluster accept")
+    let reason =
+      "the cluster that this host has used is unreachable, and \(other.origin) belongs to a "
+      + "different one; if that replaces it, run holdfast cluster accept"
+    // One reused address is no sign of a rebuilt cluster, and must not hide the members' own faults.
+    return election.winner == nil ? .waiting(reason: reason) : .unaccepted(reason: reason)
   }
 }

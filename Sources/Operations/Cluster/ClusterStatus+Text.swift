@@ -35,10 +35,10 @@ extension ClusterStatus {
     }
     let master: RESPValue = shard.view.address.map { .text("\($0)") } ?? .null
     let age: RESPValue = shard.sinceMilliseconds.map { .integer(max(0, now - $0)) } ?? .null
-    let state = shard.view.isServing ? "serving" : shard.view.isHopeless ? "no-master" : "waiting"
     return .fields([
       ("shard", .count(shard.index)), ("master", master),
-      ("state", .text(state)),
+      ("state", .text(shard.view.isServing ? "serving" : "waiting")),
+      ("failover-impossible", .boolean(shard.view.isHopeless)),
       ("reason", .text(shard.reason ?? "")), ("state-ms", age),
       ("generation", .integer(Int64(clamping: shard.view.generation))),
       ("epoch", .integer(Int64(clamping: shard.epoch))), ("slots", .text(shard.slots.slotList)),

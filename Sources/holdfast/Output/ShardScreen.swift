@@ -52,8 +52,9 @@ struct ShardScreen {
         : ranges.count > Self.rangesMax
           ? "\(shard.number("slot-count")) in \(ranges.count) ranges" : shard.text("slots")
       let replicas = shard.list("replicas").map(Self.describe).joined(separator: ", ")
+      let state = shard.isTrue("failover-impossible") ? "no master" : shard.text("state")
       return [
-        shard.text("shard"), shard.text("master"), shard.text("state"), slots,
+        shard.text("shard"), shard.text("master"), state, slots,
         replicas.isEmpty ? "none" : replicas,
       ]
     }
