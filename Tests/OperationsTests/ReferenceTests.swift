@@ -28,6 +28,7 @@ struct ReferenceTests {
         use: "shared", database: 0, version: .two, state: "ready", generation: 1, inFlight: 0,
         deferred: 0)
     ]
+    snapshot.counts.crossSlot = [CrossSlotUse(command: "MGET", keys: "*", remedy: .nothing): 1]
     snapshot.certificateEnds = ["redis.tls.caFile": 0]
     snapshot.troubles = [.init(part: "part", text: "", advice: "")]
     var timeline = FailoverTimeline(number: 1, kind: .crash, oldAddress: node, oldGeneration: 1)

@@ -81,6 +81,7 @@ struct ReferenceTests {
   private static let others = [
     "listen.path": "/x/y", "listen.mode": "0600", "listen.group": "g", "listen.backlog": "7",
     "cluster.addresses": "[a:1, b:2]", "cluster.databases": "fold",
+    "cluster.splitTransactions": "true", "cluster.renameAcrossSlots": "true",
     "sentinel.addresses": "[a:1, b:2]", "sentinel.master": "other", "sentinel.username": "u",
     "sentinel.passwordFile": "/p", "sentinel.connectTimeoutMilliseconds": "77",
     "sentinel.queryTimeoutMilliseconds": "77", "sentinel.pollMilliseconds": "777",
@@ -118,7 +119,7 @@ struct ReferenceTests {
     "tcp.tls": "true", "tcp.certificateFile": "/c", "tcp.keyFile": "/k",
     "repairs.ttlPrefixes": "[a_, b_]", "repairs.ttlSeconds": "7",
     "repairs.tombstonePrefixes": "[a_]", "repairs.tombstoneSeconds": "7",
-    "commands.keyspaceEvents": "true",
+    "commands.keyspaceEvents": "true", "commands.countCrossSlot": "true",
     "commands.keysMax": "7", "shutdown.drainMilliseconds": "7", "log.level": "debug",
     "log.format": "json", "metrics.legacyLabels": "true",
   ].merging(
