@@ -242,7 +242,8 @@ extension Doctor {
           .critical, "min-replicas-too-many", master.address,
           "min-replicas-to-write is \(value), but the number of healthy replicas is \(count)",
           "Redis rejects all writes (NOREPLICAS). Restore the replicas. Until then, CONFIG SET "
-            + "min-replicas-to-write \(count) allows writes."
+            + "min-replicas-to-write \(count) allows writes. If you set this value for a move to a "
+            + "cluster, keep it and switch this host to cluster.addresses."
         )
       ]
     }

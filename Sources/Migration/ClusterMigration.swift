@@ -66,7 +66,8 @@ package struct ClusterMigration {
     for (database, count) in source.initial.keyCounts.sorted(by: { $0.key < $1.key }) {
       lines.append("  database \(database): \(counted(count, "key"))")
     }
-    lines.append("  about \(size(bytes: bytes)), \(counted(renamedCount, "key")) to rename")
+    lines.append(
+      "  about \(size(bytes: bytes)), new names for \(counted(renamedCount, "key")) of Holdfast")
     if !libraries.isEmpty { lines.append("  function libraries: \(libraries.count)") }
     lines.append(hasEarlierCopy ? "Cluster, with an earlier copy to replace" : "Cluster")
     for (shard, count) in zip(shards, keysByShard) {
@@ -146,7 +147,10 @@ package struct ClusterMigration {
   private static func inUse(_ side: String, by hosts: Set<String>) -> [String] {
     guard !hosts.isEmpty else { return [] }
     let list = hosts.sorted().joined(separator: ", ")
-    return ["holdfastd is connected to the \(side) from \(list). Stop it and its socket there."]
+    return [
+      "holdfastd is connected to the \(side) on these hosts: \(list). Run 'systemctl stop "
+        + "holdfastd.socket holdfastd.service' there."
+    ]
   }
 
   private mutating func checkKeys(_ report: Report) async throws {

@@ -103,7 +103,9 @@ struct Endpoints {
     do throws(SettingsError) {
       return try Settings.load(file: request.configurationFile, environment: environment, flags: [])
     } catch {
-      throw MigrationError(error.description, kind: .configuration)
+      throw MigrationError(
+        "\(error.description)\nThe source comes from the daemon's configuration file, which "
+          + "--config can name.", kind: .configuration)
     }
   }
 

@@ -56,6 +56,11 @@ struct Server {
         continue
       }
       let verb = String(decoding: command.first ?? [], as: UTF8.self)
+      if verb == "CLUSTER", text.hasPrefix("ERR") {
+        throw MigrationError(
+          "\(address) is not a cluster node. Pass a node of the new cluster; the source comes from "
+            + "the configuration.")
+      }
       throw MigrationError("\(name) rejected \(verb): \(explanation(of: text))")
     }
     return replies

@@ -100,8 +100,10 @@ extension Reader {
     }
     guard !isMisspelt, !wrong.contains("cluster.addresses") else { return }
     guard !settings.cluster.isEnabled else { return checkCluster(wrong) }
-    checkUnused(
-      ["databases", "splitTransactions", "renameAcrossSlots"], of: "cluster", without: "addresses")
+    checkUnused(["databases"], of: "cluster", without: "addresses")
+    for path in ["cluster.splitTransactions", "cluster.renameAcrossSlots"] where !hasDefault(path) {
+      complain(about: path, "requires a cluster; remove it until this host uses cluster.addresses")
+    }
     let isSentinel = !settings.sentinel.addresses.isEmpty
     if wrong.isDisjoint(with: ["sentinel.addresses", "redis.address"]) {
       if isSentinel, settings.redis.address != nil {

@@ -48,6 +48,13 @@ struct ClusterSettingsTests {
       found.first?.contains("cluster.databases: has no effect; set cluster.addresses") == true)
   }
 
+  @Test(arguments: ["splitTransactions", "renameAcrossSlots"])
+  func crossingSlotsNeedsACluster(key: String) throws {
+    let found = try problems(minimum + "cluster:\n  \(key): true\n")
+    #expect(found.first?.contains("cluster.\(key): requires a cluster") == true)
+    #expect(try problems(cluster + "  \(key): true\n") == [])
+  }
+
   @Test func changesNeedARestart() throws {
     let other = try load("cluster:\n  addresses: [c]\n  databases: fold\n")
     #expect(
