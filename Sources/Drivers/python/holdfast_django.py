@@ -11,12 +11,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import importlib.util
 import os
 import sys
 import time
-from collections.abc import Awaitable, Callable
-from typing import Any
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any, NamedTuple
 
 if importlib.util.find_spec("holdfast_sessions") is None:
     # This file was reached through a symlink, and the package is next to its target.
@@ -31,7 +32,7 @@ from django.contrib.sessions.exceptions import SessionInterrupted
 from django.contrib.sessions.middleware import SessionMiddleware as DjangoMiddleware
 from django.core.exceptions import ObjectDoesNotExist
 from django.core.handlers.exception import response_for_exception
-from django.http import HttpRequest, HttpResponse
+from django.http import HttpRequest, HttpResponse, parse_cookie
 from django.utils.cache import patch_vary_headers
 from django.utils.http import http_date
 
@@ -45,12 +46,33 @@ from holdfast_sessions.operation import Operation, T
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
-    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "SessionConflictError",
-    "SessionLimitError", "SessionMiddleware", "SessionStore", "adevices", "aend", "alog_out_everywhere",
-    "alogin_failed", "call", "devices", "end", "log_out_everywhere", "login_failed",
+    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "ASGIMiddleware", "Device",
+    "SessionConflictError", "SessionLimitError", "SessionMiddleware", "SessionStore", "adevices", "aend",
+    "alog_out_everywhere", "alogin_failed", "call", "devices", "end", "log_out_everywhere", "login_failed",
 ]
 
 _EXPIRY_KEY = "_session_expiry"
+
+
+class _Caller(NamedTuple):
+    """The request or connection that is being served. Libraries create their own stores without passing it."""
+
+    cookie: str | None
+    # A function, because later middleware may replace the proxy's address with the client's.
+    visitor: Callable[[], Visitor]
+
+
+_NO_CALLER = _Caller(None, Visitor)
+_caller = contextvars.ContextVar("holdfast_caller", default=_NO_CALLER)
+
+
+@contextlib.contextmanager
+def _serving(cookies: dict[str, str], visitor: Callable[[], Visitor]) -> Iterator[None]:
+    token = _caller.set(_Caller(cookies.get(settings.SESSION_COOKIE_NAME), visitor))
+    try:
+        yield
+    finally:
+        _caller.reset(token)
 
 
 def _redis() -> Any:
@@ -83,12 +105,14 @@ class SessionStore(SessionBase):
         #: The error of the last operation, if it failed.
         self.failure: redis.RedisError | None = None
         self._request: HttpRequest | None = None
+        self._caller = _caller.get()
+        self._state.is_lookup = session_key != self._caller.cookie
         self._is_logging_in = self._has_assigned = self._has_set_expiry = False
 
     @property
     def session_key(self) -> str | None:
         # Apps often create a session if there is no key, which would replace the cookie of a concurrent login.
-        return self._state.cookie if self._state.is_detached else self._state.id
+        return self._state.next_id or (self._state.cookie if self._state.is_detached else self._state.id)
 
     @property
     def _session_key(self) -> str | None:
@@ -102,13 +126,13 @@ class SessionStore(SessionBase):
         super().__setitem__(key, value)
         self._has_assigned = True
         self._has_set_expiry |= key == _EXPIRY_KEY
-        # auth.login() assigns the user first and the hash last. Logging in here, rather than when the session is saved,
-        # means that user_logged_in sees the final id and is not sent for a rejected login.
+        # auth.login() assigns the user first and the hash last. The login is stored when the session is saved, but
+        # user_logged_in must see the final id and must not be sent for a rejected login.
         if key == auth.SESSION_KEY:
             self._is_logging_in = True
         elif key == auth.HASH_SESSION_KEY and self._is_logging_in and auth.SESSION_KEY in self:
             self._is_logging_in = False
-            self._login()
+            self._begin_login()
 
     async def aset(self, key: str, value: Any) -> None:
         if key == auth.HASH_SESSION_KEY:
@@ -122,7 +146,9 @@ class SessionStore(SessionBase):
             # Another attempt could make the request wait for another timeout.
             raise self.failure
         if self.is_locking and not self._state.lock:
-            self._state.lock = SessionLock(self._state.options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+            options = self._state.options
+            self._state.lock = SessionLock(
+                django_settings.client(options).keep_alive, options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
         data = self._run(self._state.load())
         # A fixed expiry date must not slide with the idle timeout.
         if data.get(_EXPIRY_KEY) and self._idle_seconds(data) <= 0:
@@ -169,6 +195,8 @@ class SessionStore(SessionBase):
 
     def delete(self, session_key: str | None = None) -> None:
         if key := session_key or self.session_key:
+            if key == self._state.next_id:
+                self.save()
             self._run(self._state.destroy(key))
 
     def release(self) -> None:
@@ -181,10 +209,10 @@ class SessionStore(SessionBase):
     def clear_expired(cls) -> None:
         """Does nothing, because Redis expires sessions."""
 
-    def _login(self) -> None:
+    def _begin_login(self) -> None:
         data = self._get_session()
         try:
-            self._run(self._state.login(data[auth.SESSION_KEY], data))
+            self._run(self._state.begin_login(data))
         except Exception:
             for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY):
                 data.pop(key, None)
@@ -202,7 +230,7 @@ class SessionStore(SessionBase):
             self.modified = False
 
     def _run(self, operation: Operation[T]) -> T:
-        self._state.visitor = _visitor(self._request)
+        self._state.visitor = self._caller.visitor() if self._request is None else _visitor(self._request)
         try:
             return _run(operation)
         except redis.RedisError as error:
@@ -224,14 +252,16 @@ class SessionMiddleware(DjangoMiddleware):
 
     def __call__(self, request: HttpRequest) -> Any:
         try:
-            return super().__call__(request)
+            with _serving(request.COOKIES, lambda: _visitor(request)):
+                return super().__call__(request)
         except BaseException:
             _release_lock(request)
             raise
 
     async def __acall__(self, request: HttpRequest) -> Any:
         try:
-            return await super().__acall__(request)
+            with _serving(request.COOKIES, lambda: _visitor(request)):
+                return await super().__acall__(request)
         except BaseException:
             # When the client disconnects, Django cancels the request without calling process_response.
             await asyncio.shield(sync_to_async(_release_lock)(request))
@@ -240,7 +270,7 @@ class SessionMiddleware(DjangoMiddleware):
     def process_request(self, request: HttpRequest) -> None:
         super().process_request(request)
         if isinstance(session := request.session, SessionStore):
-            session._request = request
+            session._request, session._state.is_lookup = request, False
             session.is_locking = bool(session._state.options.lock)
 
     def process_exception(self, _: HttpRequest, exception: BaseException | None) -> HttpResponse | None:
@@ -255,10 +285,13 @@ class SessionMiddleware(DjangoMiddleware):
         try:
             if response.status_code < 500:
                 self._save(request, session, response)
-            elif response.status_code == 500 and is_outage(session.failure):
-                # process_exception does not see errors in other middleware.
-                response = self.process_exception(request, session.failure) or response
+            else:
+                session._run(session._state.discard())
+                if response.status_code == 500 and is_outage(session.failure):
+                    # process_exception does not see errors in other middleware.
+                    response = self.process_exception(request, session.failure) or response
         except Exception as error:
+            session._run(session._state.discard())
             page = self.process_exception(request, error)
             if page is None and not session._state.has_new_id:
                 raise
@@ -293,10 +326,26 @@ class SessionMiddleware(DjangoMiddleware):
             response.set_cookie(
                 name, state.id, max_age=age, expires=None if age is None else http_date(time.time() + age),
                 secure=bool(settings.SESSION_COOKIE_SECURE), httponly=bool(settings.SESSION_COOKIE_HTTPONLY), **scope)
+        for morsel in list(response.cookies.values()):
+            if state.withholds_cookie(morsel.OutputString()):
+                del response.cookies[morsel.key]
         if state.deletes_remember_cookies:
             for cookie in state.options.remember_cookies:
                 if cookie in request.COOKIES:
                     response.delete_cookie(cookie, **scope)
+
+
+class ASGIMiddleware:
+    """Gives the engine the client's address in Channels, which IP binding needs. Wrap `AuthMiddlewareStack` in it."""
+
+    def __init__(self, app: Callable[..., Awaitable[Any]]) -> None:
+        self.app = app
+
+    async def __call__(self, scope: dict[str, Any], receive: Any, send: Any) -> Any:
+        headers = {name: value.decode("latin-1") for name, value in reversed(list(scope.get("headers", ())))}
+        visitor = Visitor.from_request((scope.get("client") or [None])[0], headers.get(b"user-agent"))
+        with _serving(parse_cookie(headers.get(b"cookie", "")), lambda: visitor):
+            return await self.app(scope, receive, send)
 
 
 def devices(user: Any, current: SessionBase | None = None) -> list[Device]:
@@ -306,7 +355,7 @@ def devices(user: Any, current: SessionBase | None = None) -> list[Device]:
     handle = None
     if isinstance(current, SessionStore):
         current._settle()
-        handle = current._run(current._state.handle())
+        handle = current._run(current._state.handle(current._get_session()))
     return _run(users.devices(_primary_key(user), handle))
 
 
@@ -324,8 +373,7 @@ def log_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
     if isinstance(but, SessionStore):
         but._settle()
         kept_id = but._state.id
-    if hook := django_settings.options().invalidate_remember_tokens:
-        hook(user)
+    users.invalidate_remember_tokens(django_settings.options(), user)
     return _run(users.revoke_all(name, kept_id))
 
 

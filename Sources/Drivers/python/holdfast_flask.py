@@ -28,11 +28,11 @@ import redis
 from flask.json.tag import TaggedJSONSerializer
 from flask.sessions import SessionInterface, SessionMixin
 
-from holdfast_sessions import Device, SessionConflictError, SessionLimitError, flask_login_support, users
+from holdfast_sessions import Device, SessionConflictError, SessionLimitError, flask_login_support, flask_users, users
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime
-from holdfast_sessions.errors import error_page, is_outage
+from holdfast_sessions.errors import SessionUnavailableError, error_page, is_outage
 from holdfast_sessions.flask_migration import previous_store
 from holdfast_sessions.lifecycle import MERGES_MAX, Lifecycle
 from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
@@ -46,6 +46,8 @@ __all__ = [
     "SessionConflictError", "SessionLimitError",
 ]
 
+_REQUEST_ATTRIBUTE = "_holdfast"
+
 
 @dataclasses.dataclass
 class _Configuration:
@@ -53,6 +55,7 @@ class _Configuration:
     client: Client
     data_format: DataFormat
     previous: PreviousStore | None
+    has_warned_about_remember_me: bool = False
 
 
 class _RequestState:
@@ -61,7 +64,8 @@ class _RequestState:
         self.configuration = configuration
         self.lifecycle = Lifecycle(cookie, options, configuration.data_format, configuration.previous)
         if options.lock:
-            self.lifecycle.lock = SessionLock(options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+            self.lifecycle.lock = SessionLock(
+                configuration.client.keep_alive, options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
         self.values: Data | None = None
         self.loaded_cookie_lifetime = _cookie_lifetime({})
         self.failure: Exception | None = None
@@ -153,11 +157,11 @@ class Holdfast(SessionInterface):
         self._latest = _Configuration(options, Client(options), data_format, previous_store(app) if migrates else None)
         self._configurations[app] = self._latest
         app.session_interface = app.extensions["holdfast"] = self
-        for error in (redis.ResponseError, redis.ConnectionError, redis.TimeoutError, SessionLimitError):
+        for error in (SessionUnavailableError, SessionLimitError):
             app.register_error_handler(error, _handle_error)
         # In debug mode, an exception skips save_session.
         app.teardown_request(_release_lock)
-        flask_login_support.connect(app, self._on_flask_login, self.logout)
+        flask_login_support.connect(app, self._on_flask_login, self._on_flask_logout)
 
     # For views
 
@@ -170,8 +174,9 @@ class Holdfast(SessionInterface):
 
     def login(self, user: object) -> None:
         """Gives the session a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
-        _login(_state(), user)
-        _state().lifecycle.has_explicit_login = True
+        state, name = _changeable(), flask_users.login_id(user, self._configuration.data_format)
+        _login(state, lambda data: state.lifecycle.login(name, data))
+        state.lifecycle.has_explicit_login = True
 
     def logout(self) -> None:
         """Revokes the session and deletes remember-me cookies. Later writes start an anonymous session."""
@@ -182,7 +187,7 @@ class Holdfast(SessionInterface):
 
     def rotate(self) -> None:
         """Gives the session a new id, and keeps its data and its user."""
-        state = _state()
+        state = _changeable()
         state.verified_data()
         state.run(state.lifecycle.rotate())
 
@@ -195,34 +200,37 @@ class Holdfast(SessionInterface):
         flask.session.permanent = True
 
     def devices(self, user: object) -> list[Device]:
-        """Lists the user's sessions."""
-        handle = None
-        if flask.has_request_context() and self.user == str(user):
-            handle = _state().run(_state().lifecycle.handle())
-        return self._configuration.client.run(users.devices(user, handle))
+        """Lists the sessions of a user, given as an id or as Flask-Login's user object."""
+        names, handle = self._ids(user), None
+        if flask.has_request_context() and self.user in names:
+            handle = _state().run(_state().lifecycle.handle(_state().data()))
+        return [device for name in names for device in self._configuration.client.run(users.devices(name, handle))]
 
     def end(self, user: object, handle: str) -> bool:
         """Revokes one of the user's sessions by its handle. Returns whether it existed."""
-        return self._configuration.client.run(users.revoke(user, handle))
+        return any(self._configuration.client.run(users.revoke(name, handle)) for name in self._ids(user))
 
     def log_out_everywhere(self, user: object, but_here: bool = False) -> int:
         """Revokes all of the user's sessions, except the current one if `but_here`. Returns how many there were."""
-        name, kept_id, kept_user = users.user_id(user), None, None
-        if but_here:
+        names, kept_id, kept_user = self._ids(user), None, None
+        if not names:
+            return 0
+        if but_here and flask.has_request_context():
             kept_user, state = flask_login_support.current_user(), _state()
             state.verified_data()
             state.run(state.lifecycle.settle())
             kept_id = state.lifecycle.id
-        if hook := self._configuration.options.invalidate_remember_tokens:
-            hook(user)
-            if kept_user is not None:
-                flask_login_support.renew_token(kept_user, _state().data())
-        return self._configuration.client.run(users.revoke_all(name, kept_id))
+        options = self._configuration.options
+        users.invalidate_remember_tokens(options, user)
+        if options.invalidate_remember_tokens and kept_user is not None:
+            flask_login_support.renew_token(kept_user, _state().data())
+        return sum(self._configuration.client.run(users.revoke_all(name, kept_id)) for name in names)
 
     def login_failed(self, user: object) -> int:
         """Counts a failed login and returns the user's failures today."""
         visitor = _visitor(flask.request) if flask.has_request_context() else Visitor()
-        return self._configuration.client.run(users.count_failed_login(user, visitor))
+        name = flask_users.login_id(user, self._configuration.data_format)
+        return self._configuration.client.run(users.count_failed_login(name, visitor))
 
     # Low-level access
 
@@ -274,6 +282,8 @@ class Holdfast(SessionInterface):
     def open_session(self, app: flask.Flask, request: flask.Request) -> Session:
         session = Session(self, request.cookies.get(self.get_cookie_name(app)))
         session._holdfast.lifecycle.visitor = _visitor(request)
+        # Flask-SocketIO replaces flask.session with a copy, but the helpers and the lock need the original.
+        setattr(request, _REQUEST_ATTRIBUTE, session._holdfast)
         return session
 
     def save_session(self, app: flask.Flask, session: SessionMixin, response: flask.Response) -> None:
@@ -283,14 +293,16 @@ class Holdfast(SessionInterface):
         try:
             if not session.accessed:
                 return
-            if state.failure and response.status_code >= 500:
-                if response.status_code == 500 and is_outage(state.failure):
+            if response.status_code >= 500 and (state.failure or state.lifecycle.logs_in(state.data())):
+                state.run(state.lifecycle.discard())
+                if response.status_code == 500 and state.failure and is_outage(state.failure):
                     _replace(response, state.failure)
             elif not state.is_unreadable or state.values:
                 resends_cookie = self._write(app, session)
         except Exception as error:
             # Flask calls this method again for its error response, which must carry a new id.
             state.failure = error
+            state.run(state.lifecycle.discard())
             if not _replace(response, error):
                 raise
         finally:
@@ -322,6 +334,10 @@ class Holdfast(SessionInterface):
             "samesite": self.get_cookie_samesite(app)}
         if hasattr(self, "get_cookie_partitioned"):  # Flask 3.1 and later.
             attributes["partitioned"] = self.get_cookie_partitioned(app)
+        if lifecycle.is_discarded:
+            response.headers.setlist("Set-Cookie", [
+                header for header in response.headers.getlist("Set-Cookie")
+                if not lifecycle.withholds_cookie(header, flask_login_support.cookie_name())])
         if lifecycle.deletes_cookie:
             response.delete_cookie(name, **attributes)
         elif lifecycle.id is not None and (resends or lifecycle.has_new_id):
@@ -333,10 +349,23 @@ class Holdfast(SessionInterface):
                     response.delete_cookie(cookie, **attributes)
 
     def _on_flask_login(self) -> None:
-        state = _state()
-        user = state.configuration.data_format.user(state.data())
-        if user is not None and not state.lifecycle.has_explicit_login:
-            _login(state, user)
+        if _is_copy():
+            return
+        state, configuration = _state(), self._configuration
+        if configuration.data_format.user(state.data()) is not None and not state.lifecycle.has_explicit_login:
+            _login(state, state.lifecycle.begin_login)
+        needs_warning = not (configuration.options.invalidate_remember_tokens
+                             or configuration.has_warned_about_remember_me)
+        if needs_warning and flask_login_support.is_remembered(state.data()):
+            configuration.has_warned_about_remember_me = True
+            users.warn_about_remember_me()
+
+    def _on_flask_logout(self) -> None:
+        if not _is_copy():
+            self.logout()
+
+    def _ids(self, user: object) -> list[str]:
+        return [users.user_id(name) for name in flask_users.all_ids(user, self._configuration.data_format)]
 
     @property
     def _configuration(self) -> _Configuration:
@@ -348,16 +377,33 @@ class Holdfast(SessionInterface):
         return configuration
 
 
-def _state() -> _RequestState:
+def _find_state() -> _RequestState | None:
     state = getattr(flask.session, "_holdfast", None)
     if not isinstance(state, _RequestState):
+        state = getattr(flask.request, _REQUEST_ATTRIBUTE, None)
+    return state
+
+
+def _state() -> _RequestState:
+    if (state := _find_state()) is None:
         raise RuntimeError("This app does not use Holdfast's sessions. Call init_app(app) after other extensions.")
     return state
 
 
-def _login(state: _RequestState, user: object) -> None:
+def _is_copy() -> bool:
+    """Returns whether `flask.session` is a socket's private copy, which is never saved."""
+    return _state() is not getattr(flask.session, "_holdfast", None)
+
+
+def _changeable() -> _RequestState:
+    if _is_copy():
+        raise RuntimeError("The session id cannot change in a Socket.IO event. Use an HTTP request.")
+    return _state()
+
+
+def _login(state: _RequestState, operation: Callable[[Data], Operation[None]]) -> None:
     try:
-        state.run(state.lifecycle.login(user, state.verified_data()))
+        state.run(operation(state.verified_data()))
     except Exception as error:
         # Otherwise, a remember-me cookie would repeat the rejected login in every request.
         flask_login_support.log_out(state.data(), deletes_cookie=isinstance(error, SessionLimitError))
@@ -365,7 +411,7 @@ def _login(state: _RequestState, user: object) -> None:
 
 
 def _release_lock(_: BaseException | None) -> None:
-    if isinstance(state := getattr(flask.session, "_holdfast", None), _RequestState):
+    if state := _find_state():
         state.run(state.lifecycle.release())
 
 

@@ -25,6 +25,7 @@ if importlib.util.find_spec("holdfast_sessions") is None:
     # This file was reached through a symlink, and the package is next to its target.
     sys.path.append(os.path.dirname(os.path.realpath(__file__)))
 
+from starlette.authentication import BaseUser, SimpleUser
 from starlette.datastructures import MutableHeaders
 from starlette.requests import HTTPConnection
 from starlette.responses import PlainTextResponse, Response
@@ -139,7 +140,7 @@ class Holdfast:
     async def login(self, request: HTTPConnection, user: object) -> None:
         """Gives the session a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
         lifecycle = _changeable(request)
-        await self._client.run(lifecycle.login(user, await self.load(request)))
+        await self._client.run(lifecycle.login(_identity(user), await self.load(request)))
         lifecycle.has_explicit_login = True
 
     async def logout(self, request: HTTPConnection) -> None:
@@ -162,28 +163,28 @@ class Holdfast:
 
     async def devices(self, user: object, current: HTTPConnection | None = None) -> list[Device]:
         """Lists the user's sessions. Pass the request as `current` to mark the current device."""
-        handle = None
-        if current is not None and await self.user(current) == str(user):
-            handle = await self._client.run(_state(current).lifecycle.handle())
-        return await self._client.run(users.devices(user, handle))
+        name, handle = users.user_id(_identity(user)), None
+        if current is not None and await self.user(current) == name:
+            handle = await self._client.run(_state(current).lifecycle.handle(await self.load(current)))
+        return await self._client.run(users.devices(name, handle))
 
     async def end(self, user: object, handle: str) -> bool:
         """Revokes one of the user's sessions by its handle. Returns whether it existed."""
-        return await self._client.run(users.revoke(user, handle))
+        return await self._client.run(users.revoke(_identity(user), handle))
 
     async def log_out_everywhere(self, user: object, but: HTTPConnection | None = None) -> int:
         """Revokes all of the user's sessions except that of the request `but`, and returns how many there were."""
-        name, kept_id = users.user_id(user), None
+        name, kept_id = users.user_id(_identity(user)), None
         if but is not None and await self.user(but) == name:
             kept_id = _state(but).lifecycle.id
-        if (hook := self._options.invalidate_remember_tokens) and inspect.isawaitable(result := hook(user)):
+        if inspect.isawaitable(result := users.invalidate_remember_tokens(self._options, user)):
             await result
         return await self._client.run(users.revoke_all(name, kept_id))
 
     async def login_failed(self, user: object, request: HTTPConnection | None = None) -> int:
         """Counts a failed login and returns the user's failures today."""
         visitor = Visitor() if request is None else _visitor(request)
-        return await self._client.run(users.count_failed_login(user, visitor))
+        return await self._client.run(users.count_failed_login(_identity(user), visitor))
 
     async def close(self) -> None:
         """Closes idle connections. The middleware calls this when the app shuts down."""
@@ -225,7 +226,7 @@ class SessionMiddleware:
             await self._run_websocket(request, receive, send)
             return
         if holdfast._options.lock:
-            lifecycle.lock = SessionLock(holdfast._options.timeout)
+            lifecycle.lock = SessionLock(holdfast._client.keep_alive, holdfast._options.timeout)
         try:
             await self._run_http(request, receive, send)
         finally:
@@ -253,8 +254,9 @@ class SessionMiddleware:
                 await send(message)
                 return
             try:
-                has_written = await self._save(state)
+                has_written = await self._save(state, message["status"])
             except Exception as error:
+                await self._discard(state)
                 if (page := error_page(error)) is None:
                     raise
                 is_replaced = True
@@ -267,6 +269,8 @@ class SessionMiddleware:
                 await self._holdfast.load(request)
             await self.app(request.scope, receive, save_and_send)
         except Exception as error:
+            if state.can_set_cookie:
+                await self._discard(state)
             if state.can_set_cookie and (page := error_page(error)):
                 await respond(*page)
                 return
@@ -293,11 +297,17 @@ class SessionMiddleware:
             await send(message)
         await self.app(scope, receive, close_and_send)
 
-    async def _save(self, state: _RequestState) -> bool:
+    async def _save(self, state: _RequestState, status: int) -> bool:
         """Returns whether the cookie needs a new expiry date."""
+        if status >= 500 and state.data is not None and state.lifecycle.logs_in(state.data):
+            await self._discard(state)
+            return False
         if state.data is None or state.lifecycle.is_unchanged(state.data):
             return False
         return await self._holdfast._client.run(state.lifecycle.save(state.data))
+
+    async def _discard(self, state: _RequestState) -> None:
+        await self._holdfast._client.run(state.lifecycle.discard())
 
     async def _release(self, lifecycle: Lifecycle) -> None:
         if lifecycle.lock:
@@ -319,7 +329,9 @@ class SessionMiddleware:
                 if name in request.cookies:
                     cookies.delete_cookie(name, **self._attributes)
         # The app may reuse its list of headers for other visitors.
-        message["headers"] = list(message.get("headers", ()))
+        message["headers"] = [
+            (name, value) for name, value in message.get("headers", ())
+            if name.lower() != b"set-cookie" or not lifecycle.withholds_cookie(value.decode("latin-1"))]
         headers = MutableHeaders(scope=message)
         headers.add_vary_header("Cookie")
         for cookie in cookies.headers.getlist("set-cookie"):
@@ -338,6 +350,21 @@ def _changeable(request: HTTPConnection) -> Lifecycle:
     if not state.can_set_cookie:
         raise RuntimeError("The session id cannot change on a WebSocket or after the response has started.")
     return state.lifecycle
+
+
+def _identity(user: object) -> object:
+    """Returns the id of a `request.user`. An id is returned unchanged."""
+    if not isinstance(user, BaseUser):
+        return user
+    if not user.is_authenticated:
+        return None
+    try:
+        return user.identity
+    except NotImplementedError:
+        # In older versions of Starlette, SimpleUser has no identity.
+        if isinstance(user, SimpleUser):
+            return user.username
+        raise TypeError("This user class has no `identity`. Implement it, or pass the user's id.") from None
 
 
 def _visitor(request: HTTPConnection) -> Visitor:

@@ -3,9 +3,12 @@
 
 Only the names that this module exports are public.
 """
-from .errors import ConfigurationError, SessionConflictError, SessionLimitError, is_outage
+from .errors import ConfigurationError, SessionConflictError, SessionLimitError, SessionUnavailableError, is_outage
 from .memory import clear_memory
 from .users import Device
 
 __version__ = "0.2.0"
-__all__ = ["ConfigurationError", "Device", "SessionConflictError", "SessionLimitError", "clear_memory", "is_outage"]
+__all__ = [
+    "ConfigurationError", "Device", "SessionConflictError", "SessionLimitError", "SessionUnavailableError",
+    "clear_memory", "is_outage",
+]

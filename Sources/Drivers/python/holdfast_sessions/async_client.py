@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+from collections.abc import Callable
 from typing import Any, cast
 
 import redis
@@ -12,6 +13,8 @@ import redis.asyncio
 
 from .address import Address
 from .client import log_failure
+from .errors import raise_as_own
+from .lock import SessionLock
 from .memory import shared_memory
 from .operation import Command, Operation, T
 from .options import Options
@@ -47,7 +50,15 @@ class AsyncClient:
             return cast(T, end.value)
         except redis.RedisError as error:
             log_failure(self._address, command, error)
-            raise
+            raise_as_own(error)
+
+    def keep_alive(self, lock: SessionLock) -> Callable[[], object]:
+        """Extends the lock from a task until the returned function is called."""
+        async def repeat() -> None:
+            for _ in range(lock.extensions_max):
+                await asyncio.sleep(lock.extension_seconds)
+                await self.run(lock.extend())
+        return asyncio.create_task(repeat()).cancel
 
     async def close(self) -> None:
         """Closes the running event loop's idle connections."""

@@ -2,6 +2,10 @@
 """The blocking client, for Django and Flask."""
 from __future__ import annotations
 
+import contextlib
+import threading
+import weakref
+from collections.abc import Callable
 from typing import Any, cast
 
 import redis
@@ -9,7 +13,8 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from .address import Address
-from .errors import is_password_error, logger
+from .errors import is_password_error, logger, raise_as_own
+from .lock import SessionLock
 from .memory import shared_memory
 from .operation import Command, Operation, T, text
 from .options import Options
@@ -28,13 +33,10 @@ class Client:
 
     def call(self, *arguments: Any, backend: Any = None) -> Any:
         """Sends one command, and retries it once if the connection is lost. `backend` replaces `self.redis`."""
-        backend = self.redis if backend is None else backend
         try:
-            return backend.execute_command(*arguments)
-        except redis.AuthenticationError:
-            raise
-        except redis.ConnectionError:
-            return backend.execute_command(*arguments)
+            return self._execute(arguments, backend)
+        except redis.RedisError as error:
+            raise_as_own(error)
 
     def run(self, operation: Operation[T], backend: Any = None) -> T:
         """Runs an operation to its end and returns its result."""
@@ -44,7 +46,7 @@ class Client:
             while True:
                 target = self._database(command.database) if command.database else backend
                 try:
-                    reply = self.call(*command.arguments, backend=target)
+                    reply = self._execute(command.arguments, target)
                 except redis.RedisError as error:
                     command = operation.throw(error)
                 else:
@@ -53,7 +55,33 @@ class Client:
             return cast(T, end.value)
         except redis.RedisError as error:
             log_failure(self._address, command, error)
+            raise_as_own(error)
+
+    def keep_alive(self, lock: SessionLock) -> Callable[[], object]:
+        """Extends the lock from a thread until the returned function is called."""
+        stopped, interval, count = threading.Event(), lock.extension_seconds, lock.extensions_max
+        # The lock of a session that was dropped without a release must expire.
+        extend = weakref.WeakMethod(lock.extend)
+
+        def repeat() -> None:
+            for _ in range(count):
+                if stopped.wait(interval) or (method := extend()) is None:
+                    return
+                self.run(method())
+                del method
+        # If the process cannot start a thread, the lock lasts for its TTL.
+        with contextlib.suppress(RuntimeError):
+            threading.Thread(target=repeat, name="holdfast-lock", daemon=True).start()
+        return stopped.set
+
+    def _execute(self, arguments: tuple[Any, ...], backend: Any) -> Any:
+        backend = self.redis if backend is None else backend
+        try:
+            return backend.execute_command(*arguments)
+        except redis.AuthenticationError:
             raise
+        except redis.ConnectionError:
+            return backend.execute_command(*arguments)
 
     def _database(self, number: int) -> Any:
         if number not in self._databases:

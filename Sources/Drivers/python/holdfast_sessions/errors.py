@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from typing import NamedTuple
+from typing import NamedTuple, NoReturn
 
 import redis
 
@@ -23,6 +23,36 @@ class SessionLimitError(Exception):
 
 class SessionConflictError(Exception):
     """A change was not stored because other requests kept changing the session."""
+
+
+class SessionUnavailableError(redis.RedisError):
+    """An outage that the driver met, as opposed to an error of the app's own Redis client."""
+
+
+# The redis-py class comes first, so that an app's handler for it takes precedence over the driver's.
+class _AuthenticationError(redis.AuthenticationError, SessionUnavailableError):
+    pass
+
+
+class _ConnectionError(redis.ConnectionError, SessionUnavailableError):
+    pass
+
+
+class _TimeoutError(redis.TimeoutError, SessionUnavailableError):
+    pass
+
+
+class _ResponseError(redis.ResponseError, SessionUnavailableError):
+    pass
+
+
+def raise_as_own(error: redis.RedisError) -> NoReturn:
+    """Raises an error of the driver's connection. An outage keeps its redis-py class."""
+    if is_outage(error):
+        for own in (_AuthenticationError, _ConnectionError, _TimeoutError, _ResponseError):
+            if isinstance(error, own.__bases__[0]):
+                raise own(*error.args) from error
+    raise error
 
 
 def error_code(error: BaseException | None) -> str | None:
@@ -49,7 +79,7 @@ class ErrorPage(NamedTuple):
 
 def error_page(error: BaseException | None) -> ErrorPage | None:
     """Returns the default response to an error, or None if the framework should handle it."""
-    if is_outage(error):
+    if isinstance(error, SessionUnavailableError):
         text = "The service is temporarily unavailable. You are still logged in; please try again in a moment."
         return ErrorPage(503, text, {"Retry-After": "2", "Cache-Control": "no-store"})
     if isinstance(error, SessionLimitError):

@@ -12,6 +12,8 @@ from .data import Data
 USER_KEY = "_user_id"
 # Tells Flask-Login to "set" or "clear" its cookie in this response.
 _REMEMBER_KEY = "_remember"
+# Tells Flask-Security to "set" or "clear" its CSRF cookie in this response.
+_CSRF_KEY = "fs_cc"
 
 
 def connect(app: flask.Flask, on_login: Callable[[], None], on_logout: Callable[[], None]) -> None:
@@ -47,14 +49,21 @@ def log_out(data: Data, *, deletes_cookie: bool) -> None:
         data.pop(key, None)
     if deletes_cookie and _has_remember_cookie():
         data[_REMEMBER_KEY] = "clear"
+    if "security" in flask.current_app.extensions and flask.current_app.config.get("SECURITY_CSRF_COOKIE_NAME"):
+        data[_CSRF_KEY] = "clear"
     manager._update_request_context_with_user()
 
 
 def delete_cookie(response: flask.Response) -> None:
     """Deletes the remember-me cookie even if `session.clear()` has removed Flask-Login's note to do so."""
     if _manager() is not None and _has_remember_cookie():
-        if not any(header.startswith(_cookie_name() + "=") for header in response.headers.getlist("Set-Cookie")):
+        if not any(header.startswith(cookie_name() + "=") for header in response.headers.getlist("Set-Cookie")):
             _manager()._clear_cookie(response)
+
+
+def is_remembered(data: Data) -> bool:
+    """Returns whether the visitor has a remember-me cookie or is about to get one."""
+    return data.get(_REMEMBER_KEY) == "set" or _has_remember_cookie()
 
 
 def drop_unverified_user(data: Data) -> None:
@@ -80,13 +89,13 @@ def renew_token(user: Any, data: Data) -> None:
             data[_REMEMBER_KEY] = "set"
 
 
+def cookie_name() -> str:
+    return str(flask.current_app.config.get("REMEMBER_COOKIE_NAME", "remember_token"))
+
+
 def _manager() -> Any:
     return getattr(flask.current_app, "login_manager", None)
 
 
-def _cookie_name() -> str:
-    return str(flask.current_app.config.get("REMEMBER_COOKIE_NAME", "remember_token"))
-
-
 def _has_remember_cookie() -> bool:
-    return _cookie_name() in flask.request.cookies
+    return cookie_name() in flask.request.cookies

@@ -8,13 +8,14 @@ from typing import Any
 
 import redis
 
+from . import superseded
 from .data import Data, DataFormat
 from .errors import SessionConflictError, SessionLimitError, error_code, logger
 from .lock import SessionLock
 from .migration import PreviousStore
 from .operation import Operation, fields, send, text
 from .options import Options
-from .users import user_id
+from .users import devices, user_id
 from .visitor import Visitor
 
 # The daemon merges JSON, so only other formats use these attempts. One competing request wins each of them.
@@ -23,6 +24,11 @@ _SLIDE_SECONDS = 60
 _ID = re.compile(r"[!-~]{16,256}")
 _UNKNOWN = ("NOSESSION", "BINDMISMATCH")
 _CONFLICT = "The session was not saved because other requests kept changing it. Enable session locking."
+
+
+def _new_id() -> str:
+    # Django's session keys have at most 40 characters, and apps size their columns accordingly.
+    return secrets.token_hex(20)
 
 
 class Lifecycle:
@@ -41,6 +47,11 @@ class Lifecycle:
         self.is_detached = False
         # The app has named the user, so an identity in the data does not decide who is logged in.
         self.has_explicit_login = False
+        # The id that `begin_login` has reserved. It exists in the daemon only after the next save.
+        self.next_id: str | None = None
+        # The session is not the visitor's own, so reading it does not count as activity.
+        self.is_lookup = False
+        self.is_discarded = False
         self._format = data_format
         self._previous = previous
         self._is_loaded = False
@@ -50,6 +61,12 @@ class Lifecycle:
         # The encoded data as this request last read or wrote it, and the user whom it identifies.
         self._base = b""
         self._identity: str | None = None
+        self._next_user: str | None = None
+        self._has_logged_in = False
+        # This request has stored data under an id that the browser does not know yet.
+        self._is_provisional = False
+        # The stored data of an anonymous session, which `discard` restores.
+        self._anonymous_data: bytes | None = None
         self._is_clearing = False
         self._clear_keeps_anonymous_id = False
         self._has_ended = False
@@ -69,10 +86,24 @@ class Lifecycle:
         return self._has_logged_out and self.user is None
 
     def is_unchanged(self, data: Data) -> bool:
-        return not self._is_clearing and self.id is not None and self._format.dumps(data) == self._base
+        is_settled = not self._is_clearing and self.next_id is None
+        return is_settled and self.id is not None and self._format.dumps(data) == self._base
 
     def changes_identity(self, data: Data) -> bool:
         return self._format.user(data) != self._identity
+
+    def logs_in(self, data: Data) -> bool:
+        """Returns whether this request has stored a login, or would do so by saving the data."""
+        return self._has_logged_in or self._needs_login(self._format.user(data))
+
+    def withholds_cookie(self, header: str, *other_names: str) -> bool:
+        """Returns whether a Set-Cookie header sets a remember-me cookie, which would repeat a discarded login."""
+        name, _, value = header.partition(";")[0].partition("=")
+        return self.is_discarded and name in (*self.options.remember_cookies, *other_names) and value not in ("", '""')
+
+    def _needs_login(self, identity: str | None) -> bool:
+        is_new = identity != self._identity or self.next_id is not None
+        return identity is not None and is_new and not self.has_explicit_login
 
     # Reading
 
@@ -80,12 +111,13 @@ class Lifecycle:
         """Returns the session's data, which is empty if the id is unknown."""
         found, is_missing = yield from self._read()
         if is_missing and self.id and self._previous:
-            if (yield from self._previous.adopt(self.id, self._format, self._new_session_arguments)):
+            arguments = self._lifetime_arguments if self.is_lookup else self._new_session_arguments
+            if (yield from self._previous.adopt(self.id, self._format, arguments)):
                 found, _ = yield from self._read()
         data = self._format.decode(found[0]) if found else None
         if found and data is not None:
             self._note_read(found, data)
-            if found[5:] == [1]:
+            if found[5:] == [1] and not self.is_lookup:
                 logger.warning("A session of user %r was used from %s, not from the address of its login.",
                                self.user, self.visitor.ip)
         else:
@@ -95,11 +127,13 @@ class Lifecycle:
 
     def forget(self) -> None:
         """Treats the id as unknown."""
-        self.id = self.user = self._identity = None
+        self.id = self.user = self._identity = self._anonymous_data = None
 
     def exists(self, session_id: str | None) -> Operation[bool]:
         if not session_id or not _ID.fullmatch(session_id):
             return False
+        if session_id == self.next_id:
+            return True
         try:
             return (yield from send("SESSION.GET", session_id, "NOTOUCH", *self.visitor.ip_arguments)) is not None
         except redis.ResponseError as error:
@@ -107,8 +141,10 @@ class Lifecycle:
                 raise
             return True
 
-    def handle(self) -> Operation[str | None]:
-        """Returns the handle under which the device list shows this session."""
+    def handle(self, data: Data) -> Operation[str | None]:
+        """Returns the handle under which the device list shows this session. Saves a pending login first."""
+        if self.next_id:
+            yield from self.save(data)
         if self.id is None:
             return None
         reply = yield from send("SESSION.GET", self.id, "NOTOUCH", "FULL", *self.visitor.ip_arguments, ignore=_UNKNOWN)
@@ -121,20 +157,26 @@ class Lifecycle:
             return None, False
         if self.lock:
             yield from self.lock.acquire(self.id)
+        activity = ("NOTOUCH",) if self.is_lookup else ("SLIDE", _SLIDE_SECONDS)
         try:
-            reply = yield from send(
-                "SESSION.GET", self.id, "REASON", *self.visitor.ip_arguments, "SLIDE", _SLIDE_SECONDS)
+            reply = yield from send("SESSION.GET", self.id, "REASON", *self.visitor.ip_arguments, *activity)
         except redis.ResponseError as error:
             if error_code(error) not in _UNKNOWN:
                 raise
-            self.is_detached = str(error).startswith("NOSESSION regenerated")
+            if error_code(error) == "BINDMISMATCH" and not self.visitor.ip:
+                logger.warning("Cannot read a bound session because there is no client IP address. Configure the "
+                               "framework to take it from your proxy; in Channels, add holdfast_django.ASGIMiddleware.")
+            is_replaced = str(error).startswith("NOSESSION regenerated")
+            self.is_detached = is_replaced and (yield from superseded.is_protected(self.id))
             self._was_superseded = self.is_detached and not self._is_loaded
-            return None, error_code(error) == "NOSESSION" and not self.is_detached
+            return None, error_code(error) == "NOSESSION" and not is_replaced
         return fields(reply), False
 
     def _note_read(self, found: list[Any], data: Data) -> None:
         self._version, self.user = found[1], text(found[2]) or None
         self._note_stored(data, self._format.dumps(data))
+        if not self._is_provisional:
+            self._anonymous_data = None if self.user or self._identity else self._base
         if found[4]:
             self._move_to(text(found[4]))
 
@@ -150,10 +192,11 @@ class Lifecycle:
         """
         yield from self.settle()
         identity = self._format.user(data)
+        if self._needs_login(identity):
+            yield from self.login(identity, data)
+            return True
+        self.next_id = None
         if identity != self._identity and not self.has_explicit_login:
-            if identity is not None:
-                yield from self.login(identity, data)
-                return True
             yield from self._end()
         if self.is_detached:
             return False
@@ -166,22 +209,43 @@ class Lifecycle:
             return True
         if identity is not None and self.user is None:
             # The session was stored without its user. This is not a login, so it cannot revive a revoked session.
-            return (yield from self._regenerate(data, identity, self.visitor.device_arguments))
-        return (yield from self._update(data, encoded))
+            return (yield from self._regenerate(_new_id(), data, identity, self.visitor.device_arguments))
+        is_stored = yield from self._update(data, encoded)
+        self._is_provisional |= self.has_new_id
+        return is_stored
+
+    def discard(self) -> Operation[None]:
+        """Undoes a failed request's login and data by withholding the id under which they are stored. Never fails."""
+        self.next_id, self.is_discarded = None, True
+        session_id, user, restored = self.id, self.user, self._anonymous_data
+        if not self._is_provisional or session_id is None:
+            return
+        self.forget()
+        try:
+            if user:
+                yield from self.destroy(session_id)
+            if restored:
+                data = self._format.loads(restored)
+                yield from self._create(_new_id(), data, None, self._new_session_arguments(data))
+        except redis.RedisError as error:
+            logger.warning("Cannot clean up the session of a failed request; no browser has its id: %s", error)
+        self._is_provisional = False
 
     def create(self, data: Data) -> Operation[None]:
         """Stores the data as a new session, even if it is empty."""
         self._is_clearing = False
         user = self._format.user(data)
-        yield from self._create(data, user, self._login_arguments(data) if user else self._new_session_arguments(data))
+        arguments = self._login_arguments(data) if user else self._new_session_arguments(data)
+        yield from self._create(self._take_next_id(), data, user, arguments)
 
-    def _create(self, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
-        encoded, session_id = self._format.dumps(data), secrets.token_hex(32)
+    def _create(self, session_id: str, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
+        encoded = self._format.dumps(data)
         owner = ["USER", user] if user else []
         # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
         yield from self._admit("SESSION.CREATE", encoded, "ID", session_id, *owner, *arguments, ignore=("IDTAKEN",))
         self.id, self._version, self.user = session_id, 1, user
         self.is_detached, self._was_superseded, self._is_loaded = False, False, True
+        self._is_provisional = True
         self._note_stored(data, encoded)
 
     def _update(self, data: Data, encoded: bytes) -> Operation[bool]:
@@ -222,34 +286,56 @@ class Lifecycle:
 
     # Changing the id
 
+    def begin_login(self, data: Data) -> Operation[None]:
+        """Reserves a new id for the user whom the data identifies. The next save stores the login with all changes.
+
+        Raises `SessionLimitError` if the login is rejected.
+        """
+        if not self._is_loaded:
+            yield from self.load()
+        name = user_id(self._format.user(data))
+        if self.options.limit and self.options.limit_policy == "reject":
+            others = len((yield from devices(name, None))) - (self.user == name)
+            if others >= self.options.limit:
+                # The app must learn of a rejection before it acts on the login, and only the daemon can decide.
+                yield from self.login(name, data)
+                return
+        self.next_id, self._next_user = _new_id(), name
+
     def login(self, user: object, data: Data) -> Operation[None]:
         """Moves the data to a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
         name, arguments = user_id(user), self._login_arguments(data)
+        new_id = self._take_next_id()
         yield from self.settle()
         try:
-            if self.id is None or not (yield from self._regenerate(data, name, arguments)):
-                yield from self._create(data, name, arguments)
+            if self.id is None or not (yield from self._regenerate(new_id, data, name, arguments)):
+                yield from self._create(new_id, data, name, arguments)
         except SessionLimitError:
             if self.user is not None:
                 yield from self.logout()
                 dict.clear(data)
             raise
+        self._has_logged_in = self._is_provisional = True
+
+    def _take_next_id(self) -> str:
+        reserved, self.next_id = self.next_id, None
+        return reserved or _new_id()
 
     def rotate(self) -> Operation[None]:
         """Changes the id and keeps the stored data, the user and the absolute lifetime."""
         yield from self.settle()
         if self.id is not None:
-            yield from self._change_id(*self.visitor.ip_arguments)
+            yield from self._change_id(_new_id(), *self.visitor.ip_arguments)
         elif self._was_superseded:
             self.is_detached = False
 
-    def _regenerate(self, data: Data, user: str, arguments: list[Any]) -> Operation[bool]:
+    def _regenerate(self, new_id: str, data: Data, user: str, arguments: list[Any]) -> Operation[bool]:
         """Changes the id, the data and the user in one step. Returns False if the session is gone."""
         for _ in range(MERGES_MAX):
             encoded = self._format.dumps(data)
             change = ("VERSION", self._version, "DATA", encoded, "USER", user)
             try:
-                if not (yield from self._change_id(*change, *arguments)):
+                if not (yield from self._change_id(new_id, *change, *arguments)):
                     return False
             except redis.ResponseError as error:
                 if error_code(error) != "CONFLICT":
@@ -259,22 +345,24 @@ class Lifecycle:
                 self._note_stored(data, encoded)
                 return True
             # No other request knows a new id, so a stream of writes cannot starve the next attempt.
-            if not self.has_new_id and not (yield from self._change_id(*self.visitor.ip_arguments)):
+            if not self.has_new_id and not (yield from self._change_id(_new_id(), *self.visitor.ip_arguments)):
                 return False
             if not (yield from self._rebase(data)):
                 return False
         raise SessionConflictError(_CONFLICT)
 
-    def _change_id(self, *arguments: Any) -> Operation[bool]:
+    def _change_id(self, new_id: str, *arguments: Any) -> Operation[bool]:
         try:
             # Choosing the id here makes the command safe to retry after a lost reply.
-            reply = yield from self._admit(
-                "SESSION.REGENERATE", self.id, "ID", secrets.token_hex(32), "GRACE", 0, *arguments)
+            reply = yield from self._admit("SESSION.REGENERATE", self.id, "ID", new_id, "GRACE", 0, *arguments)
         except redis.ResponseError as error:
             if error_code(error) not in _UNKNOWN:
                 raise
             return self._detach()
+        was_cookie = self.id == self.cookie
         self._move_to(text(fields(reply)[0]))
+        if was_cookie and self.cookie:
+            yield from superseded.mark(self.cookie)
         return True
 
     def _move_to(self, session_id: str) -> None:
@@ -296,10 +384,11 @@ class Lifecycle:
     def clear(self, *, keeps_anonymous_id: bool = False) -> None:
         """Records that the app has removed all data. The next operation revokes the id."""
         self._is_clearing, self._clear_keeps_anonymous_id = True, keeps_anonymous_id
-        self.has_explicit_login = False
+        self.has_explicit_login, self.next_id = False, None
 
     def logout(self) -> Operation[None]:
         """Revokes the session. Data that is saved afterward starts an anonymous session."""
+        self.next_id = None
         if self.id is not None:
             yield from self.destroy(self.id)
         self.forget()
@@ -322,6 +411,8 @@ class Lifecycle:
 
     @property
     def current_user(self) -> str | None:
+        if self.next_id:
+            return self._next_user
         return None if self._is_clearing else self.user
 
     def settle(self) -> Operation[None]:
@@ -337,10 +428,10 @@ class Lifecycle:
         if self.id is not None:
             self.is_detached = not (yield from self.destroy(self.id))
             self._has_ended = True
-        self.id = self.user = None
+        self.id = self.user = self._anonymous_data = None
 
     def _detach(self) -> bool:
-        self.id, self.user, self.is_detached = None, None, True
+        self.id, self.user, self._anonymous_data, self.is_detached = None, None, None, True
         return False
 
     # Command options
@@ -348,9 +439,11 @@ class Lifecycle:
     def _idle_seconds(self, data: Data) -> int:
         return max(1, min(int(self._format.idle_seconds(data)), self.options.absolute_seconds))
 
+    def _lifetime_arguments(self, data: Data) -> list[Any]:
+        return ["IDLE", self._idle_seconds(data), "ABSOLUTE", self.options.absolute_seconds]
+
     def _new_session_arguments(self, data: Data) -> list[Any]:
-        lifetimes = ["IDLE", self._idle_seconds(data), "ABSOLUTE", self.options.absolute_seconds]
-        return [*lifetimes, *self.visitor.device_arguments]
+        return [*self._lifetime_arguments(data), *self.visitor.device_arguments]
 
     def _login_arguments(self, data: Data) -> list[Any]:
         arguments = ["LOGIN", *self._new_session_arguments(data)]

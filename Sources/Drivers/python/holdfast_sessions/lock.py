@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 
 import redis
 
@@ -11,13 +12,23 @@ from .operation import Operation, fields, send
 
 LOCK_MILLISECONDS = 30_000
 WAIT_MILLISECONDS = 15_000
-# Together, the waits outlast the lock of a request that hangs.
+# Together, the waits outlast a lock that is no longer extended.
 _WAITS = 3
+_EXTENSIONS_PER_TTL = 6
+# Bounds the lock of a request that hangs.
+_HOLD_SECONDS_MAX = 3600
 
 
 class SessionLock:
-    def __init__(self, timeout: float, ttl: int = LOCK_MILLISECONDS, wait: int = WAIT_MILLISECONDS) -> None:
-        """`timeout` is the connection's, in seconds; `ttl` and `wait` are in milliseconds."""
+    def __init__(
+        self, keep_alive: Callable[[SessionLock], Callable[[], object]], timeout: float, ttl: int = LOCK_MILLISECONDS,
+        wait: int = WAIT_MILLISECONDS,
+    ) -> None:
+        """`keep_alive` and `timeout`, in seconds, are the client's; `ttl` and `wait` are in milliseconds."""
+        self.extension_seconds = ttl / 1000 / _EXTENSIONS_PER_TTL
+        self.extensions_max = int(_HOLD_SECONDS_MAX / self.extension_seconds)
+        self._keep_alive = keep_alive
+        self._stop_extending: Callable[[], object] = lambda: None
         self._ttl = ttl
         # The daemon must reply before the connection times out.
         self._wait = max(1, min(wait, int(timeout * 600)))
@@ -36,8 +47,18 @@ class SessionLock:
                 if error_code(error) != "LOCKBUSY" or not remaining:
                     raise
             else:
-                self._held = (session_id, fields(reply)[0]) if reply else None
+                if reply:
+                    self._held = (session_id, fields(reply)[0])
+                    self._stop_extending = self._keep_alive(self)
                 return
+
+    def extend(self) -> Operation[None]:
+        """Never fails: the next extension may succeed, and a request that loses its lock still merges its changes."""
+        if held := self._held:
+            try:
+                yield from send("SESSION.EXTEND", *held, self._ttl, ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
+            except redis.RedisError as error:
+                logger.warning("Cannot extend a session lock: %s", error)
 
     def follow(self, session_id: str) -> None:
         """Records that the lock has moved to the session's new id."""
@@ -47,6 +68,7 @@ class SessionLock:
     def release(self) -> Operation[None]:
         """Never fails: a lock that cannot be released expires."""
         held, self._held = self._held, None
+        self._stop_extending()
         if held:
             try:
                 yield from send("SESSION.UNLOCK", *held, ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))

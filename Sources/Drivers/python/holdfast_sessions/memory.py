@@ -18,7 +18,7 @@ _SESSIONS_PER_USER_MAX = 1000
 _FAILED_USERS_MAX = 50_000
 _DATA_BYTES_MAX = 512 << 10
 # How many values follow an option, if not one.
-_ARITY = {b"LOGIN": 0, b"REASON": 0, b"NOTOUCH": 0, b"FULL": 0, b"BIND": 2, b"LIMIT": 2}
+_ARITY = {b"LOGIN": 0, b"REASON": 0, b"NOTOUCH": 0, b"FULL": 0, b"NX": 0, b"BIND": 2, b"LIMIT": 2}
 
 _Options = dict[str, Any]
 
@@ -75,6 +75,8 @@ class MemoryBackend:
         self._sessions: dict[bytes, _Session] = {}
         # When each replaced id may be forgotten.
         self._regenerated: dict[bytes, int] = {}
+        # When each plain key expires. The driver never reads their values.
+        self._markers: dict[bytes, int] = {}
         self._failures: Counter[bytes] = Counter()
         self._day = self._next_sweep = 0
 
@@ -96,8 +98,16 @@ class MemoryBackend:
         with self._changed:
             self._sessions.clear()
             self._regenerated.clear()
+            self._markers.clear()
             self._failures.clear()
             self._changed.notify_all()
+
+    def _on_set(self, key: bytes, _: bytes, *arguments: bytes) -> None:
+        if self._on_pttl(key) < 0:
+            self._markers[key] = _now() + int(_parse(arguments)["PX"])
+
+    def _on_pttl(self, key: bytes) -> int:
+        return max(-2, self._markers.get(key, 0) - _now())
 
     def _on_session_create(self, data: bytes, *arguments: bytes) -> list[Any]:
         options, session = _parse(arguments), _Session(_checked(data))
@@ -184,6 +194,13 @@ class MemoryBackend:
         session.lock_deadline = now + int(options.get("TTL", 30_000))
         return [session.lock_token, session.version]
 
+    def _on_session_extend(self, session_id: bytes, token: bytes, milliseconds: bytes) -> int:
+        session = self._find(session_id)
+        if not session or session.lock_token != token:
+            return 0
+        session.lock_deadline = _now() + int(milliseconds)
+        return 1
+
     def _on_session_unlock(self, session_id: bytes, token: bytes) -> int:
         session = self._find(session_id)
         if not session or session.lock_token != token:
@@ -227,6 +244,7 @@ class MemoryBackend:
             self._next_sweep = now + _TOMBSTONE_MILLISECONDS
             self._sessions = {key: session for key, session in self._sessions.items() if session.ttl > 0}
             self._regenerated = {key: end for key, end in self._regenerated.items() if end > now}
+            self._markers = {key: end for key, end in self._markers.items() if end > now}
 
 
 def _parse(arguments: Sequence[bytes]) -> _Options:

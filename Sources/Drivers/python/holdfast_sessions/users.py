@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
-from typing import Optional, TypedDict
+from typing import Any, Optional, TypedDict
 
+from .errors import logger
 from .operation import Operation, fields, send, text
+from .options import Options
 from .visitor import Visitor
 
 _USER_BYTES_MAX = 256
@@ -34,6 +36,9 @@ def user_id(user: object) -> str:
     """Rejects values that name no single user. To the daemon, `*` means all users."""
     if user is None or str(user) in ("", "*"):
         raise ValueError('A user id must not be None, empty or "*".')
+    kind: Any = user.__class__
+    if kind.__str__ is object.__str__ and kind.__repr__ is object.__repr__:
+        raise TypeError(f"A {kind.__name__} object is not a user id. Pass the user's id.")
     return str(user)
 
 
@@ -60,6 +65,20 @@ def revoke(user: object, handle: str) -> Operation[bool]:
 def revoke_all(user: object, except_id: str | None) -> Operation[int]:
     exception = ["EXCEPT", except_id] if except_id else []
     return int(fields((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))[0])
+
+
+def invalidate_remember_tokens(options: Options, user: object) -> object:
+    """Calls the app's hook and returns its result."""
+    if options.invalidate_remember_tokens:
+        return options.invalidate_remember_tokens(user)
+    if options.remember_cookies:
+        warn_about_remember_me()
+    return None
+
+
+def warn_about_remember_me() -> None:
+    logger.warning("A remember-me cookie can log a device back in after a logout everywhere. Set "
+                   "invalidate_remember_tokens (HOLDFAST_INVALIDATE_REMEMBER_TOKENS) to invalidate the user's tokens.")
 
 
 def count_failed_login(user: object, visitor: Visitor) -> Operation[int]:

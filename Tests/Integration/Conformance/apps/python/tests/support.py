@@ -6,6 +6,8 @@ import secrets
 import socket
 import tempfile
 import threading
+import time
+from unittest import mock
 
 import redis
 
@@ -45,6 +47,27 @@ def is_locked(session_id):
     return False
 
 
+def fail(error):
+    raise error
+
+
+def use_missing_cache():
+    """Fails as the app's own Redis client does when its server is down."""
+    redis.Redis(connection_pool=redis.ConnectionPool.from_url("unix://" + MISSING_SOCKET)).get("key")
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + WAIT_SECONDS
+    while not condition():
+        assert time.monotonic() < deadline, "the condition was not met in time"
+        time.sleep(0.01)
+
+
+def frequent_extensions():
+    """Extends locks every 10 ms without shortening their TTL, so that a stalled test cannot lose one."""
+    return mock.patch("holdfast_sessions.lock._EXTENSIONS_PER_TTL", 3000, create=True)
+
+
 def cookies(headers):
     """Maps the names in Set-Cookie headers to their values, which are empty for deleted cookies."""
     pairs = (header.partition(";")[0].partition("=") for header in headers)
@@ -56,6 +79,7 @@ class Relay:
 
     def __init__(self, test, tls=None):
         self.names, self.lose, self.reject, self._tls = [], None, None, tls
+        self.requests = []
         self.error = "NOMASTER no verified master"
         if tls:
             self._listener = socket.create_server(("127.0.0.1", 0))
@@ -70,6 +94,9 @@ class Relay:
         names, self.names = self.names, []
         return [name.removeprefix("SESSION.") for name in names if name.startswith("SESSION.")]
 
+    def has_extended(self, session_id):
+        return sum(b"SESSION.EXTEND" in request and session_id.encode() in request for request in self.requests) >= 2
+
     def _accept(self):
         with contextlib.suppress(OSError):
             while True:
@@ -83,6 +110,7 @@ class Relay:
                 while request := _read(requests):
                     name = request.split(b"\r\n")[2].decode()
                     self.names.append(name)
+                    self.requests.append(request)
                     if name == self.reject:
                         client.sendall(f"-{self.error}\r\n".encode())
                         continue

@@ -8,12 +8,13 @@ from unittest import mock
 
 import django
 import django_site
+import redis
 import support
 from asgiref.sync import sync_to_async
 from django.contrib import auth
 from django.contrib.sessions.backends.base import UpdateError
 from django.core import checks
-from django.http import StreamingHttpResponse
+from django.http import HttpResponse, StreamingHttpResponse
 from django.test import AsyncClient, RequestFactory, override_settings
 from django_site import Browser, new_user
 
@@ -56,6 +57,20 @@ class LoginTests(unittest.TestCase):
         with override_settings(HOLDFAST_SESSION_LIMIT=1, HOLDFAST_SESSION_LIMIT_POLICY="reject"):
             self.assertEqual(Browser().visit(lambda request: auth.login(request, user)).status_code, 409)
         self.assertEqual(len(seen), 1)
+
+    def test_the_new_session_can_be_listed_and_deleted_before_it_is_saved(self):
+        browser, user = Browser(), new_user()
+        self.assertEqual(browser.text(lambda request: (
+            auth.login(request, user), request.session.exists(request.session.session_key),
+            [device["current"] for device in holdfast_django.devices(user, request.session)])), "(None, True, [True])")
+        browser.text(lambda request: (auth.login(request, user), request.session.delete()))
+        self.assertEqual(holdfast_django.devices(user), [])
+
+    @override_settings(HOLDFAST_REMEMBER_COOKIES=["remember"])
+    def test_remember_me_without_a_hook_warns(self):
+        with self.assertLogs("holdfast_sessions", "WARNING") as log:
+            holdfast_django.log_out_everywhere(new_user())
+        self.assertIn("HOLDFAST_INVALIDATE_REMEMBER_TOKENS", log.output[0])
 
     def test_a_repeated_login_changes_the_id(self):
         user = new_user()
@@ -132,6 +147,90 @@ class LoginTests(unittest.TestCase):
         user = new_user()
         logged_in(user)
         self.assertEqual([holdfast_django.end(user, handle) for handle in ("", "é" * 24, "0" * 24)], [False] * 3)
+
+
+class FailedLoginTests(unittest.TestCase):
+    def check_nothing_is_stored(self, status, finish):
+        for has_session in (False, True):
+            browser, user = Browser(), new_user()
+            if has_session:
+                browser.text(lambda request: store(request, cart=1))
+
+            def log_in(request, user=user):
+                store(request, before=1)
+                auth.login(request, user)
+                return finish(request)
+            self.assertEqual(browser.visit(log_in).status_code, status)
+            self.assertEqual(browser.text(lambda request: dict(request.session)),
+                             "{'cart': 1}" if has_session else "{}")
+            self.assertEqual((holdfast_django.devices(user), "remember" in browser.cookies), ([], False))
+
+    def test_an_exception_stores_nothing(self):
+        for url in support.BACKENDS:
+            with self.subTest(url), override_settings(HOLDFAST_URL=url):
+                self.check_nothing_is_stored(500, lambda request: (store(request, awaits_code=True), 1 / 0))
+
+    def test_a_failed_save_stores_nothing(self):
+        self.check_nothing_is_stored(500, lambda request: store(request, awaits_code=object()))
+
+    def test_an_early_save_is_undone(self):
+        self.check_nothing_is_stored(500, lambda request: (request.session.save(), 1 / 0))
+
+    @override_settings(HOLDFAST_REMEMBER_COOKIES=["remember"])
+    def test_an_error_status_sets_no_remember_me_cookie(self):
+        def respond(_):
+            response = HttpResponse(status=502)
+            response.set_cookie("remember", "token")
+            return response
+        self.check_nothing_is_stored(502, respond)
+
+    @override_settings(HOLDFAST_SESSION_LIMIT=1)
+    def test_no_device_is_evicted(self):
+        user = new_user()
+        browser = logged_in(user)
+        Browser().visit(lambda request: (auth.login(request, user), 1 / 0))
+        self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
+
+    def test_the_login_and_later_changes_are_one_write(self):
+        relay, user = support.Relay(self), new_user()
+        relay.reject = "SESSION.SET"
+        with override_settings(HOLDFAST_URL=relay.path):
+            browser = Browser()
+            browser.text(lambda request: (auth.login(request, user), store(request, awaits_code=True)))
+            self.assertEqual(browser.text(lambda request: (request.user.pk, request.session["awaits_code"])),
+                             f"({user.pk}, True)")
+
+
+class OtherComponentTests(unittest.TestCase):
+    def test_keys_fit_djangos_column(self):
+        browser = Browser()
+        for action in (lambda request: store(request, a=1), lambda request: request.session.cycle_key(),
+                       lambda request: auth.login(request, new_user())):
+            browser.text(action)
+            self.assertLessEqual(len(browser.session_id), 40)
+
+    def test_the_apps_own_redis_error_is_reported(self):
+        response = Browser().visit(lambda _: support.use_missing_cache())
+        self.assertEqual(response.status_code, 500)
+        self.assertIsInstance(response.exc_info[1], redis.ConnectionError)
+
+    def test_only_the_visitors_own_session_is_extended(self):
+        relay, own, other = support.Relay(self), support.create('{"a":1}'), support.create('{"a":2}')
+        with override_settings(HOLDFAST_URL=relay.path):
+            self.assertEqual(Browser(own).text(lambda request: (request.session["a"], SessionStore(other)["a"])),
+                             "(1, 2)")
+            SessionStore(own).load()
+        self.assertEqual([b"NOTOUCH" in request for request in relay.requests if b"SESSION.GET" in request],
+                         [False, True, True])
+
+    @override_settings(HOLDFAST_SESSION_BIND="enforce")
+    def test_a_second_store_uses_the_requests_address(self):
+        user = new_user()
+        key = logged_in(user).session_id
+        self.assertEqual(Browser().text(lambda _: SessionStore(key).get(auth.SESSION_KEY)), str(user.pk))
+        with self.assertLogs("holdfast_sessions", "WARNING") as log:
+            self.assertEqual(SessionStore(key).load(), {})
+        self.assertIn("no client IP address", log.output[0])
 
 
 class SaveTests(unittest.TestCase):
@@ -223,13 +322,22 @@ class SaveTests(unittest.TestCase):
         session.save()
         self.assertEqual(round(support.call("SESSION.GET", session.session_key)[3] / 86_400_000), 2)
 
+    def test_a_slow_request_extends_its_lock(self):
+        relay = support.Relay(self)
+        browser = Browser(support.create('{"a":1}'))
+        with override_settings(HOLDFAST_URL=relay.path, HOLDFAST_SESSION_LOCK=True), support.frequent_extensions():
+            browser.text(lambda request: (request.session.cycle_key(), support.wait_until(
+                lambda: relay.has_extended(request.session.session_key))))
+        self.assertFalse(support.is_locked(browser.session_id))
+
     @override_settings(HOLDFAST_SESSION_LOCK=True)
     def test_the_lock_ends_with_the_view(self):
         browser = Browser(support.create('{"a":1}'))
         response = browser.visit(lambda request: StreamingHttpResponse(str(request.session["a"]) for _ in range(1)))
         self.assertEqual((list(response.streaming_content), support.is_locked(browser.session_id)), ([b"1"], False))
         self.assertEqual(browser.text(lambda request: (
-            auth.login(request, new_user()), support.is_locked(request.session.session_key))[1]), "True")
+            auth.login(request, new_user()), request.session.save(),
+            support.is_locked(request.session.session_key))[2]), "True")
         self.assertFalse(support.is_locked(browser.session_id))
 
 

@@ -6,6 +6,7 @@ from datetime import datetime, timedelta, timezone
 
 import flask
 import flask_login
+import redis
 import support
 from flask import session
 from flask_site import Site
@@ -134,6 +135,77 @@ class SessionTests(unittest.TestCase):
         self.assertEqual((holdfast.lock, holdfast.days, holdfast.redis.ping()), (True, 7, True))
 
 
+class FailureTests(unittest.TestCase):
+    def test_a_failed_login_stores_nothing(self):
+        relay = support.Relay(self)
+        relay.reject = "SESSION.SET"
+        failures = [(500, lambda: 1 / 0), (502, lambda: flask.abort(502)), (503, lambda: session.update(a=1)),
+                    (500, lambda: session.update(a=object()))]
+        for status, fail in failures:
+            with self.subTest(status):
+                site, user = Site(HOLDFAST_URL=relay.path), support.unique()
+                site.text(lambda: session.update(cart=1))
+                response = site.visit(lambda site=site, user=user, fail=fail: (
+                    session.update(before=1), site.holdfast.login(user), fail()))
+                self.assertEqual((response.status_code, site.holdfast.devices(user)), (status, []))
+                self.assertEqual(site.text(lambda site=site: (site.holdfast.user, dict(session))),
+                                 "(None, {'cart': 1})")
+
+    def test_a_login_that_cannot_be_revoked_gets_no_cookie(self):
+        relay = support.Relay(self)
+        relay.reject = "SESSION.DESTROY"
+        site = Site(HOLDFAST_URL=relay.path)
+        response = site.visit(lambda: (site.holdfast.login(support.unique()), 1 / 0))
+        self.assertEqual((response.status_code, site.cookies), (500, {}))
+
+    def test_other_failed_requests_store_everything(self):
+        site = Site()
+        self.assertEqual(site.visit(lambda: (session.update(a=1, b=2), 1 / 0)).status_code, 500)
+        self.assertEqual(site.text(lambda: dict(session)), "{'a': 1, 'b': 2}")
+
+    def test_error_handlers_see_the_apps_own_redis_errors(self):
+        for handled, outage_status in ((redis.RedisError, 503), (Exception, 503), (redis.ConnectionError, 502)):
+            with self.subTest(handled):
+                site = Site(HOLDFAST_URL=support.MISSING_SOCKET)
+                site.app.register_error_handler(handled, lambda _: ("The app's page", 502))
+                self.assertEqual(site.visit(support.use_missing_cache).status_code, 502)
+                self.assertEqual(site.visit(lambda site=site: site.holdfast.devices("ann")).status_code, outage_status)
+
+
+class SupersededIdTests(unittest.TestCase):
+    def test_the_protection_ends(self):
+        for url in support.BACKENDS:
+            with self.subTest(url):
+                site = Site(HOLDFAST_URL=url)
+                site.text(lambda: session.update(state=1))
+                before = dict(site.cookies)
+                site.text(lambda site=site: site.holdfast.login(support.unique()))
+                site.cookies = before
+                with mock.patch("holdfast_sessions.superseded.PROTECTION_MILLISECONDS", 0):
+                    site.text(lambda: session.update(state=2))
+                self.assertEqual(site.text(lambda site=site: (site.holdfast.user, dict(session))),
+                                 "(None, {'state': 2})")
+
+    def test_after_another_clients_login_it_starts_with_the_first_request(self):
+        site = Site()
+        site.cookies["session"] = session_id = support.create("{}")
+        support.call("SESSION.REGENERATE", session_id, "GRACE", 0)
+        with mock.patch("holdfast_sessions.superseded.PROTECTION_MILLISECONDS", 0):
+            self.assertEqual(["Set-Cookie" in site.visit(lambda: session.update(a=1)).headers for _ in range(2)],
+                             [False, True])
+
+    def test_a_refused_marker_keeps_the_login_and_the_protection(self):
+        relay, user = support.Relay(self), support.unique()
+        relay.reject, relay.error = "SET", "OOM command not allowed"
+        site = Site(HOLDFAST_URL=relay.path)
+        site.text(lambda: session.update(a=1))
+        before = dict(site.cookies)
+        site.text(lambda: site.holdfast.login(user))
+        self.assertEqual(site.text(lambda: site.holdfast.user), user)
+        site.cookies = before
+        self.assertNotIn("Set-Cookie", site.visit(lambda: session.update(a=2)).headers)
+
+
 class User(flask_login.UserMixin):
     def __init__(self):
         self.name, self.id = support.unique(), support.unique()
@@ -159,6 +231,34 @@ class FlaskLoginTests(unittest.TestCase):
 
     def is_logged_in(self, site):
         return site.text(lambda: flask_login.current_user.is_authenticated) == "True"
+
+    def test_a_failed_login_sets_no_remember_me_cookie(self):
+        for fail in (lambda: 1 / 0, lambda: session.update(awaits_code=object())):
+            site = self.site()
+            response = site.visit(lambda fail=fail: (flask_login.login_user(self.user, remember=True), fail()))
+            self.assertEqual((response.status_code, site.cookies, site.holdfast.devices(self.user.name)), (500, {}, []))
+
+    def test_helpers_accept_the_user_object(self):
+        site = self.site()
+        self.assertEqual(site.text(lambda: (flask_login.login_user(self.user), [
+            device["current"] for device in site.holdfast.devices(flask_login.current_user)])), "(True, [True])")
+        self.assertTrue(site.holdfast.end(self.user, self.remembered().text(
+            lambda: next(each["handle"] for each in site.holdfast.devices(self.user) if each["current"]))))
+        self.assertEqual((site.holdfast.login_failed(self.user), site.holdfast.login_failed(self.user.name)), (1, 2))
+        self.assertEqual(site.holdfast.log_out_everywhere(self.user, but_here=True), 1)
+        self.assertEqual(site.text(lambda: site.holdfast.devices(flask_login.current_user)), "[]")
+
+    def test_an_object_without_an_id_is_refused(self):
+        self.assertRaises(TypeError, self.site().holdfast.log_out_everywhere, object())
+        self.assertRaises(TypeError, Site(HOLDFAST_USER_KEY="name").holdfast.log_out_everywhere, self.user)
+
+    def test_remember_me_without_a_hook_warns_once(self):
+        site = Site()
+        flask_login.LoginManager(site.app).user_loader(lambda _: self.user)
+        with self.assertLogs("holdfast_sessions", "WARNING") as log:
+            for _ in range(2):
+                site.text(lambda: flask_login.login_user(self.user, remember=True))
+        self.assertEqual(["HOLDFAST_INVALIDATE_REMEMBER_TOKENS" in line for line in log.output], [True])
 
     def test_logging_out_others_renews_this_devices_token(self):
         site, other = self.remembered(), self.remembered()

@@ -4,9 +4,12 @@ import asyncio
 import contextlib
 import unittest
 
+import redis
 import support
 from asgi_browser import Browser
 from starlette.applications import Starlette
+from starlette.authentication import SimpleUser
+from starlette.exceptions import HTTPException
 from starlette.responses import PlainTextResponse
 from starlette.routing import Route, WebSocketRoute
 
@@ -77,6 +80,47 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
                 await self.visit(browser, fail)
             self.assertEqual((browser.status, len(browser.messages)), (status, 2))
             self.assertEqual(await self.visit(browser, self.holdfast.user), user)
+
+    async def test_a_failed_login_stores_nothing(self):
+        relay = support.Relay(self)
+        relay.reject = "SESSION.SET"
+        self.start(relay.path, remember_cookies=["remember"])
+        refusal = HTTPException(502, headers={"Set-Cookie": "remember=token"})
+        for status, value in ((500, lambda: 1 / 0), (500, object), (503, int), (502, lambda: support.fail(refusal))):
+            browser, user = Browser(self.app, session=support.create('{"cart":1}')), support.unique()
+
+            async def log_in(request, user=user, value=value):
+                request.session["before"] = 1
+                await self.holdfast.login(request, user)
+                request.session["awaits_code"] = value()
+            with contextlib.suppress(ZeroDivisionError, TypeError):
+                await self.visit(browser, log_in)
+            self.assertEqual((browser.status, list(browser.cookies)), (status, ["session"]))
+            self.assertEqual([await self.visit(browser, each) for each in (self.holdfast.user, self.holdfast.load)],
+                             ["None", "{'cart': 1}"])
+            self.assertEqual(await self.holdfast.devices(user), [])
+
+    async def test_the_apps_own_redis_error_is_raised(self):
+        with self.assertRaises(redis.ConnectionError):
+            await self.visit(self.start(), lambda _: support.use_missing_cache())
+
+    async def test_helpers_accept_the_user_object(self):
+        browser, name = self.start(remember_cookies=["remember"]), support.unique()
+        await self.visit(browser, lambda request: self.holdfast.login(request, SimpleUser(name)))
+        self.assertEqual(await self.visit(browser, self.holdfast.user), name)
+        self.assertEqual(len(await self.holdfast.devices(SimpleUser(name))), 1)
+        with self.assertLogs("holdfast_sessions", "WARNING") as log:
+            self.assertEqual(await self.holdfast.log_out_everywhere(SimpleUser(name)), 1)
+        self.assertIn("invalidate_remember_tokens", log.output[0])
+
+    async def test_a_slow_request_extends_its_lock(self):
+        relay, session_id = support.Relay(self), support.create('{"a":1}')
+        browser = self.start(relay.path, lock=True)
+        browser.cookies["session"] = session_id
+        with support.frequent_extensions():
+            await self.visit(browser, lambda _: asyncio.to_thread(
+                support.wait_until, lambda: relay.has_extended(session_id)))
+        self.assertFalse(support.is_locked(session_id))
 
     async def test_a_lost_reply_is_retried(self):
         relay, user = support.Relay(self), support.unique()

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the ids under which a Flask app's user is indexed."""
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import flask
+
+from .data import DataFormat
+from .flask_login_support import USER_KEY
+
+# Too short for one of Flask-Security's uniquifiers, and small enough for a database's integers.
+_NUMERIC_ID = re.compile(r"[0-9]{1,18}")
+
+
+def login_id(user: Any, data_format: DataFormat) -> object:
+    """Returns the id that `login_user(user)` indexes, or None for an anonymous user. An id is returned unchanged."""
+    if not hasattr(user, "get_id"):
+        return user
+    if (token := user.get_id()) is None:
+        return None
+    if (name := data_format.user({USER_KEY: token})) is not None:
+        return name
+    if user.__class__.__str__ is object.__str__:
+        raise TypeError("HOLDFAST_USER_KEY does not derive an id from this user's get_id(). Pass the user's id.")
+    return user
+
+
+def all_ids(user: Any, data_format: DataFormat) -> list[object]:
+    """Flask-Security logs users in by their `fs_uniquifier`, whereas apps know them by their primary key."""
+    if getattr(user, "is_anonymous", False):
+        return []
+    if data_format.user_key == USER_KEY:
+        account = user if hasattr(user, "get_id") else _find_by_primary_key(user)
+        if hasattr(account, "fs_uniquifier") and getattr(account, "id", None) is not None:
+            return list(dict.fromkeys([str(account.get_id()), str(account.id)]))
+    return [login_id(user, data_format)]
+
+
+def _find_by_primary_key(key: object) -> Any:
+    security = flask.current_app.extensions.get("security") if flask.has_app_context() else None
+    if security is None or not _NUMERIC_ID.fullmatch(str(key)):
+        return None
+    return security.datastore.find_user(id=int(str(key)))
