@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import session = require('express-session');
 
-/** A user's name or id. */
-export type User = string | number;
+/** A user's name or id, or an object with `id` or `_id`, such as Passport's `req.user`. */
+export type User = string | number | object;
 
 /** The contents of a session. */
 export type SessionData = Record<string, any>;
@@ -43,7 +43,7 @@ export interface Options {
   /** Binds a session to the IP address of its login. Requires `middleware()`. */
   bind?: 'off' | 'report' | 'enforce';
   /** Returns the user who is logged in to a session. The default reads Passport's entry. */
-  userFrom?: (session: SessionData) => User | null | undefined;
+  userFrom?: (session: SessionData) => string | number | null | undefined;
   /** The cookies to delete at logout: names, or a name with the options for `res.clearCookie`. */
   rememberCookies?: Array<string | { name: string; path?: string; domain?: string; secure?: boolean }>;
   /** Invalidates a user's remember-me tokens. It runs before `end()` and `logOutEverywhere()`. */

@@ -5,7 +5,7 @@ const { parseObject } = require('./data');
 const { hasCode, ignoring } = require('./errors');
 
 /** @typedef {Record<string, string | number | boolean | Array<string | number> | undefined>} Options */
-/** @typedef {{ data: string, version: number, user?: string, handle?: string }} Stored */
+/** @typedef {{ data: string, version: number, ttl: number, user?: string, handle?: string }} Stored */
 
 const SESSION_FIELDS = [
   'data', 'version', 'user', 'ttl', 'id', 'created', 'seen', 'absolute', 'authenticated', 'ip', 'meta', 'handle',
@@ -13,6 +13,7 @@ const SESSION_FIELDS = [
 const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
 const USER_BYTES_MAX = 256;
 const LOCK_TTL_MILLISECONDS = 30_000;
+const LOCK_RENEWAL_MILLISECONDS = 5000;
 const LOCK_POLL_MILLISECONDS_MAX = 100;
 
 /**
@@ -49,8 +50,8 @@ class Client {
   async get(id, options) {
     try {
       const reply = await this.channel.send(['SESSION.GET', id, 'REASON', ...words(options)]);
-      const { data, version, user, handle } = fields(reply, SESSION_FIELDS);
-      return { data, version: Number(version), user: user ?? undefined, handle };
+      const { data, version, ttl, user, handle } = fields(reply, SESSION_FIELDS);
+      return { data, version: Number(version), ttl: Number(ttl), user: user ?? undefined, handle };
     } catch (error) {
       if (!hasCode(error, 'NOSESSION', 'BINDMISMATCH')) throw error;
       return error.message.startsWith('NOSESSION regenerated') ? 'superseded' : undefined;
@@ -154,6 +155,17 @@ class Client {
       }
       await sleep(pause * (0.5 + Math.random() / 2));
     }
+  }
+
+  /**
+   * Renews a lock until the returned function is called. A failed renewal is logged, and the next one follows in time.
+   * @param {{ id: string, token: string }} lock Its id changes with the session's.
+   */
+  keepLocked(lock) {
+    const renew = () => this.channel.send(['SESSION.EXTEND', lock.id, lock.token, LOCK_TTL_MILLISECONDS])
+      .catch(() => {});
+    const timer = /** @type {any} */ (setInterval(renew, LOCK_RENEWAL_MILLISECONDS)).unref();
+    return () => clearInterval(timer);
   }
 
   /**

@@ -84,8 +84,20 @@ function serialize(session, storedCookie) {
 function userID(user) {
   if (user === undefined || user === null || user === false || user === '') return undefined;
   // All users would share this name, and with it their device lists and limits.
-  if (`${user}` === '[object Object]') throw new TypeError('holdfast-sessions: the user must be an id, not an object');
+  if (`${user}` === '[object Object]') throw new TypeError("holdfast-sessions: cannot find the user's id; pass the id");
   return `${user}`;
 }
 
-module.exports = { cookieAge, copyData, dataKeys, merge, parseObject, serialize, userID };
+/**
+ * @param {any} user An id, or an object with `id` or `_id`.
+ * @returns {any} Undefined if the id is missing or composite.
+ */
+function idOf(user) {
+  const idIn = (/** @type {any} */ value) => (typeof value === 'object' ? value?.id ?? value?._id : value);
+  // The stored form comes first: the `id` of a MongoDB ObjectId is a buffer, but its JSON is a string.
+  const id = idIn(typeof user?.toJSON === 'function' ? user.toJSON() : undefined) ?? idIn(user);
+  const isComposite = typeof id === 'object' && (typeof id?.toString !== 'function' || `${id}` === '[object Object]');
+  return isComposite ? undefined : id;
+}
+
+module.exports = { cookieAge, copyData, dataKeys, idOf, merge, parseObject, serialize, userID };

@@ -4,6 +4,7 @@ const crypto = require('node:crypto');
 const { cookieAge, copyData, dataKeys, merge, parseObject, userID } = require('./data');
 const { HoldfastError, hasCode, ignoring } = require('./errors');
 const { Snapshot } = require('./snapshot');
+const { isProtected, markSuperseded } = require('./superseded');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {import('./visit').Visit} Visit */
@@ -12,7 +13,11 @@ const { Snapshot } = require('./snapshot');
 const DEFAULT_IDLE_SECONDS = 7200;
 const SLIDE_SECONDS = 60;
 
-const newID = () => crypto.randomBytes(32).toString('hex');
+/**
+ * Ids have express-session's format, because apps store them in columns of that size.
+ * @param {Visit} [visit]
+ */
+const newID = (visit) => visit?.options?.genid?.(visit.request) ?? crypto.randomBytes(24).toString('base64url');
 
 /** Decides which commands a read or a save needs. Sources/Drivers/README.md specifies the behavior. */
 class Lifecycle {
@@ -33,7 +38,8 @@ class Lifecycle {
 
   /** @type {(id: string, visit?: Visit) => Promise<Data | undefined>} */
   async load(id, visit) {
-    const read = () => this.#client.get(id, { ip: visit?.ip, slide: SLIDE_SECONDS });
+    // Without a request, this may be a lookup of another device's session. If it is not, touch() follows.
+    const read = () => this.#client.get(id, visit ? { ip: visit.ip, slide: SLIDE_SECONDS } : { notouch: true });
     let stored = await read();
     if (!stored && this.#settings.migrate) {
       await this.#import(this.#settings.migrate.prefix + id, id, visit);
@@ -42,6 +48,7 @@ class Lifecycle {
     }
     const snapshot = new Snapshot(id);
     if (stored === 'superseded') {
+      if (!visit?.snapshot && !await isProtected(this.#client.channel, id)) return undefined;
       const empty = { cookie: { expires: null, originalMaxAge: null } };
       Object.assign(snapshot.attach(empty), { isGone: true, wasSuperseded: true });
       return empty;
@@ -50,37 +57,45 @@ class Lifecycle {
     if (!stored || !session) return undefined;
     snapshot.record(JSON.stringify(session), stored.version);
     snapshot.user = stored.user;
+    const idle = this.#idle(session);
+    snapshot.needsTouch = !visit && idle - stored.ttl / 1000 >= Math.min(SLIDE_SECONDS, idle / 10);
     session.cookie = { ...session.cookie };
-    // The read has restarted the idle timeout.
+    // The stored expiry is outdated, because extending a session does not rewrite it.
     if (snapshot.age) session.cookie.expires = new Date(Date.now() + session.cookie.originalMaxAge);
     snapshot.attach(session);
     return session;
   }
 
-  /** @type {(snapshot: Snapshot, session: Data, storesEmpty?: boolean) => Promise<void>} */
-  async save(snapshot, session, storesEmpty = false) {
+  /**
+   * With `defersData`, only the id and the user change. The request's data is then stored in one later write, so that
+   * a failure cannot leave a login without the changes that follow it, such as a "second factor pending" mark.
+   * @type {(snapshot: Snapshot, session: Data, how?: { storesEmpty?: boolean, defersData?: boolean }) => Promise<void>}
+   */
+  async save(snapshot, session, { storesEmpty = false, defersData = false } = {}) {
     if (snapshot.isRetired) return;
     const source = snapshot.predecessor ?? snapshot;
     const user = this.#userIn(session);
-    if (user && (snapshot.isLogin || (user !== this.#userIn(source.data) && user !== source.user))) {
-      await this.login(snapshot, session, user);
+    if (user && (snapshot.isLogin || (user !== this.#userIn(source.known) && user !== source.user))) {
+      await this.login(snapshot, session, user, defersData);
     } else if (!user && this.#hasLostUser(source, session)) {
-      await this.#logOut(snapshot, session);
+      await this.#logOut(snapshot, session, defersData);
     } else if (source.isGone) {
       snapshot.isGone = true;
     } else if (!source.isStored) {
       const needsData = snapshot.needsData || snapshot.visit?.options?.saveUninitialized === false;
-      if (storesEmpty || !needsData || dataKeys(session).length > 0) await this.#create(snapshot, session, {});
+      const isNeeded = storesEmpty || !needsData || dataKeys(session).length > 0;
+      if (isNeeded && !defersData) await this.#create(snapshot, session, {});
     } else if (snapshot.predecessor) {
       const options = { ip: snapshot.visit?.ip, idle: this.#idle(session) };
-      snapshot.isGone = !await this.#replace(source, snapshot, session, options);
-    } else {
+      snapshot.isGone = !await this.#replace(source, snapshot, session, options, defersData ? source.data : session);
+      if (defersData) snapshot.deferred = JSON.parse(snapshot.serialize(session));
+    } else if (!defersData) {
       await this.#write(snapshot, session);
     }
   }
 
-  /** @type {(snapshot: Snapshot, session: Data, user: string) => Promise<void>} */
-  async login(snapshot, session, user) {
+  /** @type {(snapshot: Snapshot, session: Data, user: string, defersData: boolean) => Promise<void>} */
+  async login(snapshot, session, user, defersData) {
     const source = snapshot.predecessor ?? snapshot;
     const { visit } = snapshot;
     // Only an id from regenerate() is kept: another may be planted, or express-session may not send its cookie.
@@ -88,7 +103,7 @@ class Lifecycle {
     if (!visit && (snapshot.isStored || snapshot.isGone)) {
       throw new HoldfastError('ERR store.set() cannot change the user of a session; call store.login() in a request');
     }
-    const target = needsID ? Object.assign(new Snapshot(newID()), { visit }) : snapshot;
+    const target = needsID ? Object.assign(new Snapshot(newID(visit)), { visit }) : snapshot;
     const { limit, limitPolicy, bind } = this.#settings;
     const options = {
       ...this.#attributes(session, visit),
@@ -97,12 +112,17 @@ class Lifecycle {
       limit: limit && [limit, limitPolicy.toUpperCase()],
       bind: bind !== 'off' && visit?.ip ? [visit.ip, bind.toUpperCase()] : undefined,
     };
+    // Another user's identity must not stay in a session that this user's revocations cover.
+    const empty = { cookie: session.cookie };
+    const kept = (source.user ?? this.#userIn(source.data) ?? user) === user ? { ...source.data, ...empty } : empty;
     try {
-      const isMoved = source.isStored && !source.isGone && await this.#replace(source, target, session, options);
-      if (!isMoved) await this.#create(target, session, options);
+      const isMoved = source.isStored && !source.isGone
+        && await this.#replace(source, target, session, options, defersData ? kept : session);
+      if (!isMoved) await this.#create(target, defersData ? empty : session, options);
+      if (defersData) target.deferred = JSON.parse(target.serialize(session));
     } catch (error) {
       // Without this, a later save could store the user's identity under the old id.
-      copyData(JSON.parse(source.text), session);
+      copyData(JSON.parse(JSON.stringify(source.known)), session);
       if (source.isStored && source !== snapshot) this.#switch(snapshot, source, session);
       else Object.assign(snapshot, { isLogin: false, needsData: true });
       throw error;
@@ -161,21 +181,21 @@ class Lifecycle {
 
   /** @type {(source: Snapshot, session: Data) => boolean} */
   #hasLostUser(source, session) {
-    if (this.#userIn(source.data)) return true;
+    if (this.#userIn(source.known)) return true;
     // After store.login(), the key that holds the identity is unknown, so only losing every key is a logout.
-    const keys = dataKeys(source.data);
+    const keys = dataKeys(source.known);
     return source.user !== undefined && keys.length > 0 && keys.every((key) => session[key] === undefined);
   }
 
-  /** @type {(snapshot: Snapshot, session: Data) => Promise<void>} */
-  async #logOut(snapshot, session) {
+  /** @type {(snapshot: Snapshot, session: Data, defersData: boolean) => Promise<void>} */
+  async #logOut(snapshot, session, defersData) {
     await this.destroy(snapshot);
     if (snapshot.isStored) {
       // The remaining data is saved with the response. Passport discards it before that.
-      this.#switch(snapshot, Object.assign(new Snapshot(newID()), { needsData: true }), session);
+      this.#switch(snapshot, Object.assign(new Snapshot(newID(snapshot.visit)), { needsData: true }), session);
     } else {
       snapshot.needsData = true;
-      await this.save(snapshot, session);
+      await this.save(snapshot, session, { defersData });
     }
   }
 
@@ -215,7 +235,10 @@ class Lifecycle {
   async #write(snapshot, session) {
     const { id, version, age, visit } = snapshot;
     const text = snapshot.serialize(session);
-    if (text === snapshot.text) return;
+    if (text === snapshot.text) {
+      snapshot.deferred = undefined;
+      return;
+    }
     snapshot.isGone = !await this.#client.set(id, text, { version, merge: snapshot.text, token: visit?.lock?.token });
     if (snapshot.isGone) return;
     if (cookieAge(session.cookie) !== age) await this.#client.touch(id, { ip: visit?.ip, idle: this.#idle(session) });
@@ -224,12 +247,12 @@ class Lifecycle {
   }
 
   /**
-   * Moves a session to the target's id in one step with its new data. Returns false if the session is gone.
-   * @type {(source: Snapshot, target: Snapshot, session: Data, options: Options) => Promise<boolean>}
+   * Moves a session to the target's id in one step with the given contents. Returns false if the session is gone.
+   * @type {(source: Snapshot, target: Snapshot, session: Data, options: Options, contents: Data) => Promise<boolean>}
    */
-  async #replace(source, target, session, options) {
+  async #replace(source, target, session, options, contents) {
     const { visit } = target;
-    const mine = source.serialize(session);
+    const mine = source.serialize({ ...contents, cookie: session.cookie });
     let { version } = source;
     let data = mine;
     for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
@@ -242,6 +265,7 @@ class Lifecycle {
         if (visit?.lock) visit.lock.id = target.id;
         target.user = source.user;
         this.#saved(target, data, version + 1);
+        await markSuperseded(this.#client.channel, source.id);
         return true;
       }
       const stored = await this.#client.get(source.id, { ip: visit?.ip });

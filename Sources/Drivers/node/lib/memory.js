@@ -47,6 +47,8 @@ class MemoryBackend {
   #tombstones = new Map();
   /** @type {Map<string, { token: string, until: number }>} */
   #locks = new Map();
+  /** @type {Map<string, { until: number }>} The keys of superseded.js. */
+  #markers = new Map();
   #failures = { day: '', counts: new Map() };
   #nextSweep = 0;
 
@@ -67,7 +69,10 @@ class MemoryBackend {
       case 'SESSION.LOGOUTALL': return this.#revoke(this.#of(first).map(([id]) => id).filter((id) => id !== rest[1]));
       case 'SESSION.LOGIN': return ['ok', 0, 'fail', this.#countFailure(first)];
       case 'SESSION.LOCK': return this.#lock(first, parseOptions(rest));
+      case 'SESSION.EXTEND': return this.#extend(first, rest[0], Number(rest[1]));
       case 'SESSION.UNLOCK': return Number(this.#locks.get(first)?.token === rest[0] && this.#locks.delete(first));
+      case 'SET': return this.#markers.has(first) || this.#markers.set(first, { until: Date.now() + Number(rest[2]) });
+      case 'PTTL': return (this.#markers.get(first)?.until ?? 0) - Date.now();
       // There is no previous store to migrate from.
       case 'GET': case 'DEL': return null;
       default: throw new Error(`ERR memory:// does not implement ${name}`);
@@ -175,6 +180,13 @@ class MemoryBackend {
     return [token];
   }
 
+  /** @type {(id: string, token: string, milliseconds: number) => number} */
+  #extend(id, token, milliseconds) {
+    if (this.#locks.get(id)?.token !== token) return 0;
+    this.#locks.set(id, { token, until: Date.now() + milliseconds });
+    return 1;
+  }
+
   /** @param {string} user */
   #countFailure(user) {
     const day = new Date().toISOString().slice(0, 10);
@@ -188,7 +200,7 @@ class MemoryBackend {
     if (now < this.#nextSweep) return;
     this.#nextSweep = now + TOMBSTONE_MILLISECONDS;
     for (const [id, entry] of this.#sessions) if (timeLeft(entry) <= 0) this.#sessions.delete(id);
-    for (const map of [this.#tombstones, this.#locks]) {
+    for (const map of [this.#tombstones, this.#locks, this.#markers]) {
       for (const [id, { until }] of map) if (until <= now) map.delete(id);
     }
   }

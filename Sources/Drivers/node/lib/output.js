@@ -2,6 +2,10 @@
 'use strict';
 const { STATUS_CODES } = require('node:http');
 
+// Middleware such as compression moves 'drain' listeners to its own stream, so only that stream can wake a writer.
+// Held writes therefore report backpressure only beyond this size, when their replay is certain to fill the stream.
+const HELD_LENGTH_MAX = 1 << 20;
+
 /**
  * Returns a function that restores the response's current status and headers.
  * @param {any} response
@@ -29,8 +33,9 @@ function checkpoint(response) {
  */
 function holdOutput(response, { save, finish, errorHandler }) {
   const discardPage = checkpoint(response);
-  /** @type {Array<{ name: string, send: () => void }> | undefined} */
+  /** @type {Array<{ name: string, send: () => unknown }> | undefined} */
   let held;
+  let heldLength = 0;
   let hasStarted = false;
   let isAbandoned = false;
 
@@ -63,15 +68,21 @@ function holdOutput(response, { save, finish, errorHandler }) {
     if (failure) return fail(failure.error, end >= 0);
     restorePage();
     finish();
-    for (const { send } of end < 0 ? calls : calls.slice(0, end + 1)) send();
-    if (end < 0 && !response.writableNeedDrain) response.emit('drain');
+    let isFull = false;
+    for (const { name, send } of end < 0 ? calls : calls.slice(0, end + 1)) {
+      const result = send();
+      if (name === 'write') isFull = result === false;
+    }
+    if (end < 0 && heldLength > HELD_LENGTH_MAX && !isFull) response.emit('drain');
     return undefined;
   }
 
-  for (const name of ['writeHead', 'flushHeaders', 'write', 'end']) {
+  // compression adds flush(), which must follow the writes that it applies to.
+  for (const name of ['writeHead', 'flushHeaders', 'write', 'flush', 'end']) {
     const original = response[name];
-    response[name] = (/** @type {unknown[]} */ ...args) => {
-      if (!hasStarted) {
+    if (!original) continue;
+    response[name] = (/** @type {any[]} */ ...args) => {
+      if (!hasStarted && name !== 'flush') {
         hasStarted = true;
         const saving = save();
         if (saving) hold(saving).catch((error) => response.destroy(error));
@@ -80,7 +91,9 @@ function holdOutput(response, { save, finish, errorHandler }) {
       if (!held && !isAbandoned) return original.apply(response, args);
       // Middleware such as compression calls writeHead again for as long as it sees no headers.
       if (name !== 'writeHead' || held?.length === 0) held?.push({ name, send: () => original.apply(response, args) });
-      return name === 'write' ? false : response;
+      if (name !== 'write') return response;
+      heldLength += args[0]?.length ?? 0;
+      return !isAbandoned && heldLength <= HELD_LENGTH_MAX;
     };
   }
 }

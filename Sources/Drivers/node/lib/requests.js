@@ -27,9 +27,10 @@ class Requests {
 
   /** @type {(id: string, visit?: Visit) => Promise<import('./data').Data | undefined>} */
   async load(id, visit) {
-    if (!visit || !this.#settings.lock || visit.isWatched) return this.#lifecycle.load(id, visit);
+    if (!visit || !this.#settings.lock || visit.isWatched || visit.isSocket) return this.#reload(id, visit);
     const token = await this.#client.lock(id);
     visit.lock = token ? { id, token } : undefined;
+    visit.stopRenewal = visit.lock && this.#client.keepLocked(visit.lock);
     let session;
     try {
       session = await this.#lifecycle.load(id, visit);
@@ -39,9 +40,17 @@ class Requests {
     }
   }
 
+  /** @type {(id: string, visit?: Visit) => Promise<import('./data').Data | undefined>} */
+  async #reload(id, visit) {
+    // Passport has reported its login as saved, so reload() must not lose it.
+    if (visit?.snapshot?.deferred) await this.flush(visit);
+    return this.#lifecycle.load(id, visit);
+  }
+
   /** @param {Visit} visit */
   async unlock(visit) {
     const { lock } = visit;
+    visit.stopRenewal?.();
     visit.lock = undefined;
     if (lock) await this.#client.unlock(lock.id, lock.token);
   }
@@ -69,14 +78,15 @@ class Requests {
   /**
    * Stores the request's current session.
    * @param {Visit} visit
+   * @param {boolean} [isIDOnly] Only completes a login, rotation or logout, if the data will be saved later.
    */
-  flush(visit) {
+  flush(visit, isIDOnly = false) {
     return visit.enqueue(async () => {
       const { request } = visit;
       // A logout replaces the session object, and the second pass stores what is left.
       for (let pass = 0; pass < 2 && request.session && visit.snapshot; pass += 1) {
         const { snapshot } = visit;
-        await this.#lifecycle.save(snapshot, request.session);
+        await this.#lifecycle.save(snapshot, request.session, { defersData: isIDOnly && visit.savesLater });
         if (visit.snapshot === snapshot) return;
       }
     });

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
+const { idOf } = require('./data');
 
 /** @typedef {import('../index').Options} Options */
 /**
@@ -36,13 +37,7 @@ const RULES = {
 };
 
 /** @param {Record<string, any>} session */
-function passportUser(session) {
-  const idIn = (/** @type {any} */ user) => (typeof user === 'object' ? user?.id ?? user?._id : user);
-  // The stored form comes first: the `id` of a MongoDB ObjectId is a buffer, but its JSON is a string.
-  const id = idIn(session.passport?.user?.toJSON?.()) ?? idIn(session.passport?.user);
-  // A composite id needs `userFrom`.
-  return `${id}` === '[object Object]' ? undefined : id;
-}
+const passportUser = (session) => idOf(session.passport?.user);
 
 /**
  * Validates the options and fills in the defaults.

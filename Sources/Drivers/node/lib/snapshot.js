@@ -14,6 +14,10 @@ class Snapshot {
   text = '{}';
   /** @type {Data} */
   data = {};
+  /** @type {Data | undefined} The request's data when the id changed ahead of it. A later save stores the data. */
+  deferred;
+  /** The read did not extend the idle timeout, and an extension is due. */
+  needsTouch = false;
   /** @type {string | undefined} The user that Holdfast has recorded. */
   user;
   /** @type {Snapshot | undefined} The session that `regenerate()` replaces at the next save. */
@@ -57,8 +61,12 @@ class Snapshot {
    * @param {number} version
    */
   record(text, version) {
-    Object.assign(this, { text, version, data: JSON.parse(text), predecessor: undefined, isLogin: false });
+    Object.assign(this, { text, version, data: JSON.parse(text) });
+    Object.assign(this, { predecessor: undefined, deferred: undefined, isLogin: false });
   }
+
+  /** The data to compare with in order to recognize a login or a logout. */
+  get known() { return this.deferred ?? this.data; }
 
   get isStored() { return this.version > 0; }
 

@@ -2,7 +2,7 @@
 'use strict';
 const { Channel } = require('./channel');
 const { Client } = require('./client');
-const { userID } = require('./data');
+const { idOf, userID } = require('./data');
 const { Lifecycle } = require('./lifecycle');
 const { Requests } = require('./requests');
 const { settingsFrom } = require('./settings');
@@ -20,7 +20,7 @@ function callBack(promise, done = () => {}) {
 
 /** @param {unknown} user */
 function userName(user) {
-  const name = userID(user);
+  const name = userID(idOf(user) ?? user);
   if (name === undefined) throw new TypeError('holdfast-sessions: the user is missing');
   return name;
 }
@@ -42,6 +42,9 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   #generate;
   /** @type {Visit | undefined} The request that is calling `get()`, to which express-session passes only an id. */
   #reader;
+  /** @type {unknown} The Express app of the latest request. */
+  #app;
+  #hasWarned = false;
 
   /**
    * @param {any} [target]
@@ -69,10 +72,13 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     const middleware = expressSession(all);
     return (/** @type {any} */ request, /** @type {any} */ response, /** @type {Callback} */ next) => {
       if (request.session) return next();
-      // WebSocket servers pass a placeholder response. Nothing would release a lock, so it ends with the read.
-      const isClosed = typeof response.once !== 'function';
-      const visit = Object.assign(Visit.of(request), { options: all, isClosed });
-      visit.response = isClosed ? undefined : response;
+      // WebSocket servers pass a placeholder response. Socket.IO, which sets `_query`, keeps a long poll open.
+      const hasResponse = typeof response.once === 'function';
+      const isSocket = !hasResponse || request._query?.EIO !== undefined;
+      const isClosed = Boolean(response.writableEnded || response.destroyed);
+      this.#app = request.app ?? this.#app;
+      const visit = Object.assign(Visit.of(request), { options: all, app: this.#app, isSocket, isClosed });
+      visit.response = hasResponse ? response : undefined;
       visit.response?.once('close', () => {
         visit.isClosed = true;
         this.#requests.unlock(visit);
@@ -97,18 +103,29 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   set(id, session, done) {
     const snapshot = Snapshot.of(session, id);
     const { visit } = snapshot;
-    const save = () => this.#lifecycle.save(snapshot, session);
-    callBack(visit ? visit.enqueue(() => save().finally(() => this.#requests.unlock(visit))) : save(), done);
+    if (!visit) return callBack(this.#lifecycle.save(snapshot, session), done);
+    return callBack(visit.enqueue(async () => {
+      // Passport saves in the middle of req.login(), before the app has made its other changes.
+      const defersData = snapshot.isLogin && visit.savesLater;
+      try {
+        await this.#lifecycle.save(snapshot, session, { defersData });
+      } finally {
+        if (!defersData) await this.#requests.unlock(visit);
+      }
+    }), done);
   }
 
   /**
-   * The read has already extended the session. What remains is a new `maxAge`, which express-session does not save.
+   * Extends the session unless the read has done so, and stores a new `maxAge`, which express-session does not save.
    * @type {(id: string, session: Data, done?: Callback) => void}
    */
   touch(id, session, done) {
-    const { isStored, isGone } = Snapshot.of(session, id);
-    if (isStored || isGone) this.set(id, session, done);
-    else callBack(this.#client.touch(id, {}), done);
+    const { isStored, isGone, needsTouch, visit } = Snapshot.of(session, id);
+    const save = () => this.set(id, session, done);
+    if (!isStored && !isGone) callBack(this.#client.touch(id, {}), done);
+    // The response has started, so a failed extension is only logged.
+    else if (needsTouch) this.#client.touch(id, { ip: visit?.ip }).then(save, save);
+    else save();
   }
 
   /** @type {(id: string, done?: Callback) => void} */
@@ -181,7 +198,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
         (this.#generate ?? super.generate).call(this, scratch);
         session.cookie = scratch.session.cookie;
       }
-      return this.#lifecycle.login(snapshot, session, name);
+      return this.#lifecycle.login(snapshot, session, name, Visit.of(request).savesLater);
     });
   }
 
@@ -189,7 +206,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   async update(request, change) {
     const visit = Visit.of(request);
     await visit.enqueue(async () => {
-      await this.#lifecycle.save(this.#snapshotOf(request), request.session, true);
+      await this.#lifecycle.save(this.#snapshotOf(request), request.session, { storesEmpty: true });
       await this.#lifecycle.update(this.#snapshotOf(request), request.session, change);
     });
   }
@@ -198,12 +215,12 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   async devices(user, request) {
     const id = request && await this.#storedID(request);
     const current = id && await this.#client.get(id, { ip: Visit.of(request).ip, notouch: true, full: true });
-    return this.#client.list(userName(user), current?.handle);
+    return this.#client.list(this.#nameOf(user, request), current?.handle);
   }
 
   /** @type {(user: User, handle: string) => Promise<boolean>} */
   async end(user, handle) {
-    await this.#settings.onRevoke?.(userName(user));
+    await this.#invalidateRememberTokens(userName(user));
     return await this.#client.kill(userName(user), handle) === 1;
   }
 
@@ -211,16 +228,38 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   async logOutEverywhere(user, except) {
     const request = typeof except === 'string' ? this.#requests.regenerated.get(except)?.request : except;
     const id = request ? await this.#storedID(request) : except;
-    await this.#settings.onRevoke?.(userName(user));
-    return this.#client.logOutAll(userName(user), id || undefined);
+    const name = this.#nameOf(user, request);
+    await this.#invalidateRememberTokens(name);
+    return this.#client.logOutAll(name, id || undefined);
   }
 
   /** @type {(user: User, request?: any) => Promise<number>} */
   async loginFailed(user, request) {
-    return this.#client.countFailure(user, request && Visit.of(request).ip);
+    const name = typeof user === 'object' ? idOf(user) ?? user : user;
+    return this.#client.countFailure(name, request && Visit.of(request).ip);
   }
 
   close() { this.#client.channel.close(); }
+
+  /**
+   * The session names the request's own user, whatever `serializeUser` made of the object.
+   * @type {(user: User, request?: any) => string}
+   */
+  #nameOf(user, request) {
+    const isOwn = typeof user === 'object' && request?.session && user === request.user;
+    return (isOwn && userID(this.#settings.userFrom(request.session))) || userName(user);
+  }
+
+  /** @param {string} user */
+  async #invalidateRememberTokens(user) {
+    const { onRevoke, rememberCookies } = this.#settings;
+    if (!onRevoke && rememberCookies.length > 0 && !this.#hasWarned) {
+      this.#hasWarned = true;
+      this.#client.channel.log('a remember-me cookie can log a revoked device in again; '
+        + 'invalidate its token in the option onRevoke');
+    }
+    await onRevoke?.(user);
+  }
 
   /** @param {any} request */
   #snapshotOf(request) {
@@ -234,7 +273,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
    */
   async #storedID(request) {
     if (!request.session) return undefined;
-    await this.#requests.flush(Visit.of(request));
+    await this.#requests.flush(Visit.of(request), true);
     const snapshot = this.#snapshotOf(request);
     return snapshot.isStored && !snapshot.isGone ? snapshot.id : undefined;
   }

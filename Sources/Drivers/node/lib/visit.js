@@ -9,12 +9,21 @@ const visits = new WeakMap();
 
 /** The state of one request, which outlives the session objects that logins and logouts replace. */
 class Visit {
-  /** @type {{ rolling?: boolean, saveUninitialized?: boolean } | undefined} Known only to `store.middleware()`. */
+  /**
+   * Known only to `store.middleware()`.
+   * @type {{ rolling?: boolean, saveUninitialized?: boolean, genid?: (request: any) => string } | undefined}
+   */
   options;
   /** @type {import('./snapshot').Snapshot | undefined} The snapshot of the newest session object. */
   snapshot;
   /** @type {{ id: string, token: string } | undefined} */
   lock;
+  /** @type {(() => void) | undefined} */
+  stopRenewal;
+  /** @type {any} The Express app whose `trust proxy` setting applies if Express does not handle the request. */
+  app;
+  /** The request belongs to a WebSocket or to Socket.IO, so its response does not mark the end of its work. */
+  isSocket = false;
   isInPassportLogin = false;
   isWatched = false;
   isClosed = false;
@@ -40,9 +49,15 @@ class Visit {
 
   /** @returns {string | undefined} The client address according to Express's `trust proxy` setting. */
   get ip() {
-    const [address] = `${this.request.ip ?? this.request.socket?.remoteAddress}`.split('%');
+    const { request, app } = this;
+    const forwarded = () => app?.request && request.socket
+      && Reflect.get(app.request, 'ip', Object.create(request, { app: { value: app } }));
+    const [address] = `${request.ip ?? forwarded() ?? request.socket?.remoteAddress}`.split('%');
     return net.isIP(address) ? address : undefined;
   }
+
+  /** Whether the session is certain to be saved before the response. */
+  get savesLater() { return this.isWatched && !this.isSocket && !this.response.headersSent; }
 
   get meta() {
     const userAgent = this.request.headers?.['user-agent'];

@@ -52,7 +52,7 @@ for (const isBare of [false, true]) {
     assert.deepEqual([cookies, await visitor.read(who), await store.devices(user)], [[], [null, null], []]);
   });
 
-  test(`${setup}: a failed write gives 503, with the new id if a login came first`, async (t) => {
+  test(`${setup}: a failed write gives 503, and stores neither the login nor the data`, async (t) => {
     const { store, failing } = await flakyStore(t);
     const [user, visitor] = [unique(), (await site(t, { isBare, store })).browser()];
     await visitor.visit(put('cart', 7));
@@ -63,7 +63,7 @@ for (const isBare of [false, true]) {
       response.redirect('/done');
     });
     assert.deepEqual([status, headers['retry-after'], headers.location], [503, '2', undefined]);
-    assert.deepEqual(await visitor.read(who), [user, 7]);
+    assert.deepEqual(await visitor.read(who), [null, 7]);
   });
 }
 
@@ -230,15 +230,15 @@ test('a Passport user that serializes to a string, like an ObjectId, is indexed 
   assert.equal((await browser().visit(logIn({ id: { tenant: 1, number: 7 } }))).status, 200);
 });
 
-test('neither false nor a plain object names a user', async (t) => {
+test('neither false nor an object without an id names a user', async (t) => {
   const { store, browser } = await site(t, { userFrom: (data) => 'name' in data && data.name });
   const visitor = browser();
   await visitor.visit(put('name', unique()));
   await visitor.visit(put('name', false));
   assert.deepEqual(await store.devices('false'), []);
   assert.equal((await visitor.visit(put('name', { id: 7 }))).status, 500);
-  await assert.rejects(store.logOutEverywhere({ id: 7 }), TypeError);
-  assert.equal(await visitor.read((request) => store.login(request, { id: 7 }).catch(({ name }) => name)), 'TypeError');
+  await assert.rejects(store.logOutEverywhere({ no: 7 }), TypeError);
+  assert.equal(await visitor.read((request) => store.login(request, { no: 7 }).catch(({ name }) => name)), 'TypeError');
 });
 
 test('loginFailed() accepts any name from a form', async (t) => {

@@ -21,7 +21,7 @@ async function connect(t) {
 }
 
 /** Starts an app. `visit(page)` runs a function as a route, with the cookie of the browser that it belongs to. */
-async function site(t, { store: given, isBare = false, middleware = {}, ...options } = {}) {
+async function site(t, { store: given, isBare = false, middleware = {}, before = [], after = [], ...options } = {}) {
   const logs = [];
   const logger = { error: (line) => logs.push(line) };
   const store = given ?? new HoldfastStore({ url: process.env.APP_URL, logger, ...options });
@@ -32,7 +32,7 @@ async function site(t, { store: given, isBare = false, middleware = {}, ...optio
   const pages = [];
   const app = express().set('env', 'test');
   const bare = { store, resave: false, saveUninitialized: false, ...settings };
-  app.use(isBare ? session(bare) : store.middleware(settings));
+  app.use(...before, isBare ? session(bare) : store.middleware(settings), ...after);
   app.use(passport.session());
   app.get('/:page', (request, response, next) => {
     Promise.resolve().then(() => pages[request.params.page](request, response, next)).then((value) => {
@@ -49,10 +49,14 @@ async function site(t, { store: given, isBare = false, middleware = {}, ...optio
   const browser = (cookie = '') => ({
     cookie,
     copy() { return browser(this.cookie); },
-    async visit(page) {
+    /** Returns the response as soon as its headers arrive. */
+    async open(page, headers = {}) {
       const target = { host: '127.0.0.1', port: server.address().port, path: `/${pages.push(page) - 1}` };
-      const request = http.get({ ...target, agent: false, headers: { cookie: this.cookie } });
-      const [response] = await once(request, 'response');
+      const request = http.get({ ...target, agent: false, headers: { cookie: this.cookie, ...headers } });
+      return (await once(request, 'response'))[0];
+    },
+    async visit(page, headers) {
+      const response = await this.open(page, headers);
       let text = '';
       for await (const chunk of response) text += chunk;
       const cookies = response.headers['set-cookie'] ?? [];
@@ -62,7 +66,7 @@ async function site(t, { store: given, isBare = false, middleware = {}, ...optio
     },
     async read(page) { return (await this.visit(page)).value; },
   });
-  return { store, logs, browser };
+  return { app, store, logs, browser };
 }
 
 module.exports = { call, connect, site, unique };
