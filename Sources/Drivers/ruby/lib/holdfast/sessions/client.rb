@@ -64,6 +64,10 @@ module Holdfast
 
       def get_key(key) = ignoring('WRONGTYPE') { call('GET', key) }
 
+      def add_key(key, milliseconds) = call('SET', key, 1, px: milliseconds, nx: true)
+
+      def milliseconds_left(key) = call('PTTL', key)
+
       def import(key, **options)
         ignoring('NOKEY', 'IDTAKEN', 'TOOBIG') { call('SESSION.IMPORT', key, **options, ifnotrevoked: true) }
       end
@@ -98,6 +102,13 @@ module Holdfast
       def lock(id)
         wait = [(settings[:timeout].to_f * 900).to_i, LOCK_WAIT_MILLISECONDS_MAX].min
         ignoring('NOSESSION') { call('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait:).first }
+      end
+
+      # Never fails: the error is logged, and the next renewal follows before the lock expires.
+      def extend_lock(id, token)
+        call('SESSION.EXTEND', id, token, LOCK_TTL_MILLISECONDS)
+      rescue Error
+        nil
       end
 
       # Never fails: the error is logged, and the lock expires by its TTL.

@@ -4,6 +4,7 @@
 module Holdfast
   module Sessions
     # The class methods of HoldfastSession. Without a request, they use the settings of the newest middleware.
+    # A user is a name, an id or a model.
     module Helpers
       class << self
         attr_writer :client
@@ -29,36 +30,43 @@ module Holdfast
       # Stores the user in session['user']. When the session is saved, it becomes the user's and gets a new id.
       # Warden and Devise logins do not need this. Raises SessionLimitError if the limit rejects the login.
       def login(env, user)
-        raise ArgumentError, 'holdfast-sessions: the user is missing' if user.to_s.empty?
-
-        env['rack.session']['user'] = user
+        name = names_of(user, env).first
+        env['rack.session']['user'] = user.is_a?(Integer) ? user : name
         env['rack.session'].options[:renew] = true
-        env[Visit::KEY]&.login(user)
+        env[Visit::KEY]&.login(name)
         user
       end
 
       # Lists a user's sessions as hashes of handle, created, seen, ttl (in milliseconds), ip, meta, user_agent and
       # current. The session of the request `current` is marked.
       def devices(user, current: nil)
-        handle = saved_visit(current)&.handle
-        client_for(current).list(user).map { |device| device.merge(current: device[:handle] == handle) }
+        visit = settled_visit(current)
+        names_of(user, current).flat_map do |name|
+          handle = visit&.handle_for(name)
+          client_for(current).list(name).map { |device| device.merge(current: device[:handle] == handle) }
+        end
       end
 
       # Revokes one session of a user. Returns whether it existed.
       def end(user, handle)
-        Helpers.client.settings[:on_revoke]&.call(user.to_s)
-        Helpers.client.kill(user, handle) == 1
+        names = names_of(user)
+        Helpers.client.settings.invalidate_remember_tokens(names.first)
+        names.any? { |name| Helpers.client.kill(name, handle) == 1 }
       end
 
       # Revokes a user's sessions, except that of the request `but`. Returns how many it revoked.
       def log_out_everywhere(user, but: nil)
-        kept = saved_visit(but)
-        client_for(but).settings[:on_revoke]&.call(user.to_s)
-        client_for(but).log_out_all(user, except: (kept.id.public_id if kept&.stored?))
+        names = names_of(user, but)
+        kept = settled_visit(but)
+        client_for(but).settings.invalidate_remember_tokens(names.first)
+        names.sum { |name| client_for(but).log_out_all(name, except: kept&.id_for(name)) }
       end
 
       # Counts a failed login. Returns the user's failures today.
-      def login_failed(user, env = nil) = client_for(env).count_failure(user, ip: visit(env)&.ip)
+      def login_failed(user, env = nil)
+        name = user.respond_to?(:id) ? names_of(user, env).first : user
+        client_for(env).count_failure(name, ip: visit(env)&.ip)
+      end
 
       private
 
@@ -66,7 +74,9 @@ module Holdfast
       def visit(env) = env&.[](Visit::KEY)
 
       # Completes a pending login or rotation, so that Holdfast knows the request's id.
-      def saved_visit(env) = visit(env)&.tap(&:save)
+      def settled_visit(env) = visit(env)&.tap(&:settle_id)
+
+      def names_of(user, env = nil) = UserNames.of(user, client_for(env).settings)
 
       def client_for(env) = visit(env)&.client || Helpers.client
     end

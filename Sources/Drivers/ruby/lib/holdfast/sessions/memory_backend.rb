@@ -16,6 +16,7 @@ module Holdfast
         @sessions = {}
         @tombstones = {}
         @locks = {}
+        @markers = {}
         @failures = {}
         @next_sweep = 0
         @mutex = Mutex.new
@@ -47,7 +48,10 @@ module Holdfast
         when 'SESSION.LOGOUTALL' then revoke(sessions_of(first).keys - rest.drop(1))
         when 'SESSION.LOGIN' then ['ok', 0, 'fail', count_failure(first)]
         when 'SESSION.LOCK' then lock(first, parse(rest))
+        when 'SESSION.EXTEND' then extend_lock(first, *rest)
         when 'SESSION.UNLOCK' then unlock(first, rest.first)
+        when 'SET' then @markers[first] ||= [rest.first, now + rest[2].to_i]
+        when 'PTTL' then (@markers.dig(first, 1) || 0) - now
         when 'GET' then nil # There is no previous store to migrate from.
         else refuse("ERR memory:// does not implement #{name}")
         end
@@ -156,6 +160,13 @@ module Holdfast
         @locks[id] = [SecureRandom.hex(12), now + options[:ttl].to_i]
       end
 
+      def extend_lock(id, token, milliseconds)
+        return 0 unless @locks.dig(id, 0) == token
+
+        @locks[id] = [token, now + milliseconds.to_i]
+        1
+      end
+
       def unlock(id, token)
         return 0 unless @locks.dig(id, 0) == token
 
@@ -175,7 +186,7 @@ module Holdfast
 
         @next_sweep = now + TOMBSTONE_MILLISECONDS
         @sessions.keep_if { |_, entry| time_left(entry).positive? }
-        [@tombstones, @locks].each { |table| table.keep_if { |_, (_, expiry)| expiry > now } }
+        [@tombstones, @locks, @markers].each { |table| table.keep_if { |_, (_, expiry)| expiry > now } }
       end
     end
   end

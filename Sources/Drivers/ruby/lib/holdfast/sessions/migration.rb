@@ -24,7 +24,7 @@ module Holdfast
         data = Marshal.load(bytes.b) # rubocop:disable Security/MarshalLoad -- The previous store loaded the same key.
         raise TypeError unless data.is_a?(Hash)
 
-        JSON.generate(data.compact)
+        Payload.generate(data.compact)
       rescue StandardError => e
         # The error's message could quote the session's data.
         @settings.log("cannot decode a session of the previous store (#{e.class}); leaving it unchanged")

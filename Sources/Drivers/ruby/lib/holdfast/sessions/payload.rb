@@ -1,12 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 # frozen_string_literal: true
 
+require 'set'
+require 'time'
+
 module Holdfast
   module Sessions
     # The stored form of a session: a JSON object.
     module Payload
       # Holds a lifetime that one request has set, so that later requests keep it. Apps do not see this key.
       LIFETIME_KEY = 'holdfast.lifetime'
+      # Holds the ids of LinkedLogins. Apps do not see this key either.
+      LOGINS_KEY = 'holdfast.logins'
+      OWN_KEYS = [LIFETIME_KEY, LOGINS_KEY].freeze
+
+      def self.generate(data) = JSON.generate(plain(data))
+
+      # JSON.generate alone would store the `inspect` text of a struct or a set. Rails' serializer uses `as_json`.
+      def self.plain(value)
+        return value.as_json if defined?(ActiveSupport::JSON) && value.respond_to?(:as_json)
+
+        case value
+        when Hash, Struct then value.to_h.transform_values { plain(_1) }
+        when Array, Set then value.map { plain(_1) }
+        when Time then value.iso8601(3)
+        else value.respond_to?(:as_json) ? value.as_json : value
+        end
+      end
+      private_class_method :plain
 
       # Returns nil unless the text is a JSON object.
       def self.parse(text)

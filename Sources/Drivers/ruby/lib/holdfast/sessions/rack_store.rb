@@ -39,9 +39,11 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
 
   # The interface that Rack calls.
 
+  # Looks up any session, such as another device's, without extending it.
   def find_session(request, session_id)
-    data = visit_of(request).load(session_id&.public_id)
-    [visit_of(request).id, data]
+    ip = Holdfast::Sessions::Origin.ip(request) if request
+    data = Holdfast::Sessions::Record.look_up(@client, public_id(session_id), ip:) if session_id
+    data ? [session_id, data] : [generate_sid, {}]
   end
 
   def write_session(request, _session_id, _data, _options)
@@ -49,7 +51,9 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     visit_of(request).id
   end
 
-  def delete_session(request, _session_id, options)
+  def delete_session(request, session_id, options)
+    return delete_by_id(session_id, options) unless visit_of(request)
+
     visit_of(request).log_out
     visit_of(request).id unless options[:drop]
   end
@@ -63,7 +67,20 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
 
   private
 
-  def visit_of(request) = request.get_header(Holdfast::Sessions::Visit::KEY)
+  def visit_of(request) = request&.get_header(Holdfast::Sessions::Visit::KEY)
+
+  def public_id(session_id) = session_id.respond_to?(:public_id) ? session_id.public_id : session_id
+
+  def load_session(request)
+    visit = visit_of(request) or return super
+    data = visit.load(current_session_id(request)&.public_id)
+    [visit.id, data]
+  end
+
+  def delete_by_id(session_id, options)
+    @client.destroy(public_id(session_id))
+    generate_sid unless options[:drop]
+  end
 
   def respond(request, app, visit)
     prepare_session(request)
@@ -78,9 +95,14 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   rescue StandardError => e
     body.close if body.respond_to?(:close)
     # Rails wraps an error that a template raises.
-    raise unless [e, e.cause].any?(Holdfast::Sessions::UnavailableError)
+    return unavailable(request, visit) if [e, e.cause].any?(Holdfast::Sessions::UnavailableError)
 
-    unavailable(request, visit)
+    visit.abandon
+    e.is_a?(Holdfast::Sessions::SessionLimitError) ? rejected(request, e) : raise
+  end
+
+  def rejected(request, _error)
+    Rack::Response.new(request.head? ? [] : ["Too many sessions\n"], 409, { 'content-type' => 'text/plain' }).finish
   end
 
   def unavailable(request, visit)

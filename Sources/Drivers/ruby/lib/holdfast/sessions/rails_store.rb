@@ -2,6 +2,7 @@
 # frozen_string_literal: true
 
 require 'action_dispatch/middleware/session/abstract_store'
+require 'active_support/json'
 
 # HoldfastSession with Rails' session object and cookie jar: `config.session_store :holdfast`.
 class HoldfastRailsSession < HoldfastSession
@@ -12,6 +13,9 @@ class HoldfastRailsSession < HoldfastSession
   def generate_sid = Rack::Session::SessionId.new(super)
 
   private
+
+  # The Railtie gives the error its status, so that the app's own error page applies.
+  def rejected(_request, error) = raise(error)
 
   def delete_cookie(request, _response, name, options) = request.cookie_jar.delete(name, options)
 

@@ -11,6 +11,16 @@ module Holdfast
       # `user` is the one that Holdfast has recorded, and `text` the JSON from which `data` was parsed.
       attr_reader :id, :user, :text, :data
 
+      # Returns a session's data, or nil, without locking or extending it.
+      def self.look_up(client, id, ip:)
+        stored = client.get(id, ip:, notouch: true)
+        data = Payload.parse(stored.data) if stored.is_a?(Client::Stored)
+        return unless data
+
+        linked = LinkedLogins.new(client, data[Payload::LOGINS_KEY])
+        data.except(*Payload::OWN_KEYS) unless linked.revoked?(client.settings.users_in(data), ip:, notouch: true)
+      end
+
       # The state is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
       def initialize(client, id)
         @client = client
@@ -35,9 +45,9 @@ module Holdfast
       def load(cookie_id, attributes)
         return unless ID_FORMAT.match?(cookie_id.to_s.b)
 
-        lock(cookie_id) if attributes[:lock]
+        @lock = Lock.acquire(@client, cookie_id) if attributes[:lock]
         stored = read(cookie_id, attributes.except(:lock))
-        @state = :superseded if stored == :superseded
+        @state = :superseded if stored == :superseded && Superseded.protected?(@client, cookie_id)
         adopt(stored, cookie_id) if stored.is_a?(Client::Stored)
       ensure
         unlock unless stored?
@@ -51,7 +61,7 @@ module Holdfast
 
       # The version stays, because Holdfast may have merged changes that this request has not seen.
       def write(text)
-        return @state = :gone unless @client.set(id, text, version: @version, merge: @text, token: @token)
+        return @state = :gone unless @client.set(id, text, version: @version, merge: @text, token: @lock&.token)
 
         saved(text, @version)
       end
@@ -62,7 +72,7 @@ module Holdfast
         data = text
         HoldfastSession::MERGES_MAX.times do
           changes = text == @text ? {} : { version:, data: }
-          result = @client.regenerate(id, id: new_id, token: @token, **changes, **options)
+          result = @client.regenerate(id, id: new_id, token: @lock&.token, **changes, **options)
           return moved(new_id, text, options[:user], changes[:version] == @version) if result == :moved
 
           stored = @client.get(id, ip: options[:ip]) if result == :conflict
@@ -79,17 +89,18 @@ module Holdfast
         unlock
       end
 
+      # Ends the session because one of its linked logins was revoked.
+      def revoke
+        destroy
+        @state = :gone
+      end
+
       def unlock
-        @client.unlock(@locked_id, @token) if @token
-        @token = nil
+        @lock&.release
+        @lock = nil
       end
 
       private
-
-      def lock(id)
-        @locked_id = id
-        @token = @client.lock(id)
-      end
 
       def read(id, attributes)
         stored = @client.get(id, ip: attributes[:ip], slide: SLIDE_SECONDS)
@@ -115,7 +126,9 @@ module Holdfast
 
       # After a merge the version stays outdated, so that a later write is merged too.
       def moved(new_id, text, user, is_exact)
-        @id = @locked_id = new_id
+        Superseded.mark(@client, id)
+        @id = new_id
+        @lock&.id = new_id
         @user = user || @user
         saved(text, is_exact ? @version + 1 : @version)
       end

@@ -86,10 +86,21 @@ module Holdfast
           ssl_params: self[:ssl_params] }.compact
       end
 
-      # The user who is logged in according to a session's data.
-      def user_in(data)
-        user = self[:user_from] ? self[:user_from].call(data) : WardenSupport.user_in(data)
-        user.to_s if user && !user.to_s.empty?
+      # The users who are logged in according to a session's data, in the order of their logins.
+      def users_in(data)
+        users = self[:user_from] ? [self[:user_from].call(data)] : WardenSupport.users_in(data)
+        users.select(&:itself).map(&:to_s).reject(&:empty?).uniq
+      end
+
+      def user_in(data) = users_in(data).first
+
+      # Runs before a user's sessions are revoked.
+      def invalidate_remember_tokens(user)
+        return self[:on_revoke].call(user) if self[:on_revoke]
+        return if @has_warned || (self[:remember_cookies].empty? && !WardenSupport.remembers?)
+
+        @has_warned = true
+        log('a remember-me cookie can log a revoked device in again; invalidate its token in the option on_revoke')
       end
 
       def log(message)

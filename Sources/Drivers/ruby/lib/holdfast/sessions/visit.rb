@@ -15,6 +15,8 @@ module Holdfast
         @request = request
         @default_lifetime = lifetime
         @new_id = new_id
+        @linked = LinkedLogins.new(client)
+        @pending_links = []
       end
 
       def settings = client.settings
@@ -35,20 +37,24 @@ module Holdfast
       # Reads the session once, and returns its data.
       def load(cookie_id)
         @record ||= noting_outage { read(cookie_id) }
-        JSON.parse(@record.text).except(Payload::LIFETIME_KEY)
+        JSON.parse(@record.text).except(*Payload::OWN_KEYS)
       end
 
       # Makes the session the user's at the next save.
       def login(user)
-        @pending_user = user.to_s
-        save_rejectable_login
+        @pending_user = user
+        check_limit
       end
 
       # Warden has stored a user under this key. The data alone would not tell a second login from an id rotation.
       def note_login(key)
         data = current_data
-        @is_login = true if user_in(data) != user_in(data.except(key))
-        save_rejectable_login
+        if user_in(data) == user_in(data.except(key))
+          @pending_links |= users_in(data) - users_in(data.except(key))
+        else
+          @is_login = true
+        end
+        check_limit
       end
 
       # Logs out now if removing the key ends the login.
@@ -63,21 +69,26 @@ module Holdfast
         noting_outage { @record.destroy }
         @has_logged_out ||= !(@record.user || settings.user_in(@record.data)).nil?
         options[lifetime_option] = @default_lifetime if lifetime && lifetime == @record.data[Payload::LIFETIME_KEY]
+        @linked.stored([])
         @record = Record.new(client, @new_id.call)
-        @pending_user = @is_login = nil
+        @settled = nil
+        clear_pending_logins
         publish_id
       end
 
       # Stores the session if it has changed.
-      def save
-        data = current_data
-        user = user_logging_in(data)
-        log_out if !user && lost_user?(data)
-        noting_outage { user ? store_login(user, data) : store(data) }
-        # Rack sends a renewed id even if the cookie is deferred.
-        options[:renew] = options[:defer] = false if options[:renew]
-        @pending_user = @is_login = nil
-        publish_id
+      def save = commit(defers_data: false)
+
+      # Completes a login, rotation or logout. The data is stored in one later write, so that a failure cannot leave a
+      # login without the changes that follow it, such as a "second factor pending" mark.
+      def settle_id = @is_finished ? current_data : commit(defers_data: true)
+
+      # After an exception, no cookie is sent. An id that nobody knows must not count against the session limit.
+      def abandon
+        log_out if new_id?
+      rescue Error
+        # The client has logged the error, and the session expires by itself.
+        nil
       end
 
       # A cookie with a lifetime is sent with every response. That must not replace the cookie of a concurrent login.
@@ -90,9 +101,12 @@ module Holdfast
         false
       end
 
-      # The handle that identifies this session in a device list.
-      def handle
-        stored = client.get(@record.id, ip:, notouch: true, full: true) if stored?
+      # The id under which the user's index has this session, or nil.
+      def id_for(user) = (@linked.ids.fetch(user, @record.id) if stored?)
+
+      # The handle that identifies this session in the user's device list.
+      def handle_for(user)
+        stored = client.get(id_for(user), ip:, notouch: true, full: true) if stored?
         stored.handle if stored.is_a?(Client::Stored)
       end
 
@@ -100,6 +114,7 @@ module Holdfast
       def finish
         @is_finished = true
         @record&.unlock
+        @linked.discard_unstored
       end
 
       private
@@ -125,9 +140,22 @@ module Holdfast
         @cookie_id = cookie_id
         record = Record.new(client, @new_id.call)
         record.load(cookie_id, attributes.merge(lock: settings.lock? && !@is_finished)) if cookie_id
+        record = verify_linked_logins(record) if record.data.key?(Payload::LOGINS_KEY)
         stored_lifetime = record.data[Payload::LIFETIME_KEY]
         options[lifetime_option] = stored_lifetime if stored_lifetime.is_a?(Integer) && !own_lifetime
         record
+      end
+
+      def verify_linked_logins(record)
+        @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
+        return record unless @linked.revoked?(settings.users_in(record.data), ip:, slide: Record::SLIDE_SECONDS)
+
+        record.destroy
+        @linked.stored([])
+        Record.new(client, @new_id.call)
+      rescue Error
+        record.unlock
+        raise
       end
 
       def current_data
@@ -135,36 +163,107 @@ module Holdfast
         session.to_hash.compact
       end
 
-      def encode(data) = JSON.generate(own_lifetime ? data.merge(Payload::LIFETIME_KEY => own_lifetime) : data)
+      def encode(data, linked_users)
+        ids = @linked.ids.slice(*linked_users)
+        own = { Payload::LIFETIME_KEY => own_lifetime, Payload::LOGINS_KEY => (ids unless ids.empty?) }
+        Payload.generate(data.merge(own.compact))
+      end
 
       # The lambda in user_from always sees the data as it is stored, with string keys.
-      def user_in(data) = settings.user_in(JSON.parse(JSON.generate(data)))
+      def as_stored(data) = JSON.parse(Payload.generate(data))
 
-      # A login that can be rejected is saved now, so that the app can handle the error.
-      def save_rejectable_login = (save if settings.rejects?)
+      def users_in(data) = settings.users_in(as_stored(data))
+
+      # The session's own user. The others are linked.
+      def user_in(data)
+        users = users_in(data)
+        users.include?(@record.user) ? @record.user : users.first
+      end
+
+      # The data to compare with in order to recognize a login or a logout.
+      def known_data = @settled || @record.data
+
+      # Rejects a login while the app can still handle the error. The save enforces the limit against concurrent logins.
+      def check_limit
+        return unless settings.rejects?
+
+        users = [user_logging_in(current_data), *@pending_links].compact - [@record.user, *@linked.ids.keys]
+        return if noting_outage { users.all? { |user| client.list(user).size < settings[:limit] } }
+
+        raise SessionLimitError, 'SESSIONLIMIT the user has reached the session limit'
+      rescue Error
+        undo_login
+        raise
+      end
+
+      def clear_pending_logins
+        @pending_user = @is_login = nil
+        @pending_links = []
+      end
+
+      def commit(defers_data:)
+        data = current_data
+        user = user_logging_in(data)
+        log_out if !user && lost_user?(data)
+        noting_outage { apply(user, data, defers_data) }
+        @settled = (as_stored(data) if defers_data && stored?)
+        # Rack sends a renewed id even if the cookie is deferred.
+        options[:renew] = options[:defer] = false if options[:renew]
+        clear_pending_logins
+        publish_id
+      end
+
+      def apply(user, data, defers_data)
+        linked_users = users_in(data) - [user_in(data), user]
+        # A linked login that takes over the session must not outlive its revocation.
+        if user && !@linked.remove(user) && !@is_login && !@pending_user
+          @record.revoke
+          return @linked.stored([])
+        end
+
+        @record.start_over if options[:renew]
+        link(linked_users) if user || !@record.gone?
+        text = encode(data, linked_users) unless defers_data
+        user ? store_login(user, text) : store(text, data.empty?)
+        @linked.stored(stored? ? linked_users : []) unless defers_data
+      rescue Error
+        undo_login if user || @pending_links.any?
+        raise
+      end
 
       def user_logging_in(data)
         return @pending_user if @pending_user
 
         user = user_in(data) or return
-        user if @is_login || ![settings.user_in(@record.data), @record.user].include?(user)
+        user if @is_login || ![user_in(known_data), @record.user].include?(user)
       end
 
       def lost_user?(data)
-        return !user_in(data) if settings.user_in(@record.data)
+        return !user_in(data) if settings.user_in(known_data)
 
         # HoldfastSession.login keeps the user under this key.
-        @record.user && @record.data['user'].to_s == @record.user && !data.key?('user')
+        @record.user && known_data['user'].to_s == @record.user && !data.key?('user')
       end
 
-      def store(data)
-        text = encode(data)
-        @record.start_over if options[:renew]
+      # This also indexes the further logins of a session that an earlier release has stored.
+      def link(users)
+        @linked.expire_after(idle_seconds) if new_lifetime?
+        users.each do |user|
+          if @pending_links.include?(user)
+            @linked.add(user, @new_id.call, **attributes, login: true, limit: limit_words, bind: bind_words)
+          elsif !@linked.ids.key?(user)
+            @linked.add(user, @new_id.call, **attributes)
+          end
+        end
+      end
+
+      # Without a text, only the id changes.
+      def store(text, is_empty)
         if !@record.stored?
-          @record.create(text, **attributes) unless @record.gone? || data.empty?
+          @record.create(text, **attributes) unless @record.gone? || is_empty || !text
         elsif options[:renew]
-          @record.regenerate(@new_id.call, text, ip:, idle: (idle_seconds if new_lifetime?))
-        elsif text != @record.text
+          @record.regenerate(@new_id.call, text || @record.text, ip:, idle: (idle_seconds if new_lifetime?))
+        elsif text && text != @record.text
           client.touch(@record.id, ip:, idle: idle_seconds) if new_lifetime?
           @record.write(text)
         end
@@ -172,21 +271,22 @@ module Holdfast
 
       def new_lifetime? = own_lifetime != @record.data[Payload::LIFETIME_KEY]
 
-      def store_login(user, data)
-        text = encode(data)
+      def store_login(user, text)
         login = { **attributes, user:, login: true, limit: limit_words, bind: bind_words }
         former = @record
-        @record.regenerate(@new_id.call, text, **login) if @record.stored?
+        @record.regenerate(@new_id.call, text || text_to_keep(user), **login) if @record.stored?
         return if @record.stored?
 
         @record.unlock
         @record = Record.new(client, @record.gone? ? @new_id.call : @record.id)
-        @record.create(text, **login)
+        @record.create(text || '{}', **login)
       rescue Error
         @record = former
-        undo_login
         raise
       end
+
+      # Another user's identity must not stay in a session that this user's revocations cover.
+      def text_to_keep(user) = (@record.user || user_in(@record.data) || user) == user ? @record.text : '{}'
 
       def limit_words = ([settings[:limit], settings[:limit_policy].upcase] if settings[:limit])
 
@@ -196,7 +296,8 @@ module Holdfast
       def undo_login
         current_data.each_key { |key| session.delete(key) }
         session.update(load(@cookie_id))
-        @pending_user = @is_login = nil
+        @settled = nil
+        clear_pending_logins
         options[:renew] = false
       end
 

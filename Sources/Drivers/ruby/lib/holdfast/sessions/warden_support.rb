@@ -9,15 +9,18 @@ module Holdfast
       MAIN_SCOPES = %w[default user].freeze
 
       class << self
-        # The user of the first scope that logged in. Ids in other scopes, such as admin:7, may repeat a user's id.
-        def user_in(data)
-          key, value = data.find { |name, each| KEY.match?(name) && each }
-          return unless key
-
-          scope = key[KEY, 1]
-          id = id_in(value) or return
-          MAIN_SCOPES.include?(scope) ? id : "#{scope}:#{id}"
+        def users_in(data)
+          data.filter_map do |key, value|
+            id = id_in(value) if KEY.match?(key)
+            name_for(key[KEY, 1], id) if id
+          end
         end
+
+        # Ids in other scopes, such as admin:7, may repeat a user's id.
+        def name_for(scope, id) = MAIN_SCOPES.include?(scope.to_s) ? id : "#{scope}:#{id}"
+
+        # Whether a Devise model has remember-me cookies.
+        def remembers? = defined?(::Devise.mappings) && ::Devise.mappings.values.any?(&:rememberable?)
 
         def install
           return if @is_installed || !defined?(::Warden::Manager)

@@ -119,7 +119,7 @@ class RackStoreTest < Minitest::Test
     assert_equal [nil, [], { 'a' => 1 }], [result.value, result.cookies, browser.data]
   end
 
-  def test_an_outage_response_carries_the_id_of_a_completed_login
+  def test_an_outage_response_carries_the_new_id_but_not_the_login
     user = unique
     browser = visitor
     browser.visit { |session| session['a'] = 1 }
@@ -130,7 +130,7 @@ class RackStoreTest < Minitest::Test
         session['a'] = 2
       end
     end
-    assert_equal [503, '2', user], [result.status, result.headers['retry-after'], browser.user]
+    assert_equal [503, '2', { 'a' => 1 }], [result.status, result.headers['retry-after'], browser.data]
   end
 
   def test_an_outage_is_reported_even_if_the_framework_rescued_it

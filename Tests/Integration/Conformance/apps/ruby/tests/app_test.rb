@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'minitest/mock'
+require 'open3'
+require 'timeout'
+require_relative 'support'
+
+# The middleware together with the rest of an app: failing pages, several logins, models and lookups.
+class RackAppTest < Minitest::Test
+  include Support
+
+  Member = Struct.new(:id) { def to_key = [id] }
+  Mapping = Struct.new(:to, :rememberable?)
+
+  def log_in(browser, **scopes)
+    scopes.each { |scope, id| browser.visit { |_, env| env['warden'].set_user(id, scope:) } }
+    browser
+  end
+
+  def users(browser) = browser.visit { |_, env| %i[user admin].map { env['warden'].user(_1) } }.value
+
+  # Provides the part of Devise that the gem reads.
+  def with_devise(**mappings)
+    Object.const_set(:Devise, Struct.new(:mappings, :default_scope).new(mappings, mappings.keys.first))
+    yield
+  ensure
+    Object.send(:remove_const, :Devise)
+  end
+
+  def test_a_login_is_not_stored_without_the_later_changes
+    browser = visitor(limit: 5, limit_policy: :reject)
+    browser.visit { |session| session['cart'] = 7 }
+    assert_raises(RuntimeError) { browser.visit { |_, env| env['warden'].set_user(unique) && raise('failure') } }
+    assert_equal({ 'cart' => 7 }, browser.data)
+    failing('SESSION.SET') { browser.visit { |session, env| env['warden'].set_user(unique) && session['mark'] = 1 } }
+    assert_equal %w[cart mark warden.user.default.key], browser.data.keys.sort
+  end
+
+  def test_a_failed_login_does_not_stay_in_the_device_list
+    user = unique
+    assert_raises(RuntimeError) do
+      visitor.visit { |_, env| env['warden'].set_user(user) && HoldfastSession.devices(user, current: env) && raise }
+    end
+    assert_empty HoldfastSession.devices(user)
+  end
+
+  def test_a_helper_stores_no_part_of_a_failed_request
+    browser = logged_in(user = unique)
+    assert_raises(RuntimeError) do
+      browser.visit { |session, env| (session['a'] = 1) && HoldfastSession.devices(user, current: env) && raise('x') }
+    end
+    assert_equal [nil, user], [browser.data['a'], browser.user]
+  end
+
+  def test_every_scope_can_be_revoked
+    [{}, { url: 'memory://' }, { limit: 1, limit_policy: :reject }].product([0, 1]) do |options, revoked|
+      ids = [unique, unique]
+      names = [ids[0], "admin:#{ids[1]}"]
+      browser = log_in(visitor(**options), user: ids[0], admin: ids[1])
+      browser.visit { |session| session.options[:renew] = true }
+      assert_equal [ids, 2], [users(browser), browser.data.size]
+      assert_equal [1, [nil, nil]], [HoldfastSession.log_out_everywhere(names[revoked]), users(browser)]
+    end
+  end
+
+  def test_a_second_scope_has_its_own_current_device
+    admin = unique
+    browser, other = Array.new(2) { log_in(visitor, user: unique, admin:) }
+    result = browser.visit do |_, env|
+      [HoldfastSession.devices("admin:#{admin}", current: env).count { _1[:current] },
+       HoldfastSession.log_out_everywhere("admin:#{admin}", but: env)]
+    end
+    assert_equal [[1, 1], admin, nil], [result.value, users(browser).last, users(other).last]
+  end
+
+  def test_the_logout_of_one_scope_leaves_the_other_indexed
+    { user: [0, 1], admin: [1, 0] }.each do |scope, counts|
+      user = unique
+      browser = log_in(visitor, user:, admin: user)
+      browser.visit { |_, env| env['warden'].logout(scope) }
+      assert_equal(counts, [user, "admin:#{user}"].map { HoldfastSession.devices(_1).size })
+      assert_equal counts.map { user if _1 == 1 }, users(browser)
+    end
+  end
+
+  def test_the_logout_of_the_first_scope_does_not_undo_the_revocation_of_the_second
+    browser = log_in(visitor, user: unique, admin: admin = unique)
+    browser.visit do |session, env|
+      session.to_hash
+      HoldfastSession.log_out_everywhere("admin:#{admin}")
+      env['warden'].logout(:user)
+    end
+    assert_equal [nil, nil], users(browser)
+  end
+
+  def test_a_second_scope_from_an_earlier_release_is_indexed_at_its_next_request
+    user = unique
+    data = JSON.generate('warden.user.user.key' => user, 'warden.user.admin.key' => user)
+    browser = Visitor.new(app, HoldfastSession.ask('SESSION.CREATE', data, 'USER', user).first)
+    assert_equal [user, user], users(browser)
+    assert_equal [1, [nil, nil]], [HoldfastSession.log_out_everywhere("admin:#{user}"), users(browser)]
+  end
+
+  def test_a_devise_model_with_another_name_is_found_by_record_and_by_id
+    member = Member.new(unique)
+    with_devise(member: Mapping.new(Member, false)) do
+      [member, member.id, "member:#{member.id}"].each do |user|
+        log_in(visitor, member: [member.to_key, 'salt'])
+        assert_equal [1, 1], [HoldfastSession.devices(user).size, HoldfastSession.log_out_everywhere(user)]
+      end
+    end
+    assert_raises(ArgumentError) { HoldfastSession.log_out_everywhere(Object.new) }
+  end
+
+  def test_a_revocation_warns_once_about_remember_me_without_a_hook
+    with_devise(user: Mapping.new(Member, true)) do
+      app
+      2.times { HoldfastSession.log_out_everywhere(unique) }
+    end
+    assert_equal 1, log.string.scan('on_revoke').size
+  end
+
+  def test_a_lock_is_renewed_during_its_request
+    browser = logged_in(unique, lock: true)
+    client = Holdfast::Sessions::Helpers.client
+    replies = Queue.new
+    original = client.method(:extend_lock)
+    client.stub(:extend_lock, ->(*arguments) { replies << original.call(*arguments) }) do
+      Holdfast::Sessions::Lock.stub(:renewal_seconds, 0.01) do
+        assert_equal 1, browser.visit { |session| session.to_hash && Timeout.timeout(30) { replies.pop } }.value
+      end
+    end
+  end
+
+  def test_a_browser_that_missed_its_login_gets_a_new_session_after_ten_seconds
+    browser = visitor
+    browser.visit { |session| session['cart'] = 7 }
+    log_in(browser.copy, user: unique)
+    # The marker's TTL tells how long ago the login was.
+    HoldfastSession.ask('PEXPIRE', "holdfast:superseded:#{Digest::SHA256.hexdigest(browser.id)}", 290_000)
+    browser.visit { |session| session['state'] = 2 }
+    assert_equal({ 'state' => 2 }, browser.data)
+  end
+
+  def test_a_lookup_finds_another_session_with_or_without_a_request
+    other = visitor
+    other.visit { |session| session['a'] = 1 }
+    store = store_class.new(nil, url: ENV.fetch('APP_URL'))
+    id = Rack::Session::SessionId.new(other.id)
+    assert_equal({ 'a' => 1 }, store.find_session(nil, id).last)
+    found = logged_in(unique).visit { |session, env| session.to_hash && store.find_session(Rack::Request.new(env), id) }
+    assert_equal({ 'a' => 1 }, found.value.last)
+    store.delete_session(nil, id, drop: true)
+    assert_empty other.data
+  end
+
+  def test_structs_sets_and_times_are_stored_as_json
+    expected = [{ 'id' => 7 }, [1], '2020-01-02T03:04:05.000Z']
+    browser = visitor
+    browser.visit { |session| session['a'] = [Member.new(7), Set[1], Time.utc(2020, 1, 2, 3, 4, 5)] }
+    assert_equal expected, browser.data['a']
+  end
+
+  def test_an_error_of_the_apps_own_redis_client_is_not_handled
+    assert_raises(Redis::CommandError) { visitor.visit { raise Redis::CommandError, 'NOMASTER x' } }
+  end
+end
+
+# The same tests with Rails' session object and cookie jar.
+class RailsAppTest < RackAppTest
+  def store_class = HoldfastRailsSession
+end
+
+# Behavior that differs without Rails.
+class PlainRackTest < Minitest::Test
+  include Support
+
+  def test_a_rejected_login_that_the_app_does_not_rescue_is_a_conflict
+    logged_in(user = unique)
+    assert_equal 409, visitor(limit: 1, limit_policy: :reject).visit { |_, env| env['warden'].set_user(user) }.status
+  end
+
+  def test_structs_sets_and_times_need_no_active_support
+    script = 'print Holdfast::Sessions::Payload.generate([Struct.new(:id).new(Set[1]), Time.utc(2020)])'
+    assert_equal '[{"id":[1]},"2020-01-01T00:00:00.000Z"]',
+                 Open3.capture2(RbConfig.ruby, '-e', "require 'holdfast/sessions'; #{script}").first
+  end
+end
