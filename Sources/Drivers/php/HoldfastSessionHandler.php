@@ -103,7 +103,7 @@ final class HoldfastSessionHandler implements
         return 0;
     }
 
-    /** Assigns the session to a user and gives it a new id, in one step. Call it before any output. */
+    /** Assigns the session to a user and gives it a new id. Call it before any output. */
     public function login(string $user): void
     {
         self::translate(fn () => $this->handler->login($user));

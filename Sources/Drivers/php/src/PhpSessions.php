@@ -40,7 +40,7 @@ final class PhpSessions extends Sessions
 
     /**
      * Replaces `session_start()`. It also buffers the output until the session is saved, and answers an uncaught
-     * `UnavailableException` with status 503.
+     * `UnavailableException` with status 503 and an uncaught `SessionLimitException` with 409.
      *
      * @param array<string, mixed> $settings See README.md.
      * @param array<string, mixed> $options The options of `session_start()`.

@@ -21,13 +21,23 @@ final class Session
 {
     /** The session key under which the adapters keep a lifetime that the app has set. */
     public const LIFETIME_KEY = '_holdfast_lifetime';
-    /** After this long, a request continues without the lock and relies on the version check. */
-    private const LOCK_TIMEOUT_SECONDS = 45;
+    /**
+     * PHP cannot renew a lock in the background, so its TTL is the request's time limit, within these bounds. The
+     * minimum is the usual timeout of a web server, and is also how long a crashed host can block a session.
+     */
+    private const LOCK_SECONDS_MIN = 60;
+    private const LOCK_SECONDS_MAX = 3600;
     private const LOCK_ATTEMPT_SECONDS = 15;
+    private const MERGES_MAX = 200;
     private const PLACEHOLDER_IDLE_SECONDS = 600;
 
     /** The idle timeout for a session that this request creates or logs in. */
     public int $idle;
+    /** A lookup reads a session that is not the visitor's own, so it neither locks nor extends it. */
+    public bool $isLookup = false;
+    /** Whether concurrent changes are merged even if the setting `lock` is off. */
+    public bool $alwaysMerges = false;
+    private LinkedLogins $linked;
     private ?string $id = null;
     private string $data = '';
     /** Null means that the next write is unconditional. */
@@ -44,14 +54,16 @@ final class Session
         private Backend $backend,
         private Settings $settings,
         private Format $format,
-        private Visitor $visitor,
+        public Visitor $visitor,
     ) {
+        $this->linked = new LinkedLogins($backend);
         $this->idle = $settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
     }
 
+    /** Ids are no longer than PHP's own, because apps store them in columns of that size. */
     public static function generateId(): string
     {
-        return bin2hex(random_bytes(32));
+        return bin2hex(random_bytes(16));
     }
 
     /** The id under which the session is stored, or null. No other id may be sent as a cookie. */
@@ -81,9 +93,23 @@ final class Session
         return $this->failure !== null;
     }
 
-    public function handle(): ?string
+    /** The session's own user or, without one, the user of a linked login. */
+    public function anyUser(): ?string
     {
-        return $this->id === null ? null : $this->backend->handle($this->id, $this->visitor->ip);
+        $linked = $this->id === null ? null : array_key_first($this->linked->ids);
+        return $this->user ?? ($linked === null ? null : (string) $linked);
+    }
+
+    /** The id under which the user's index has this session, or null. */
+    public function idFor(string $user): ?string
+    {
+        return $this->id === null || $user === $this->user ? $this->id : $this->linked->ids[$user] ?? null;
+    }
+
+    public function handleFor(string $user): ?string
+    {
+        $id = $this->idFor($user);
+        return $id === null ? null : $this->backend->handle($id, $this->visitor->ip);
     }
 
     /**
@@ -98,7 +124,7 @@ final class Session
         }
         return $this->attempt(function () use ($id): ?array {
             $this->lock($id);
-            $record = $this->backend->get($id, $this->visitor->ip);
+            $record = $this->backend->get($id, $this->visitor->ip, !$this->isLookup);
             if ($record === Backend::UNKNOWN && $this->settings->migrate) {
                 $this->import($id);
                 $record = $this->backend->get($id, $this->visitor->ip);
@@ -125,7 +151,35 @@ final class Session
         });
         $this->release();
         // A request that continues after saving has given up the lock, so its later writes win.
-        $this->version = null;
+        $this->version = $this->alwaysMerges ? $this->version : null;
+    }
+
+    /**
+     * Indexes the logins besides that of the session's own user, and revokes those that have ended.
+     *
+     * @param list<string> $users Everyone who is logged in.
+     * @param Closure(array<string>): void $save Saves the session with this value under `LinkedLogins::KEY`.
+     */
+    public function saveWithLogins(array $users, Closure $save): void
+    {
+        $users = $this->isEnded ? [] : array_values(array_diff($users, [$this->user]));
+        foreach (array_unique(array_diff($users, array_keys($this->linked->ids))) as $user) {
+            $this->attempt(fn () => $this->linked->add($user, $this->options($user)));
+        }
+        $save(array_intersect_key($this->linked->ids, array_flip($users)));
+        $this->linked->keepOnly($this->id === null ? [] : $users);
+    }
+
+    /**
+     * Adds a login besides that of the session's own user.
+     *
+     * @throws SessionLimitException if the login is rejected.
+     */
+    public function linkLogin(string $user): void
+    {
+        if ($user !== $this->user) {
+            $this->attempt(fn () => $this->linked->add($user, $this->loginOptions($user)));
+        }
     }
 
     /** Stores an empty session for a short time, so that the id is recognized when the browser sends it back. */
@@ -154,21 +208,25 @@ final class Session
     /**
      * Stores the session for a user under a new id.
      *
-     * @param ?string $data Null keeps the stored data.
+     * @param ?string $data Null leaves the request's data to `save()`, so that a failure cannot store the login without
+     *     the changes that follow it, such as a "second factor pending" mark.
+     * @return bool Whether the stored session was moved, rather than a new one created.
      * @throws SessionLimitException if the login is rejected. The session is unchanged then.
      */
-    public function login(string $user, #[\SensitiveParameter] string $newId, ?string $data = null): void
+    public function login(string $user, #[\SensitiveParameter] string $newId, ?string $data = null): bool
     {
-        $this->attempt(function () use ($user, $newId, $data): void {
-            $options = $this->options($user) + ['LOGIN' => []];
-            if ($this->settings->limit !== null) {
-                $options['LIMIT'] = [$this->settings->limit, strtoupper($this->settings->limitPolicy)];
-            }
-            if ($this->id === null || !$this->move($newId, $data, $options)) {
+        return $this->attempt(function () use ($user, $newId, $data): bool {
+            $options = $this->loginOptions($user);
+            // Another user's identity must not stay in a session that this user's revocations cover.
+            $data ??= ($this->user ?? $user) === $user ? null : '';
+            $this->linked->remove($user);
+            $isMoved = $this->id !== null && $this->move($newId, $data, $options);
+            if (!$isMoved) {
                 $this->forget($this->isEnded || $this->id !== null);
                 $this->create($newId, $data ?? '', $options);
             }
             $this->user = $user;
+            return $isMoved;
         });
     }
 
@@ -192,6 +250,9 @@ final class Session
         $this->idle = $seconds;
         if ($this->id !== null) {
             $this->attempt(fn () => $this->backend->setIdleTimeout($this->id, $seconds, $this->visitor->ip));
+        }
+        if ($this->linked->ids !== []) {
+            $this->attempt(fn () => $this->linked->expireAfter($seconds, $this->visitor->ip));
         }
     }
 
@@ -225,10 +286,17 @@ final class Session
     private function lock(#[\SensitiveParameter] string $id): void
     {
         $wait = min(self::LOCK_ATTEMPT_SECONDS, $this->settings->timeout * 0.6);
-        $deadline = microtime(true) + self::LOCK_TIMEOUT_SECONDS;
-        while ($this->settings->lock && $this->lockToken === null && microtime(true) < $deadline) {
-            [$this->lockToken, $this->lockedId] = [$this->backend->lock($id, $wait), $id];
+        $ttl = min(max(self::LOCK_SECONDS_MIN, (int) ini_get('max_execution_time')), self::LOCK_SECONDS_MAX);
+        // After the deadline, the request continues without the lock and relies on the version check.
+        $deadline = microtime(true) + $ttl + self::LOCK_ATTEMPT_SECONDS;
+        while ($this->settings->lock && !$this->isLookup && $this->lockToken === null && microtime(true) < $deadline) {
+            [$this->lockToken, $this->lockedId] = [$this->backend->lock($id, $wait, $ttl), $id];
         }
+    }
+
+    private function checksVersion(): bool
+    {
+        return $this->settings->lock || $this->alwaysMerges;
     }
 
     /** @return ?array<mixed> */
@@ -239,11 +307,17 @@ final class Session
             $this->settings->log("a session's data is unreadable. It was left unchanged, and a new session starts.");
             return null;
         }
+        $this->linked->ids = array_filter((array) ($values[LinkedLogins::KEY] ?? []), 'is_string');
+        if (!$this->linked->areLive($this->visitor->ip, $this->isLookup)) {
+            $this->backend->destroy($id);
+            $this->linked->keepOnly([]);
+            return null;
+        }
         if ($record->isMismatch) {
             $this->settings->log("a session that is bound to another address was used from {$this->visitor->ip}.");
         }
         [$this->id, $this->data, $this->user] = [$id, $record->data, $record->user];
-        $this->version = $this->settings->lock ? $record->version : null;
+        $this->version = $this->checksVersion() ? $record->version : null;
         return $values;
     }
 
@@ -264,7 +338,7 @@ final class Session
     {
         $this->isEnded = !$this->backend->create($id, $data, $options);
         if (!$this->isEnded) {
-            [$this->id, $this->data, $this->version] = [$id, $data, $this->settings->lock ? 1 : null];
+            [$this->id, $this->data, $this->version] = [$id, $data, $this->checksVersion() ? 1 : null];
         }
         return !$this->isEnded;
     }
@@ -275,15 +349,31 @@ final class Session
             // The session may be a placeholder from reserve().
             $this->backend->setIdleTimeout($this->id, $this->idle, $this->visitor->ip);
         }
-        try {
-            $isStored = $this->backend->set($this->id, $data, $this->version) !== null;
-        } catch (HoldfastException $error) {
-            // A write that was retried after a lost reply conflicts with itself.
-            $record = $error->errorCode() === 'CONFLICT' ? $this->backend->get($this->id, $this->visitor->ip) : null;
-            $isStored = $record instanceof Record && $record->data === $data ?: throw $error;
-        }
+        $isStored = $this->write($data);
         $this->data = $data;
         $isStored || $this->forget(true);
+    }
+
+    /** Returns false if the session is gone. After a merge, the version stays outdated, so later writes merge too. */
+    private function write(string $data): bool
+    {
+        [$merged, $version] = [$data, $this->version];
+        for ($attempt = 0;; $attempt++) {
+            try {
+                $newVersion = $this->backend->set($this->id, $merged, $version);
+                $this->version = $attempt === 0 && $version !== null ? $newVersion : $this->version;
+                return $newVersion !== null;
+            } catch (HoldfastException $error) {
+                $error->errorCode() === 'CONFLICT' && $attempt < self::MERGES_MAX || throw $error;
+            }
+            $record = $this->backend->get($this->id, $this->visitor->ip);
+            // A write that was retried after a lost reply conflicts with itself.
+            if (!$record instanceof Record || $record->data === $merged) {
+                return $record instanceof Record;
+            }
+            $format = $this->format instanceof MergingFormat ? $this->format : throw $error;
+            [$merged, $version] = [$format->merge($data, $this->data, $record->data) ?? throw $error, $record->version];
+        }
     }
 
     /** @param array<string, list<string|int>> $options */
@@ -309,12 +399,20 @@ final class Session
     }
 
     /** @return array<string, list<string|int>> */
+    private function loginOptions(string $user): array
+    {
+        $limit = $this->settings->limit;
+        return $this->options($user) + ['LOGIN' => []]
+            + ($limit === null ? [] : ['LIMIT' => [$limit, strtoupper($this->settings->limitPolicy)]]);
+    }
+
+    /** @return array<string, list<string|int>> */
     private function options(?string $user = null): array
     {
         $ip = $this->visitor->ip;
         $options = ['IDLE' => [$this->idle], 'ABSOLUTE' => [$this->settings->absolute]];
         $options += ['META' => [$this->visitor->meta()]] + ($ip === null ? [] : ['IP' => [$ip]]);
-        if ($user !== null && $this->settings->bind !== 'off') {
+        if ($user !== null && $this->settings->bind !== 'off' && $this->visitor->isRequest) {
             $options['BIND'] = [$ip ?? throw new HoldfastException(
                 'The Holdfast setting "bind" needs the IP address of the client, but this request has none.'
             ), strtoupper($this->settings->bind)];

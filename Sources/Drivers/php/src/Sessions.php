@@ -12,7 +12,8 @@ use InvalidArgumentException;
 /**
  * Device lists, revocation and failed logins. Laravel and Symfony inject it; plain PHP has `PhpSessions::start()`.
  *
- * Methods that talk to the daemon throw `Holdfast\Exception\UnavailableException` during an outage.
+ * A user is an id or the framework's user object. Methods that talk to the daemon throw
+ * `Holdfast\Exception\UnavailableException` during an outage.
  */
 abstract class Sessions
 {
@@ -25,14 +26,14 @@ abstract class Sessions
      *
      * @return list<Device>
      */
-    public function devices(int|string|null $user = null): array
+    public function devices(int|string|object|null $user = null): array
     {
         $session = $this->session();
-        $user ??= $session?->user();
+        $user = $user === null ? $session?->anyUser() : $this->nameOf($user);
         if ($user === null) {
             return [];
         }
-        $current = $session?->user() === (string) $user ? $session->handle() : null;
+        $current = $session?->handleFor($user);
         return array_map(static function (array $row) use ($current): Device {
             $agent = json_decode($row['meta'] ?? '', true)['userAgent'] ?? null;
             return new Device(
@@ -43,38 +44,39 @@ abstract class Sessions
                 $row['seen'] === null ? null : (int) $row['seen'],
                 $row['handle'] === $current,
             );
-        }, $this->backend->sessionsOf((string) $user));
+        }, $this->backend->sessionsOf($user));
     }
 
     /** Revokes one session of a user, by default of the current user. Returns whether it existed. */
-    public function revoke(string $handle, int|string|null $user = null): bool
+    public function revoke(string $handle, int|string|object|null $user = null): bool
     {
-        $user ??= $this->session()?->user();
+        $user = $user === null ? $this->session()?->anyUser() : $this->nameOf($user);
         if ($user === null || !preg_match('/^[0-9a-f]{24}$/D', $handle)) {
             return false;
         }
-        $this->invalidateRememberTokens((string) $user);
-        return $this->backend->kill((string) $user, $handle);
+        $this->invalidateRememberTokens($user);
+        return $this->backend->kill($user, $handle);
     }
 
     /** Revokes the current user's other sessions, and returns their number. */
     public function logoutOthers(): int
     {
         $session = $this->session();
-        return $session?->user() === null ? 0 : $this->logoutAll($session->user(), $session->id());
+        $user = $session?->anyUser();
+        return $user === null ? 0 : $this->logoutAll($user, $session->idFor($user));
     }
 
     /** Revokes all of a user's sessions, and returns their number. */
-    public function logoutEverywhere(int|string $user): int
+    public function logoutEverywhere(int|string|object $user): int
     {
-        return $this->logoutAll((string) $user, null);
+        return $this->logoutAll($this->nameOf($user), null);
     }
 
     /** Counts a failed login, and returns the user's failures today (UTC). */
-    public function loginFailed(int|string $user): int
+    public function loginFailed(int|string|object $user): int
     {
         // The name comes from a form, so it may be empty, "*" or longer than the daemon accepts.
-        $name = substr((string) $user, 0, 256);
+        $name = substr($this->nameOf($user), 0, 256);
         return $name === '' || $name === '*' ? 0 : $this->backend->countFailedLogin($name, $this->visitor()->ip);
     }
 
@@ -86,10 +88,26 @@ abstract class Sessions
 
     abstract protected function visitor(): Visitor;
 
+    /** Returns the name under which the user's sessions are indexed. */
+    protected function nameOf(int|string|object $user): string
+    {
+        return !is_object($user) || $user instanceof \Stringable
+            ? (string) $user
+            : throw new InvalidArgumentException('Cannot find the id of a ' . $user::class . '. Pass the id instead.');
+    }
+
     /** Runs before sessions are revoked, so that no remember-me cookie can replace them. */
     protected function invalidateRememberTokens(string $user): void
     {
+        if ($this->settings->onRevoke === null && $this->settings->rememberCookies !== []) {
+            $this->warnAboutRememberMe('the setting "on_revoke"');
+        }
         $this->settings->onRevoke?->__invoke($user);
+    }
+
+    protected function warnAboutRememberMe(string $hook): void
+    {
+        $this->settings->log("a remember-me cookie can log a revoked device in again. Invalidate its token in $hook.");
     }
 
     private function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId): int

@@ -12,7 +12,8 @@ final class Visitor
     public ?string $ip;
     private string $userAgent;
 
-    public function __construct(?string $ip = null, ?string $userAgent = null)
+    /** @param bool $isRequest False in a console command or a job, which has no address to bind a login to. */
+    public function __construct(?string $ip = null, ?string $userAgent = null, public bool $isRequest = true)
     {
         $this->ip = filter_var($ip, FILTER_VALIDATE_IP) ?: null;
         $this->userAgent = $userAgent ?? '';

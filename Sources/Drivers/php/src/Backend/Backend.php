@@ -17,13 +17,13 @@ interface Backend
 {
     /** No session has this id, and a previous store may have it. */
     public const UNKNOWN = 'unknown';
-    /** Another request gave the session a new id. */
+    /** Another request has just given the session a new id. */
     public const SUPERSEDED = 'superseded';
-    /** The session was revoked or is bound to another address. */
+    /** The session was revoked, is bound to another address, or got a new id some time ago. */
     public const REFUSED = 'refused';
 
-    /** Returns the session and extends its idle timeout, or returns one of the constants. */
-    public function get(string $id, ?string $ip): Record|string;
+    /** Returns the session or one of the constants. With `$extends`, the read extends the idle timeout. */
+    public function get(string $id, ?string $ip, bool $extends = true): Record|string;
 
     /** Returns the session's handle, or null if there is no such session. */
     public function handle(string $id, ?string $ip): ?string;
@@ -54,7 +54,7 @@ interface Backend
     public function destroy(string $id): void;
 
     /** Returns the lock's token, or null if another request still holds the lock after the wait. */
-    public function lock(string $id, float $waitSeconds): ?string;
+    public function lock(string $id, float $waitSeconds, int $ttlSeconds = 30): ?string;
 
     public function unlock(string $id, string $token): void;
 

@@ -11,24 +11,28 @@ use Holdfast\Exception\HoldfastException;
 /** Stores sessions in Holdfast. */
 final class DaemonBackend implements Backend
 {
-    private const LOCK_MILLISECONDS = 30000;
     /** How stale a device's last activity may be. */
     private const SLIDE_SECONDS = 60;
     private const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
 
+    private SupersededIds $superseded;
+
     public function __construct(private Connection $connection)
     {
+        $this->superseded = new SupersededIds($connection);
     }
 
-    public function get(#[\SensitiveParameter] string $id, ?string $ip): Record|string
+    public function get(#[\SensitiveParameter] string $id, ?string $ip, bool $extends = true): Record|string
     {
+        $extension = $extends ? ['SLIDE', self::SLIDE_SECONDS] : ['NOTOUCH'];
         $reply = $this->connection->call(
-            ['SESSION.GET', $id, 'REASON', ...self::address($ip), 'SLIDE', self::SLIDE_SECONDS],
+            ['SESSION.GET', $id, 'REASON', ...self::address($ip), ...$extension],
             ['NOSESSION', 'BINDMISMATCH']
         );
         if ($reply instanceof HoldfastException) {
             return match (true) {
-                str_starts_with($reply->getMessage(), 'NOSESSION regenerated') => self::SUPERSEDED,
+                str_starts_with($reply->getMessage(), 'NOSESSION regenerated')
+                    => $this->superseded->isProtected($id) ? self::SUPERSEDED : self::REFUSED,
                 str_starts_with($reply->getMessage(), 'NOSESSION unknown') => self::UNKNOWN,
                 default => self::REFUSED,
             };
@@ -70,7 +74,11 @@ final class DaemonBackend implements Backend
     ): bool {
         $command = ['SESSION.REGENERATE', $id, 'ID', $newId, 'GRACE', 0, ...self::flatten($options)];
         $reply = $this->connection->call($command, ['NOSESSION', 'BINDMISMATCH', 'IDTAKEN']);
-        return is_array($reply) && $reply[0] === $newId;
+        $isMoved = is_array($reply) && $reply[0] === $newId;
+        if ($isMoved) {
+            $this->superseded->mark($id);
+        }
+        return $isMoved;
     }
 
     public function setIdleTimeout(#[\SensitiveParameter] string $id, int $seconds, ?string $ip): void
@@ -83,11 +91,11 @@ final class DaemonBackend implements Backend
         $this->connection->call(['SESSION.DESTROY', $id]);
     }
 
-    public function lock(#[\SensitiveParameter] string $id, float $waitSeconds): ?string
+    public function lock(#[\SensitiveParameter] string $id, float $waitSeconds, int $ttlSeconds = 30): ?string
     {
         $wait = max(1, (int) ($waitSeconds * 1000));
         $reply = $this->connection->call(
-            ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'WAIT', $wait, 'SCOPE', 'CONNECTION'],
+            ['SESSION.LOCK', $id, 'TTL', 1000 * $ttlSeconds, 'WAIT', $wait, 'SCOPE', 'CONNECTION'],
             ['LOCKBUSY', 'UNREPLICATED', 'NOSESSION']
         );
         // Only a busy lock is worth another attempt. Otherwise the version check protects the write.

@@ -24,20 +24,24 @@ final class LocalBackend implements Backend
     {
     }
 
-    public function get(string $id, ?string $ip): Record|string
+    public function get(string $id, ?string $ip, bool $extends = true): Record|string
     {
-        return $this->transact(function () use ($id, $ip): Record|string {
+        return $this->transact(function () use ($id, $ip, $extends): Record|string {
             $key = self::key($id);
             $session = $this->sessions[$key] ?? null;
             if ($session === null) {
-                return $this->tombstones[$key][0] ?? self::UNKNOWN;
+                [$reason, $end] = $this->tombstones[$key] ?? [self::UNKNOWN, null];
+                $age = $end === null ? 0 : self::now() - ($end - self::TOMBSTONE_MILLISECONDS);
+                return $age < SupersededIds::PROTECTION_MILLISECONDS ? $reason : self::REFUSED;
             }
             [$boundTo, $mode] = $session['bind'];
             $isMismatch = $boundTo !== null && $boundTo !== $ip;
             if ($isMismatch && $mode === 'ENFORCE') {
                 return self::REFUSED;
             }
-            $this->sessions[$key] = ['seen' => self::now(), 'ip' => $ip ?? $session['ip']] + $session;
+            if ($extends) {
+                $this->sessions[$key] = ['seen' => self::now(), 'ip' => $ip ?? $session['ip']] + $session;
+            }
             return new Record($session['data'], $session['version'], $session['user'], $isMismatch);
         });
     }
@@ -111,7 +115,7 @@ final class LocalBackend implements Backend
         $this->transact(fn (): int => $this->revoke([self::key($id)]));
     }
 
-    public function lock(string $id, float $waitSeconds): ?string
+    public function lock(string $id, float $waitSeconds, int $ttlSeconds = 30): ?string
     {
         return $this->state->lock($id, $waitSeconds);
     }

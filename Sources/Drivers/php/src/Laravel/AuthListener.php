@@ -14,7 +14,7 @@ use Illuminate\Auth\Events\Failed;
 use Illuminate\Auth\Events\Login;
 use Illuminate\Auth\Events\Logout;
 
-/** @internal Applies the events of the configured guard to the session. */
+/** @internal Applies the guards' events to the session. */
 final class AuthListener
 {
     public function __construct(private Settings $settings)
@@ -23,8 +23,13 @@ final class AuthListener
 
     public function onLogin(Login $event): void
     {
+        [$store, $id] = [LaravelSessions::openStore(), (string) $event->user->getAuthIdentifier()];
         try {
-            $this->storeOf($event->guard)?->login((string) $event->user->getAuthIdentifier());
+            if ($event->guard === $this->settings->guard) {
+                $store?->login($id);
+            } else {
+                $store?->session()->linkLogin((new UserNames($this->settings->guard))->inGuard($event->guard, $id));
+            }
         } catch (SessionLimitException $rejection) {
             $guard = auth()->guard($event->guard);
             cookie()->unqueue($guard->getRecallerName());
@@ -35,8 +40,9 @@ final class AuthListener
 
     public function onLogout(Logout|CurrentDeviceLogout $event): void
     {
-        $store = $this->storeOf($event->guard);
-        if ($store !== null) {
+        // The store notices another guard's logout when it saves.
+        $store = LaravelSessions::openStore();
+        if ($store !== null && $event->guard === $this->settings->guard) {
             $store->endSession();
             foreach ($this->settings->rememberCookies as $name) {
                 cookie()->queue(cookie()->forget($name));
@@ -52,10 +58,5 @@ final class AuthListener
         if ($this->settings->countFailedLogins && $event->guard === $this->settings->guard && $isName) {
             app(Sessions::class)->loginFailed((string) $user);
         }
-    }
-
-    private function storeOf(string $guard): ?Store
-    {
-        return $guard === $this->settings->guard ? LaravelSessions::openStore() : null;
     }
 }

@@ -25,17 +25,15 @@ final class Handler implements SessionHandlerInterface
 
     public function newSession(Visitor $visitor): Session
     {
-        return new Session($this->backend, $this->settings, $this->format, $visitor);
+        $session = new Session($this->backend, $this->settings, $this->format, $visitor);
+        [$session->alwaysMerges, $session->isLookup] = [true, !$visitor->isRequest];
+        return $session;
     }
 
     public function read(#[\SensitiveParameter] string $id): string
     {
         $session = $this->sessionOf($id);
-        try {
-            return $session->load($id) === null ? '' : $this->format->decrypt($session->data());
-        } finally {
-            $session === $this->session || $session->release();
-        }
+        return $session->load($id) === null ? '' : $this->format->decrypt($session->data());
     }
 
     public function write(#[\SensitiveParameter] string $id, string $data): bool
@@ -72,6 +70,7 @@ final class Handler implements SessionHandlerInterface
 
     private function sessionOf(string $id): Session
     {
-        return ($id === $this->id ? $this->session : null) ?? $this->newSession(new Visitor());
+        return ($id === $this->id ? $this->session : null)
+            ?? $this->newSession(new Visitor($this->session?->visitor->ip, null, false));
     }
 }

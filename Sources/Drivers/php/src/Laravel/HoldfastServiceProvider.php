@@ -8,6 +8,7 @@ namespace Holdfast\Laravel;
 
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Backends;
+use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
 use Holdfast\Sessions;
 use Holdfast\Settings;
@@ -17,6 +18,7 @@ use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Session\SessionManager as BaseManager;
 use Illuminate\Support\ServiceProvider;
+use Symfony\Component\HttpKernel\Exception\ConflictHttpException;
 use Symfony\Component\HttpKernel\Exception\ServiceUnavailableHttpException;
 
 /** Registers the session driver `holdfast` and the service `Holdfast\Sessions`. Laravel discovers it automatically. */
@@ -57,6 +59,11 @@ final class HoldfastServiceProvider extends ServiceProvider
                     UnavailableException::RETRY_AFTER_SECONDS,
                     UnavailableException::PUBLIC_MESSAGE,
                 ));
+            }
+            // Unlike map(), this leaves the exception to a callback that the app has registered first.
+            if (method_exists($handler, 'renderable')) {
+                $handler->renderable(static fn (SessionLimitException $rejection, mixed $request) =>
+                    $handler->render($request, new ConflictHttpException($rejection::PUBLIC_MESSAGE)));
             }
         });
     }

@@ -6,35 +6,57 @@ declare(strict_types=1);
 
 namespace Holdfast\Laravel;
 
-use Holdfast\Format;
+use Holdfast\Changes;
+use Holdfast\MergingFormat;
 use Holdfast\PhpSerializer;
 use Illuminate\Contracts\Encryption\DecryptException;
 use Illuminate\Contracts\Encryption\Encrypter;
 
 /** @internal Laravel's session format, with the settings `session.encrypt` and `session.serialization`. */
-final class LaravelFormat implements Format
+final class LaravelFormat implements MergingFormat
 {
     public function __construct(public string $guard, public string $serialization, private ?Encrypter $encrypter)
     {
     }
 
-    public function decode(string $data): ?array
+    public function decode(string $data, bool $allowsClasses = false): ?array
     {
         $text = $this->decrypt($data);
         $values = $this->serialization === 'json'
             ? json_decode($text, true)
-            : PhpSerializer::unserializeArray($text, false);
+            : PhpSerializer::unserializeArray($text, $allowsClasses);
         // Laravel's keys are names, so a JSON list is not a session.
         return is_array($values) && ($values === [] || $values !== array_values($values)) ? $values : null;
     }
 
     public function userOf(array $values): ?string
     {
-        // The key ends with the hash of the guard's class name.
-        $keys = preg_grep('/^login_' . preg_quote($this->guard, '/') . '_[0-9a-f]{40}$/', array_keys($values));
-        $user = $keys === [] ? null : $values[current($keys)];
-        $name = is_scalar($user) || $user instanceof \Stringable ? (string) $user : '';
-        return $name === '' ? null : $name;
+        return self::idsByGuard($values)[$this->guard] ?? null;
+    }
+
+    /**
+     * @param array<mixed> $values
+     * @return list<string> The users of all guards.
+     */
+    public function usersOf(array $values): array
+    {
+        $users = [];
+        foreach (self::idsByGuard($values) as $guard => $id) {
+            $users[] = (new UserNames($this->guard))->inGuard((string) $guard, $id);
+        }
+        return $users;
+    }
+
+    /** For the same key, the last write wins, as in Laravel's own drivers. */
+    public function merge(string $mine, string $base, string $theirs): ?string
+    {
+        $decode = fn (string $data): ?array => $data === '' ? [] : $this->decode($data, true);
+        [$mine, $base, $theirs] = array_map($decode, [$mine, $base, $theirs]);
+        if ($mine === null || $base === null || $theirs === null) {
+            return null;
+        }
+        $values = (new Changes($base, $mine))->applyTo($theirs);
+        return $this->encrypt($this->serialization === 'json' ? json_encode($values) : serialize($values));
     }
 
     /** Laravel's Redis driver goes through the cache, which serializes the data once more. */
@@ -58,5 +80,23 @@ final class LaravelFormat implements Format
         } catch (DecryptException) {
             return '';
         }
+    }
+
+    /**
+     * @param array<mixed> $values
+     * @return array<string>
+     */
+    private static function idsByGuard(array $values): array
+    {
+        $ids = [];
+        foreach ($values as $key => $id) {
+            // The key ends with the hash of the guard's class name.
+            $isId = preg_match('/^login_(.+)_[0-9a-f]{40}$/', (string) $key, $match)
+                && (is_scalar($id) || $id instanceof \Stringable) && (string) $id !== '';
+            if ($isId) {
+                $ids[$match[1]] ??= (string) $id;
+            }
+        }
+        return $ids;
     }
 }

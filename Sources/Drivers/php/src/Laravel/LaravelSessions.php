@@ -9,6 +9,7 @@ namespace Holdfast\Laravel;
 use Holdfast\Session;
 use Holdfast\Sessions;
 use Holdfast\Visitor;
+use Illuminate\Contracts\Auth\Authenticatable;
 use Illuminate\Support\Str;
 use LogicException;
 
@@ -40,17 +41,25 @@ final class LaravelSessions extends Sessions
         return new Visitor(app()->bound('request') ? request()->ip() : null);
     }
 
+    protected function nameOf(int|string|object $user): string
+    {
+        return $user instanceof Authenticatable
+            ? (new UserNames($this->settings->guard))->of($user)
+            : parent::nameOf($user);
+    }
+
     /** Laravel keeps one remember token per user, so this ends "remember me" on all of the user's devices. */
     protected function invalidateRememberTokens(string $user): void
     {
-        $guard = auth()->guard($this->settings->guard);
+        [$guardName, $id] = (new UserNames($this->settings->guard))->parse($user);
+        $guard = auth()->guard($guardName);
         $provider = $guard->getProvider();
-        $account = $provider->retrieveById($user);
+        $account = $provider->retrieveById($id);
         if (!empty($account?->getRememberToken())) {
             $account->setRememberToken($token = Str::random(60));
             $provider->updateRememberToken($account, $token);
             // A remember-me login later in this request must not issue a cookie with the old token.
-            if ($guard->hasUser() && (string) $guard->id() === $user) {
+            if ($guard->hasUser() && (string) $guard->id() === $id) {
                 $guard->user()->setRememberToken($token);
             }
         }

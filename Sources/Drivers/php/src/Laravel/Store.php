@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 namespace Holdfast\Laravel;
 
+use Holdfast\LinkedLogins;
 use Holdfast\Session;
 use Holdfast\Visitor;
 use Illuminate\Http\Request;
@@ -82,7 +83,10 @@ final class Store extends BaseStore
             if (config('session.lifetime') !== $this->configuredMinutes) {
                 $this->expireAfter(self::configuredSeconds());
             }
-            parent::save();
+            $session->saveWithLogins($this->handler->format->usersOf($this->attributes), function (array $ids): void {
+                $ids === [] ? $this->forget(LinkedLogins::KEY) : $this->put(LinkedLogins::KEY, $ids);
+                parent::save();
+            });
             [$this->isNew, $isSaved] = [false, true];
         } finally {
             // The middleware has already set its cookie, on a response that an exception discards.
@@ -97,7 +101,7 @@ final class Store extends BaseStore
     public function session(): Session
     {
         if ($this->handler->session === null) {
-            $visitor = new Visitor($this->request?->ip(), $this->request?->userAgent());
+            $visitor = new Visitor($this->request?->ip(), $this->request?->userAgent(), $this->request !== null);
             $this->handler->session = $this->handler->newSession($visitor);
             $this->configuredMinutes = config('session.lifetime');
             $this->resetIdleTimeout();

@@ -177,14 +177,14 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         return $this->session ?? $this->begin();
     }
 
-    /** Logs the user in with the current contents of `$_SESSION`, and makes PHP adopt the new id. */
+    /** Gives the session to the user, and makes PHP adopt the new id. The next write stores `$_SESSION`. */
     public function login(string $user): void
     {
         self::requireHeaders();
         if (session_status() !== PHP_SESSION_ACTIVE) {
             throw new \LogicException('Cannot log in without an active session. Call session_start() first.');
         }
-        $this->session()->login($user, Session::generateId(), (string) session_encode());
+        $this->session()->login($user, Session::generateId());
         $this->knownUser = $this->owner = $user;
         $this->announceNext($this->session->id());
         $this->isAnnouncing = true;
@@ -217,7 +217,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     public function visitor(): Visitor
     {
         $ip = $this->settings->clientIp ?? $_SERVER['REMOTE_ADDR'] ?? null;
-        return new Visitor($ip, $_SERVER['HTTP_USER_AGENT'] ?? null);
+        return new Visitor($ip, $_SERVER['HTTP_USER_AGENT'] ?? null, $ip !== null || PHP_SAPI !== 'cli');
     }
 
     private function begin(): Session

@@ -6,11 +6,12 @@ declare(strict_types=1);
 
 namespace Holdfast\Native;
 
-use Holdfast\Format;
+use Holdfast\Changes;
+use Holdfast\MergingFormat;
 use Holdfast\PhpSerializer;
 
-/** @internal The format of PHP's session extension. Objects are not instantiated, because PHP decodes the data again. */
-final class NativeFormat implements Format
+/** @internal The format of PHP's session extension. A read instantiates no objects, because PHP decodes it again. */
+final class NativeFormat implements MergingFormat
 {
     /** @param bool $isOpaque Whether another layer encodes the data, so that it cannot be checked. */
     public function __construct(private ?string $userKey, private bool $isOpaque = false)
@@ -27,6 +28,20 @@ final class NativeFormat implements Format
         $user = $this->userKey === null ? null : $values[$this->userKey] ?? null;
         $name = is_int($user) || is_string($user) || $user instanceof \Stringable ? (string) $user : '';
         return $name === '' ? null : $name;
+    }
+
+    /** Fails if both changed the same key, because code that relies on PHP's lock must not lose an update. */
+    public function merge(string $mine, string $base, string $theirs): ?string
+    {
+        $decode = fn (string $data): ?array => $this->isOpaque ? null : PhpSerializer::decode($data, true);
+        [$mine, $base, $theirs] = array_map($decode, [$mine, $base, $theirs]);
+        if ($mine === null || $base === null || $theirs === null) {
+            return null;
+        }
+        $changes = new Changes($base, $mine);
+        return $changes->conflictsWith(new Changes($base, $theirs))
+            ? null
+            : PhpSerializer::encode($changes->applyTo($theirs));
     }
 
     public function unwrap(string $value): ?string

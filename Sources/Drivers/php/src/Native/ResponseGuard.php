@@ -7,13 +7,14 @@ declare(strict_types=1);
 namespace Holdfast\Native;
 
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
 use Holdfast\Settings;
 use Throwable;
 
 /**
  * PHP writes the session after the page's output. This class holds the output back, so that a failed write can still
- * change the status, and answers an outage with 503.
+ * change the status, and answers an outage with 503 and a rejected login with 409.
  *
  * @internal
  */
@@ -26,9 +27,10 @@ final class ResponseGuard
     {
         ob_start(null, self::BUFFER_BYTES);
         $previous = set_exception_handler(static function (Throwable $error) use (&$previous): void {
-            if ($error instanceof UnavailableException) {
+            if ($error instanceof UnavailableException || $error instanceof SessionLimitException && !$previous) {
                 self::respond($error);
             } elseif ($previous !== null) {
+                $error instanceof SessionLimitException && !headers_sent() && http_response_code(409);
                 $previous($error);
             } else {
                 set_exception_handler(null);
@@ -40,7 +42,7 @@ final class ResponseGuard
             try {
                 session_write_close();
             } catch (HoldfastException $error) {
-                if (!$error instanceof UnavailableException) {
+                if (!$error instanceof UnavailableException && !$error instanceof SessionLimitException) {
                     $settings->log('the session could not be saved: ' . $error->getMessage());
                 }
                 self::respond($error);
@@ -59,11 +61,15 @@ final class ResponseGuard
         foreach (['Location', 'Content-Length', 'Content-Encoding', 'Content-Disposition'] as $name) {
             header_remove($name);
         }
-        $isOutage = $error instanceof UnavailableException;
-        header('Content-Type: text/plain; charset=utf-8', true, $isOutage ? 503 : 500);
-        if ($isOutage) {
+        [$status, $message] = match (true) {
+            $error instanceof UnavailableException => [503, $error::PUBLIC_MESSAGE],
+            $error instanceof SessionLimitException => [409, $error::PUBLIC_MESSAGE],
+            default => [500, 'Your changes could not be saved.'],
+        };
+        header('Content-Type: text/plain; charset=utf-8', true, $status);
+        if ($status === 503) {
             header('Retry-After: ' . UnavailableException::RETRY_AFTER_SECONDS);
         }
-        echo $isOutage ? UnavailableException::PUBLIC_MESSAGE : 'Your changes could not be saved.', "\n";
+        echo "$message\n";
     }
 }

@@ -50,6 +50,8 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
 
     public function process(ContainerBuilder $container): void
     {
+        $rememberMe = preg_grep('/^security\.authenticator\.remember_me\./', array_keys($container->getDefinitions()));
+        $container->getDefinition(Sessions::class)->addArgument($rememberMe !== []);
         $alias = 'session.storage.factory';
         if ($container->hasAlias($alias) && (string) $container->getAlias($alias) === self::STORAGE_FACTORY) {
             $factory = $container->getDefinition('session.factory');

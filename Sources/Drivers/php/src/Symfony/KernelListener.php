@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 namespace Holdfast\Symfony;
 
+use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\HttpFoundation\Cookie;
@@ -13,10 +14,11 @@ use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpKernel\Event\ExceptionEvent;
 use Symfony\Component\HttpKernel\Event\ResponseEvent;
 use Symfony\Component\HttpKernel\Event\TerminateEvent;
+use Symfony\Component\HttpKernel\Exception\ConflictHttpException;
 use Symfony\Component\HttpKernel\Exception\ServiceUnavailableHttpException;
 use Symfony\Component\HttpKernel\KernelEvents;
 
-/** @internal Answers an outage with 503, and makes the response's cookie agree with what is stored. */
+/** @internal Gives the package's errors their statuses, and makes the response's cookie agree with what is stored. */
 final class KernelListener implements EventSubscriberInterface
 {
     /** @param array<string, mixed> $options The options of `framework.session`. */
@@ -27,7 +29,8 @@ final class KernelListener implements EventSubscriberInterface
     public static function getSubscribedEvents(): array
     {
         return [
-            KernelEvents::EXCEPTION => ['onException', 256],
+            // A rejected login goes to the app's own listeners first. Symfony renders the error page at -128.
+            KernelEvents::EXCEPTION => [['onException', 256], ['onRejection', -64]],
             // Symfony saves the session and sets its cookie at -1000.
             KernelEvents::RESPONSE => ['onResponse', -1001],
             KernelEvents::TERMINATE => ['onTerminate', -1000],
@@ -47,6 +50,13 @@ final class KernelListener implements EventSubscriberInterface
                     new ServiceUnavailableHttpException($error::RETRY_AFTER_SECONDS, $error::PUBLIC_MESSAGE)
                 );
             }
+        }
+    }
+
+    public function onRejection(ExceptionEvent $event): void
+    {
+        if ($event->getThrowable() instanceof SessionLimitException) {
+            $event->setThrowable(new ConflictHttpException(SessionLimitException::PUBLIC_MESSAGE));
         }
     }
 

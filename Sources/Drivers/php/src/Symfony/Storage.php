@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Holdfast\Symfony;
 
 use Closure;
+use Holdfast\LinkedLogins;
 use Holdfast\PhpSerializer;
 use Holdfast\Session;
 use InvalidArgumentException;
@@ -155,7 +156,15 @@ final class Storage implements SessionStorageInterface
     {
         $this->start();
         $id = Session::generateId();
-        $this->session()->login($user, $id);
+        if (!$this->session()->login($user, $id)) {
+            // The session was revoked during this request, which also ends the logins of other firewalls.
+            $tokens = array_intersect_assoc($this->knownTokens, SymfonyFormat::tokensOf($this->values));
+            foreach ($tokens as $key => $token) {
+                if (SymfonyFormat::usersOf([$token]) !== [$user]) {
+                    unset($this->values[SymfonyFormat::ATTRIBUTES][$key]);
+                }
+            }
+        }
         $this->id = $id;
         $this->knownTokens = SymfonyFormat::tokensOf($this->values);
     }
@@ -207,6 +216,17 @@ final class Storage implements SessionStorageInterface
     private function write(): void
     {
         $this->followTokens();
+        $tokens = SymfonyFormat::tokensOf($this->values);
+        // A single token is that of the session's own user.
+        $users = count($tokens) > 1 ? SymfonyFormat::usersOf($tokens) : [];
+        $this->session()->saveWithLogins($users, function (array $ids): void {
+            $this->values[LinkedLogins::KEY] = $ids;
+            $this->writeValues();
+        });
+    }
+
+    private function writeValues(): void
+    {
         $values = array_filter($this->values, static fn (mixed $value): bool => $value !== []);
         $isEmpty = !array_diff_key($values, [$this->metadata->getStorageKey() => 0, Session::LIFETIME_KEY => 0]);
         if (!$isEmpty || $this->session()->id() !== null) {

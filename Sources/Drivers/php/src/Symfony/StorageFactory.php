@@ -63,7 +63,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
             throw new InvalidArgumentException('Holdfast needs session.serialize_handler = php or php_serialize.');
         }
         $storage = new Storage(
-            fn (): Session => new Session($this->backend, $this->settings, new SymfonyFormat(), $this->visitor()),
+            fn (): Session => $this->newSession(),
             $this->options['name'] ?? session_name(),
             new MetadataBag($this->metadataKey, (int) $this->metadataThreshold ?: self::METADATA_THRESHOLD_SECONDS),
         );
@@ -75,7 +75,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
     public function visitor(): Visitor
     {
         $request = $this->requests->getMainRequest();
-        return new Visitor($request?->getClientIp(), $request?->headers->get('User-Agent'));
+        return new Visitor($request?->getClientIp(), $request?->headers->get('User-Agent'), $request !== null);
     }
 
     /** @internal Symfony 5.4 keeps one session object for all requests of a worker. */
@@ -84,5 +84,12 @@ final class StorageFactory implements SessionStorageFactoryInterface
         foreach ($this->storages as $storage => $_) {
             $storage->reset();
         }
+    }
+
+    private function newSession(): Session
+    {
+        $session = new Session($this->backend, $this->settings, new SymfonyFormat(), $this->visitor());
+        $session->isLookup = !$session->visitor->isRequest;
+        return $session;
     }
 }

@@ -6,13 +6,14 @@ declare(strict_types=1);
 
 namespace Holdfast\Symfony;
 
-use Holdfast\Format;
+use Holdfast\Changes;
+use Holdfast\MergingFormat;
 use Holdfast\PhpSerializer;
 use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
 use Symfony\Component\Security\Core\Authentication\Token\TokenInterface;
 
 /** @internal Symfony's bags in the format of PHP's session extension, as its native storage writes them. */
-final class SymfonyFormat implements Format
+final class SymfonyFormat implements MergingFormat
 {
     public const ATTRIBUTES = '_sf2_attributes';
 
@@ -24,6 +25,21 @@ final class SymfonyFormat implements Format
     public function userOf(array $values): ?string
     {
         return self::usersOf(self::tokensOf($values))[0] ?? null;
+    }
+
+    /** Merges the keys of each bag. For the same key, the last write wins, as with Symfony's Redis handler. */
+    public function merge(string $mine, string $base, string $theirs): ?string
+    {
+        [$mine, $base, $theirs] = array_map([$this, 'decode'], [$mine, $base, $theirs]);
+        if ($mine === null || $base === null || $theirs === null) {
+            return null;
+        }
+        $values = (new Changes($base, $mine))->applyTo($theirs);
+        foreach (array_filter($mine + $base, 'is_array') as $key => $_) {
+            $changes = new Changes((array) ($base[$key] ?? []), (array) ($mine[$key] ?? []));
+            $values[$key] = $changes->applyTo((array) ($theirs[$key] ?? []));
+        }
+        return PhpSerializer::encode($values);
     }
 
     public function unwrap(string $value): ?string

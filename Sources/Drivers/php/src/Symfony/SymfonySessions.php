@@ -12,8 +12,9 @@ use Holdfast\Sessions;
 use Holdfast\Settings;
 use Holdfast\Visitor;
 use LogicException;
-use Psr\EventDispatcher\EventDispatcherInterface;
+use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\HttpFoundation\RequestStack;
+use Symfony\Component\Security\Core\User\UserInterface;
 
 /** The implementation of `Holdfast\Sessions` for Symfony. Users are named by their user identifier. */
 final class SymfonySessions extends Sessions
@@ -23,6 +24,7 @@ final class SymfonySessions extends Sessions
         Settings $settings,
         private RequestStack $requests,
         private EventDispatcherInterface $events,
+        private bool $hasRememberMe = false,
     ) {
         parent::__construct($backend, $settings);
     }
@@ -48,8 +50,17 @@ final class SymfonySessions extends Sessions
         return new Visitor($this->requests->getMainRequest()?->getClientIp());
     }
 
+    protected function nameOf(int|string|object $user): string
+    {
+        return $user instanceof UserInterface ? $user->getUserIdentifier() : parent::nameOf($user);
+    }
+
     protected function invalidateRememberTokens(string $user): void
     {
+        $hasCookies = $this->hasRememberMe || $this->settings->rememberCookies !== [];
+        if ($hasCookies && !$this->events->hasListeners(RevokingSessions::class)) {
+            $this->warnAboutRememberMe('a listener for ' . RevokingSessions::class);
+        }
         $this->events->dispatch(new RevokingSessions($user));
     }
 }

@@ -213,4 +213,21 @@ runTests([
         thrown(HoldfastException::class, fn () => $backend->create(newName(), 'a|i:1;', TIMES));
         same('kept', file_get_contents("$directory/other"));
     },
+    'a lock lasts for the time limit of its request' => function (): void {
+        foreach ([0 => 60, 600 => 600] as $limit => $seconds) {
+            set_time_limit($limit);
+            ($session = session())->load($id = command('SESSION.CREATE', 'a|i:1;')[0]);
+            $busy = thrown(HoldfastException::class, fn () => command('SESSION.LOCK', $id));
+            same(true, preg_match('/\d+/', $busy, $left) && $left[0] / 1000 > $seconds - 29);
+            $session->release();
+        }
+        set_time_limit(0);
+    },
+    'a write after a lost lock keeps the changes to other keys' => function (): void {
+        $id = command('SESSION.CREATE', 'a|i:1;b|i:1;c|i:1;')[0];
+        ($slow = session())->load($id);
+        command('SESSION.SET', $id, 'a|i:2;b|i:1;c|i:1;');
+        $slow->save($id, 'a|i:1;b|i:3;d|O:8:"stdClass":0:{}');
+        same('a|i:2;b|i:3;d|O:8:"stdClass":0:{}', command('SESSION.GET', $id)[0]);
+    },
 ]);

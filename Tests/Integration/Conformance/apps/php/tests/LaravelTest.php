@@ -17,6 +17,11 @@ use Illuminate\Support\Facades\Facade;
 
 require __DIR__ . '/support.php';
 
+const SECOND_GUARD = [
+    'auth.guards.admin' => ['driver' => 'session', 'provider' => 'admins'],
+    'auth.providers.admins' => ['driver' => 'files'],
+];
+
 /**
  * Boots the app once, and returns a closure that serves one request with it, as an Octane worker does.
  *
@@ -197,5 +202,85 @@ runTests([
             event(new Events\Failed('web', new Illuminate\Auth\GenericUser(['id' => new UserId($user)]), []));
             return app(Sessions::class)->loginFailed($user);
         })->result);
+    },
+    'concurrent changes are merged by key' => function (): void {
+        foreach ([['holdfast.lock' => false], ['holdfast.lock' => false, 'session.encrypt' => true]] as $config) {
+            $id = ($worker = worker($config))(null, fn ($session) => $session->put(['gone' => 1, 'both' => 1]))->id;
+            $response = $worker($id, function ($session) use ($id): void {
+                $other = new Illuminate\Session\Store('other', clone $session->getHandler(), $id);
+                $other->getHandler()->id = null;
+                $other->start();
+                $other->put(['quick' => 1, 'both' => 2]);
+                $other->save();
+                $session->put(['slow' => new ArrayObject([1]), 'both' => 3]);
+                $session->forget('gone');
+            });
+            same([200, [null, 1, 1, 3]], [$response->status, $worker($id, fn ($session) => [
+                $session->get('gone'), $session->get('quick'), $session->get('slow')[0], $session->get('both'),
+            ])->result]);
+        }
+    },
+    'a request that has lost its lock still saves' => function (): void {
+        $id = logIn($worker = worker(), newName());
+        $response = $worker($id, function ($session) use ($id): void {
+            command('SESSION.SET', $id, serialize(['quick' => 1] + unserialize(command('SESSION.GET', $id)[0])));
+            $session->put('slow', 2);
+        });
+        same([200, 3], [$response->status, $worker($id, fn ($s) => $s->get('quick') + $s->get('slow'))->result]);
+    },
+    'a failed change of user leaves neither user logged in' => function (): void {
+        $id = logIn($worker = worker(), newName());
+        $id = $worker($id, fn ($session) => [Auth::loginUsingId(newName()), $session->put('a', oversized())])->id;
+        same(null, $worker($id, fn () => Auth::id())->result);
+    },
+    'the login of every guard can be revoked' => function (): void {
+        $worker = worker(SECOND_GUARD);
+        foreach ([true, false] as $hasUser) {
+            [$id, $admin] = [$hasUser ? logIn($worker, newName()) : null, newName()];
+            $id = $worker($id, fn () => Auth::guard('admin')->loginUsingId($admin, true))->id;
+            $token = rememberToken($admin);
+            same([[true], 1], $worker($id, fn () => [
+                array_column(app(Sessions::class)->devices(Auth::guard('admin')->user()), 'current'),
+                app(Sessions::class)->logoutEverywhere(Auth::guard('admin')->user()),
+            ])->result);
+            same([null, null], $worker($id, fn () => [Auth::id(), Auth::guard('admin')->id()])->result);
+            same(true, $token !== rememberToken($admin));
+        }
+    },
+    'the logout of one guard leaves the other indexed' => function (): void {
+        $worker = worker(SECOND_GUARD);
+        foreach (['web' => [0, 1], 'admin' => [1, 0]] as $guard => $counts) {
+            $id = $worker(logIn($worker, $user = newName()), fn () => Auth::guard('admin')->loginUsingId($user))->id;
+            $worker($id, fn () => Auth::guard($guard)->logout());
+            same($counts, array_map(fn ($name) => count(command('SESSION.LIST', $name)[1]), [$user, "admins:$user"]));
+        }
+    },
+    'a revocation warns about further remember-me cookies without a hook' => function (): void {
+        $log = new ArrayObject();
+        $worker = worker(['holdfast.remember_cookies' => ['extra'], 'holdfast.logger' => [$log, 'append']]);
+        $worker(null, fn () => app(Sessions::class)->logoutEverywhere(newName()));
+        same(1, count(preg_grep('/on_revoke/', (array) $log)));
+    },
+    'a lookup does not extend a session' => function (): void {
+        $worker = worker(['holdfast.url' => 'memory://']);
+        $other = logIn($worker, $user = newName());
+        $seen = fn () => backend(['url' => 'memory://'])->sessionsOf($user)[0]['seen'];
+        for ($before = $seen(); microtime(true) * 1000 < $before + 2;) {
+            usleep(1000);
+        }
+        same(true, $worker(null, fn ($session) => str_contains($session->getHandler()->read($other), $user))->result);
+        same($before, $seen());
+    },
+    'a login outside a request needs no address' => function (): void {
+        worker(['holdfast.bind' => 'enforce']);
+        app('session')->driver()->start();
+        Auth::loginUsingId($user = newName());
+        app('session')->driver()->save();
+        same(1, count(command('SESSION.LIST', $user)[1]));
+    },
+    'a rejected login gives 409' => function (): void {
+        logIn($worker = worker(['holdfast.limit' => 1, 'holdfast.limit_policy' => 'reject']), $user = newName());
+        same(409, $worker(null, fn () => [request()->headers->set('Accept', 'application/json'),
+            Auth::loginUsingId($user)])->status);
     },
 ]);

@@ -163,4 +163,27 @@ runTests([
         $names = '["", "*", newName() . str_repeat("\xff", 1000)]';
         same('001', page(null, "foreach ($names as \$name) { echo \$sessions->loginFailed(\$name); }")->body);
     },
+    'a failed request stores all of its changes or none' => function (): void {
+        foreach (['true' => 'cart,user_id,pending', 'oversized()' => 'cart'] as $mark => $expected) {
+            $code = "\$sessions->login(newName()); \$_SESSION['pending'] = $mark; throw new Exception();";
+            $response = page(page(null, '$_SESSION["cart"] = 7;')->id, $code);
+            $keys = page($response->id, 'echo implode(",", array_keys($_SESSION));')->body;
+            same([500, $expected], [$response->status, $keys]);
+        }
+    },
+    'a rejected login gives 409' => function (): void {
+        loggedIn($user = newName());
+        foreach (["\$sessions->login('$user');", "\$_SESSION['user_id'] = '$user';"] as $code) {
+            same(409, page('none; limit=1', $code)->status);
+        }
+    },
+    'a browser that missed its login gets a new session after ten seconds' => function (): void {
+        page($old = page(null, '$_SESSION["cart"] = 7;')->id, '$sessions->login(newName());');
+        ageSupersededId($old);
+        same('{"state":2}', page(page($old, '$_SESSION["state"] = 2;')->id, 'echo json_encode($_SESSION);')->body);
+    },
+    'an id is no longer than those of PHP' => fn () => same(32, strlen(loggedIn(newName()))),
+    'an exception of the app is not an outage' => function (): void {
+        same(500, page(null, 'throw new RedisException("NOMASTER");')->status);
+    },
 ]);

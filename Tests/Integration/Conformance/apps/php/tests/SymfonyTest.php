@@ -4,7 +4,12 @@
 
 declare(strict_types=1);
 
+use Holdfast\Settings;
+use Holdfast\Symfony\SymfonyFormat;
+use Holdfast\Symfony\SymfonySessions;
+use Symfony\Component\EventDispatcher\EventDispatcher;
 use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpFoundation\RequestStack;
 use Symfony\Component\HttpFoundation\Session\Session;
 use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 use Symfony\Component\HttpFoundation\StreamedResponse;
@@ -120,5 +125,44 @@ runTests([
         $data = '_sf2_attributes|a:1:{s:1:"a";O:6:"UserId":1:{s:4:"text";a:0:{}}}';
         $response = steps($id = command('SESSION.CREATE', $data)[0], ['get', 'a']);
         same([200, [null], $data], [$response->status, $response->results, command('SESSION.GET', $id)[0]]);
+    },
+    'the login of every firewall can be revoked' => function (): void {
+        foreach ([0, 1] as $revoked) {
+            $users = [newName(), newName()];
+            $token = serialize(new UsernamePasswordToken(new SymfonyApp\User($users[1]), 'other', ['ROLE_USER']));
+            $id = steps(steps(null, ['login', $users[0]])->id, ['set', '_security_other', $token])->id;
+            same([$users[0]], steps($id, ['user'])->results);
+            same(1, command('SESSION.LOGOUTALL', $users[$revoked])[0]);
+            same([null, null], steps($id, ['user'], ['get', '_security_other'])->results);
+        }
+    },
+    'a request that has lost its lock keeps the changes to other keys' => function (): void {
+        $bag = fn (array $values): string => '_sf2_attributes|' . serialize($values);
+        $id = command('SESSION.CREATE', $bag(['a' => 1]))[0];
+        $slow = new Holdfast\Session(backend(), new Settings(), new SymfonyFormat(), new Holdfast\Visitor());
+        $slow->load($id);
+        command('SESSION.SET', $id, $bag(['a' => 1, 'quick' => 1]));
+        $slow->save($id, $bag(['slow' => 1]));
+        same($bag(['quick' => 1, 'slow' => 1]), command('SESSION.GET', $id)[0]);
+    },
+    'a revocation accepts a user object, and warns about remember-me without a listener' => function (): void {
+        steps(null, ['login', $user = newName()]);
+        $log = new ArrayObject();
+        $settings = new Settings(['logger' => [$log, 'append']]);
+        $sessions = new SymfonySessions(backend(), $settings, new RequestStack(), new EventDispatcher(), true);
+        same(1, $sessions->logoutEverywhere(new SymfonyApp\User($user)));
+        same(1, count(preg_grep('/RevokingSessions/', (array) $log)));
+    },
+    'a rejected login gives 409' => function (): void {
+        steps(null, ['login', $user = newName()]);
+        $settings = $_ENV['HOLDFAST'];
+        $_ENV['HOLDFAST'] = json_encode(['limit' => 1, 'limit_policy' => 'reject'] + holdfastSettings());
+        try {
+            $request = Request::create("/ready?user=$user&password=right");
+            $response = (new SymfonyApp\Kernel('prod', false))->handle($request);
+        } finally {
+            $_ENV['HOLDFAST'] = $settings;
+        }
+        same(409, $response->getStatusCode());
     },
 ]);

@@ -16,6 +16,6 @@ if (isset($_GET['former'])) {
         'url' => getenv('APP_URL'),
         'remember_cookies' => ['remember'],
         'on_revoke' => fn (string $user) => print(count(command('SESSION.LIST', $user)[1])),
-    ]);
+    ] + (isset($_COOKIE['limit']) ? ['limit' => 1, 'limit_policy' => 'reject'] : []));
 }
 eval(file_get_contents('php://input'));

@@ -84,6 +84,12 @@ function isLocked(string $id): bool
     return $token === null;
 }
 
+/** Makes the replacement of this id appear to be ten seconds old. */
+function ageSupersededId(string $id): void
+{
+    command('PEXPIRE', 'holdfast:superseded:' . hash('sha256', $id), 290000);
+}
+
 /** A value that the daemon refuses to store. */
 function oversized(): string
 {

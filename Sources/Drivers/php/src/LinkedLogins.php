@@ -1,0 +1,81 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast;
+
+use Holdfast\Backend\Backend;
+use Holdfast\Backend\Record;
+use Holdfast\Exception\HoldfastException;
+
+/**
+ * The further logins of a session, such as a second guard's. Holdfast records one user per session, so each of them
+ * gets a linked session in its own user's index. Revoking a linked session ends the main one at its next read.
+ *
+ * @internal
+ */
+final class LinkedLogins
+{
+    /** The session key under which the adapters keep `ids`. */
+    public const KEY = '_holdfast_logins';
+    /** No format can decode this, so that the id of a linked session is useless as a cookie. */
+    private const DATA = 'login';
+    /** Every write extends the main session, but a read extends a linked one only once per interval. */
+    private const MARGIN_SECONDS = 60;
+
+    /** @var array<int|string, string> The linked sessions' ids by user. */
+    public array $ids = [];
+
+    public function __construct(private Backend $backend)
+    {
+    }
+
+    /** Also extends their idle timeouts, unless this is a lookup. */
+    public function areLive(?string $ip, bool $isLookup): bool
+    {
+        foreach ($this->ids as $id) {
+            if (!$this->backend->get($id, $ip, !$isLookup) instanceof Record) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** @param array<string, list<string|int>> $options */
+    public function add(string $user, array $options): void
+    {
+        $this->remove($user);
+        $options['IDLE'][0] += self::MARGIN_SECONDS;
+        $this->backend->create($id = Session::generateId(), self::DATA, $options);
+        $this->ids[$user] = $id;
+    }
+
+    public function remove(string $user): void
+    {
+        if (isset($this->ids[$user])) {
+            $this->backend->destroy($this->ids[$user]);
+            unset($this->ids[$user]);
+        }
+    }
+
+    /** @param list<string> $users */
+    public function keepOnly(array $users): void
+    {
+        try {
+            foreach (array_diff(array_keys($this->ids), $users) as $user) {
+                $this->remove((string) $user);
+            }
+        } catch (HoldfastException) {
+            // The main session no longer has these logins, and a linked session expires by itself.
+        }
+    }
+
+    public function expireAfter(int $seconds, ?string $ip): void
+    {
+        foreach ($this->ids as $id) {
+            $this->backend->setIdleTimeout($id, $seconds + self::MARGIN_SECONDS, $ip);
+        }
+    }
+}
