@@ -103,7 +103,11 @@ private struct ClusterNemesis: Sendable {
         }
         async let disturbance: Void = disturb(disturbed, step)
         excused += try await inject(step, into: cluster, shards)
-        try await migration?.finish()
+        if let migration {
+          // A master that is about to be demoted would refuse the slots' new owner.
+          try await cluster.waitUntilRolesAreStable()
+          try await migration.finish()
+        }
         if let added, index == 1 { try await cluster.remove(added) }
         try await disturbance
         try await cluster.waitUntilConverged()
