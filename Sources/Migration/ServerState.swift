@@ -22,8 +22,8 @@ struct ServerState: Equatable {
   var evictions: Int64 = 0
   var nowMilliseconds: Int64 = 0
 
-  /// Changes when the master restarts, or is demoted and promoted again. In between, replication can
-  /// replace its data without changing ``writes``.
+  /// Changes when the master restarts, or is demoted and promoted again. In between, replication
+  /// can replace its data without changing ``writes``.
   var termID: String { "\(runID)/\(replicationIDs.first ?? "")" }
 
   /// Whether this later state rules out that the data was changed, other than by expiry.

@@ -57,7 +57,7 @@ struct ClusterSearch {
     let reason =
       "the cluster that this host has used is unreachable, and \(other.origin) belongs to a "
       + "different one; if that replaces it, run holdfast cluster accept"
-    // One reused address is no sign of a rebuilt cluster, and must not hide the members' own faults.
+    // One reused address is no sign of a rebuilt cluster, and must not hide the members' faults.
     return election.winner == nil ? .waiting(reason: reason) : .unaccepted(reason: reason)
   }
 }

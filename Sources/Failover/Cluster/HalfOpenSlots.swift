@@ -9,8 +9,8 @@ struct HalfOpenSlots {
   private(set) var slots = SlotSet()
   /// The part of ``slots`` that each master is importing, by its ID.
   private var importers: [String: SlotSet] = [:]
-  /// Half-open slots whose importer was replaced too, by the index of their shard. Its successor has
-  /// the keys but reports no open slot, so these last until they are opened again or have moved.
+  /// Half-open slots whose importer was replaced too, by the index of their shard. Its successor
+  /// has the keys but reports no open slot, so these last until they are reopened or have moved.
   private var stranded: [Int: SlotSet] = [:]
   /// Reports from different times can make any migration look half open, so these need a check.
   private var suspects = SlotSet()

@@ -82,8 +82,8 @@ extension ClusterRouter {
 
   // MARK: Order
 
-  /// Handles a command that was executed although earlier ones for its slot were redirected. Returns
-  /// whether it is repeated after them.
+  /// Handles a command that was executed although earlier ones for its slot were redirected.
+  /// Returns whether it is repeated after them.
   func mustRepeat(_ part: ClusterPart, of client: Client, _ state: ClusterClient) -> Bool {
     guard let command = part.command else { return false }
     var later: Unanswered?
