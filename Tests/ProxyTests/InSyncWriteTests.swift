@@ -94,6 +94,17 @@ import Testing
     #expect(shard.rig.shard.statistics.longestWaitMilliseconds >= 680)
   }
 
+  @Test func aTransactionThatRedisHasRejectedDoesNotWaitAgainAtExec() {
+    let shard = Shard(replicas: [1])
+    shard.acknowledging = []
+    #expect(shard.send("SET a 1", for: 600) == ["-UNREPLICATED"])
+    shard.redis.server.fault = { command, _ in
+      command == "SET b 1" ? .error("NOREPLICAS Not enough good replicas to write.") : nil
+    }
+    shard.rig.push(shard.client, "MULTI", "SET b 1", "EXEC")
+    #expect(shard.run(for: 3600) == ["+OK", "-NOREPLICAS", "-EXECABORT"])
+  }
+
   @Test func withoutAReplicaOnlyTheWriteInFlightIsUnreplicated() {
     let shard = Shard(replicas: [1])
     shard.acknowledging = []

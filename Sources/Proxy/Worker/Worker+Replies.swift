@@ -196,6 +196,10 @@ extension Worker {
       upstream.complete(client, due, reply)
     }
     if client.lease == link.id {
+      // Redis will abort a transaction with a rejected command, so `EXEC` has nothing to wait for.
+      if client.pinned.isQueued(at: due.position), ServerReply.isTransient(reply) {
+        client.pinned.refusedOne()
+      }
       client.pinned.answered()
       if client.order.isSettled { client.pinned.unblocked() }
       upstream.leases.releaseLeaseIfOver(client, link)
