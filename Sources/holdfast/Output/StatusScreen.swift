@@ -46,7 +46,12 @@ struct StatusScreen {
   static func isHealthy(_ status: Fields) -> Bool {
     isServing(status) && ["fence", "refuses", "risk"].allSatisfy { status.isNull($0) }
       && ["failing", "refused-databases"].allSatisfy { status.list($0).isEmpty }
-      && !status.isRedisSilent
+      && !status.isRedisSilent && !hasLongWait(status)
+  }
+
+  /// Whether a request has waited for much longer than the migration of a slot normally takes.
+  private static func hasLongWait(_ status: Fields) -> Bool {
+    status.text("mode") == "cluster" && status.number("oldest-wait-ms") >= 2_000
   }
 
   /// Whether requests get through and, if they do not, why and for how long.
@@ -79,6 +84,12 @@ struct StatusScreen {
     if status.isRedisSilent {
       return (
         "SERVING, but Redis has not replied for \(status.duration("unanswered-ms"))", .warning
+      )
+    }
+    if Self.hasLongWait(status) {
+      return (
+        "SERVING, but requests have waited for \(status.duration("oldest-wait-ms")); run holdfast "
+          + "doctor, which reports open slots", .warning
       )
     }
     return status.text("state") == "serving"

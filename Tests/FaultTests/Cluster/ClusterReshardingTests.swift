@@ -124,10 +124,14 @@ struct ClusterReshardingTests {
   private static func multiKeyCommandOutlastsTheMigration(_ rig: ClusterRig) async throws {
     let (app, slot) = try await (rig.connect(), OpenSlot(rig, offset: 4))
     try await app.send("MGET \(slot.moved) \(slot.unmoved)")
-    var reply = try await app.earlyReply()
+    try await eventually("holdfast status reporting the wait", every: 500) {
+      let run = try await runProgram(
+        try Program.find("holdfast"), ["status", "--brief", "--socket", rig.daemon.socketPath],
+        in: TestFolder())
+      return run.status == .exited(1) && "\(run)".contains("requests have waited")
+    }
     try await slot.migration.finish()
-    if reply == nil { reply = try await app.receive("MGET") }
-    #expect(reply == .bulks("0", "0"))
+    #expect(try await app.receive("MGET") == .bulks("0", "0"))
   }
 
   private static func blockingPopWaitsAtTheImportingNode(_ rig: ClusterRig) async throws {
