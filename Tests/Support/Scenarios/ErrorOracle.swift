@@ -85,7 +85,9 @@ extension ScenarioRun {
   private func isFailoverImpossible(_ situation: Situation) -> Bool {
     guard situation.hasMaster else { return true }
     guard scenario.mode != .address, situation.mayBreakConnections else { return false }
-    let isMasterDead = situation.faults.contains { $0.kind.losesMaster && $0.isPermanent }
+    // A request that spans two rounds can see the dead master's successor fail too.
+    let lostMasters = situation.faults.filter(\.kind.losesMaster)
+    let isMasterDead = lostMasters.last?.isPermanent == true
     let stopped = situation.faults.count {
       $0.kind.impairsReplica && $0.kind.stopsNode && !$0.isPermanent
     }
