@@ -11,7 +11,7 @@ use Holdfast\Backend\Record;
 use Holdfast\Exception\HoldfastException;
 
 /**
- * The further logins of a session, such as a second guard's. Holdfast records one user per session, so each of them
+ * The additional logins of a session, such as a second guard's. Holdfast records one user per session, so each of them
  * gets a linked session in its own user's index. Revoking a linked session ends the main one at its next read.
  *
  * @internal
@@ -32,15 +32,20 @@ final class LinkedLogins
     {
     }
 
-    /** Also extends their idle timeouts, unless this is a lookup. */
-    public function areLive(?string $ip, bool $isLookup): bool
+    /**
+     * Reads the linked sessions, which extends their idle timeouts unless this is a lookup.
+     *
+     * @return ?string The `Backend` constant that says why one of them is unusable, or null if all are usable.
+     */
+    public function refusal(?string $ip, bool $isLookup): ?string
     {
         foreach ($this->ids as $id) {
-            if (!$this->backend->get($id, $ip, !$isLookup) instanceof Record) {
-                return false;
+            $record = $this->backend->get($id, $ip, !$isLookup);
+            if (!$record instanceof Record) {
+                return $record;
             }
         }
-        return true;
+        return null;
     }
 
     /** @param array<string, list<string|int>> $options */

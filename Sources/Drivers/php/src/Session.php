@@ -210,16 +210,25 @@ final class Session
      *
      * @param ?string $data Null leaves the request's data to `save()`, so that a failure cannot store the login without
      *     the changes that follow it, such as a "second factor pending" mark.
+     * @param list<string> $users Everyone who is logged in afterward, if the session can hold several logins.
      * @return bool Whether the stored session was moved, rather than a new one created.
      * @throws SessionLimitException if the login is rejected. The session is unchanged then.
      */
-    public function login(string $user, #[\SensitiveParameter] string $newId, ?string $data = null): bool
-    {
-        return $this->attempt(function () use ($user, $newId, $data): bool {
+    public function login(
+        string $user,
+        #[\SensitiveParameter] string $newId,
+        ?string $data = null,
+        array $users = [],
+    ): bool {
+        return $this->attempt(function () use ($user, $newId, $data, $users): bool {
             $options = $this->loginOptions($user);
             // Another user's identity must not stay in a session that this user's revocations cover.
             $data ??= ($this->user ?? $user) === $user ? null : '';
             $this->linked->remove($user);
+            // The move takes the session out of its former user's index, where a revocation must still find it.
+            if ($this->user !== $user && in_array($this->user, $users, true)) {
+                $this->linked->add($this->user, $this->options($this->user));
+            }
             $isMoved = $this->id !== null && $this->move($newId, $data, $options);
             if (!$isMoved) {
                 $this->forget($this->isEnded || $this->id !== null);
@@ -308,9 +317,14 @@ final class Session
             return null;
         }
         $this->linked->ids = array_filter((array) ($values[LinkedLogins::KEY] ?? []), 'is_string');
-        if (!$this->linked->areLive($this->visitor->ip, $this->isLookup)) {
-            $this->backend->destroy($id);
-            $this->linked->keepOnly([]);
+        $refusal = $this->linked->refusal($this->visitor->ip, $this->isLookup);
+        if ($refusal !== null) {
+            if ($refusal !== Backend::BOUND_ELSEWHERE && !$this->isLookup) {
+                $this->backend->destroy($id);
+                $this->linked->keepOnly([]);
+            }
+            // Otherwise, saving this request's new session would revoke the linked sessions.
+            $this->linked->ids = [];
             return null;
         }
         if ($record->isMismatch) {

@@ -19,8 +19,10 @@ interface Backend
     public const UNKNOWN = 'unknown';
     /** Another request has just given the session a new id. */
     public const SUPERSEDED = 'superseded';
-    /** The session was revoked, is bound to another address, or got a new id some time ago. */
+    /** The session was revoked, or got a new id some time ago. */
     public const REFUSED = 'refused';
+    /** The session is live, but bound to another address. */
+    public const BOUND_ELSEWHERE = 'bound elsewhere';
 
     /** Returns the session or one of the constants. With `$extends`, the read extends the idle timeout. */
     public function get(string $id, ?string $ip, bool $extends = true): Record|string;

@@ -34,6 +34,7 @@ final class DaemonBackend implements Backend
                 str_starts_with($reply->getMessage(), 'NOSESSION regenerated')
                     => $this->superseded->isProtected($id) ? self::SUPERSEDED : self::REFUSED,
                 str_starts_with($reply->getMessage(), 'NOSESSION unknown') => self::UNKNOWN,
+                $reply->errorCode() === 'BINDMISMATCH' => self::BOUND_ELSEWHERE,
                 default => self::REFUSED,
             };
         }

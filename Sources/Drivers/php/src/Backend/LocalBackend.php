@@ -37,7 +37,7 @@ final class LocalBackend implements Backend
             [$boundTo, $mode] = $session['bind'];
             $isMismatch = $boundTo !== null && $boundTo !== $ip;
             if ($isMismatch && $mode === 'ENFORCE') {
-                return self::REFUSED;
+                return self::BOUND_ELSEWHERE;
             }
             if ($extends) {
                 $this->sessions[$key] = ['seen' => self::now(), 'ip' => $ip ?? $session['ip']] + $session;

@@ -113,7 +113,10 @@ final class Store extends BaseStore
     public function login(string $user): void
     {
         $id = $this->generateSessionId();
-        $this->session()->login($user, $id);
+        $isMoved = $this->session()->login($user, $id, null, $this->handler->format->usersOf($this->attributes));
+        if (!$isMoved && $this->knownUser !== $user) {
+            $this->forgetKnownUser();
+        }
         $this->knownUser = $this->handler->format->userOf($this->attributes);
         $this->useId($id);
     }
@@ -122,6 +125,7 @@ final class Store extends BaseStore
     public function endSession(): void
     {
         $this->session()->destroy();
+        $this->forgetKnownUser();
         $this->forget(Session::LIFETIME_KEY);
         $this->resetIdleTimeout();
         $this->knownUser = null;
@@ -184,6 +188,16 @@ final class Store extends BaseStore
         $this->isNew = $this->session()->id() === null;
         if ($this->request !== null) {
             cookie()->unqueue($this->name);
+        }
+    }
+
+    /** The session that indexed this user has ended, so another guard must not carry the login into a new one. */
+    private function forgetKnownUser(): void
+    {
+        foreach ($this->attributes as $key => $value) {
+            if ($this->handler->format->usersOf([$key => $value]) === [$this->knownUser]) {
+                unset($this->attributes[$key]);
+            }
         }
     }
 

@@ -156,11 +156,12 @@ final class Storage implements SessionStorageInterface
     {
         $this->start();
         $id = Session::generateId();
-        if (!$this->session()->login($user, $id)) {
+        $tokens = SymfonyFormat::tokensOf($this->values);
+        if (!$this->session()->login($user, $id, null, SymfonyFormat::usersOf($tokens))) {
             // The session was revoked during this request, which also ends the logins of other firewalls.
-            $tokens = array_intersect_assoc($this->knownTokens, SymfonyFormat::tokensOf($this->values));
-            foreach ($tokens as $key => $token) {
-                if (SymfonyFormat::usersOf([$token]) !== [$user]) {
+            foreach (array_intersect_key($tokens, $this->knownTokens) as $key => $token) {
+                $users = SymfonyFormat::usersOf([$token]);
+                if ($users !== [$user] && $users === SymfonyFormat::usersOf([$this->knownTokens[$key]])) {
                     unset($this->values[SymfonyFormat::ATTRIBUTES][$key]);
                 }
             }

@@ -21,6 +21,7 @@ const SECOND_GUARD = [
     'auth.guards.admin' => ['driver' => 'session', 'provider' => 'admins'],
     'auth.providers.admins' => ['driver' => 'files'],
 ];
+const SHARED_PROVIDER = ['auth.guards.admin' => ['driver' => 'session', 'provider' => 'users']];
 
 /**
  * Boots the app once, and returns a closure that serves one request with it, as an Octane worker does.
@@ -37,7 +38,7 @@ function worker(array $config = [], ?Closure $boot = null): Closure
     $app['router']->get('/page', fn (Request $request) => ['result' => $request->attributes->get('body')(session())])
         ->middleware([AddQueuedCookiesToResponse::class, StartSession::class]);
 
-    return function (?string $id, Closure $body) use ($app, $kernel): object {
+    return function (?string $id, Closure $body, string $ip = '127.0.0.1') use ($app, $kernel): object {
         Container::setInstance($app);
         Facade::clearResolvedInstances();
         Facade::setFacadeApplication($app);
@@ -45,7 +46,7 @@ function worker(array $config = [], ?Closure $boot = null): Closure
         $app['session']->driver()->regenerate();
         $app['auth']->forgetGuards();
         $app['cookie']->flushQueuedCookies();
-        $request = Request::create('/page', 'GET', [], ['laravel_session' => $id]);
+        $request = Request::create('/page', 'GET', [], ['laravel_session' => $id], [], ['REMOTE_ADDR' => $ip]);
         $request->attributes->set('body', $body);
         $response = $kernel->handle($request);
         $cookies = $response->headers->getCookies(Symfony\Component\HttpFoundation\ResponseHeaderBag::COOKIES_ARRAY);
@@ -254,6 +255,40 @@ runTests([
             $worker($id, fn () => Auth::guard($guard)->logout());
             same($counts, array_map(fn ($name) => count(command('SESSION.LIST', $name)[1]), [$user, "admins:$user"]));
         }
+    },
+    'another address cannot end a session with a bound second guard' => function (): void {
+        foreach ([getenv('APP_URL'), 'memory://'] as $url) {
+            $worker = worker(SECOND_GUARD + ['holdfast.bind' => 'enforce', 'holdfast.url' => $url]);
+            $admin = newName();
+            $id = $worker(null, fn () => Auth::guard('admin')->loginUsingId($admin))->id;
+            $who = fn () => Auth::guard('admin')->id();
+            same('', $worker(null, fn ($session) => $session->getHandler()->read($id), '192.0.2.1')->result);
+            same([null, $admin], [$worker($id, $who, '192.0.2.1')->result, $worker($id, $who)->result]);
+        }
+    },
+    'a lookup hides a session with a revoked guard, but does not destroy it' => function (): void {
+        [$worker, $admin] = [worker(SECOND_GUARD), newName()];
+        $id = $worker(null, fn () => Auth::guard('admin')->loginUsingId($admin))->id;
+        command('SESSION.LOGOUTALL', "admins:$admin");
+        same('', $worker(null, fn ($session) => $session->getHandler()->read($id))->result);
+        same(true, command('SESSION.GET', $id) !== null);
+    },
+    'a second guard of the same user does not outlive a logout everywhere' => function (): void {
+        $worker = worker(SHARED_PROVIDER);
+        $revoke = fn (string $user) => command('SESSION.LOGOUTALL', $user);
+        $pages = [
+            fn (string $user) => [$revoke($user), Auth::logout()],
+            fn (string $user) => [$revoke($user), Auth::loginUsingId(newName())],
+            fn (string $user) => [Auth::loginUsingId(newName()), $revoke($user)],
+        ];
+        same([null, null, null], array_map(function (Closure $page) use ($worker): ?string {
+            $id = $worker(logIn($worker, $user = newName()), fn () => Auth::guard('admin')->loginUsingId($user))->id;
+            return $worker($worker($id, fn () => $page($user))->id, fn () => Auth::guard('admin')->id())->result;
+        }, $pages));
+    },
+    'an unhandled exception stores all changes' => function (): void {
+        $response = ($worker = worker())(null, fn ($session) => [$session->put('a', 1), throw new Exception()]);
+        same([500, 1], [$response->status, $worker($response->id, fn ($session) => $session->get('a'))->result]);
     },
     'a revocation warns about further remember-me cookies without a hook' => function (): void {
         $log = new ArrayObject();

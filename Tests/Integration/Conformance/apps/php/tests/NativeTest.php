@@ -65,6 +65,12 @@ runTests([
             }
         }
     },
+    'an unhandled exception stores all changes' => function (): void {
+        foreach ([null, loggedIn(newName())] as $id) {
+            $response = page($id, '$_SESSION["a"] = 1; throw new Exception();');
+            same([500, '1'], [$response->status, page($response->id ?? $id, 'echo $_SESSION["a"] ?? "";')->body]);
+        }
+    },
     'a failed write fails the request and carries the new id' => function (): void {
         foreach ([true, false] as $isFormer) {
             $old = loggedIn($user = newName());

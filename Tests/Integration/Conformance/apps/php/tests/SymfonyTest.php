@@ -136,6 +136,18 @@ runTests([
             same([null, null], steps($id, ['user'], ['get', '_security_other'])->results);
         }
     },
+    'a login on a second firewall does not hide the first user from a logout everywhere' => function (): void {
+        $token = serialize(new UsernamePasswordToken(new SymfonyApp\User($user = newName()), 'other', ['ROLE_USER']));
+        $steps = [['login', newName()], ['logoutEverywhere', $user]];
+        foreach ([$steps, array_reverse($steps)] as $order) {
+            $id = steps(steps(null, ['set', '_security_other', $token])->id, ['get', 'a'], ...$order)->id;
+            same([null], steps($id, ['get', '_security_other'])->results);
+        }
+    },
+    'an unhandled exception stores all changes' => function (): void {
+        $response = steps(null, ['set', 'a', '1'], ['fail']);
+        same([500, ['1']], [$response->status, steps($response->id, ['get', 'a'])->results]);
+    },
     'a request that has lost its lock keeps the changes to other keys' => function (): void {
         $bag = fn (array $values): string => '_sf2_attributes|' . serialize($values);
         $id = command('SESSION.CREATE', $bag(['a' => 1]))[0];
