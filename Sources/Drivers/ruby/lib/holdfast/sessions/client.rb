@@ -29,12 +29,13 @@ module Holdfast
         flatten(@backend.call(command.map(&:to_s)), keeps_names: !name.match?(/\ASESSION\.(?!LOGIN|STATS)/))
       end
 
-      # Returns the session, :superseded or nil.
+      # Returns the session, :superseded, :bound_elsewhere or nil.
       def get(id, **options)
         reply = call('SESSION.GET', id, reason: true, **options)
         Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), reply[4], reply[HANDLE_INDEX])
       rescue Error => e
-        raise unless %w[NOSESSION BINDMISMATCH].include?(e.code)
+        return :bound_elsewhere if e.code == 'BINDMISMATCH'
+        raise unless e.code == 'NOSESSION'
 
         :superseded if e.message.start_with?('NOSESSION regenerated')
       end

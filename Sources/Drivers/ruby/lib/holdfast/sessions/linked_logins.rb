@@ -3,8 +3,8 @@
 
 module Holdfast
   module Sessions
-    # The further logins of a session, such as a second Warden scope. Holdfast records one user per session, so each of
-    # them gets a linked session in its own user's index. Revoking a linked session ends the main one at its next read.
+    # The additional logins of a session, such as a second Warden scope. Holdfast records one user per session, so each
+    # gets a linked session in its own user's index. Revoking a linked session ends the main one at its next read.
     class LinkedLogins
       # Not a JSON object, so that the id of a linked session is useless as a cookie.
       DATA = 'login'
@@ -18,8 +18,11 @@ module Holdfast
         @ids = @stored.dup
       end
 
-      # The options are those of SESSION.GET.
-      def revoked?(users, **options) = @ids.slice(*users).values.any? { |id| !@client.get(id, **options) }
+      # Returns :revoked or :bound_elsewhere if a linked session is unusable, or nil. The options are SESSION.GET's.
+      def refusal(users, **options)
+        replies = @ids.slice(*users).values.map { |id| @client.get(id, **options) }
+        replies.include?(nil) ? :revoked : replies.find { |reply| reply == :bound_elsewhere }
+      end
 
       def add(user, id, idle:, **options)
         remove(user)

@@ -5,6 +5,9 @@ module Holdfast
   module Sessions
     # A held session lock. A thread renews it, so that it lasts as long as its request but expires soon after a crash.
     class Lock
+      # Bounds the lock of a request that hangs to an hour.
+      RENEWALS_MAX = 720
+
       attr_reader :token
       # The lock moves with a regenerated session.
       attr_writer :id
@@ -23,7 +26,7 @@ module Holdfast
         @token = token
         @mutex = Mutex.new
         @released = ConditionVariable.new
-        Thread.new { client.extend_lock(@id, token) while held_after_pause? }
+        Thread.new { renew }
       end
 
       def release
@@ -35,6 +38,14 @@ module Holdfast
       end
 
       private
+
+      def renew
+        RENEWALS_MAX.times do
+          break unless held_after_pause?
+
+          @client.extend_lock(@id, token)
+        end
+      end
 
       def held_after_pause?
         @mutex.synchronize do

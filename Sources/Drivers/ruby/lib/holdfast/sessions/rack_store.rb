@@ -86,7 +86,8 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     prepare_session(request)
     request.get_header('rack.session').extend(ClearRevokesId)
     status, headers, body = app.call(request.env)
-    raise visit.outage if status == 500 && visit.outage
+    error = visit.outage || visit.rejection
+    raise error if error && status == 500
 
     response = Rack::Response::Raw.new(status, headers)
     commit_session(request, response)

@@ -18,7 +18,7 @@ module Holdfast
         return unless data
 
         linked = LinkedLogins.new(client, data[Payload::LOGINS_KEY])
-        data.except(*Payload::OWN_KEYS) unless linked.revoked?(client.settings.users_in(data), ip:, notouch: true)
+        data.except(*Payload::OWN_KEYS) unless linked.refusal(client.settings.users_in(data), ip:, notouch: true)
       end
 
       # The state is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).

@@ -7,7 +7,8 @@ module Holdfast
     class Visit
       KEY = 'holdfast.session'
 
-      attr_reader :client, :outage
+      # `outage` and `rejection` are errors that were raised to the app.
+      attr_reader :client, :outage, :rejection
 
       # `lifetime` is the middleware's cookie lifetime. The block generates an id.
       def initialize(client, request, lifetime, &new_id)
@@ -17,6 +18,7 @@ module Holdfast
         @new_id = new_id
         @linked = LinkedLogins.new(client)
         @pending_links = []
+        @pending_logouts = []
       end
 
       def settings = client.settings
@@ -36,7 +38,7 @@ module Holdfast
 
       # Reads the session once, and returns its data.
       def load(cookie_id)
-        @record ||= noting_outage { read(cookie_id) }
+        @record ||= noting_errors { read(cookie_id) }
         JSON.parse(@record.text).except(*Payload::OWN_KEYS)
       end
 
@@ -57,21 +59,24 @@ module Holdfast
         check_limit
       end
 
-      # Logs out now if removing the key ends the login.
+      # Logs out now if removing the key ends the last login. Otherwise, the save stores the logout.
       def note_removal(key)
         data = current_data
-        log_out if user_in(data) && !user_in(data.except(key))
+        return log_out if user_in(data) && !user_in(data.except(key))
+
+        @pending_logouts |= [key] if users_in(data) != users_in(data.except(key))
       end
 
       # Revokes the id. Later writes start an anonymous session.
       def log_out
         current_data
-        noting_outage { @record.destroy }
+        noting_errors { @record.destroy }
         @has_logged_out ||= !(@record.user || settings.user_in(@record.data)).nil?
         options[lifetime_option] = @default_lifetime if lifetime && lifetime == @record.data[Payload::LIFETIME_KEY]
         @linked.stored([])
         @record = Record.new(client, @new_id.call)
         @settled = nil
+        @pending_logouts = []
         clear_pending_logins
         publish_id
       end
@@ -84,12 +89,7 @@ module Holdfast
       def settle_id = @is_finished ? current_data : commit(defers_data: true)
 
       # After an exception, no cookie is sent. An id that nobody knows must not count against the session limit.
-      def abandon
-        log_out if new_id?
-      rescue Error
-        # The client has logged the error, and the session expires by itself.
-        nil
-      end
+      def abandon = (try_to_log_out if new_id?)
 
       # A cookie with a lifetime is sent with every response. That must not replace the cookie of a concurrent login.
       def sends_cookie?
@@ -112,12 +112,21 @@ module Holdfast
 
       # A response body that loads the session afterward takes no lock, because nothing would release it.
       def finish
+        # A request that was not saved must not undo the logout of one scope. In an outage, the logout itself fails.
+        try_to_log_out unless @pending_logouts.empty? || @outage
         @is_finished = true
         @record&.unlock
         @linked.discard_unstored
       end
 
       private
+
+      def try_to_log_out
+        log_out
+      rescue Error
+        # The client has logged the error, and the session expires by itself.
+        nil
+      end
 
       def session = @request.get_header('rack.session')
 
@@ -148,10 +157,13 @@ module Holdfast
 
       def verify_linked_logins(record)
         @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
-        return record unless @linked.revoked?(settings.users_in(record.data), ip:, slide: Record::SLIDE_SECONDS)
-
-        record.destroy
-        @linked.stored([])
+        refusal = @linked.refusal(settings.users_in(record.data), ip:, slide: Record::SLIDE_SECONDS) or return record
+        if refusal == :revoked
+          record.destroy
+          @linked.stored([])
+        end
+        record.unlock
+        @linked = LinkedLogins.new(client)
         Record.new(client, @new_id.call)
       rescue Error
         record.unlock
@@ -188,9 +200,11 @@ module Holdfast
         return unless settings.rejects?
 
         users = [user_logging_in(current_data), *@pending_links].compact - [@record.user, *@linked.ids.keys]
-        return if noting_outage { users.all? { |user| client.list(user).size < settings[:limit] } }
+        noting_errors do
+          next if users.all? { |user| client.list(user).size < settings[:limit] }
 
-        raise SessionLimitError, 'SESSIONLIMIT the user has reached the session limit'
+          raise SessionLimitError, 'SESSIONLIMIT the user has reached the session limit'
+        end
       rescue Error
         undo_login
         raise
@@ -205,8 +219,9 @@ module Holdfast
         data = current_data
         user = user_logging_in(data)
         log_out if !user && lost_user?(data)
-        noting_outage { apply(user, data, defers_data) }
+        noting_errors { apply(user, data, defers_data) }
         @settled = (as_stored(data) if defers_data && stored?)
+        @pending_logouts = [] unless defers_data
         # Rack sends a renewed id even if the cookie is deferred.
         options[:renew] = options[:defer] = false if options[:renew]
         clear_pending_logins
@@ -245,7 +260,7 @@ module Holdfast
         @record.user && known_data['user'].to_s == @record.user && !data.key?('user')
       end
 
-      # This also indexes the further logins of a session that an earlier release has stored.
+      # This also indexes the additional logins of a session that an earlier release has stored.
       def link(users)
         @linked.expire_after(idle_seconds) if new_lifetime?
         users.each do |user|
@@ -295,7 +310,7 @@ module Holdfast
       # Without this, a later save could store the user's identity under the old id.
       def undo_login
         current_data.each_key { |key| session.delete(key) }
-        session.update(load(@cookie_id))
+        session.update(load(@cookie_id).except(*@pending_logouts))
         @settled = nil
         clear_pending_logins
         options[:renew] = false
@@ -306,10 +321,13 @@ module Holdfast
       end
 
       # Frameworks such as Sinatra turn the error into a 500 response, which the middleware then corrects.
-      def noting_outage
+      def noting_errors
         yield
       rescue UnavailableError => e
         @outage = e
+        raise
+      rescue SessionLimitError => e
+        @rejection = e
         raise
       end
     end

@@ -94,6 +94,33 @@ class RackAppTest < Minitest::Test
     assert_equal [nil, nil], users(browser)
   end
 
+  def test_an_exception_does_not_undo_the_logout_of_one_scope
+    %i[user admin].product([RuntimeError, NotImplementedError]) do |scope, error|
+      browser = log_in(visitor, user: unique, admin: unique)
+      assert_raises(error) { browser.visit { |_, env| [env['warden'].logout(scope), raise(error)] } }
+      assert_equal [nil, nil], users(browser)
+    end
+  end
+
+  def test_a_rejected_login_does_not_undo_the_logout_of_one_scope
+    log_in(visitor, admin: admin = unique)
+    browser = log_in(visitor(limit: 1, limit_policy: :reject), user: user = unique, admin: unique)
+    browser.visit do |_, env|
+      env['warden'].logout(:admin)
+      assert_raises(Holdfast::Sessions::SessionLimitError) { env['warden'].set_user(admin, scope: :admin) }
+    end
+    assert_equal [user, nil], users(browser)
+  end
+
+  def test_another_address_cannot_end_a_session_with_a_bound_second_scope
+    [{}, { url: 'memory://' }].each do |options|
+      browser = log_in(visitor(**options), user: user = unique).copy(app(bind: :enforce, lock: true, **options))
+      log_in(browser, admin: admin = unique)
+      elsewhere = browser.copy.visit('REMOTE_ADDR' => '192.0.2.1') { |session| (session['a'] = 1) && session.to_hash }
+      assert_equal [{ 'a' => 1 }, [user, admin]], [elsewhere.value, users(browser)]
+    end
+  end
+
   def test_a_second_scope_from_an_earlier_release_is_indexed_at_its_next_request
     user = unique
     data = JSON.generate('warden.user.user.key' => user, 'warden.user.admin.key' => user)
@@ -179,6 +206,27 @@ class PlainRackTest < Minitest::Test
   def test_a_rejected_login_that_the_app_does_not_rescue_is_a_conflict
     logged_in(user = unique)
     assert_equal 409, visitor(limit: 1, limit_policy: :reject).visit { |_, env| env['warden'].set_user(user) }.status
+  end
+
+  def test_a_rejected_login_that_the_framework_turns_into_an_error_page_is_a_conflict
+    logged_in(user = unique)
+    result = visitor(limit: 1, limit_policy: :reject).visit('test.status' => 500) do |_, env|
+      assert_raises(Holdfast::Sessions::SessionLimitError) { env['warden'].set_user(user) }
+    end
+    assert_equal 409, result.status
+  end
+
+  def test_the_lock_of_a_request_that_hangs_is_renewed_for_an_hour
+    seconds = Holdfast::Sessions::Lock.renewal_seconds
+    elapsed = 0
+    client = Object.new
+    client.define_singleton_method(:extend_lock) { |*| Thread.exit if (elapsed += seconds) > 4000 }
+    Holdfast::Sessions::Lock.stub(:renewal_seconds, 0) do
+      others = Thread.list
+      Holdfast::Sessions::Lock.new(client, unique, unique)
+      (Thread.list - others).each { _1.join(30) }
+    end
+    assert_equal 3600, elapsed
   end
 
   def test_structs_sets_and_times_need_no_active_support
