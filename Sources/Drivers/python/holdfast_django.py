@@ -32,6 +32,7 @@ from django.contrib.sessions.exceptions import SessionInterrupted
 from django.contrib.sessions.middleware import SessionMiddleware as DjangoMiddleware
 from django.core.exceptions import ObjectDoesNotExist
 from django.core.handlers.exception import response_for_exception
+from django.core.signals import request_finished
 from django.http import HttpRequest, HttpResponse, parse_cookie
 from django.utils.cache import patch_vary_headers
 from django.utils.http import http_date
@@ -64,6 +65,8 @@ class _Caller(NamedTuple):
 
 _NO_CALLER = _Caller(None, Visitor)
 _caller = contextvars.ContextVar("holdfast_caller", default=_NO_CALLER)
+# The store of this request's latest login. It does not depend on `_caller`, which Django's own middleware does not set.
+_login_store: contextvars.ContextVar[SessionStore | None] = contextvars.ContextVar("holdfast_login", default=None)
 
 
 @contextlib.contextmanager
@@ -104,9 +107,12 @@ class SessionStore(SessionBase):
         self.is_locking = False
         #: The error of the last operation, if it failed.
         self.failure: redis.RedisError | None = None
+        self._rejection: SessionLimitError | None = None
         self._request: HttpRequest | None = None
         self._caller = _caller.get()
-        self._state.is_lookup = session_key != self._caller.cookie
+        # With Django's own middleware, the visitor's session cannot be told from another, so every read extends.
+        self._state.is_lookup = session_key != self._caller.cookie and (
+            self._caller is not _NO_CALLER or django_checks.has_middleware())
         self._is_logging_in = self._has_assigned = self._has_set_expiry = False
 
     @property
@@ -217,6 +223,7 @@ class SessionStore(SessionBase):
             for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY):
                 data.pop(key, None)
             raise
+        _login_store.set(self)
 
     def _settle(self) -> None:
         self._get_session()
@@ -235,6 +242,9 @@ class SessionStore(SessionBase):
             return _run(operation)
         except redis.RedisError as error:
             self.failure = error
+            raise
+        except SessionLimitError as error:
+            self._rejection = error
             raise
 
     def _dumps(self, data: Data) -> bytes:
@@ -287,9 +297,10 @@ class SessionMiddleware(DjangoMiddleware):
                 self._save(request, session, response)
             else:
                 session._run(session._state.discard())
-                if response.status_code == 500 and is_outage(session.failure):
+                if response.status_code == 500:
                     # process_exception does not see errors in other middleware.
-                    response = self.process_exception(request, session.failure) or response
+                    cause = session.failure if is_outage(session.failure) else session._rejection
+                    response = self.process_exception(request, cause) or response
         except Exception as error:
             session._run(session._state.discard())
             page = self.process_exception(request, error)
@@ -373,6 +384,8 @@ def log_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
     if isinstance(but, SessionStore):
         but._settle()
         kept_id = but._state.id
+    if (own := _login_store.get()) is not None and own is not but and own._state.next_id:
+        own._run(own._state.save_login_of([name], own._get_session()))
     users.invalidate_remember_tokens(django_settings.options(), user)
     return _run(users.revoke_all(name, kept_id))
 
@@ -432,5 +445,11 @@ def _on_login_failed(credentials: dict[str, Any], request: HttpRequest | None = 
             login_failed(name, request)
 
 
+def _on_request_finished(**_: Any) -> None:
+    # Under WSGI, the thread's next request has the same context.
+    _login_store.set(None)
+
+
 auth.user_login_failed.connect(_on_login_failed)
+request_finished.connect(_on_request_finished)
 django_checks.register()

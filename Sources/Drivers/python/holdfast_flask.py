@@ -220,6 +220,8 @@ class Holdfast(SessionInterface):
             state.verified_data()
             state.run(state.lifecycle.settle())
             kept_id = state.lifecycle.id
+        elif flask.has_request_context() and (own := _find_state()) and own.values:
+            own.run(own.lifecycle.save_login_of(names, own.values))
         options = self._configuration.options
         users.invalidate_remember_tokens(options, user)
         if options.invalidate_remember_tokens and kept_user is not None:

@@ -27,7 +27,7 @@ def check_settings(**_: Any) -> list[Any]:
         return [checks.Warning(
             "SESSION_ENGINE does not use Holdfast, so device lists and revocation have no effect.",
             hint='Set SESSION_ENGINE = "holdfast_django".', id="holdfast.W001")]
-    if not _has_subclass(settings.MIDDLEWARE, "holdfast_django.SessionMiddleware"):
+    if not has_middleware():
         found.append(checks.Warning(
             "Holdfast's middleware is missing: outages cause status 500, and locks and IP binding have no effect.",
             hint='Replace Django\'s SessionMiddleware with "holdfast_django.SessionMiddleware".', id="holdfast.W002"))
@@ -48,6 +48,10 @@ def check_deployment(**_: Any) -> list[Any]:
     return [checks.Warning(
         "memory:// keeps sessions in one process and loses them when it exits.",
         hint="Set HOLDFAST_URL to the daemon's socket in production.", id="holdfast.W004")]
+
+
+def has_middleware() -> bool:
+    return _has_subclass(settings.MIDDLEWARE, "holdfast_django.SessionMiddleware")
 
 
 def _has_subclass(paths: Iterable[str], base_path: str) -> bool:

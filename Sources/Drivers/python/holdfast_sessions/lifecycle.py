@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import secrets
+from collections.abc import Container
 from typing import Any
 
 import redis
@@ -211,8 +212,14 @@ class Lifecycle:
             # The session was stored without its user. This is not a login, so it cannot revive a revoked session.
             return (yield from self._regenerate(_new_id(), data, identity, self.visitor.device_arguments))
         is_stored = yield from self._update(data, encoded)
-        self._is_provisional |= self.has_new_id
+        # An anonymous session's new id may belong to a login that only the app knows about.
+        self._is_provisional |= self.has_new_id and self.user is None
         return is_stored
+
+    def save_login_of(self, users: Container[str], data: Data) -> Operation[None]:
+        """Saves the data if it has a pending login of one of these users, so that a revocation finds the session."""
+        if self.next_id and self._next_user is not None and self._next_user in users:
+            yield from self.save(data)
 
     def discard(self) -> Operation[None]:
         """Undoes a failed request's login and data by withholding the id under which they are stored. Never fails."""

@@ -11,6 +11,7 @@ import django_site
 import redis
 import support
 from asgiref.sync import sync_to_async
+from django.conf import settings
 from django.contrib import auth
 from django.contrib.sessions.backends.base import UpdateError
 from django.core import checks
@@ -25,6 +26,17 @@ from holdfast_sessions import lifecycle
 
 class PickleSerializer:
     dumps, loads = staticmethod(pickle.dumps), staticmethod(pickle.loads)
+
+
+STOCK_MIDDLEWARE = ["django.contrib.sessions.middleware.SessionMiddleware", *settings.MIDDLEWARE[1:]]
+
+
+def login_middleware(get_response):
+    """Logs in before the view, as RemoteUserMiddleware does."""
+    def middleware(request):
+        auth.login(request, auth.get_user_model().objects.get(pk=request.GET["user"]))
+        return get_response(request)
+    return middleware
 
 
 def logged_in(user):
@@ -71,6 +83,25 @@ class LoginTests(unittest.TestCase):
         with self.assertLogs("holdfast_sessions", "WARNING") as log:
             holdfast_django.log_out_everywhere(new_user())
         self.assertIn("HOLDFAST_INVALIDATE_REMEMBER_TOKENS", log.output[0])
+
+    def test_a_logout_everywhere_revokes_the_requests_own_login(self):
+        # Django's own middleware responds with 400 if the session was deleted during the request.
+        for middleware, status in ((settings.MIDDLEWARE, 200), (STOCK_MIDDLEWARE, 400)):
+            with self.subTest(middleware[0]), override_settings(MIDDLEWARE=middleware):
+                browser, user, counts = Browser(), new_user(), []
+
+                def log_in(request, user=user, counts=counts):
+                    auth.login(request, user)
+                    counts.extend(map(holdfast_django.log_out_everywhere, (new_user(), user)))
+                self.assertEqual((browser.visit(log_in).status_code, counts), (status, [0, 1]))
+                self.assertEqual((holdfast_django.devices(user), browser.text(lambda request: request.user.pk)),
+                                 ([], "None"))
+
+    def test_a_rejected_login_in_a_middleware_gives_409(self):
+        logged_in(user := new_user())
+        with override_settings(HOLDFAST_SESSION_LIMIT=1, HOLDFAST_SESSION_LIMIT_POLICY="reject",
+                               MIDDLEWARE=[*settings.MIDDLEWARE, f"{__name__}.login_middleware"]):
+            self.assertEqual(Browser().get("/", {"user": user.pk}).status_code, 409)
 
     def test_a_repeated_login_changes_the_id(self):
         user = new_user()
@@ -223,6 +254,12 @@ class OtherComponentTests(unittest.TestCase):
         self.assertEqual([b"NOTOUCH" in request for request in relay.requests if b"SESSION.GET" in request],
                          [False, True, True])
 
+    def test_a_read_extends_the_session_with_djangos_own_middleware(self):
+        relay = support.Relay(self)
+        with override_settings(HOLDFAST_URL=relay.path, MIDDLEWARE=STOCK_MIDDLEWARE):
+            Browser(support.create('{"a":1}')).text(lambda request: request.session["a"])
+        self.assertEqual([b"SLIDE" in request for request in relay.requests if b"SESSION.GET" in request], [True])
+
     @override_settings(HOLDFAST_SESSION_BIND="enforce")
     def test_a_second_store_uses_the_requests_address(self):
         user = new_user()
@@ -286,6 +323,14 @@ class SaveTests(unittest.TestCase):
                 response = browser.visit(lambda request, fail=fail: (request.session.cycle_key(), fail(request)))
                 self.assertEqual(response.status_code, status)
                 self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
+
+    def test_an_error_after_a_saved_rotation_keeps_the_login(self):
+        browser = logged_in(user := new_user())
+        response = browser.visit(lambda request: (
+            request.session.cycle_key(), store(request, a=1), request.session.save(), store(request, b=1), 1 / 0))
+        self.assertEqual(response.status_code, 500)
+        self.assertEqual(browser.text(lambda request: (request.user.pk, *map(request.session.get, "ab"))),
+                         f"({user.pk}, 1, None)")
 
     def test_a_lost_reply_does_not_log_the_user_out(self):
         relay, user = support.Relay(self), new_user()
@@ -384,6 +429,16 @@ class AsgiTests(unittest.TestCase):
             return [(await client.get("/async")).content for _ in range(3)]
         self.assertEqual(asyncio.run(visit()), [b"1", b"(1, [True])", b"None"])
         self.assertEqual(holdfast_django.devices(user), [])
+
+    @unittest.skipIf(django.VERSION < (5, 1), "earlier versions have no asynchronous session API")
+    def test_a_logout_everywhere_revokes_an_asynchronous_login(self):
+        user = new_user()
+
+        async def log_in(request):
+            await auth.alogin(request, user)
+            return await holdfast_django.alog_out_everywhere(user)
+        django_site.actions.append(log_in)
+        self.assertEqual((asyncio.run(AsyncClient().get("/async")).content, holdfast_django.devices(user)), (b"1", []))
 
     @override_settings(HOLDFAST_SESSION_LOCK=True)
     def test_a_canceled_request_releases_the_lock(self):

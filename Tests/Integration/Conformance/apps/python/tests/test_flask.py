@@ -248,6 +248,14 @@ class FlaskLoginTests(unittest.TestCase):
         self.assertEqual(site.holdfast.log_out_everywhere(self.user, but_here=True), 1)
         self.assertEqual(site.text(lambda: site.holdfast.devices(flask_login.current_user)), "[]")
 
+    def test_a_logout_everywhere_revokes_the_requests_own_login(self):
+        site = Site()
+        flask_login.LoginManager(site.app).user_loader(lambda _: self.user)
+        self.assertEqual(site.text(lambda: (
+            flask_login.login_user(self.user), site.holdfast.log_out_everywhere(support.unique()),
+            site.holdfast.log_out_everywhere(self.user), session.update(a=1))), "(True, 0, 1, None)")
+        self.assertEqual((site.holdfast.devices(self.user), self.is_logged_in(site)), ([], False))
+
     def test_an_object_without_an_id_is_refused(self):
         self.assertRaises(TypeError, self.site().holdfast.log_out_everywhere, object())
         self.assertRaises(TypeError, Site(HOLDFAST_USER_KEY="name").holdfast.log_out_everywhere, self.user)
