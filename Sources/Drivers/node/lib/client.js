@@ -14,6 +14,8 @@ const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
 const USER_BYTES_MAX = 256;
 const LOCK_TTL_MILLISECONDS = 30_000;
 const LOCK_RENEWAL_MILLISECONDS = 5000;
+// Bounds the lock of a request that hangs.
+const LOCK_RENEWALS_MAX = 3_600_000 / LOCK_RENEWAL_MILLISECONDS;
 const LOCK_POLL_MILLISECONDS_MAX = 100;
 
 /**
@@ -158,12 +160,17 @@ class Client {
   }
 
   /**
-   * Renews a lock until the returned function is called. A failed renewal is logged, and the next one follows in time.
+   * Renews a lock until the returned function is called, for at most an hour. A failed renewal is logged, and the next
+   * one follows in time.
    * @param {{ id: string, token: string }} lock Its id changes with the session's.
    */
   keepLocked(lock) {
-    const renew = () => this.channel.send(['SESSION.EXTEND', lock.id, lock.token, LOCK_TTL_MILLISECONDS])
-      .catch(() => {});
+    let renewals = 0;
+    const renew = () => {
+      renewals += 1;
+      if (renewals >= LOCK_RENEWALS_MAX) clearInterval(timer);
+      return this.channel.send(['SESSION.EXTEND', lock.id, lock.token, LOCK_TTL_MILLISECONDS]).catch(() => {});
+    };
     const timer = /** @type {any} */ (setInterval(renew, LOCK_RENEWAL_MILLISECONDS)).unref();
     return () => clearInterval(timer);
   }

@@ -38,7 +38,7 @@ class Lifecycle {
 
   /** @type {(id: string, visit?: Visit) => Promise<Data | undefined>} */
   async load(id, visit) {
-    // Without a request, this may be a lookup of another device's session. If it is not, touch() follows.
+    // Without a request, this may be a lookup of another device's session. If it is not, a save follows.
     const read = () => this.#client.get(id, visit ? { ip: visit.ip, slide: SLIDE_SECONDS } : { notouch: true });
     let stored = await read();
     if (!stored && this.#settings.migrate) {
@@ -236,7 +236,10 @@ class Lifecycle {
     const { id, version, age, visit } = snapshot;
     const text = snapshot.serialize(session);
     if (text === snapshot.text) {
-      snapshot.deferred = undefined;
+      const { needsTouch } = snapshot;
+      Object.assign(snapshot, { deferred: undefined, needsTouch: false });
+      // No data is lost and the response may have started, so a failed extension is only logged.
+      if (needsTouch) await this.#client.touch(id, { ip: visit?.ip }).catch(() => {});
       return;
     }
     snapshot.isGone = !await this.#client.set(id, text, { version, merge: snapshot.text, token: visit?.lock?.token });

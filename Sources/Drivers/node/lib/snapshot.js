@@ -62,7 +62,7 @@ class Snapshot {
    */
   record(text, version) {
     Object.assign(this, { text, version, data: JSON.parse(text) });
-    Object.assign(this, { predecessor: undefined, deferred: undefined, isLogin: false });
+    Object.assign(this, { predecessor: undefined, deferred: undefined, isLogin: false, needsTouch: false });
   }
 
   /** The data to compare with in order to recognize a login or a logout. */

@@ -120,12 +120,9 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
    * @type {(id: string, session: Data, done?: Callback) => void}
    */
   touch(id, session, done) {
-    const { isStored, isGone, needsTouch, visit } = Snapshot.of(session, id);
-    const save = () => this.set(id, session, done);
+    const { isStored, isGone } = Snapshot.of(session, id);
     if (!isStored && !isGone) callBack(this.#client.touch(id, {}), done);
-    // The response has started, so a failed extension is only logged.
-    else if (needsTouch) this.#client.touch(id, { ip: visit?.ip }).then(save, save);
-    else save();
+    else this.set(id, session, done);
   }
 
   /** @type {(id: string, done?: Callback) => void} */

@@ -137,6 +137,43 @@ test('a lock is renewed until its request ends', async (t) => {
   assert.ok(stopped.calls.some(({ arguments: [timer] }) => timer === started.calls[0].result));
 });
 
+test('the lock of a request that hangs is renewed for an hour', async (t) => {
+  const visitor = (await site(t, { lock: true })).browser();
+  await visitor.visit(put('cart', 7));
+  const [started, stopped] = ['setInterval', 'clearInterval'].map((name) => t.mock.method(globalThis, name).mock);
+  assert.equal(await visitor.read(async () => {
+    const { arguments: [renew, milliseconds], result: timer } = started.calls[0];
+    let elapsed = 0;
+    for (; elapsed < 4_000_000 && !stopped.calls.some((each) => each.arguments[0] === timer); elapsed += milliseconds) {
+      await renew();
+    }
+    return elapsed;
+  }), 3_600_000);
+});
+
+test('a visitor who only reads keeps the session with plain session()', async (t) => {
+  const client = await connect(t);
+  for (const resave of [true, false]) {
+    const visitor = (await site(t, { isBare: true, middleware: { resave } })).browser();
+    const id = await visitor.read((request) => put('cart', 7)(request) ?? request.sessionID);
+    await client.sendCommand(['SESSION.TOUCH', id, 'IDLE', '300']);
+    const sent = t.mock.method(client, 'sendCommand').mock;
+    const later = await site(t, { store: new HoldfastStore(client), isBare: true, middleware: { resave } });
+    await later.browser(visitor.cookie).visit(contents);
+    assert.deepEqual(sent.calls.map((each) => each.arguments[0][0]), ['SESSION.GET', 'SESSION.TOUCH']);
+    sent.restore();
+  }
+});
+
+test('an unhandled error stores all changes', async (t) => {
+  const visitor = (await site(t)).browser();
+  const { status } = await visitor.visit((request) => {
+    request.session.cart = 7;
+    throw new Error('failure');
+  });
+  assert.deepEqual([status, await visitor.read(contents)], [500, { cart: 7 }]);
+});
+
 test('a browser that missed its login gets a new session after ten seconds', async (t) => {
   const [client, visitor] = [await connect(t), (await site(t)).browser()];
   await visitor.visit(put('cart', 7));
