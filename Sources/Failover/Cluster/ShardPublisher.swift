@@ -129,6 +129,8 @@ struct ShardPublisher {
     _ master: ClusterMember, _ followers: [ClusterMember], _ input: ClusterInput,
     _ probes: ClusterProbes
   ) -> String? {
+    // Every event updates every shard, so a healthy one must not count the voters.
+    guard master.isFailed || master.isSuspected else { return nil }
     // `fail?` is one node's opinion, and that node may be cut off together with this host.
     let voters = input.voters
     let trustsSuspicion =
