@@ -48,7 +48,8 @@ def start_nutcracker(lab: Lab) -> Proxy:
         f"redis:\n  listen: {lab.socket_of('nutcracker')} 0600\n  redis: true\n  preconnect: true\n"
         f"  servers:\n    - {HOST}:{lab.master_port}:1\n"))
     return lab.start_proxy("nutcracker", [
-        NUTCRACKER, "--conf-file", configuration, "--stats-addr", HOST, "--stats-port", str(lab.free_port())])
+        NUTCRACKER, "--conf-file", configuration, "--stats-addr", HOST, "--stats-port", str(lab.free_port()),
+        "--output", lab.write("nutcracker.log", "")])
 
 
 def start_floor(lab: Lab) -> Proxy:
