@@ -299,9 +299,7 @@ import Testing
     }
     func scan(_ cursor: String) -> SessionStep {
       .call(
-        RedisCall(
-          .command(["SCAN", cursor, "MATCH", "session:*", "COUNT", "10"].map { bytes($0) }),
-          replay: .guarded, isWrite: false))
+        .scan(from: bytes(cursor), ["MATCH", "session:*", "COUNT", "10"].map { bytes($0) }))
     }
     func page(_ cursor: String, _ keys: String...) -> RESPValue {
       .array([.text(cursor), .array(keys.map { .text($0) })])
