@@ -2,7 +2,7 @@
 import Failover
 import Wording
 
-/// A cluster's shards in slot order. Those with a problem have a table of their own, so that they
+/// A cluster's shards in slot order. Those with a problem have a separate table, so that they
 /// are not lost among many healthy ones.
 struct ShardList {
   /// After resharding, a shard may own thousands of ranges. The JSON status has them all.
