@@ -91,7 +91,8 @@ struct ClusterStatusTests {
     let body = page.split(separator: "<body>").last ?? ""
     let line = StatusService.line(
       snapshot.monitor, waiting: 0, refusedDatabases: [], isFixed: false)
-    #expect(body.contains("1 of 2 shards serving") && body.contains(">timed out</p>"))
+    #expect(body.contains("1 of 2 shards serving"))
+    #expect(body.contains(#"<p>b:1</p><p class="dim">timed out</p>"#))
     #expect(line.contains("2 of 3 cluster nodes reachable"))
     #expect(!(body + line).lowercased().contains("sentinel"))
   }
