@@ -154,14 +154,10 @@ package struct ClusterMigration {
   }
 
   private mutating func checkKeys(_ report: Report) async throws {
-    let reader = self.reader
+    // The closure changes `self`, so the scan runs on a copy.
+    let migration = self
     var conflicts = Conflicts()
-    var done = 0
-    var pinged = ContinuousClock.now
-    try await reader.forEachBatch { batch in
-      report(step("Checking", done))
-      try await keepShardsConnected(&pinged)
-      let copies = try await reader.copies(of: batch.keys, in: batch.database)
+    _ = try await migration.scan("Checking", report) { batch, copies in
       for (key, other) in try await reader.collisions(of: copies, in: batch.database) {
         conflicts.addCollision(of: key, in: batch.database, with: other)
       }
@@ -171,7 +167,7 @@ package struct ClusterMigration {
         if !copy.isSupported { conflicts.addUnsupportedUserKey() }
       }
       bytes &+= batch.bytes
-      done += batch.keys.count
+      return batch.keys.count
     }
     problems += conflicts.problems
   }
@@ -205,18 +201,29 @@ package struct ClusterMigration {
   }
 
   private func copyKeys(_ markers: inout [CopyMarker], _ report: Report) async throws -> Int {
-    var count = 0
-    var pinged = ContinuousClock.now
-    try await reader.forEachBatch { batch in
-      report(step("Copying", count))
-      try await keepShardsConnected(&pinged)
-      let copies = try await reader.copies(of: batch.keys, in: batch.database)
+    try await scan("Copying", report) { batch, copies in
+      var count = 0
       let records = try await reader.records(of: copies, in: batch.database)
       for (index, part) in Dictionary(grouping: records, by: { owner(of: $0.key) }) {
         count += try await shards[index].write(part, marker: &markers[index])
       }
+      return count
     }
-    return count
+  }
+
+  /// Scans the source and reports progress. `body` returns the number of keys that it handled in
+  /// its batch, and the result is their sum.
+  private func scan(
+    _ verb: String, _ report: Report, _ body: (KeyReader.Batch, [KeyCopy]) async throws -> Int
+  ) async throws -> Int {
+    var done = 0
+    var pinged = ContinuousClock.now
+    try await reader.forEachBatch { batch in
+      report(step(verb, done))
+      try await keepShardsConnected(&pinged)
+      done += try await body(batch, reader.copies(of: batch.keys, in: batch.database))
+    }
+    return done
   }
 
   private func waitForReplicas(_ report: Report) async throws {
