@@ -8,6 +8,8 @@ enum LockRequest: Equatable {
     var waitMilliseconds: Int64 = 0
     var retries: Int64
     var isConnectionScope = false
+    /// How long the daemon keeps extending the lock.
+    var renewalMilliseconds: Int64 = 0
   }
 
   case acquire(Acquire)
@@ -73,7 +75,10 @@ enum LockRequest: Equatable {
           throw reader.failure("SCOPE must be PROCESS or CONNECTION")
         }
         acquire.isConnectionScope = scope == "CONNECTION"
-      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE")
+      case "RENEW":
+        acquire.renewalMilliseconds = try reader.number(
+          of: option, in: 0...3_600_000, unit: "milliseconds")
+      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE, RENEW")
       }
     }
     return acquire

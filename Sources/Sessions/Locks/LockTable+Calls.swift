@@ -31,13 +31,13 @@ extension LockTable {
     // If Redis was unreachable, the holder keeps the lock.
     case .release(let client?, let token, _):
       if answer != nil, held != token { _ = removeHolder(token, of: client, now, &random) }
-    case .extend(let client, let token, let milliseconds):
+    case .extend(let client?, let token, let milliseconds):
       guard answer?.integer(0) == 1, entries[name]?.holder?.token != token,
         var holder = removeHolder(token, of: client, now, &random)
       else { break }
       holder.expiryMilliseconds = attempt.beganMilliseconds + milliseconds
       record(holder, of: name)
-    case .release(nil, _, _), nil: break
+    case .release(nil, _, _), .extend(nil, _, _), nil: break
     }
   }
 
@@ -86,7 +86,8 @@ extension LockTable {
       if count == 1, entry.holder?.token == token {
         entry.holder?.expiryMilliseconds = attempt.beganMilliseconds + milliseconds
       }
-      return answer(client, .value(.integer(count)))
+      if let client { answer(client, .value(.integer(count))) }
+      return
     case .release(let client, let token, _):
       if entry.holder?.token == token { forgetHolder(&entry) }
       if let client { answer(client, .value(.integer(count))) }
@@ -144,7 +145,10 @@ extension LockTable {
     forgetHolder(&entry)
     heldCounts[waiter.owner, default: 0] += 1
     entry.holder = Holder(
-      token: token, owner: waiter.owner, client: waiter.client, expiryMilliseconds: expiry)
+      token: token, owner: waiter.owner, client: waiter.client, expiryMilliseconds: expiry,
+      renewal: Renewal(
+        ttlMilliseconds: waiter.ttlMilliseconds,
+        untilMilliseconds: now + waiter.renewalMilliseconds, after: now))
     answer(
       waiter.client,
       .fields([.init("token", .bulk(token)), .init("fencing", .integer(number))]))
@@ -201,7 +205,7 @@ extension LockTable {
     }
     entry.pauseMilliseconds = now + configuration.backoffMilliseconds
     switch attempt.task {
-    case .extend(let client, _, _): answer(client, .error(text))
+    case .extend(let client, _, _): if let client { answer(client, .error(text)) }
     case .release(let client, let token, let until):
       if let client { answer(client, .error(text)) }
       let end = max(until, entry.holder.map { $0.token == token ? $0.expiryMilliseconds : 0 } ?? 0)

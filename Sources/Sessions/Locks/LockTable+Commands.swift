@@ -94,7 +94,8 @@ extension LockTable {
       ttlMilliseconds: wanted.ttlMilliseconds, beganMilliseconds: now,
       deadlineMilliseconds: now + wanted.waitMilliseconds,
       isImmediate: wanted.waitMilliseconds == 0 || isStopping,
-      wantsToWait: wanted.waitMilliseconds > 0, attemptsLeft: max(1, wanted.retries))
+      wantsToWait: wanted.waitMilliseconds > 0, attemptsLeft: max(1, wanted.retries),
+      renewalMilliseconds: wanted.renewalMilliseconds)
     entry.isShardDown = isShardDown(wanted.name.key)
     if waiter.isImmediate, !mayGrant(entry) || isHeld(entry, now) {
       return refuse(waiter, entry, now)

@@ -10,6 +10,23 @@ extension LockTable {
     /// This table did not grant the lock, so it may have changed hands unnoticed. Redis is asked as
     /// if another host held it.
     var isExternal = false
+    var renewal: Renewal?
+  }
+
+  /// The schedule on which the daemon extends a lock for a holder that cannot, such as a PHP request.
+  struct Renewal {
+    let ttlMilliseconds: Int64
+    let untilMilliseconds: Int64
+    let dueMilliseconds: Int64
+
+    /// Returns nil if the time has passed.
+    init?(ttlMilliseconds: Int64, untilMilliseconds: Int64, after now: Int64) {
+      self.ttlMilliseconds = ttlMilliseconds
+      self.untilMilliseconds = untilMilliseconds
+      // A third of the TTL leaves time for a second attempt.
+      dueMilliseconds = now + max(100, ttlMilliseconds / 3)
+      guard dueMilliseconds <= untilMilliseconds else { return nil }
+    }
   }
 
   /// A client that has requested a lock.
@@ -26,21 +43,24 @@ extension LockTable {
     /// The client passed `WAIT`, even if a shutdown prevents waiting.
     let wantsToWait: Bool
     var attemptsLeft: Int64
+    var renewalMilliseconds: Int64 = 0
   }
 
   /// An operation that runs before any waiter's attempt.
   enum Task {
-    case extend(LockClient, token: [UInt8], milliseconds: Int64)
+    /// Without a client, it is a renewal.
+    case extend(LockClient?, token: [UInt8], milliseconds: Int64)
     /// Without a client, it releases an abandoned lock, and is retried until that would expire.
     case release(LockClient?, token: [UInt8], untilMilliseconds: Int64)
 
     /// A client's task runs immediately, regardless of any backoff.
     var hasClient: Bool {
       switch self {
-      case .extend: true
-      case .release(let client, _, _): client != nil
+      case .extend(let client, _, _), .release(let client, _, _): client != nil
       }
     }
+
+    var isRenewal: Bool { if case .extend(nil, _, _) = self { true } else { false } }
 
     func frees(_ holder: Holder) -> Bool {
       switch self {
@@ -90,7 +110,7 @@ extension LockTable {
 
     /// The next deadline, if any.
     var dueMilliseconds: Int64? {
-      var due = holder?.expiryMilliseconds ?? .max
+      var due = min(holder?.expiryMilliseconds ?? .max, holder?.renewal?.dueMilliseconds ?? .max)
       for waiter in waiters where !waiter.isImmediate {
         due = min(due, waiter.deadlineMilliseconds)
       }
@@ -117,6 +137,17 @@ extension LockTable {
       for index in waiters.indices where waiters[index].deadlineMilliseconds <= now {
         waiters[index].isImmediate = true
       }
+    }
+
+    mutating func renewIfDue(_ now: Int64) {
+      guard let token = holder?.token, let renewal = holder?.renewal, renewal.dueMilliseconds <= now
+      else { return }
+      let ttl = renewal.ttlMilliseconds
+      holder?.renewal = Renewal(
+        ttlMilliseconds: ttl, untilMilliseconds: renewal.untilMilliseconds, after: now)
+      // Renewals must not pile up behind a call that waits for a master.
+      guard !tasks.contains(where: \.isRenewal) else { return }
+      tasks.append(.extend(nil, token: token, milliseconds: ttl))
     }
 
     var isIdle: Bool { holder == nil && waiters.isEmpty && tasks.isEmpty && attempt == nil }

@@ -101,7 +101,7 @@ public struct LockTable: Sendable {
     }
   }
 
-  /// Times out waiters, and retries the locks whose backoff has ended.
+  /// Times out waiters, renews locks, and retries the locks whose backoff has ended.
   public mutating func expire(
     nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
@@ -110,6 +110,7 @@ public struct LockTable: Sendable {
       if let holder = entry.holder, holder.expiryMilliseconds <= now {
         forgetHolder(&entry)
       }
+      entry.renewIfDue(now)
       if mayGrant(entry) { entry.keepExpiredWaitersUntilAnswered(now) }
       if let waiter = entry.attempt?.waiter, entry.attempt?.isWaiterGone == false,
         !waiter.isImmediate, waiter.deadlineMilliseconds <= now
