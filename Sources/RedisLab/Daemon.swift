@@ -46,10 +46,12 @@ public final class Daemon: Sendable {
 
   /// Starts the daemon with all of a cluster's nodes as seeds, and waits until its socket answers.
   package static func start(
-    for cluster: RedisCluster, arguments: [String] = [], executable: String? = nil
+    for cluster: RedisCluster, arguments: [String] = [], environment: [String: String] = [:],
+    executable: String? = nil
   ) async throws -> Daemon {
     try await start(
-      arguments: ["--cluster", cluster.addressList] + arguments, executable: executable)
+      arguments: ["--cluster", cluster.addressList] + arguments, environment: environment,
+      executable: executable)
   }
 
   /// Starts the daemon with these arguments; `--listen` with a private socket, and `--config`

@@ -22,6 +22,15 @@ public struct PendingDenial: Sendable, Hashable {
     }
   }
 
+  /// A command that must run again once a cluster's half-open slot is repaired.
+  package enum Postponed: Sendable, Hashable {
+    case kill(user: [UInt8], handle: [UInt8])
+    /// It omits `EXCEPT`, whose argument is a credential.
+    case logoutAll(user: [UInt8])
+  }
+
+  /// If set, this value only records the command for a restart, and revokes nothing by itself.
+  package var postponed: Postponed?
   /// The revoked index entries (see ``IndexMember``). Some contain credentials and must stay in
   /// memory; see ``withoutIDs``.
   public var members: [[UInt8]]
@@ -65,7 +74,7 @@ public struct PendingDenial: Sendable, Hashable {
   }
 
   /// Whether a bounded list keeps this in preference to the revocation of a single session.
-  package var hasPriority: Bool { epoch != nil && !carriesOnlyMarker }
+  package var hasPriority: Bool { epoch != nil && !carriesOnlyMarker || postponed != nil }
 
   /// A copy that is safe to write to a file, with handles in place of credentials. A hashed id is
   /// not a credential, but a framework's key ends with its cookie's id.

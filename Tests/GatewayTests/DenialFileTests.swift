@@ -15,6 +15,22 @@ import Testing
   private static let epoch = PendingDenial.Epoch(
     user: Array("a b:c".utf8), former: [], current: [1, 255])
 
+  @Test func keepsPostponedCommands() {
+    defer { unlink(path) }
+    let user = Array("a b:c".utf8)
+    let commands: [PendingDenial.Postponed] = [
+      .kill(user: user, handle: Array("0123456789abcdef01234567".utf8)), .logoutAll(user: user),
+    ]
+    let denials = commands.map { command in
+      var denial = PendingDenial(members: [])
+      denial.postponed = command
+      return denial
+    }
+    let file = DenialFile(path: path)
+    #expect(file.save(denials) == .saved)
+    #expect(file.load() == denials)
+  }
+
   @Test func readsWhatItWrote() {
     defer { unlink(path) }
     var handles = PendingDenial(members: [Self.hash], epoch: Self.epoch)

@@ -8,6 +8,9 @@ import Sessions
 /// entries follow, each either in hex or as `h` plus a handle. A line with handles but no epoch may
 /// identify their user as `h`, 24 zeros and the name in hex. Releases that do not recognize this
 /// token keep it as an unused handle.
+///
+/// A postponed command is a line `kill:USER:HANDLE` or `logoutall:USER`, with hex fields. Earlier
+/// releases skip it as malformed.
 struct DenialFile: Sendable {
   /// The result of writing a list.
   enum Outcome: Sendable, Equatable {
@@ -83,6 +86,10 @@ struct DenialFile: Sendable {
   static func line(
     _ denial: PendingDenial, bytesMax: Int = .max
   ) -> (line: [UInt8], missing: Int) {
+    if let postponed = denial.postponed {
+      let line = Self.line(postponed)
+      return line.count <= bytesMax ? (line, 0) : ([], 1)
+    }
     var line: [UInt8] = []
     if let epoch = denial.epoch {
       let spared = epoch.spared.isEmpty ? [] : [epoch.spared]
@@ -111,12 +118,35 @@ struct DenialFile: Sendable {
     return (isEmpty ? [] : line, words.count - count)
   }
 
+  private static let killMark = Array("kill".utf8)
+  private static let logoutMark = Array("logoutall".utf8)
+
+  private static func line(_ postponed: PendingDenial.Postponed) -> [UInt8] {
+    let fields: [[UInt8]] =
+      switch postponed {
+      case .kill(let user, let handle): [killMark, hex(user), hex(handle)]
+      case .logoutAll(let user): [logoutMark, hex(user)]
+      }
+    return Array(fields.joined(separator: [colon])) + [lineEnd]
+  }
+
+  private static func parsePostponed(_ line: ArraySlice<UInt8>) -> PendingDenial.Postponed? {
+    guard line.starts(with: killMark) || line.starts(with: logoutMark) else { return nil }
+    let fields = line.split(separator: colon)
+    guard fields.count >= 2, let user = bytes(fields[1]) else { return nil }
+    if fields.count == 2, fields[0].elementsEqual(logoutMark) { return .logoutAll(user: user) }
+    guard fields.count == 3, fields[0].elementsEqual(killMark) else { return nil }
+    return bytes(fields[2]).map { .kill(user: user, handle: $0) }
+  }
+
   /// Parses a line, or returns nil if it is malformed. The revocation's delay is not stored,
   /// because it has elapsed, or nearly so, by the time the daemon has restarted.
   static func parse(_ line: ArraySlice<UInt8>) -> PendingDenial? {
     let words = line.split(separator: space)
     guard let first = words.first else { return nil }
     var denial = PendingDenial(members: [])
+    denial.postponed = parsePostponed(line)
+    guard denial.postponed == nil else { return denial }
     if !first.elementsEqual([nothing]) {
       let parts = first.split(separator: colon, omittingEmptySubsequences: false).map(bytes)
       guard 3...4 ~= parts.count, let user = parts[0], let former = parts[1],

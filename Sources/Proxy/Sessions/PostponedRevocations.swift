@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import DequeModule
+import RESP
 import Sessions
 
 /// `SESSION.KILL` and `SESSION.LOGOUTALL` commands that used a half-open slot.
@@ -10,8 +11,12 @@ struct PostponedRevocations {
   struct Command {
     let kind: SessionCommand.Kind
     let frame: [UInt8]
+    /// The entry that preserves the command across a restart.
+    let record: PendingDenial
+    /// The old process left it, so it may run before this one has detected the half-open slots.
+    fileprivate(set) var isRestored = false
     /// The ``repairCount`` when it last began.
-    fileprivate var repairCount: UInt64?
+    fileprivate var repairCount: UInt64
     fileprivate var failureCount = 0
     fileprivate var dueMilliseconds = Int64.min
   }
@@ -22,48 +27,92 @@ struct PostponedRevocations {
   private static let failuresMax = 60
   private static let pauseMilliseconds: Int64 = 5_000
 
-  private var commands: Deque<Command> = []
+  private var awaitingRepair: Deque<Command> = []
+  private var scheduled: Deque<Command> = []
   private var byteCount = 0
   /// How many times a slot has ceased to be half open.
   private var repairCount: UInt64 = 0
+  private var dropped: [PendingDenial] = []
 
   /// Whether any command no longer waits for a repair.
-  var hasWork: Bool { commands.contains { $0.repairCount != repairCount } }
+  var hasWork: Bool { !scheduled.isEmpty }
 
-  func command(_ kind: SessionCommand.Kind, _ frame: UnsafeRawBufferPointer) -> Command {
-    Command(kind: kind, frame: Array(frame), repairCount: repairCount)
+  /// - Parameter arguments: A command that has been parsed successfully.
+  func command(_ kind: SessionCommand.Kind, _ arguments: RequestArguments) -> Command {
+    let user = Array(arguments[1])
+    var record = PendingDenial(members: [])
+    record.postponed =
+      kind == .kill ? .kill(user: user, handle: Array(arguments[2])) : .logoutAll(user: user)
+    return Command(
+      kind: kind, frame: Array(arguments.frame), record: record, repairCount: repairCount)
   }
 
-  mutating func slotRepaired() { repairCount += 1 }
+  /// Schedules a command that the old process saved. Its slot may have been repaired since.
+  mutating func restore(_ record: PendingDenial) {
+    let (kind, arguments): (SessionCommand.Kind, [[UInt8]])
+    switch record.postponed {
+    case .kill(let user, let handle): (kind, arguments) = (.kill, [user, handle])
+    case .logoutAll(let user): (kind, arguments) = (.logoutAll, [user])
+    case nil: return
+    }
+    var frame: [UInt8] = []
+    frame.writeCommand([Array(SessionCommand.of(kind).name.utf8)] + arguments)
+    let command = Command(
+      kind: kind, frame: frame, record: record, isRestored: true, repairCount: repairCount)
+    insert(command, isScheduled: true)
+  }
+
+  mutating func slotRepaired() {
+    repairCount += 1
+    scheduled += awaitingRepair
+    awaitingRepair = []
+  }
 
   /// Keeps a command until the first repair after it began.
   mutating func add(_ command: Command) {
-    commands.append(command)
-    byteCount += command.frame.count
-    while commands.count > Self.countMax || byteCount > Self.bytesMax {
-      byteCount -= commands.removeFirst().frame.count
-    }
+    var command = command
+    command.isRestored = false
+    insert(command, isScheduled: command.repairCount != repairCount)
   }
 
-  /// Schedules another attempt after an error, such as a timeout during the repair.
-  mutating func retry(_ failed: Command, at now: Int64) {
-    guard failed.failureCount < Self.failuresMax else { return }
-    var command = failed
-    command.repairCount = nil
-    command.failureCount += 1
+  /// Schedules another attempt, as after a timeout during the repair.
+  ///
+  /// - Parameter countsAsFailure: The attempt revoked sessions. Each further one would also revoke
+  ///   the user's new sessions, so their number is limited.
+  mutating func retry(_ command: Command, countsAsFailure: Bool, at now: Int64) {
+    guard command.failureCount < Self.failuresMax else { return drop(command) }
+    var command = command
+    command.isRestored = false
+    if countsAsFailure { command.failureCount += 1 }
     command.dueMilliseconds = now + Self.pauseMilliseconds
-    add(command)
+    insert(command, isScheduled: true)
+  }
+
+  /// Ends a command that was taken and will not run again.
+  mutating func drop(_ command: Command) { dropped.append(command.record) }
+
+  /// Returns the records that the host no longer needs to save.
+  mutating func takeDropped() -> [PendingDenial] {
+    defer { dropped = [] }
+    return dropped
   }
 
   mutating func takeDue(at now: Int64) -> Command? {
-    guard
-      let index = commands.firstIndex(where: {
-        $0.repairCount != repairCount && $0.dueMilliseconds <= now
-      })
-    else { return nil }
-    var command = commands.remove(at: index)
+    guard let index = scheduled.firstIndex(where: { $0.dueMilliseconds <= now }) else { return nil }
+    var command = scheduled.remove(at: index)
     byteCount -= command.frame.count
     command.repairCount = repairCount
     return command
+  }
+
+  private mutating func insert(_ command: Command, isScheduled: Bool) {
+    if isScheduled { scheduled.append(command) } else { awaitingRepair.append(command) }
+    byteCount += command.frame.count
+    while awaitingRepair.count + scheduled.count > Self.countMax || byteCount > Self.bytesMax,
+      let oldest = scheduled.popFirst() ?? awaitingRepair.popFirst()
+    {
+      byteCount -= oldest.frame.count
+      drop(oldest)
+    }
   }
 }

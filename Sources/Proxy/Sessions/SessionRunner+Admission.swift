@@ -103,7 +103,7 @@ extension SessionRunner {
     begin(
       client, operation, step, .client(isSilent: context.consumeReplyMode(client)), scope,
       keeping: keptBytes, on: link,
-      revocation: isSearch ? backlog.postponedRevocations.command(kind, arguments.frame) : nil)
+      revocation: isSearch ? backlog.postponedRevocations.command(kind, arguments) : nil)
     return .done
   }
 

@@ -36,20 +36,35 @@ extension SessionRunner {
     backlog.postponedRevocations.slotRepaired()
   }
 
-  /// Keeps a revocation that has ended, if it may have missed keys in a half-open slot.
-  func finishRevocation(_ run: SessionRun, _ answer: SessionReply) {
+  /// Keeps a revocation that has ended, if it may have missed keys in a half-open slot. Returns its
+  /// record if the host has to save it.
+  func finishRevocation(_ run: SessionRun, _ answer: SessionReply) -> PendingDenial? {
     // A run whose reply waits for the state file finishes twice.
-    guard let command = run.revocation.take() else { return }
-    var isRepetition = false
-    if case .cleanup = run.purpose, let operation = run.operation {
-      isRepetition = true
-      learn(from: operation, answer, isApplied: run.isAppliedOnShards)
-    }
-    if case .error = answer {
+    guard let command = run.revocation.take() else { return nil }
+    defer { forgetDroppedRevocations() }
+    let hasFailed = if case .error = answer { true } else { false }
+    guard case .cleanup = run.purpose, let operation = run.operation else {
       // A client that gets an error repeats the command itself.
-      if isRepetition { backlog.postponedRevocations.retry(command, at: now) }
-    } else if run.usedHalfOpenSlot {
+      guard run.usedHalfOpenSlot, !hasFailed else { return nil }
       backlog.postponedRevocations.add(command)
+      context.outbox.append(.deny(command.record))
+      return command.record
+    }
+    learn(from: operation, answer, isApplied: run.isAppliedOnShards)
+    if run.usedHalfOpenSlot, !hasFailed {
+      backlog.postponedRevocations.add(command)
+    } else if hasFailed || command.isRestored {
+      let hasRevoked = !operation.pendingDenials.isEmpty
+      backlog.postponedRevocations.retry(command, countsAsFailure: hasRevoked, at: now)
+    } else {
+      backlog.postponedRevocations.drop(command)
+    }
+    return nil
+  }
+
+  private func forgetDroppedRevocations() {
+    for record in backlog.postponedRevocations.takeDropped() {
+      context.outbox.append(.allow(record))
     }
   }
 
@@ -58,7 +73,10 @@ extension SessionRunner {
       SessionOperation.parse(
         .of(command.kind), $0, backlog.context, clientDatabase: 0, random: &context.host.random)
     }
-    guard case .operation(var operation) = parsed else { return }
+    guard case .operation(var operation) = parsed else {
+      backlog.postponedRevocations.drop(command)
+      return forgetDroppedRevocations()
+    }
     let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
     begin(client, operation, step, .cleanup, revocation: command)
   }

@@ -229,14 +229,14 @@ final class SessionRunner: WorkerComponent {
   }
 
   func finishRun(_ client: Client, _ position: UInt64, _ run: SessionRun, _ answer: SessionReply) {
-    if clusterCalls != nil { finishRevocation(run, answer) }
+    let postponed = run.revocation == nil ? nil : finishRevocation(run, answer)
     // Moved out, because each access in place would copy it.
     if case .client = run.purpose, let operation = run.operation.take() {
       let isApplied =
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
-      if context.host.acknowledgesDenials, let denial = operation.pendingDenials.last {
+      if context.host.acknowledgesDenials, let denial = operation.pendingDenials.last ?? postponed {
         run.unsaved = (denial, answer)
         run.wait = .time(now + Self.saveTimeoutMilliseconds)
         return backlog.wait(client, position)
@@ -360,7 +360,9 @@ final class SessionRunner: WorkerComponent {
 
   func enforce(_ denial: PendingDenial, isOwner: Bool) {
     backlog.deny(denial, at: now)
-    if isOwner { ensureReplicated(denial) }
+    guard isOwner else { return }
+    ensureReplicated(denial)
+    backlog.postponedRevocations.restore(denial)
   }
 
   func stopEnforcing(_ denial: PendingDenial) { backlog.allow(denial) }

@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @Suite("Cluster operations that overlap with failovers or with each other", .faultTest)
 struct ClusterOverlapTests {
-  @Test("Logouts in a half-open slot take effect after its repair")
-  func halfOpenSlot() async throws {
+  enum Restart: CaseIterable { case never, beforeRepair, duringRepair }
+
+  @Test("Logouts in a half-open slot take effect after its repair", arguments: Restart.allCases)
+  func halfOpenSlot(restart: Restart) async throws {
     let arguments = setting("sessions.idStorage=plain", "sessions.confirmationMilliseconds=300")
-    try await ClusterRig.with(arguments: arguments) { rig in
+    let environment = ["STATE_DIRECTORY": try TestFolder().path]
+    try await ClusterRig.with(arguments: arguments, environment: environment) { rig in
       let (app, source, target) = (try await rig.connect(), rig.shards[0], rig.shards[2].master)
       // Ann's session, Bob's attached key and Eve's index and epoch are hidden.
       let (ann, bob) = (try rig.shards[1].name("ann"), try rig.shards[1].name("bob"))
@@ -46,11 +50,14 @@ struct ClusterOverlapTests {
       for logout in ["KILL \(ann) \(handle)", "LOGOUTALL \(bob)", "LOGOUTALL \(eve)"] {
         #expect(try await app.elements("SESSION.\(logout)").last?.text == "pending", "\(logout)")
       }
+      if restart != .never { await rig.daemon.kill() }
+      if restart == .beforeRepair { try await rig.daemon.restart(isGraceful: false) }
       // A node that is importing a slot does not learn of its owner's failover.
       for slot in slots {
         try await target.query(["CLUSTER", "SETSLOT", "\(slot)", "NODE", owner])
       }
       try await rig.cluster.openSlots(slots, to: target).finish(isReplacing: true)
+      if restart == .duringRepair { try await rig.daemon.restart(isGraceful: false) }
       try await rig.withAnotherDaemon(arguments: arguments) { other in
         let app = try await other.connect()
         for read in ["SESSION.GET \(annsID)", "GET \(cookie)", "SESSION.GET \(evesID)"] {

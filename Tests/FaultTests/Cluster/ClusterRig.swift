@@ -67,10 +67,13 @@ struct ClusterRig: Sendable {
 
   static func with(
     _ options: RedisCluster.Options = .slowToFailOver, arguments: [String] = [],
+    environment: [String: String] = [:],
     _ body: @Sendable (ClusterRig) async throws -> Void
   ) async throws {
     try await RedisCluster.with(options) { cluster in
-      try await with(cluster, shards: await cluster.shards(), arguments: arguments, body)
+      try await with(
+        cluster, shards: await cluster.shards(), arguments: arguments, environment: environment,
+        body)
     }
   }
 
@@ -93,9 +96,12 @@ struct ClusterRig: Sendable {
 
   private static func with(
     _ cluster: RedisCluster, shards: [RedisCluster.Shard], arguments: [String],
+    environment: [String: String] = [:],
     _ body: @Sendable (ClusterRig) async throws -> Void
   ) async throws {
-    try await withDaemon(await Daemon.start(for: cluster, arguments: arguments)) { daemon in
+    let daemon = try await Daemon.start(
+      for: cluster, arguments: arguments, environment: environment)
+    try await withDaemon(daemon) { daemon in
       try await body(
         ClusterRig(cluster: cluster, daemon: daemon, arguments: arguments, shards: shards))
     }
