@@ -79,19 +79,22 @@ public final class SessionCommand: Sendable {
   /// All session commands, in the order of `SESSION.HELP`.
   public static let all = [
     SessionCommand(
-      .create, "data [ID id] [LOGIN] " + createOptions, 2...21, writes: true,
+      .create, "data [ID id] [LOGIN] [IFNOTREVOKED] " + createOptions, 2...22, writes: true,
       "Creates a session. Returns its id, its version, the handles of evicted sessions and "
         + "its own handle. ID supplies an unguessable id of 16 to 256 printable ASCII "
-        + "characters. LOGIN counts a login of USER. LIMIT caps the user's sessions. Errors: "
-        + "SESSIONLIMIT, IDTAKEN, TOOBIG."),
+        + "characters. LOGIN counts a login of USER. LIMIT caps the user's sessions. "
+        + "IFNOTREVOKED adopts a session of another store: for 30 days, it refuses a second use "
+        + "of ID, and a USER for whom SESSION.LOGOUTALL ran. Errors: SESSIONLIMIT, IDTAKEN, "
+        + "NOSESSION, TOOBIG."),
     SessionCommand(
-      .get, "id [IP addr] [NOTOUCH] [SLIDE s] [FULL] [REASON]", 2...9, writes: true,
+      .get, "id [IP addr|ANYIP] [NOTOUCH] [SLIDE s] [FULL] [REASON]", 2...9, writes: true,
       "Returns the data, version, user, TTL in ms and, if the session was regenerated, its "
         + "new id. Returns nil if there is no session, or NOSESSION and the cause with REASON. "
         + "Extends the idle timeout unless NOTOUCH is given; SLIDE forces that if the last "
         + "extension is at least s seconds old. FULL adds created, seen, absolute and "
         + "authenticated (Unix times in ms), ip, meta and handle. If a REPORT binding does not "
-        + "match, the reply ends with mismatch = 1. Errors: BINDMISMATCH."),
+        + "match, the reply ends with mismatch = 1. ANYIP skips the binding check. Errors: "
+        + "BINDMISMATCH."),
     SessionCommand(
       .set, "id data [VERSION v] [MERGE base] [TOKEN t] [KEEPTTL]", 3...10, writes: true,
       "Replaces the data of a live session and returns its version. VERSION requires that "
@@ -168,8 +171,10 @@ public final class SessionCommand: Sendable {
         + "daemon. FOR limits the run time, and CURSOR resumes a scan. Cursor 0 means that the "
         + "scan is complete. After a failover, start again without CURSOR."),
     SessionCommand(
-      .lock, "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION]", 2...10, writes: true,
-      "Locks a session. Returns a token and a fencing number. Errors: LOCKBUSY, NOMASTER."),
+      .lock, "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION] [RENEW ms]", 2...12,
+      writes: true,
+      "Locks a session. Returns a token and a fencing number. RENEW keeps extending the lock for "
+        + "up to that time, while its owner holds it. Errors: LOCKBUSY, NOMASTER."),
     SessionCommand(
       .extend, "id token ms", 4...4, writes: true,
       "Sets the TTL of a lock. Returns 1, or 0 if the token does not hold the lock."),

@@ -10,6 +10,7 @@ public final class SessionContext: Sendable {
   let erased: [UInt8]
   let tombstone: [UInt8]
   let pendingEpochs: PendingEpochs
+  let events: RevocationEvents
 
   /// Creates the context for a configuration.
   public convenience init(_ configuration: SessionConfiguration) {
@@ -21,6 +22,7 @@ public final class SessionContext: Sendable {
     self.pendingEpochs = pendingEpochs
     self.configuration = configuration
     keys = SessionKeys(prefix: configuration.prefix, isCluster: configuration.isCluster)
+    events = RevocationEvents(configuration)
     slidingPercent = bytes(configuration.slidingPercent)
     perUserMax = bytes(configuration.perUserMax)
     erased = bytes(configuration.erasedMilliseconds)

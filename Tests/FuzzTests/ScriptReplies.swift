@@ -39,7 +39,7 @@ enum ScriptReplies {
       LayoutScript.command, LayoutScript.move, LockScript.change, LockScript.extend,
       LockScript.release, LegacyScript.scan, LegacyScript.mirror, LegacyScript.lockExpiry,
       SessionScript.current, RegenerationScript.claim, RegenerationScript.release,
-      UserScript.markAgain, KeyScript.stringLifetime,
+      UserScript.markAgain, KeyScript.stringLifetime, RevocationScript.announce,
     ].flatMap { [$0, $0.inTransition] }.compactMap { $0 }.map { ($0.digest, $0) })
 
   /// As the scripts are loaded, so they are named.

@@ -95,6 +95,7 @@ struct AccessControl: WorkerComponent {
         return nil
       }
     case .pinned(.transaction), .pinnedOnly: return nil
+    case .pinned(.subscription) where OwnChannel.subscribesToRevocations(arguments): return .session
     case .pass, .pinned, .refused, .forbidden:
       // A command that the settings had to allow is dangerous even if it writes no keys.
       if case .refused = facts.route { return .write }

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 import RESP
+import Sessions
 
 /// A channel that apps must not publish on. Sentinels trust the messages on their channel, so a
 /// forged one could redirect every sentinel and host to any address.
 enum OwnChannel: CaseIterable {
   case sentinels
   case gaps
+  case revocations
 
   private var name: StaticString {
     switch self {
     case .sentinels: "__sentinel__:hello"
     case .gaps: "__holdfast__:gap"
+    case .revocations: RevocationEvents.channel
     }
   }
 
@@ -20,7 +23,8 @@ enum OwnChannel: CaseIterable {
     switch self {
     case .sentinels:
       .forbidden(reason: "this channel is reserved for Sentinel; use another channel")
-    case .gaps: .forbidden(reason: "this channel is reserved for Holdfast; use another channel")
+    case .gaps, .revocations:
+      .forbidden(reason: "this channel is reserved for Holdfast; use another channel")
     }
   }
 
@@ -31,11 +35,22 @@ enum OwnChannel: CaseIterable {
       .forbidden(reason: "scripts must not use __sentinel__:hello, which is reserved for Sentinel")
     case .gaps:
       .forbidden(reason: "scripts must not use __holdfast__:gap, which is reserved for Holdfast")
+    case .revocations:
+      .forbidden(
+        reason: "scripts must not use __holdfast__:revocations, which is reserved for Holdfast")
     }
   }
 
   static func named(by bytes: UnsafeRawBufferPointer) -> OwnChannel? {
     allCases.first { bytes.isExactly($0.name) }
+  }
+
+  /// Whether a command subscribes to revocation events, and at most to gaps besides.
+  static func subscribesToRevocations(_ arguments: RequestArguments) -> Bool {
+    guard arguments.matches(0, "SUBSCRIBE") else { return false }
+    let channels: [OwnChannel?] = (1..<arguments.count).map { named(by: arguments[$0]) }
+    return channels.contains(.revocations)
+      && channels.allSatisfy { $0 == .revocations || $0 == .gaps }
   }
 
   /// Returns the channel that a script's body contains, or that equals one of its keys or

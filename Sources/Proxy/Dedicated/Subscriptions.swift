@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import Sessions
 
 /// What a client is subscribed to, as far as Redis has confirmed it.
 struct Subscriptions {
@@ -28,6 +29,10 @@ struct Subscriptions {
 
   /// The channel on which the daemon reports that messages may have been missed.
   static let gapChannel = Array("__holdfast__:gap".utf8)
+
+  var wantsRevocations: Bool { channels.contains(Self.revocationChannel) }
+
+  private static let revocationChannel = Array(RevocationEvents.channel.description.utf8)
 
   /// The channels and patterns, without shard channels.
   var names: Set<SubscriptionName> {

@@ -18,16 +18,20 @@ extension SessionContext {
       case "ID": id = try reader.givenID()
       case "LOGIN" where !isImport: isLogin = true
       case "DATA" where isImport: replacement = try reader.value(of: option)
-      case "IFNOTREVOKED" where isImport: checksLogouts = true
+      case "IFNOTREVOKED": checksLogouts = true
       default:
         guard try options.read(option, &reader, configuration) else {
           throw reader.unknown(
-            LoginOptions.names + (isImport ? ", ID, DATA, IFNOTREVOKED" : ", ID, LOGIN"))
+            LoginOptions.names
+              + (isImport ? ", ID, DATA, IFNOTREVOKED" : ", ID, LOGIN, IFNOTREVOKED"))
         }
       }
     }
     try options.validate(reader)
     guard !isLogin || !options.user.isEmpty else { throw reader.failure("LOGIN requires USER") }
+    guard isImport || !checksLogouts || id != nil else {
+      throw reader.failure("IFNOTREVOKED requires ID")
+    }
     if let replacement, let tooBig = tooBig(replacement) { throw tooBig }
     let target = SessionTarget(id ?? SessionID(random: &random), configuration.idStorage)
     // Compressing large data here would stall the worker's other clients.
@@ -37,14 +41,12 @@ extension SessionContext {
     }
     let source: SessionCreate.Source =
       isImport
-      ? .key(
-        IndexEntry(member: try attachable(first, reader)), replacement: stored,
-        checksLogouts: checksLogouts)
+      ? .key(IndexEntry(member: try attachable(first, reader)), replacement: stored)
       : .data(reader.stored(first, of: target.stored, configuration))
     let needsNonce = !options.user.isEmpty || id != nil
     return SessionCreate(
       self, target, source, options, nonce: needsNonce ? nonce(&random) : [], isGiven: id != nil,
-      isLogin: isLogin)
+      isLogin: isLogin, checksLogouts: checksLogouts)
   }
 }
 
@@ -54,9 +56,8 @@ struct SessionCreate: Procedure {
   /// Where the data comes from.
   enum Source {
     case data(StoredData)
-    /// A framework's session key, which is deleted. `replacement` is stored instead of its value,
-    /// and `checksLogouts` is the option `IFNOTREVOKED`.
-    case key(IndexEntry, replacement: StoredData?, checksLogouts: Bool)
+    /// A framework's session key, which is deleted. `replacement` is stored instead of its value.
+    case key(IndexEntry, replacement: StoredData?)
   }
 
   /// Redis computes a shorter lifetime itself, because a call may be retried for minutes.
@@ -70,7 +71,8 @@ struct SessionCreate: Procedure {
   let isLogin: Bool
   private let imported: IndexEntry?
   private var replacement: StoredData?
-  private var checksLogouts = false
+  /// The option `IFNOTREVOKED`.
+  private let checksLogouts: Bool
   private var data: StoredData?
   private var idleMilliseconds: Int64
   private var lifeMilliseconds: Int64
@@ -84,7 +86,7 @@ struct SessionCreate: Procedure {
 
   init(
     _ context: SessionContext, _ new: SessionTarget, _ source: Source, _ options: LoginOptions,
-    nonce: [UInt8], isGiven: Bool, isLogin: Bool
+    nonce: [UInt8], isGiven: Bool, isLogin: Bool, checksLogouts: Bool
   ) {
     flow = Flow(context)
     self.new = new
@@ -92,11 +94,12 @@ struct SessionCreate: Procedure {
     self.nonce = nonce
     self.isGiven = isGiven
     self.isLogin = isLogin
+    self.checksLogouts = checksLogouts
     switch source {
     case .data(let stored): (data, imported) = (stored, nil)
-    case .key(let entry, let replacement, let checksLogouts):
+    case .key(let entry, let replacement):
       (data, imported) = (nil, entry)
-      (self.replacement, self.checksLogouts) = (replacement, checksLogouts)
+      self.replacement = replacement
     }
     idleMilliseconds = (options.idleSeconds ?? context.configuration.idleSeconds) * 1000
     lifeMilliseconds = (options.absoluteSeconds ?? context.configuration.absoluteSeconds) * 1000
@@ -171,8 +174,10 @@ struct SessionCreate: Procedure {
 
   private mutating func create(_ data: StoredData) -> SessionStep {
     let sent = flow.nowMilliseconds
+    // Unlike an imported key, a signed cookie cannot be deleted, and could be presented again.
+    let marker = checksLogouts && imported == nil ? [keys.adoptionMarker(new.stored)] : []
     let call = RedisCall(
-      SessionScript.create, [keys.session(new.stored)],
+      SessionScript.create, [keys.session(new.stored)] + marker,
       flow.epochs.arguments + [
         bytes(idleMilliseconds), bytes(lifeMilliseconds), isGiven ? nonce : [], options.user,
       ] + content(data), options.user.isEmpty ? .write : .background)
@@ -285,7 +290,9 @@ struct SessionCreate: Procedure {
   }
 
   private mutating func refuseRevoked() -> SessionStep {
-    guard let imported, let (database, key) = imported.attached else { return .unexpected }
+    guard let imported, let (database, key) = imported.attached else {
+      return .reply(EndReason.logout.reply)
+    }
     // If an attempt on a previous master created the session, the logout has revoked it.
     (isMade, mayHaveDeletedKey) = (false, false)
     return send(context.marking([imported])) { work, _ in

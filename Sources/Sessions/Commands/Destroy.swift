@@ -30,7 +30,8 @@ struct SessionDestroy: Procedure {
   var target: SessionTarget? { count == 0 ? followed : nil }
 
   mutating func begin() -> SessionStep {
-    let (key, arguments) = (keys.session(followed.stored), [nonce, context.tombstone])
+    let key = keys.session(followed.stored)
+    let arguments = [nonce, context.tombstone, context.events.session(followed.member, .destroyed)]
     return runWithEpochs {
       RedisCall(SessionScript.destroy, [key], $0.arguments + arguments)
     } then: {

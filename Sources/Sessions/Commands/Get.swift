@@ -8,17 +8,21 @@ extension SessionContext {
     while let option = try reader.option() {
       switch option {
       case "IP": options.address = try reader.address()
+      case "ANYIP": options.ignoresBinding = true
       case "NOTOUCH": options.slides = false
       case "FULL": options.isFull = true
       case "REASON": options.wantsReason = true
       case "SLIDE":
         options.intervalMilliseconds =
           try reader.number(of: option, in: 0...ArgumentReader.secondsMax, unit: "seconds") * 1000
-      default: throw reader.unknown("IP, NOTOUCH, FULL, REASON, SLIDE")
+      default: throw reader.unknown("IP, ANYIP, NOTOUCH, FULL, REASON, SLIDE")
       }
     }
     guard options.slides || options.intervalMilliseconds == nil else {
       throw reader.failure("SLIDE and NOTOUCH cannot be combined")
+    }
+    guard options.address == nil || !options.ignoresBinding else {
+      throw reader.failure("IP and ANYIP cannot be combined")
     }
     guard let target else { return ImmediateReply(reply: options.missing(.unknown)) }
     return SessionGet(target, self, options)
@@ -30,13 +34,16 @@ extension SessionContext {
 struct SessionGet: Procedure {
   struct Options {
     var address: Address?
+    var ignoresBinding = false
     var slides = true
     /// The `SLIDE` option: the expiry slides once the last slide is this old.
     var intervalMilliseconds: Int64?
     var isFull = false
     var wantsReason = false
 
-    func missing(_ end: EndReason) -> SessionReply { wantsReason ? end.reply : .value(.null) }
+    func missing(_ end: EndReason, ageMilliseconds: Int64? = nil) -> SessionReply {
+      wantsReason ? end.reply(ageMilliseconds: ageMilliseconds) : .value(.null)
+    }
   }
 
   private enum Stage {
@@ -162,7 +169,7 @@ struct SessionGet: Procedure {
     runWithEpochs { [context, options, isSliding, stored = followed.stored] epochs in
       context.reading(
         options.isFull || options.wantsReason ? .full : .data, of: stored, epochs,
-        from: options.address, isSliding: isSliding,
+        from: options.address, ignoresBinding: options.ignoresBinding, isSliding: isSliding,
         intervalMilliseconds: options.intervalMilliseconds)
     } then: {
       $0.scriptAnswered($1)
@@ -175,7 +182,9 @@ struct SessionGet: Procedure {
     switch answer.word {
     case .ok:
       return reply(found(answer), after: upkeep(of: followed, after: answer, isFenced: isFenced))
-    case .none: return .reply(options.missing(answer[0].text.flatMap(EndReason.init) ?? .unknown))
+    case .none:
+      let reason = answer[0].text.flatMap(EndReason.init) ?? .unknown
+      return .reply(options.missing(reason, ageMilliseconds: answer.integer(1)))
     case .moved:
       if !isDenied, followed.follow(answer) { return begin() }
       return followed.limitError ?? .reply(options.missing(.regenerated))

@@ -109,7 +109,10 @@ struct UserLogout: Procedure {
         index, keys.epoch(ofUser: user), keys.once(nonce, beside: index),
         keys.logoutMarker(ofUser: user),
       ],
-      [epoch, expected, context.tombstone, except?.member ?? []])
+      [
+        epoch, expected, context.tombstone, except?.member ?? [],
+        context.events.user(user, sparing: except?.member ?? spared),
+      ])
     return run(call) { $1.word == .ok ? $0.changedEpoch($1) : $0.tryAgain() }
   }
 

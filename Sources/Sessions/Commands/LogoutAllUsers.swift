@@ -128,16 +128,23 @@ struct EverybodyLogout: ScanningProcedure {
     }
   }
 
+  /// The event waits too, because a subscriber may react to it by reading its sessions.
   private mutating func scanAfterEpochSpreads() -> SessionStep {
-    pause(milliseconds: Self.waitMilliseconds) { work in
-      work.scan = Self.scan(work.context)
-      guard work.keys.isCluster else { return work.beginScan() }
-      return work.readPlacement { work, found in
-        work.placement = found
-        // Every scan deletes newly attached keys too, so a retry waits until one can be complete.
-        if found == nil, work.retried != nil { return .contended }
-        return work.beginScan()
-      }
+    let announcing = RedisCall(
+      RevocationScript.announce, [keys.globalEpoch], [context.events.allUsers], .background)
+    return pause(milliseconds: Self.waitMilliseconds) { work in
+      work.send([announcing]) { work, _ in work.scanFromStart() }
+    }
+  }
+
+  private mutating func scanFromStart() -> SessionStep {
+    scan = Self.scan(context)
+    guard keys.isCluster else { return beginScan() }
+    return readPlacement { work, found in
+      work.placement = found
+      // Every scan deletes newly attached keys too, so a retry waits until one can be complete.
+      if found == nil, work.retried != nil { return .contended }
+      return work.beginScan()
     }
   }
 

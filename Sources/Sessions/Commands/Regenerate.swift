@@ -247,6 +247,7 @@ struct SessionRegenerate: Procedure {
         request.nonce, copy.stamp, bytes(copy.lockEndsMilliseconds), sealed,
         bytes(copy.graceMilliseconds), context.tombstone, keys.legacyLock(new.stored),
         copy.keptUser == nil ? [] : new.member,
+        context.events.session(followed.member, .regenerated),
       ])
     return run(call) { work, answer in
       work.hasWon = answer.word == .ok

@@ -25,7 +25,8 @@ enum KeyScript {
       return {'OK'}
       """)
 
-  /// Deletes a framework's session, and returns whether it existed.
+  /// Deletes a framework's session, and returns whether it existed. `ARGV[2]` is an optional
+  /// event.
   static let erase = Script(
     "erase",
     """
@@ -34,7 +35,9 @@ enum KeyScript {
       if failure and failure:find('out of range') then return {'OK', 0} end
       if failure then return redis.error_reply(failure) end
     end
-    return {'OK', redis.call('DEL', KEYS[1])}
+    local count = redis.call('DEL', KEYS[1])
+    \(Fragment.announce("ARGV[2]"))
+    return {'OK', count}
     """)
 
   /// Returns a framework's session and its TTL, if it has at most `ARGV[2]` bytes.

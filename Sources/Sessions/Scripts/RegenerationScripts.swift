@@ -99,21 +99,23 @@ enum RegenerationScript {
   /// keeps its nonce. The old lock redirects to the new one for as long as it may be used.
   ///
   /// `ARGV`: the nonce, the stamp, the copied lock's expiry, the sealed successor, the grace
-  /// period, the tombstone's TTL, the new lock, and the new index entry if the user stays the same.
+  /// period, the tombstone's TTL, the new lock, the new index entry if the user stays the same,
+  /// and the event.
   static let commit = Script(
     movable: "commit",
     Fragment.clock + Fragment.tombstone + stamp + """
-      local nonce, expected, lockEnds, sealed, grace, tomb, newLock, entry = unpack(ARGV)
+      local nonce, expected, lockEnds, sealed, grace, tomb, newLock, entry, event = unpack(ARGV)
       if call('HGET', key, 'nonce') == nonce then return {'OK'} end
       local left = call('PTTL', KEYS[2])
       -- Two looks at the same lock may be a millisecond apart.
       if stamp() ~= expected or left > 0 and now + left > lockEnds + 2 then return {'CONFLICT'} end
       bury('regenerated', int(math.max(tomb, grace)), nonce)
       if entry ~= '' then call('HSET', key, 'next', entry) end
-      call('HSET', key, 'grace', grace)
+      call('HSET', key, 'grace', grace, 'replaced', int(now))
       if grace ~= '0' then call('HSET', key, 'sealed', sealed, 'until', int(now + grace)) end
       call('SET', KEYS[2], string.format('moved-until:%.0f:', now + grace) .. newLock,
         'PX', int(math.max(left, grace, tomb)))
+      \(Fragment.announce("event"))
       return {'OK'}
       """)
 }

@@ -13,6 +13,9 @@ enum RevocationScript {
       return {'OK'}
       """)
 
+  /// Publishes the event `ARGV[1]` on the shard that has `KEYS[1]`.
+  static let announce = Script("announce", Fragment.announce("ARGV[1]") + " return {'OK'}")
+
   /// Increments a counter that expires after `ARGV[1]` ms, and returns it.
   static let count = Script(
     "count",

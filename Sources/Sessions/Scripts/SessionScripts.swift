@@ -11,6 +11,8 @@ enum SessionScript {
   /// `ARGV`: the epochs, the idle timeout, the absolute lifetime, the nonce of a given id, the
   /// user, the data, then other fields and values. Returns the creation time, the deadline and the
   /// current time.
+  ///
+  /// The optional marker `KEYS[2]` keeps the id from being used again after the session has ended.
   static let create = Script(
     movable: "create",
     Fragment.clock + """
@@ -22,6 +24,10 @@ enum SessionScript {
         if not was[3] then return {'OK'} end
         made, life = tonumber(was[2]), was[3] - was[2]
       else
+        if KEYS[2] then
+          if call('EXISTS', KEYS[2]) == 1 then return {'TAKEN'} end
+          call('SET', KEYS[2], '', 'PX', '\(SessionKeys.markerMilliseconds)')
+        end
         -- A host may know an ended session of the same id: see the script `write`.
         call('HSET', key, 'version', nonce ~= '' and '001' or 1, 'idle', idle, 'absolute',
           int(now + life), 'created', int(now), 'seen', int(now), 'data', unpack(ARGV, 7))
@@ -49,15 +55,24 @@ enum SessionScript {
   /// Deletes a session that no client knows, and its lock.
   static let discard = Script(movable: "discard", "redis.call('DEL', unpack(KEYS)) return {'OK'}")
 
+  static let anyAddress = "*"
+
   /// Checks the binding, and then reads and slides a session. `ARGV`: the address in hex, whether
   /// the expiry may slide, the sliding percentage, the address as text, and the extent: `ttl`,
-  /// `data` or `full`. An optional last argument is the interval of `SLIDE` in ms.
+  /// `data` or `full`. An optional last argument is the interval of `SLIDE` in ms. The address
+  /// ``anyAddress`` matches every binding. For a regenerated id, it also returns the change's age.
   static let get = Script(
     movable: "get",
-    Fragment.load + Fragment.touch + Fragment.bound + Fragment.requireLive + """
+    Fragment.load + Fragment.touch + Fragment.bound + """
+      local s, refusal = load(call)
+      if refusal then
+        local replaced = s.gone == 'regenerated' and number(call('HGET', key, 'replaced'))
+        if replaced and refusal[1] == 'NONE' then refusal[3] = math.abs(now - replaced) end
+        return refusal
+      end
       local address, slides, percent, ip, wanted, interval = unpack(ARGV, 3)
       if interval and now - s.seen >= tonumber(interval) then percent = 0 end
-      local fits = bound(s, address) and 1 or 0
+      local fits = (address == '\(anyAddress)' or bound(s, address)) and 1 or 0
       if fits == 0 and s.mode == 'ENFORCE' then return {'MISMATCH'} end
       local ttl = slides == '1' and touch(s, tonumber(percent), ip, wanted ~= 'ttl')
         or call('PTTL', key)
@@ -207,12 +222,16 @@ enum SessionScript {
           slid}
         """)
 
-  /// Returns `OK` if this nonce revoked a live session. `ARGV`: the nonce, and the tombstone's TTL.
+  /// Returns `OK` if this nonce revoked a live session. `ARGV`: the nonce, the tombstone's TTL and
+  /// the event.
   static let destroy = Script(
     movable: "destroy",
     Fragment.load + Fragment.tombstone + """
       local s, refusal = load(call)
-      if not refusal then bury('destroyed', ARGV[4], ARGV[3]) end
+      if not refusal then
+        bury('destroyed', ARGV[4], ARGV[3])
+        \(Fragment.announce("ARGV[5]"))
+      end
       return call('HGET', key, 'nonce') == ARGV[3] and {'OK'} or refusal
       """)
 
@@ -247,17 +266,18 @@ enum SessionScript {
       """)
 
   /// Replaces a session with a tombstone, even if an epoch has already revoked it. `ARGV`: its user
-  /// (empty for any), the reason, the tombstone's TTL, the nonce, and an epoch whose sessions are
-  /// spared. Returns `lived`, `spared`, or the reason why it had already ended.
+  /// (empty for any), the reason, the tombstone's TTL, the nonce, an epoch whose sessions are
+  /// spared, and the event. Returns `lived`, `spared`, or the reason why it had already ended.
   static let end = Script(
     movable: "end",
     Fragment.load + Fragment.tombstone + """
-      local user, why, tomb, nonce, spared = unpack(ARGV, 3)
+      local user, why, tomb, nonce, spared, event = unpack(ARGV, 3)
       local s, refusal = load(redis.pcall)
       if s.gone then return {'OK', call('HGET', key, 'nonce') == nonce and 'lived' or s.gone} end
       if not s.absolute or user ~= '' and s.user ~= user then return {'OK', 'unknown'} end
       if spared ~= '' and (s.epoch == spared or s.coming == spared) then return {'OK', 'spared'} end
       bury(why, tomb, refusal and '' or nonce)
+      \(Fragment.announce("event"))
       return {'OK', refusal and why or 'lived'}
       """)
 

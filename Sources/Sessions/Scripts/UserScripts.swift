@@ -125,12 +125,13 @@ enum UserScript {
     """)
 
   /// Writes the logout marker, which `SESSION.IMPORT IFNOTREVOKED` checks.
-  private static let setMarker = "call('SET', marker, '1', 'PX', '\(30 * 86_400_000)')"
+  private static let setMarker =
+    "call('SET', marker, '1', 'PX', '\(SessionKeys.markerMilliseconds)')"
 
   /// Replaces a user's epoch, which also revokes sessions that the index lacks. `KEYS`: the index,
   /// the epoch, the result for a retry, the logout marker. `ARGV`: the new epoch, the expected one
-  /// or an empty string, the result's TTL, an entry that does not count. Returns both epochs, the
-  /// first entries, and the number of entries.
+  /// or an empty string, the result's TTL, an entry that does not count, and the event. Returns both
+  /// epochs, the first entries, and the number of entries.
   static let logoutAll = Script(
     movable: "logoutall",
     """
@@ -148,6 +149,7 @@ enum UserScript {
     if former ~= '' then call('SET', epoch, ARGV[1], 'KEEPTTL') end
     \(setMarker)
     call('SET', once, cmsgpack.pack(result), 'PX', ARGV[3])
+    \(Fragment.announce("ARGV[5]"))
     return result
     """)
 
@@ -170,13 +172,15 @@ enum UserScript {
 
   /// Writes the marker `KEYS[2]` of a pending logout, which a failover may have lost. `ARGV[1]` is
   /// an unused epoch if the user had no epoch at the logout. If the marker was lost, that epoch
-  /// replaces `KEYS[1]`, to revoke the sessions that were imported in the meantime.
+  /// replaces `KEYS[1]`, to revoke the sessions that were imported in the meantime, and the event
+  /// `ARGV[2]` is published.
   static let markAgain = Script(
     movable: "markagain",
     """
     local call, epoch, marker = redis.call, unpack(KEYS)
     if \(Fragment.allowingSet("marker")) == 0 and ARGV[1] ~= '' then
       call('SET', epoch, ARGV[1], 'XX', 'KEEPTTL')
+      \(Fragment.announce("ARGV[2]"))
     end
     \(setMarker)
     return {'OK'}
@@ -184,7 +188,7 @@ enum UserScript {
 
   /// Repeats a logout on a master that may lack it: the epoch `ARGV[1]` becomes `ARGV[2]`. This
   /// also revokes sessions created in the meantime. Only for the global epoch can `ARGV[1]` be
-  /// empty.
+  /// empty. `ARGV[3]` is a new TTL or empty, and `ARGV[4]` an optional event.
   static let logoutAgain = Script(
     movable: "logoutagain",
     """
@@ -193,6 +197,7 @@ enum UserScript {
     local left = ARGV[3] ~= '' and ARGV[3] or math.max(1, call('PTTL', key))
     \(Fragment.allowingSet("key"))
     call('SET', key, ARGV[2], 'PX', left)
+    \(Fragment.announce("ARGV[4]"))
     return {'OK'}
     """)
 

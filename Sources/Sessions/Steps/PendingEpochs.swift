@@ -99,7 +99,7 @@ extension Procedure {
       [
         user.isEmpty ? keys.globalEpoch : keys.epoch(ofUser: user), keys.logoutMarker(ofUser: user),
       ],
-      [!user.isEmpty && logout.former.isEmpty ? logout.current : []])
+      [!user.isEmpty && logout.former.isEmpty ? logout.current : [], event(for: logout)])
     return run(call) { work, _ in next(&work) }
   }
 
@@ -125,11 +125,16 @@ extension Procedure {
   {
     let call = RedisCall(
       UserScript.logoutAgain, [keys.epoch(ofUser: logout.user)],
-      [logout.former, logout.current, []])
+      [logout.former, logout.current, [], event(for: logout)])
     let settling = context.settling(logout.spared, of: logout.user, by: logout.current)
     return run(call) { work, _ in
       work.send(logout.spared.isEmpty ? [] : [settling]) { work, _ in next(&work) }
     }
+  }
+
+  private func event(for logout: PendingDenial.Epoch) -> [UInt8] {
+    let spared = logout.spared.isEmpty ? [] : IndexMember.session(logout.spared)
+    return context.events.user(logout.user, sparing: spared)
   }
 
   /// Continues unless Redis still has one of the `earlier` epochs. A retry that overtook an earlier

@@ -17,8 +17,14 @@ enum EndReason: String {
     }
   }
 
-  var reply: SessionReply {
-    .error("\(ErrorWord.noSession) \(self == .denied ? Self.logout.rawValue : rawValue): \(text)")
+  /// The name that clients see.
+  var name: String { self == .denied ? Self.logout.rawValue : rawValue }
+
+  var reply: SessionReply { reply(ageMilliseconds: nil) }
+
+  func reply(ageMilliseconds: Int64?) -> SessionReply {
+    let age = ageMilliseconds.map { " (\($0) ms ago)" } ?? ""
+    return .error("\(ErrorWord.noSession) \(name): \(text)\(age)")
   }
 }
 

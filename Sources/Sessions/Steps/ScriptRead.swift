@@ -8,13 +8,14 @@ extension SessionContext {
   /// - Parameter isSliding: Whether the expiry may slide. A read must not wait for a write fence,
   ///   so it leaves that to the next read. No read waits for replicas to have the new expiry.
   func reading(
-    _ extent: Extent, of stored: [UInt8], _ epochs: Epochs, from address: Address?, isSliding: Bool,
-    intervalMilliseconds: Int64? = nil
+    _ extent: Extent, of stored: [UInt8], _ epochs: Epochs, from address: Address?,
+    ignoresBinding: Bool = false, isSliding: Bool, intervalMilliseconds: Int64? = nil
   ) -> RedisCall {
-    RedisCall(
+    let compared = ignoresBinding ? bytes(SessionScript.anyAddress) : address?.hexadecimal ?? []
+    return RedisCall(
       SessionScript.get, [keys.session(stored)],
       epochs.arguments + [
-        address?.hexadecimal ?? [], flag(isSliding), slidingPercent,
+        compared, flag(isSliding), slidingPercent,
         address.map { bytes($0.text) } ?? [], bytes(extent.rawValue),
       ] + (intervalMilliseconds.map { [bytes($0)] } ?? []), isSliding ? .background : .read)
   }

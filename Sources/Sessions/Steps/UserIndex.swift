@@ -185,10 +185,14 @@ extension Procedure {
       revocation.user, bytes(revocation.reason.rawValue), context.tombstone, revocation.nonce,
       revocation.sparedEpoch,
     ]
-    let ends =
-      sessions.compactMap(\.stored).map {
-        RedisCall(SessionScript.end, [keys.session($0)], epochs.arguments + arguments)
-      } + attached.compactMap(\.attached).map { RedisCall(KeyScript.erase, [$1], [$0]) }
+    let ends: [RedisCall] = (sessions + attached).compactMap { entry in
+      let event = context.events.session(entry.member, revocation.reason)
+      guard let stored = entry.stored else {
+        return entry.attached.map { RedisCall(KeyScript.erase, [$1], [$0, event]) }
+      }
+      let all: [[UInt8]] = epochs.arguments + arguments + [event]
+      return RedisCall(SessionScript.end, [keys.session(stored)], all)
+    }
     // A retry cannot tell whether it deleted a key, so the keys are examined first.
     let first = attached.map { peeking($0, of: revocation.user, false) } + context.marking(attached)
     return send(first) { work, replies in

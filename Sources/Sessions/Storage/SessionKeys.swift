@@ -7,6 +7,9 @@ public struct SessionKeys: Sendable, Equatable {
   /// The longest possible remaining lifetime of a session.
   static let lifetimeMillisecondsMax = ArgumentReader.secondsMax * 1000
 
+  /// How long a logout or an adopted id keeps a previous store's session from being imported.
+  static let markerMilliseconds: Int64 = 30 * 86_400_000
+
   /// The prefix of the marker for a framework's deleted key.
   public static let deletedPrefix = Array("holdfast:deleted:".utf8)
 
@@ -73,6 +76,11 @@ public struct SessionKeys: Sendable, Equatable {
   func logoutMarker(ofUser user: [UInt8]) -> [UInt8] {
     guard user.isEmpty else { return key("user:{", user, "}:revoked") }
     return key("sessions:{", Self.hashTag(of: globalEpoch), "}:revoked")
+  }
+  /// Exists for 30 days after `SESSION.CREATE IFNOTREVOKED` has used this id.
+  func adoptionMarker(_ stored: [UInt8]) -> [UInt8] {
+    let handle = IndexMember.handle(of: IndexMember.session(stored))
+    return once(bytes("adopted:\(handle)"), beside: session(stored))
   }
   /// See ``KeyLayout``.
   var layout: [UInt8] { key("sessions:layout", []) }

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import Testing
+
+@testable import Sessions
+
+/// The option `IFNOTREVOKED` of `SESSION.CREATE`.
+@Suite struct AdoptionTests {
+  private static let id = "the-digest-of-a-signed-cookie"
+
+  @Test func anIDIsAdoptedOnceEvenAfterItsTombstoneHasExpired() async throws {
+    try await withSessions { _, runner in
+      #expect(try runner.run("CREATE", "{}", "IFNOTREVOKED").word == "ERR")
+      let command = ["CREATE", "{}", "ID", Self.id, "USER", "ann", "IFNOTREVOKED"].map { bytes($0) }
+      #expect(try runner.run(command).id == bytes(Self.id))
+      #expect(try runner.run(command).word == "IDTAKEN")
+      #expect(try runner.run("DESTROY", Self.id)["count"] == .integer(1))
+      _ = try runner.redis(bytes("DEL"), runner.sessionKey(bytes(Self.id)))
+      #expect(try runner.run(command).word == "IDTAKEN")
+      #expect(try runner.run("LIST", "ann").rows.isEmpty)
+    }
+  }
+
+  @Test(arguments: ["ann", "*"])
+  func aLogoutRefusesTheSession(_ user: String) async throws {
+    try await withSessions { _, runner in
+      _ = try runner.run("LOGOUTALL", user)
+      let reply = try runner.run("CREATE", "{}", "ID", Self.id, "USER", "ann", "IFNOTREVOKED")
+      #expect(reply.word == "NOSESSION")
+      #expect(try runner.run("GET", Self.id).word == "nil")
+    }
+  }
+}
