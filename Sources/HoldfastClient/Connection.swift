@@ -9,13 +9,19 @@ struct Connection: Sendable {
   private let client: PipelinedClient
   private let replyMilliseconds: Int64
 
-  /// Connects, authenticates and selects the protocol version.
+  /// Connects, authenticates and selects the protocol version. The closures are those of
+  /// `PipelineSetup`.
   static func open(
-    _ configuration: HoldfastClient.Configuration, _ group: any EventLoopGroup
+    _ configuration: HoldfastClient.Configuration, _ group: any EventLoopGroup,
+    onPush: @escaping @Sendable (RESPValue) -> Bool = { _ in true },
+    onClose: @escaping @Sendable () -> Void = {}
   ) async throws -> Connection {
+    let setup = PipelineSetup(
+      limits: ScanLimits(bulkBytesMax: configuration.replyBytesMax),
+      waitingMax: configuration.requestsMax, onPush: onPush, onClose: onClose)
     let connection: Connection
     do {
-      connection = try await connect(configuration, group)
+      connection = try await connect(configuration, group, setup)
     } catch {
       throw HoldfastError.unreachable("\(configuration.location): \(error)")
     }
@@ -39,11 +45,9 @@ struct Connection: Sendable {
   }
 
   private static func connect(
-    _ configuration: HoldfastClient.Configuration, _ group: any EventLoopGroup
+    _ configuration: HoldfastClient.Configuration, _ group: any EventLoopGroup,
+    _ setup: PipelineSetup
   ) async throws -> Connection {
-    let setup = PipelineSetup(
-      limits: ScanLimits(bulkBytesMax: configuration.replyBytesMax),
-      waitingMax: configuration.requestsMax)
     let bootstrap = ClientBootstrap(group: group)
       .connectTimeout(.milliseconds(configuration.connectTimeout.milliseconds))
       .channelInitializer { channel in
@@ -75,6 +79,13 @@ struct Connection: Sendable {
     try await answered(words, wait) {
       try await client.askOrLeave($0, timeoutMilliseconds: $1)
     }
+  }
+
+  /// Sends a command whose replies count as pushed messages.
+  func sendWithoutWaiting(_ words: [String]) {
+    var request: [UInt8] = []
+    request.writeCommand(words)
+    client.send(request)
   }
 
   /// Like ``send(_:waiting:)``, but closes the connection if the task is cancelled. A reply that

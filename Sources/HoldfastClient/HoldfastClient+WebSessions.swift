@@ -8,7 +8,18 @@ extension HoldfastClient: WebSessionStore {
     var words = Words("SESSION.GET", id.text, "REASON")
     words.add("IP", address)
     words.add("SLIDE", "60")
-    return try Self.session(try await command(words.all, isRepeatable: true))
+    let arguments = words.all
+    return try Self.session(
+      try await observed(arguments) { Self.endingProtection(try await send(arguments, true)) })
+  }
+
+  /// Reports an id that was replaced long enough ago as unknown.
+  static func endingProtection(_ reply: RESPValue) -> RESPValue {
+    guard case .error(let text) = reply, text.hasPrefix("\(ErrorWord.noSession) regenerated"),
+      let age = text.split(separator: "(").last.flatMap({ Int64($0.prefix(while: \.isNumber)) }),
+      age >= WebSession.protectionMilliseconds
+    else { return reply }
+    return .error("\(ErrorWord.noSession) unknown")
   }
 
   /// Creates a session with `SESSION.CREATE`. See ``WebSessionStore/start(_:_:)``.

@@ -17,7 +17,7 @@ import RESP
 /// let scope = RequestScope(holdfast, id: cookie.flatMap { SessionID($0) })
 /// var cart = try await scope.data() ?? []
 /// ```
-public final class HoldfastClient: SessionStore {
+public final class HoldfastClient: SessionStore, RevocationSource {
   /// The daemon's address, and the client's timeouts and limits.
   public struct Configuration: Sendable {
     /// The path of the daemon's Unix socket. For TCP, call ``setURL(_:)``.
@@ -71,6 +71,7 @@ public final class HoldfastClient: SessionStore {
   private let changes: ConnectionPool
   /// A separate pool, so that waiters cannot keep a lock's holder from releasing it.
   private let lockWaits: ConnectionPool
+  private let subscription: RevocationSubscription
 
   /// Creates a client. It connects on first use.
   ///
@@ -85,7 +86,13 @@ public final class HoldfastClient: SessionStore {
     connector = Connector(configuration, group)
     changes = ConnectionPool(configuration, group, countMax: configuration.connectionsMax)
     lockWaits = ConnectionPool(configuration, group, countMax: configuration.lockWaitersMax)
+    subscription = RevocationSubscription(configuration, group)
   }
+
+  /// Returns the revocations of all hosts, starting with ``RevocationEvent/missed``.
+  ///
+  /// All streams share one connection, which is reopened as needed until the client is closed.
+  public func revocations() -> AsyncStream<RevocationEvent> { subscription.stream() }
 
   /// Sends a command that has exactly one reply.
   ///
@@ -135,6 +142,7 @@ public final class HoldfastClient: SessionStore {
 
   /// Closes all connections permanently. Commands in flight and later commands fail.
   public func close() async {
+    subscription.close()
     await connector.close()
     await changes.close()
     await lockWaits.close()

@@ -8,7 +8,9 @@ extension InMemorySessions: WebSessionStore {
   public func load(_ id: SessionID, address: String?) async throws -> Session {
     let current = try checked(id, address)
     guard let entry = entries[current] else {
-      throw HoldfastError.noSession(ends[current] ?? .unknown)
+      let age = replacedMilliseconds[current].map { WallClock.milliseconds - $0 } ?? 0
+      let end = age < WebSession.protectionMilliseconds ? ends[current] : nil
+      throw HoldfastError.noSession(end ?? .unknown)
     }
     apply(SessionOptions(address: address), to: current)
     return Session(

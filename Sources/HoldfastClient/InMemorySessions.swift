@@ -6,7 +6,7 @@
 /// expire or are bound to an address, locks do not expire, login counts are not reset daily, and
 /// sizes are not limited. It remembers every id until the process exits, so do not use it in
 /// production.
-public actor InMemorySessions: SessionStore {
+public actor InMemorySessions: SessionStore, RevocationSource {
   struct Entry {
     var data: [UInt8]
     var version: Int64 = 1
@@ -33,6 +33,9 @@ public actor InMemorySessions: SessionStore {
 
   var entries: [SessionID: Entry] = [:]
   private(set) var ends: [SessionID: SessionEnd] = [:]
+  /// When each regenerated id was replaced.
+  private(set) var replacedMilliseconds: [SessionID: Int64] = [:]
+  private let broadcast = RevocationBroadcast()
   private var locks: [SessionID: LockToken] = [:]
   /// Maps each regenerated id to the id that replaced it.
   private var successors: [SessionID: SessionID] = [:]
@@ -46,6 +49,9 @@ public actor InMemorySessions: SessionStore {
 
   /// The number of live sessions.
   public var count: Int { entries.values.count { $0.ttlMilliseconds > 0 } }
+
+  /// Returns this store's revocations, as one ``RevocationEvent`` per session.
+  public nonisolated func revocations() -> AsyncStream<RevocationEvent> { broadcast.stream() }
 
   /// Returns a session's user.
   ///
@@ -188,12 +194,16 @@ public actor InMemorySessions: SessionStore {
     locks[new] = locks.removeValue(forKey: old)
     ends[old] = .regenerated
     successors[old] = new
+    replacedMilliseconds[old] = WallClock.milliseconds
+    broadcast.send(.session(handle: entry.handle, reason: .regenerated))
     return NewSession(id: new, handle: entry.handle, ended: evicted)
   }
 
   @discardableResult func revoke(_ ids: [SessionID], _ reason: SessionEnd) -> Ended {
     for id in ids {
-      entries[id] = nil
+      if let entry = entries.removeValue(forKey: id), reason != .expired {
+        broadcast.send(.session(handle: entry.handle, reason: reason))
+      }
       ends[id] = reason
     }
     return Ended(count: ids.count, confirmation: .confirmed)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #if Hummingbird
   import HTTPTypes
+  import HoldfastClient
   import Hummingbird
 
   /// Wraps a request's error to add the status and headers that the session requires.
@@ -11,7 +12,13 @@
 
     var status: HTTPResponse.Status {
       (cause as? any HTTPResponseError)?.status
-        ?? (isOutage ? .serviceUnavailable : .internalServerError)
+        ?? (isOutage
+          ? .serviceUnavailable : Self.isConflict(cause) ? .conflict : .internalServerError)
+    }
+
+    /// Whether the session limit has rejected a login.
+    static func isConflict(_ error: any Error) -> Bool {
+      if case HoldfastError.sessionLimit = error { true } else { false }
     }
 
     func response(from request: Request, context: some RequestContext) throws -> Response {

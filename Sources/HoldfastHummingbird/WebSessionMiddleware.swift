@@ -46,7 +46,7 @@
     ///   - next: The next middleware or the route's handler.
     /// - Returns: The response, with any `Set-Cookie` headers that the session needs.
     /// - Throws: The error of `next` or of the store. It is wrapped in an `HTTPResponseError` if
-    ///   the response needs a cookie or status 503.
+    ///   the response needs a cookie, or status 409 or 503.
     public func handle(
       _ request: Request, context: Context,
       next: (Request, Context) async throws -> Response
@@ -67,7 +67,9 @@
         }
         var headers = await cookieHeaders(of: session)
         let isOutage = (error as? HoldfastError)?.isUnavailable == true
-        guard isOutage || !headers.isEmpty else { throw error }
+        guard isOutage || !headers.isEmpty || SessionRequestError.isConflict(error) else {
+          throw error
+        }
         if isOutage { headers[.retryAfter] = "1" }
         throw SessionRequestError(cause: error, headers: headers, isOutage: isOutage)
       }

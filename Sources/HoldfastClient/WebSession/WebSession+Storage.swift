@@ -10,7 +10,13 @@ extension WebSession {
     do {
       if settings.locksSessions, lock == nil, !isFinished {
         let timeout = settings.lockTimeout
-        lock = (givenID, try await store.lock(givenID, ttl: timeout, wait: timeout).token)
+        do {
+          lock = (givenID, try await store.lock(givenID, ttl: timeout, wait: timeout).token)
+        } catch HoldfastError.noSession(let end) {
+          // Only a read tells whether the id is still superseded.
+          _ = try await store.load(givenID, address: address)
+          throw HoldfastError.noSession(end)
+        }
       }
       adopt(try await store.load(givenID, address: address), givenID)
     } catch HoldfastError.noSession(let end) {

@@ -34,6 +34,9 @@ public actor WebSession {
     case superseded
   }
 
+  /// How long a replaced id counts as superseded. After that, its browser has missed the new cookie.
+  static let protectionMilliseconds: Int64 = 10_000
+
   @TaskLocal private static var active: WebSession?
 
   /// The session of the request that the current task handles.

@@ -96,6 +96,14 @@ public struct WebSessionManager: Sendable {
     return try await store.logoutAll(user, except: id)
   }
 
+  /// Returns the revocations of all hosts, starting with ``RevocationEvent/missed``.
+  ///
+  /// To close one connection with its session, use ``WebSession/waitUntilRevoked()``. A store of
+  /// your own reports no further events.
+  public func revocations() -> AsyncStream<RevocationEvent> {
+    (store as? any RevocationSource)?.revocations() ?? AsyncStream { $0.yield(.missed) }
+  }
+
   /// Counts a failed login.
   ///
   /// - Parameters:

@@ -37,12 +37,7 @@ struct Steps {
     case "set": try await session.setValue(step[2], forKey: step[1])
     case "delete": try await session.removeValue(forKey: step[1])
     case "user": return try await session.user()
-    case "login":
-      do {
-        try await session.login(step[1])
-      } catch HoldfastError.sessionLimit {
-        throw HTTPError(.conflict)
-      }
+    case "login": try await session.login(step[1])
     case "logout": try await session.logout()
     case "rotate": try await session.rotateID()
     case "clear": try await session.clear()
