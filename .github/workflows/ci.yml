@@ -59,7 +59,7 @@ jobs:
       - name: Cache the linters, test servers and client libraries
         uses: actions/cache@v4
         with:
-          key: tools-${{ steps.keys.outputs.system }}-${{ steps.keys.outputs.week }}-${{ hashFiles('.ci/lint', 'Tests/Integration/Servers/run', 'Tests/Integration/Drivers/install.sh', 'Tests/Integration/Conformance/apps/*/install') }}
+          key: tools-${{ steps.keys.outputs.system }}-${{ steps.keys.outputs.week }}-${{ hashFiles('.ci/lint', 'Tests/Integration/Servers/run', 'Tests/Integration/Drivers/install.sh', 'Tests/Integration/Conformance/apps/*/install', 'Tests/Integration/Apps/*/install') }}
           path: |
             .build-lint
             .build-servers

@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [core, compatibility, host-loss, servers, drivers, conformance, systemd, alerts, documentation]
+        suite: [core, compatibility, host-loss, servers, drivers, conformance, apps, systemd, alerts, documentation]
     container:
       image: swift:6.3-bookworm
       # The tests create namespaces, mounts and cgroups as root, and need an init process that reaps orphans.
