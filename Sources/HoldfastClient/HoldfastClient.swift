@@ -92,7 +92,11 @@ public final class HoldfastClient: SessionStore, RevocationSource {
   /// Returns the revocations of all hosts, starting with ``RevocationEvent/missed``.
   ///
   /// All streams share one connection, which is reopened as needed until the client is closed.
-  public func revocations() -> AsyncStream<RevocationEvent> { subscription.stream() }
+  public func revocations() -> AsyncStream<RevocationEvent> { revocations(affecting: nil) }
+
+  func revocations(affecting session: SessionDetails?) -> AsyncStream<RevocationEvent> {
+    subscription.stream(affecting: session)
+  }
 
   /// Sends a command that has exactly one reply.
   ///

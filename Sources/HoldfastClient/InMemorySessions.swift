@@ -53,6 +53,10 @@ public actor InMemorySessions: SessionStore, RevocationSource {
   /// Returns this store's revocations, as one ``RevocationEvent`` per session.
   public nonisolated func revocations() -> AsyncStream<RevocationEvent> { broadcast.stream() }
 
+  nonisolated func revocations(affecting session: SessionDetails?) -> AsyncStream<RevocationEvent> {
+    broadcast.stream(affecting: session)
+  }
+
   /// Returns a session's user.
   ///
   /// - Parameter id: The session's current id.

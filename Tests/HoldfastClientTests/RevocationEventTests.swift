@@ -28,6 +28,23 @@ import Testing
     }
   }
 
+  @Test(arguments: Backend.allCases)
+  func aSessionsStreamHasOnlyItsOwnEvents(_ backend: Backend) async throws {
+    try await backend.with { store in
+      var browser = try Browser(store)
+      try await browser.request { try await $0.login("ann") }
+      let id = try #require(browser.id)
+      let session = try #require(try await store.details(of: id, address: nil))
+      var all = browser.manager.revocations().makeAsyncIterator()
+      for _ in 0..<(backend == .memory ? 1 : 2) { #expect(await all.next() == .missed) }
+      var own = browser.manager.revocations(affecting: session).makeAsyncIterator()
+      #expect(await own.next() == .missed)
+      try await store.destroy(store.start([], SessionOptions()))
+      try await store.destroy(id)
+      #expect(await own.next() == .session(handle: session.handle, reason: .destroyed))
+    }
+  }
+
   @Test func aRestartIsReportedAsMissedEvents() async throws {
     try await withClient { client, daemon in
       var events = client.revocations().makeAsyncIterator()

@@ -6,7 +6,7 @@ final class RevocationBroadcast: Sendable {
   private typealias Continuation = AsyncStream<RevocationEvent>.Continuation
 
   private struct State {
-    var streams: [UInt64: Continuation] = [:]
+    var streams: [UInt64: (continuation: Continuation, session: SessionDetails?)] = [:]
     var lastNumber: UInt64 = 0
     var isFinished = false
   }
@@ -17,14 +17,14 @@ final class RevocationBroadcast: Sendable {
   private let state = Mutex(State())
 
   /// Returns a stream that begins with `missed`, because it lacks the earlier events.
-  func stream() -> AsyncStream<RevocationEvent> {
+  func stream(affecting session: SessionDetails? = nil) -> AsyncStream<RevocationEvent> {
     let (stream, continuation) = AsyncStream<RevocationEvent>.makeStream(
-      bufferingPolicy: .bufferingNewest(Self.bufferedMax))
+      bufferingPolicy: .bufferingNewest(session == nil ? Self.bufferedMax : 1))
     continuation.yield(.missed)
     let number: UInt64? = state.withLock { state in
       guard !state.isFinished else { return nil }
       state.lastNumber += 1
-      state.streams[state.lastNumber] = continuation
+      state.streams[state.lastNumber] = (continuation, session)
       return state.lastNumber
     }
     guard let number else {
@@ -38,7 +38,10 @@ final class RevocationBroadcast: Sendable {
   }
 
   func send(_ event: RevocationEvent) {
-    for continuation in state.withLock({ Array($0.streams.values) }) {
+    let readers = state.withLock { state in
+      state.streams.values.filter { $0.session.map(event.mayAffect) ?? true }
+    }
+    for (continuation, _) in readers {
       if case .dropped = continuation.yield(event) { continuation.yield(.missed) }
     }
   }
@@ -48,6 +51,6 @@ final class RevocationBroadcast: Sendable {
       state.isFinished = true
       return Array(state.streams.values)
     }
-    for continuation in streams { continuation.finish() }
+    for (continuation, _) in streams { continuation.finish() }
   }
 }

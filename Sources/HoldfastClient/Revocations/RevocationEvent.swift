@@ -35,5 +35,6 @@ public enum RevocationEvent: Sendable, Equatable {
 
 /// A store that reports revocations.
 protocol RevocationSource {
-  func revocations() -> AsyncStream<RevocationEvent>
+  /// - Parameter session: If set, the stream has only the latest event that may affect it.
+  func revocations(affecting session: SessionDetails?) -> AsyncStream<RevocationEvent>
 }

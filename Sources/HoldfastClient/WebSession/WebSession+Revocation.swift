@@ -12,21 +12,23 @@ extension WebSession {
   /// - Throws: `CancellationError`, or ``HoldfastError`` if the session cannot be read at first.
   public nonisolated func waitUntilRevoked() async throws {
     guard let id = try await storedID() else { return }
-    let (store, address, events) = (manager.store, address, manager.revocations())
+    let (store, address) = (manager.store, address)
+    guard let session = try await Self.details(of: id, address, in: store) else { return }
+    let events = manager.revocations(affecting: session)
+    // During a grace period, the old id leads to a session with another handle.
+    let isLive: @Sendable () async throws -> Bool = {
+      try await Self.details(of: id, address, in: store)?.handle == session.handle
+    }
     try await withThrowingTaskGroup(of: Void.self) { group in
       group.addTask {
-        var known: SessionDetails?
-        for await event in events where known.map(event.mayAffect) ?? true {
-          known = try await Self.details(of: id, address, in: store)
-          if known == nil { return }
-        }
+        for await _ in events where try await !isLive() { return }
         // The store was closed, or this task was cancelled.
         throw CancellationError()
       }
       group.addTask {
         repeat {
           try await Task.sleep(for: Self.recheckInterval)
-        } while try await Self.details(of: id, address, in: store) != nil
+        } while try await isLive()
       }
       defer { group.cancelAll() }
       try await group.next()

@@ -34,7 +34,7 @@ public actor WebSession {
     case superseded
   }
 
-  /// How long a replaced id counts as superseded. After that, its browser has missed the new cookie.
+  /// How long a replaced id counts as superseded. After that, the browser has missed its cookie.
   static let protectionMilliseconds: Int64 = 10_000
 
   @TaskLocal private static var active: WebSession?

@@ -100,8 +100,11 @@ public struct WebSessionManager: Sendable {
   ///
   /// To close one connection with its session, use ``WebSession/waitUntilRevoked()``. A store of
   /// your own reports no further events.
-  public func revocations() -> AsyncStream<RevocationEvent> {
-    (store as? any RevocationSource)?.revocations() ?? AsyncStream { $0.yield(.missed) }
+  public func revocations() -> AsyncStream<RevocationEvent> { revocations(affecting: nil) }
+
+  func revocations(affecting session: SessionDetails?) -> AsyncStream<RevocationEvent> {
+    (store as? any RevocationSource)?.revocations(affecting: session)
+      ?? AsyncStream { $0.yield(.missed) }
   }
 
   /// Counts a failed login.
