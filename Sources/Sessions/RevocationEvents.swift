@@ -44,8 +44,8 @@ package struct RevocationEvents: Sendable {
 }
 
 extension Fragment {
-  /// Publishes the Lua expression `event` unless it is nil. An ACL that forbids the channel must not
-  /// prevent the revocation.
+  /// Publishes the Lua expression `event` unless it is nil. An ACL that forbids the channel must
+  /// not prevent the revocation.
   static func announce(_ event: String) -> String {
     "if \(event) then redis.pcall('PUBLISH', '\(RevocationEvents.channel)', \(event)) end"
   }

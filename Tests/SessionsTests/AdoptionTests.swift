@@ -22,6 +22,17 @@ import Testing
     }
   }
 
+  @Test func aRejectedAdoptionCanBeRepeated() async throws {
+    try await withSessions { _, runner in
+      let other = text(try runner.create("{}", "USER", "ann"))
+      let command = ["CREATE", "{}", "ID", Self.id, "USER", "ann", "IFNOTREVOKED"].map { bytes($0) }
+      let limited = command + ["LIMIT", "1", "REJECT"].map { bytes($0) }
+      #expect(try runner.run(limited).word == "SESSIONLIMIT")
+      _ = try runner.run("DESTROY", other)
+      #expect(try runner.run(limited).id == bytes(Self.id))
+    }
+  }
+
   @Test(arguments: ["ann", "*"])
   func aLogoutRefusesTheSession(_ user: String) async throws {
     try await withSessions { _, runner in

@@ -309,7 +309,7 @@ final class Runner {
     local function checked(run)
       return function(name, key, ...)
         if key == nil then return run(name) end
-        local isDeclared = name == 'SELECT' or name == 'SCAN'
+        local isDeclared = name == 'SELECT' or name == 'SCAN' or name == 'PUBLISH'
         for _, declared in ipairs(KEYS) do isDeclared = isDeclared or key == declared end
         if not isDeclared then error('a key that was not handed over: ' .. key) end
         -- Redis 7.2.0 to 7.2.4 pass round numbers to commands in exponent notation.

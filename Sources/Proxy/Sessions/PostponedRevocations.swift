@@ -18,6 +18,7 @@ struct PostponedRevocations {
     /// The ``repairCount`` when it last began.
     fileprivate var repairCount: UInt64
     fileprivate var failureCount = 0
+    fileprivate var pauseMilliseconds = pauseMillisecondsMin
     fileprivate var dueMilliseconds = Int64.min
   }
 
@@ -25,7 +26,8 @@ struct PostponedRevocations {
   private static let countMax = 10_000
   private static let bytesMax = 4 << 20
   private static let failuresMax = 60
-  private static let pauseMilliseconds: Int64 = 5_000
+  private static let pauseMillisecondsMin: Int64 = 5_000
+  private static let pauseMillisecondsMax: Int64 = 60_000
 
   private var awaitingRepair: Deque<Command> = []
   private var scheduled: Deque<Command> = []
@@ -64,6 +66,7 @@ struct PostponedRevocations {
 
   mutating func slotRepaired() {
     repairCount += 1
+    for index in scheduled.indices { scheduled[index].dueMilliseconds = .min }
     scheduled += awaitingRepair
     awaitingRepair = []
   }
@@ -84,7 +87,8 @@ struct PostponedRevocations {
     var command = command
     command.isRestored = false
     if countsAsFailure { command.failureCount += 1 }
-    command.dueMilliseconds = now + Self.pauseMilliseconds
+    command.dueMilliseconds = now + command.pauseMilliseconds
+    command.pauseMilliseconds = min(2 * command.pauseMilliseconds, Self.pauseMillisecondsMax)
     insert(command, isScheduled: true)
   }
 

@@ -15,11 +15,13 @@ extension SessionRunner {
       if let attempt = backlog.pendingRevocations.take(at: now) {
         operation = .retry(attempt.denial, backlog.context)
         purpose = .end(attempt)
+      } else if client.sessionRuns.count >= 8 {
+        // Other work can wait for minutes, so half of the capacity is reserved for these retries.
+        return
       } else if let command = backlog.postponedRevocations.takeDue(at: now) {
         repeatRevocation(command, on: client)
         continue
-      } else if client.sessionRuns.count < 8, let remainder = backlog.takeCleanup() {
-        // Cleanup can take minutes, so half of the capacity is reserved for revocations.
+      } else if let remainder = backlog.takeCleanup() {
         operation = remainder
         purpose = .cleanup
       } else {

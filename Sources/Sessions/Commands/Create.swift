@@ -172,12 +172,16 @@ struct SessionCreate: Procedure {
     }
   }
 
+  /// An adopted id gets a marker, because a signed cookie cannot be deleted like an imported key.
+  private var createdKeys: [[UInt8]] {
+    let isAdoption = checksLogouts && imported == nil
+    return [keys.session(new.stored)] + (isAdoption ? [keys.adoptionMarker(new.stored)] : [])
+  }
+
   private mutating func create(_ data: StoredData) -> SessionStep {
     let sent = flow.nowMilliseconds
-    // Unlike an imported key, a signed cookie cannot be deleted, and could be presented again.
-    let marker = checksLogouts && imported == nil ? [keys.adoptionMarker(new.stored)] : []
     let call = RedisCall(
-      SessionScript.create, [keys.session(new.stored)] + marker,
+      SessionScript.create, createdKeys,
       flow.epochs.arguments + [
         bytes(idleMilliseconds), bytes(lifeMilliseconds), isGiven ? nonce : [], options.user,
       ] + content(data), options.user.isEmpty ? .write : .background)
@@ -233,7 +237,7 @@ struct SessionCreate: Procedure {
   private mutating func discard(_ refusal: SessionReply) -> SessionStep {
     (isMade, mayHaveDeletedKey) = (false, false)
     let dropping = options.user.isEmpty ? [] : context.dropping(new.member, of: options.user)
-    let call = RedisCall(SessionScript.discard, [keys.session(new.stored)], [], .background)
+    let call = RedisCall(SessionScript.discard, createdKeys, [], .background)
     return reply(refusal, after: context.deactivating([new.stored]) + dropping + [call])
   }
 

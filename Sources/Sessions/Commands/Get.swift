@@ -15,7 +15,7 @@ extension SessionContext {
       case "SLIDE":
         options.intervalMilliseconds =
           try reader.number(of: option, in: 0...ArgumentReader.secondsMax, unit: "seconds") * 1000
-      default: throw reader.unknown("IP, ANYIP, NOTOUCH, FULL, REASON, SLIDE")
+      default: throw reader.unknown("IP, NOTOUCH, FULL, REASON, SLIDE, ANYIP")
       }
     }
     guard options.slides || options.intervalMilliseconds == nil else {

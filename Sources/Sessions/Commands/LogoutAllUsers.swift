@@ -100,7 +100,7 @@ struct EverybodyLogout: ScanningProcedure {
       [
         keys.globalEpoch, keys.once(nonce, beside: keys.globalEpoch), keys.logoutMarker(ofUser: []),
       ],
-      [nonce, Self.onceMilliseconds])
+      [nonce, Self.onceMilliseconds, context.events.allUsers])
     return run(call) { work, answer in
       let epoch = PendingDenial.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)
       work.denial = PendingDenial(members: [], epoch: epoch)
@@ -128,7 +128,7 @@ struct EverybodyLogout: ScanningProcedure {
     }
   }
 
-  /// The event waits too, because a subscriber may react to it by reading its sessions.
+  /// Repeats the event, because a subscriber may have checked its sessions against a cached epoch.
   private mutating func scanAfterEpochSpreads() -> SessionStep {
     let announcing = RedisCall(
       RevocationScript.announce, [keys.globalEpoch], [context.events.allUsers], .background)

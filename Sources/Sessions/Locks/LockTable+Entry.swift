@@ -13,7 +13,7 @@ extension LockTable {
     var renewal: Renewal?
   }
 
-  /// The schedule on which the daemon extends a lock for a holder that cannot, such as a PHP request.
+  /// When the daemon extends a lock for a holder that cannot, such as a PHP request.
   struct Renewal {
     let ttlMilliseconds: Int64
     let untilMilliseconds: Int64

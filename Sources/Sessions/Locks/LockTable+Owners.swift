@@ -25,6 +25,12 @@ extension LockTable {
         entry.attempt?.isWaiterGone = true
         notify(waiter, owner)
       }
+      // Nothing reports the exit of a process that the daemon cannot identify, as over TCP.
+      if let holder = entry.holder, holder.owner == .nobody,
+        owner == .connection(holder.client.connection)
+      {
+        entry.holder?.renewal = nil
+      }
       entries[name] = entry
       advance(name, now, &random)
     }

@@ -130,8 +130,8 @@ enum UserScript {
 
   /// Replaces a user's epoch, which also revokes sessions that the index lacks. `KEYS`: the index,
   /// the epoch, the result for a retry, the logout marker. `ARGV`: the new epoch, the expected one
-  /// or an empty string, the result's TTL, an entry that does not count, and the event. Returns both
-  /// epochs, the first entries, and the number of entries.
+  /// or an empty string, the result's TTL, an entry that does not count, and the event. Returns
+  /// both epochs, the first entries, and the number of entries.
   static let logoutAll = Script(
     movable: "logoutall",
     """
@@ -154,7 +154,7 @@ enum UserScript {
     """)
 
   /// Replaces the global epoch and returns the former one. `KEYS`: the epoch, the result for a
-  /// retry, the logout marker. `ARGV`: the new epoch, and the result's TTL.
+  /// retry, the logout marker. `ARGV`: the new epoch, the result's TTL and the event.
   static let logoutEverybody = Script(
     "logouteverybody",
     """
@@ -167,6 +167,7 @@ enum UserScript {
     call('SET', epoch, ARGV[1], 'PX', \(SessionKeys.lifetimeMillisecondsMax))
     \(setMarker)
     call('SET', once, former, 'PX', ARGV[2])
+    \(Fragment.announce("ARGV[3]"))
     return {'OK', former}
     """)
 

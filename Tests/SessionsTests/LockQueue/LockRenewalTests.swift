@@ -40,6 +40,19 @@ import Testing
     #expect(!isHeld(rig) && rig.table.nextDeadlineMilliseconds == nil)
   }
 
+  @Test func renewalsForAnUnknownProcessEndWithItsConnection() {
+    var rig = LockRig()
+    let words = (lock + " TTL 3000 RENEW 60000").split(separator: " ").map { Array($0.utf8) }
+    let client = LockClient(connection: 1, position: 0, process: nil)
+    rig.table.execute(words, of: client, nowMilliseconds: rig.now, random: &rig.random)
+    rig.settle()
+    rig.advance(10_000)
+    #expect(isHeld(rig))
+    rig.gone(.connection(1))
+    rig.advance(3000)
+    #expect(!isHeld(rig))
+  }
+
   @Test func aFailedRenewalIsRepeated() {
     var rig = LockRig()
     rig.send(1, lock + " TTL 3000 RENEW 60000")
