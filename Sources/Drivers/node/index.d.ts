@@ -16,11 +16,29 @@ export interface SessionRequest {
 /** A connected node-redis or ioredis client. */
 export type RedisClient = { call(...args: any[]): Promise<unknown> } | { sendCommand(args: any): Promise<unknown> };
 
+/** Reads the sessions of the app's previous store. */
+export interface Fallback {
+  /** The date of the switch, such as `"2026-03-01"`. The fallback ends 30 days later. */
+  since: Date | string;
+  /** Returns the live session for an id that Holdfast does not know. An error fails the request. */
+  read(id: string): OldSession | null | undefined | Promise<OldSession | null | undefined>;
+  /** Deletes the old record once Holdfast has adopted or refused it. An error is logged. */
+  remove?(id: string): unknown;
+}
+
+/** A session of the previous store. */
+export interface OldSession {
+  /** The session as that store returns it, including `cookie`. Null or undefined means that there is none. */
+  data: SessionData | null | undefined;
+  /** The default is the result of `userFrom`. */
+  user?: User | null;
+}
+
 /** The store's settings. README.md lists the defaults. */
 export interface Options {
   /** A socket path, a `unix://`, `redis://` or `rediss://` URL, or `memory://`. */
   url?: string;
-  /** A client to use instead of `url`. */
+  /** A client to use for commands. Revocation events still need `url`. */
   client?: RedisClient;
   /** Overrides the password in `url`. */
   password?: string;
@@ -46,17 +64,19 @@ export interface Options {
   userFrom?: (session: SessionData) => string | number | null | undefined;
   /** The cookies to delete at logout: names, or a name with the options for `res.clearCookie`. */
   rememberCookies?: Array<string | { name: string; path?: string; domain?: string; secure?: boolean }>;
-  /** Invalidates a user's remember-me tokens. It runs before `end()` and `logOutEverywhere()`. */
+  /** Invalidates a user's remember-me tokens. It runs before a helper revokes that user's sessions. */
   onRevoke?: (user: string) => unknown;
   /** Adopts connect-redis sessions. `database` applies to `url`; a `client` keeps its own. */
   migrate?: boolean | { prefix?: string; database?: number };
+  /** Adopts the sessions of any other express-session store. */
+  fallback?: Fallback;
   /** Receives outages, configuration errors and unreadable sessions. */
   logger?: { error(message: string): void };
 }
 
 /** One of a user's sessions. Times are in milliseconds. */
 export interface Device {
-  /** Identifies the session for `end()`. It is not a credential. */
+  /** Identifies the session for `revoke()`. It is not a credential. */
   handle: string;
   created: number;
   /** The last activity, accurate to a minute. */
@@ -67,6 +87,28 @@ export interface Device {
   meta: string | null;
   userAgent: string | null;
   current: boolean;
+}
+
+/** The result of a revocation. */
+export interface Revocation {
+  /** The number of sessions that ended. */
+  count: number;
+  /** A `pending` revocation is in effect, but not yet safe from a failover. Holdfast retries it. */
+  state: 'confirmed' | 'pending';
+}
+
+/** A revocation on any host. Fields that do not apply to the type are null. */
+export interface RevocationEvent {
+  /** `missed` means that events may have been lost. It also follows each successful subscription. */
+  type: 'session' | 'user' | 'all' | 'missed';
+  /** For `session`: the session that ended. */
+  handle: string | null;
+  /** For `session`: `destroyed`, `killed`, `logout`, `evicted` or `regenerated`. */
+  reason: string | null;
+  /** For `user`: whose sessions ended. */
+  user: string | null;
+  /** For `user`: the handle of a session that remains. */
+  except: string | null;
 }
 
 /** A command failed. */
@@ -110,6 +152,18 @@ export class HoldfastStore extends session.Store {
   touch(id: string, session: any, done?: (error?: any) => void): void;
   destroy(id: string, done?: (error?: any) => void): void;
 
+  /** Always fails, because Holdfast never lists session ids. Use `devices()`. */
+  all(done?: (error: any, sessions?: any) => void): any;
+
+  /** Counts the live sessions of all apps that share the daemon's key prefix. Returns a promise without `done`. */
+  length(done?: (error: any, length?: number) => void): any;
+
+  /**
+   * Revokes the sessions of all apps that share the daemon's key prefix, without calling `onRevoke`. Only an
+   * administrator of the daemon may do that. Returns a promise without `done`.
+   */
+  clear(done?: (error?: any, result?: Revocation) => void): any;
+
   /**
    * Assigns the session to a user and gives it a new id. Passport logins do not need this.
    * If the login fails, the request's unsaved changes are discarded.
@@ -123,15 +177,43 @@ export class HoldfastStore extends session.Store {
   /** Lists a user's sessions. The session of `request` is marked as current. */
   devices(user: User, request?: SessionRequest): Promise<Device[]>;
 
-  /** Revokes one session of a user. Returns whether it existed. */
-  end(user: User, handle: string): Promise<boolean>;
+  /** Revokes one session of a user. */
+  revoke(user: User, handle: string): Promise<Revocation>;
 
-  /** Revokes a user's sessions, except the given request's or id's. Returns how many it revoked. */
-  logOutEverywhere(user: User, except?: SessionRequest | string): Promise<number>;
+  /**
+   * Revokes the other sessions of the request's user, such as after a password change.
+   * @throws {TypeError} If nobody is logged in.
+   */
+  logoutOthers(request: SessionRequest): Promise<Revocation>;
+
+  /** Revokes a user's sessions, except the given request's or id's. */
+  logoutEverywhere(user: User, except?: SessionRequest | string): Promise<Revocation>;
 
   /** Counts a failed login. Returns the user's failures today. */
+  countFailedLogin(user: User, request?: SessionRequest): Promise<number>;
+
+  /**
+   * Passes the revocations of all hosts to `callback`, and keeps the process alive, until the result is called.
+   * @throws {TypeError} If the store has a `client` but no `url`.
+   */
+  onRevocation(callback: (event: RevocationEvent) => unknown): () => void;
+
+  /**
+   * Calls back once when a request's or id's session has ended or has a new id, or if there is no such session.
+   * An outage does not count. Call the result to cancel.
+   * @throws {TypeError} If the store has a `client` but no `url`.
+   */
+  watch(session: { sessionID?: string } | string, callback: () => unknown): () => void;
+
+  /** Like `revoke()`, but returns whether the session existed. */
+  end(user: User, handle: string): Promise<boolean>;
+
+  /** Like `logoutEverywhere()`, but returns only the count. */
+  logOutEverywhere(user: User, except?: SessionRequest | string): Promise<number>;
+
+  /** The same as `countFailedLogin()`. */
   loginFailed(user: User, request?: SessionRequest): Promise<number>;
 
-  /** Closes the connection that the store opened for `url`. */
+  /** Cancels all watches and revocation callbacks, and closes the connections that the store opened for `url`. */
   close(): void;
 }

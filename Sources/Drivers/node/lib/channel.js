@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const { Connection } = require('./connection');
-const { HoldfastError, UnavailableError, errorFor, hasCode } = require('./errors');
+const { HoldfastError, UnavailableError, errorFor, hasCode, isUnknownOption } = require('./errors');
 const { MemoryBackend } = require('./memory');
+const { subscribe } = require('./subscription');
 
 /** @typedef {{ name: string, send(command: string[]): Promise<any>, close?(reason?: Error): void }} Transport */
 
@@ -30,7 +31,7 @@ function transportFor(settings) {
 /** Sends commands over any transport, with the timeout, one retry, typed errors and logging. */
 class Channel {
   #transport;
-  #logger;
+  #settings;
   #timeoutMilliseconds;
   #lastFailure = { message: '', time: 0 };
 
@@ -40,7 +41,7 @@ class Channel {
    */
   constructor(settings, timeoutMilliseconds) {
     this.#transport = transportFor(settings);
-    this.#logger = settings.logger;
+    this.#settings = settings;
     this.#timeoutMilliseconds = timeoutMilliseconds;
   }
 
@@ -56,13 +57,27 @@ class Channel {
       return await this.#attempt(command.map(String));
     } catch (error) {
       if (retries && hasCode(error, 'CONNECTION')) return this.send(command, false);
-      if (!hasCode(error, ...EXPECTED_CODES)) this.#logFailure(command[0], /** @type {Error} */ (error));
+      const isExpected = hasCode(error, ...EXPECTED_CODES) || isUnknownOption(error);
+      if (!isExpected) this.#logFailure(command[0], /** @type {Error} */ (error));
       throw error;
     }
   }
 
+  /**
+   * Returns a function that ends the subscription to revocation events.
+   * @param {(message?: string) => void} receive Gets no message if events may have been missed.
+   */
+  subscribe(receive) {
+    if (this.#transport instanceof MemoryBackend) return this.#transport.subscribe(receive);
+    if (!this.#settings.url) {
+      throw new TypeError('holdfast-sessions: revocation events need a connection of their own; '
+        + 'set the option url in addition to client');
+    }
+    return subscribe(this.#settings, this, receive);
+  }
+
   /** @param {string} message */
-  log(message) { this.#logger.error(`holdfast-sessions: ${message}`); }
+  log(message) { this.#settings.logger.error(`holdfast-sessions: ${message}`); }
 
   close() { this.#transport.close?.(); }
 

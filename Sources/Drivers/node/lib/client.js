@@ -2,16 +2,25 @@
 'use strict';
 const { setTimeout: sleep } = require('node:timers/promises');
 const { parseObject } = require('./data');
-const { hasCode, ignoring } = require('./errors');
+const { HoldfastError, hasCode, ignoring, isUnknownOption } = require('./errors');
 
 /** @typedef {Record<string, string | number | boolean | Array<string | number> | undefined>} Options */
-/** @typedef {{ data: string, version: number, ttl: number, user?: string, handle?: string }} Stored */
+/**
+ * @typedef {{ data: string, version: number, ttl: number, user?: string, handle?: string, isReplaced: boolean }} Stored
+ */
+/**
+ * Why a read found nothing. The session is `bound` to another address, or has a new id: the old one is `superseded`
+ * while concurrent requests may still carry it, and `outdated` after that. Undefined covers every other cause.
+ * @typedef {'bound' | 'superseded' | 'outdated' | undefined} Miss
+ */
+/** @typedef {import('../index').Revocation} Revocation */
 
 const SESSION_FIELDS = [
   'data', 'version', 'user', 'ttl', 'id', 'created', 'seen', 'absolute', 'authenticated', 'ip', 'meta', 'handle',
 ];
 const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
 const USER_BYTES_MAX = 256;
+const SUPERSEDED_MILLISECONDS = 10_000;
 const LOCK_TTL_MILLISECONDS = 30_000;
 const LOCK_RENEWAL_MILLISECONDS = 5000;
 // Bounds the lock of a request that hangs.
@@ -48,16 +57,40 @@ class Client {
   /** @param {import('./channel').Channel} channel */
   constructor(channel) { this.channel = channel; }
 
-  /** @type {(id: string, options: Options) => Promise<Stored | 'superseded' | undefined>} */
+  /** @type {(id: string, options: Options) => Promise<Stored | Miss>} */
   async get(id, options) {
     try {
       const reply = await this.channel.send(['SESSION.GET', id, 'REASON', ...words(options)]);
-      const { data, version, ttl, user, handle } = fields(reply, SESSION_FIELDS);
-      return { data, version: Number(version), ttl: Number(ttl), user: user ?? undefined, handle };
+      const { data, version, ttl, user, handle, id: newID } = fields(reply, SESSION_FIELDS);
+      return { data, version: Number(version), ttl: Number(ttl), user: user ?? undefined, handle, isReplaced: !!newID };
     } catch (error) {
       if (!hasCode(error, 'NOSESSION', 'BINDMISMATCH')) throw error;
-      return error.message.startsWith('NOSESSION regenerated') ? 'superseded' : undefined;
+      if (error.code === 'BINDMISMATCH') return 'bound';
+      if (!error.message.startsWith('NOSESSION regenerated')) return undefined;
+      // The age is missing if an earlier release changed the id.
+      const age = Number(/\((\d+) ms ago\)$/.exec(error.message)?.[1] ?? 0);
+      return age < SUPERSEDED_MILLISECONDS ? 'superseded' : 'outdated';
     }
+  }
+
+  /**
+   * Reads a session without extending it or checking its binding. A daemon without ANYIP checks `ip` instead.
+   * @type {(id: string, options?: Options, ip?: string) => Promise<Stored | Miss>}
+   */
+  async lookUp(id, options, ip) {
+    try {
+      return await this.get(id, { anyip: true, notouch: true, ...options });
+    } catch (error) {
+      if (!isUnknownOption(error)) throw error;
+      return this.get(id, { ip, notouch: true, ...options });
+    }
+  }
+
+  /** @type {(text: string, what: string) => import('./data').Data | undefined} */
+  decode(text, what) {
+    const session = parseObject(text);
+    if (!session) this.channel.log(`${what} is not a JSON object; leaving it unchanged and starting a new one`);
+    return session;
   }
 
   /** @type {(data: string, options: Options) => Promise<void>} */
@@ -103,6 +136,21 @@ class Client {
       .catch(ignoring('NOKEY', 'IDTAKEN', 'TOOBIG'));
   }
 
+  /**
+   * Creates a session from another store's data. Returns whether that store's record is obsolete, which it also is
+   * after a refusal.
+   * @type {(data: string, options: Options) => Promise<boolean>}
+   */
+  async adopt(data, options) {
+    try {
+      await this.create(data, { ...options, ifnotrevoked: true }).catch(ignoring('IDTAKEN', 'NOSESSION'));
+      return true;
+    } catch (error) {
+      if (!isUnknownOption(error)) return ignoring('TOOBIG')(error) ?? false;
+      throw new HoldfastError('ERR the option fallback needs SESSION.CREATE IFNOTREVOKED; upgrade holdfastd');
+    }
+  }
+
   /** @type {(user: string, currentHandle?: string) => Promise<import('../index').Device[]>} */
   async list(user, currentHandle) {
     const devices = [];
@@ -119,17 +167,26 @@ class Client {
     return devices;
   }
 
-  /** @type {(user: string, handle: string) => Promise<number>} */
-  async kill(user, handle) {
-    return Number(fields(await this.channel.send(['SESSION.KILL', user, handle]), ['count', 'state']).count);
-  }
+  /** @type {(user: string, handle: string) => Promise<Revocation>} */
+  kill(user, handle) { return this.#revoke(['SESSION.KILL', user, handle]); }
 
-  /** @type {(user: string, except?: string) => Promise<number>} */
+  /** @type {(user: string, except?: string) => Promise<Revocation>} */
   async logOutAll(user, except) {
     // The daemon reads * as every user, which a user's name must never trigger.
     if (user === '*') throw new TypeError('holdfast-sessions: * is not a valid user name');
-    const reply = await this.channel.send(['SESSION.LOGOUTALL', user, ...words({ except })]);
-    return Number(fields(reply, ['count', 'state']).count);
+    return this.#revoke(['SESSION.LOGOUTALL', user, ...words({ except })]);
+  }
+
+  logOutAllUsers() { return this.#revoke(['SESSION.LOGOUTALL', '*']); }
+
+  /** @type {(command: Array<string | number>) => Promise<Revocation>} */
+  async #revoke(command) {
+    const { count, state } = fields(await this.channel.send(command), ['count', 'state']);
+    return { count: Number(count), state };
+  }
+
+  async countSessions() {
+    return Number(fields(await this.channel.send(['SESSION.STATS', 'ACTIVE']), ['active', 'largest_user']).active);
   }
 
   /** @type {(user: unknown, ip?: string) => Promise<number>} The name comes from a form, so it can be anything. */

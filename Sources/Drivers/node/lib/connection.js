@@ -6,19 +6,29 @@ const { UnavailableError } = require('./errors');
 const { decode, encode } = require('./resp');
 const { parseAddress } = require('./settings');
 
+/** @typedef {{ onPush(reply: unknown): void, onClose(reason: Error): void }} Subscriber */
+
 const PENDING_MAX = 10_000;
+// A subscriber sends nothing, so it would not notice that the daemon's host is gone.
+const KEEPALIVE_MILLISECONDS = 30_000;
 
 /** One socket with pipelined commands. It keeps the process alive only while a reply is pending. */
 class Link {
   isClosed = false;
   #socket;
+  #subscriber;
   #buffer = Buffer.alloc(0);
   /** @type {Array<{ resolve: (value: unknown) => void, reject: (error: Error) => void }>} */
   #pending = [];
 
-  /** @param {any} socket */
-  constructor(socket) {
+  /**
+   * @param {any} socket
+   * @param {Subscriber} [subscriber]
+   */
+  constructor(socket, subscriber) {
     this.#socket = socket.setNoDelay(true);
+    this.#subscriber = subscriber;
+    if (subscriber) socket.setKeepAlive(true, KEEPALIVE_MILLISECONDS);
     socket.on('data', (/** @type {Buffer} */ chunk) => this.#receive(chunk));
     socket.on('error', (/** @type {Error} */ error) => this.close(error));
     socket.on('end', () => this.close(new Error('the connection was closed')));
@@ -41,6 +51,7 @@ class Link {
     this.isClosed = true;
     this.#socket.destroy();
     for (const { reject } of this.#pending.splice(0)) reject(reason);
+    this.#subscriber?.onClose(reason);
   }
 
   /** @param {Buffer} chunk */
@@ -50,8 +61,9 @@ class Link {
       for (let reply = decode(this.#buffer); reply; reply = decode(this.#buffer)) {
         this.#buffer = this.#buffer.subarray(reply.end);
         const waiter = this.#pending.shift();
-        if (reply.value instanceof Error) waiter?.reject(reply.value);
-        else waiter?.resolve(reply.value);
+        if (!waiter) this.#subscriber?.onPush(reply.value);
+        else if (reply.value instanceof Error) waiter.reject(reply.value);
+        else waiter.resolve(reply.value);
       }
     } catch (error) {
       this.close(/** @type {Error} */ (error));
@@ -64,14 +76,19 @@ class Link {
 class Connection {
   #address;
   #tlsOptions;
+  #subscriber;
   /** @type {string[][]} */
   #handshake = [];
   /** @type {{ link: Link, ready: Promise<unknown> } | undefined} */
   #current;
 
-  /** @param {import('./settings').Settings} settings */
-  constructor(settings) {
-    this.#address = parseAddress(settings.url);
+  /**
+   * @param {import('./settings').Settings} settings
+   * @param {Subscriber} [subscriber] Receives the replies that no command waits for.
+   */
+  constructor(settings, subscriber) {
+    this.#address = parseAddress(settings.url ?? '');
+    this.#subscriber = subscriber;
     this.#tlsOptions = settings.tls;
     this.name = this.#address.name;
     const password = settings.password ?? this.#address.password;
@@ -98,7 +115,7 @@ class Connection {
     const servername = net.isIP(host) ? undefined : host;
     const link = new Link(isTLS
       ? tls.connect({ host, port, servername, ...this.#tlsOptions })
-      : net.connect(path ? { path } : { host, port }));
+      : net.connect(path ? { path } : { host, port }), this.#subscriber);
     const ready = Promise.all(this.#handshake.map((command) => link.send(command))).catch((error) => {
       link.close(error);
       throw error;

@@ -48,6 +48,14 @@ function hasCode(error, ...codes) {
 }
 
 /**
+ * Whether the daemon is too old for one of a command's options.
+ * @param {unknown} error
+ */
+function isUnknownOption(error) {
+  return hasCode(error, 'ERR') && error.message.includes('is not a valid option');
+}
+
+/**
  * Returns a rejection handler that turns the given error codes into undefined.
  * @param {...string} codes
  * @returns {(error: unknown) => undefined}
@@ -59,4 +67,4 @@ function ignoring(...codes) {
   };
 }
 
-module.exports = { HoldfastError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoring };
+module.exports = { HoldfastError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoring, isUnknownOption };

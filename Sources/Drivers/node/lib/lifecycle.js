@@ -3,8 +3,8 @@
 const crypto = require('node:crypto');
 const { cookieAge, copyData, dataKeys, merge, parseObject, userID } = require('./data');
 const { HoldfastError, hasCode, ignoring } = require('./errors');
+const { Migration } = require('./migration');
 const { Snapshot } = require('./snapshot');
-const { isProtected, markSuperseded } = require('./superseded');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {import('./visit').Visit} Visit */
@@ -24,6 +24,7 @@ class Lifecycle {
   #store;
   #client;
   #settings;
+  #migration;
 
   /**
    * @param {any} store
@@ -34,31 +35,33 @@ class Lifecycle {
     this.#store = store;
     this.#client = client;
     this.#settings = settings;
+    this.#migration = new Migration(client, settings);
   }
 
   /** @type {(id: string, visit?: Visit) => Promise<Data | undefined>} */
   async load(id, visit) {
-    // Without a request, this may be a lookup of another device's session. If it is not, a save follows.
-    const read = () => this.#client.get(id, visit ? { ip: visit.ip, slide: SLIDE_SECONDS } : { notouch: true });
+    // This is a lookup, or a request through plain session(). In that case, createSession() and a save follow.
+    const isLookup = !visit?.request.headers;
+    const read = () => this.#client.get(id, isLookup ? { notouch: true } : { ip: visit?.ip, slide: SLIDE_SECONDS });
     let stored = await read();
-    if (!stored && this.#settings.migrate) {
-      await this.#import(this.#settings.migrate.prefix + id, id, visit);
-      // Also without an import, because a concurrent request may have been faster.
-      stored = await read();
-    }
+    if (!stored && await this.#migration.adopt(id, (data) => this.#attributes(data, visit))) stored = await read();
     const snapshot = new Snapshot(id);
-    if (stored === 'superseded') {
-      if (!visit?.snapshot && !await isProtected(this.#client.channel, id)) return undefined;
+    if (stored === 'bound' && isLookup) {
+      stored = await this.#client.lookUp(id);
+      snapshot.isUnchecked = true;
+    }
+    if (stored === 'superseded' || (stored === 'outdated' && visit?.snapshot)) {
       const empty = { cookie: { expires: null, originalMaxAge: null } };
       Object.assign(snapshot.attach(empty), { isGone: true, wasSuperseded: true });
       return empty;
     }
-    const session = stored && this.#decode(stored.data, 'a stored session');
-    if (!stored || !session) return undefined;
+    if (typeof stored !== 'object') return undefined;
+    const session = this.#client.decode(stored.data, 'a stored session');
+    if (!session) return undefined;
     snapshot.record(JSON.stringify(session), stored.version);
     snapshot.user = stored.user;
     const idle = this.#idle(session);
-    snapshot.needsTouch = !visit && idle - stored.ttl / 1000 >= Math.min(SLIDE_SECONDS, idle / 10);
+    snapshot.needsTouch = isLookup && idle - stored.ttl / 1000 >= Math.min(SLIDE_SECONDS, idle / 10);
     session.cookie = { ...session.cookie };
     // The stored expiry is outdated, because extending a session does not rewrite it.
     if (snapshot.age) session.cookie.expires = new Date(Date.now() + session.cookie.originalMaxAge);
@@ -172,7 +175,7 @@ class Lifecycle {
    * @param {string} id
    */
   async destroyByID(id) {
-    if (this.#settings.migrate) await this.#client.deleteKey(this.#settings.migrate.prefix + id);
+    await this.#migration.prepareRevocation(id, (data) => this.#attributes(data));
     await this.#client.destroy(id);
   }
 
@@ -268,7 +271,6 @@ class Lifecycle {
         if (visit?.lock) visit.lock.id = target.id;
         target.user = source.user;
         this.#saved(target, data, version + 1);
-        await markSuperseded(this.#client.channel, source.id);
         return true;
       }
       const stored = await this.#client.get(source.id, { ip: visit?.ip });
@@ -283,23 +285,6 @@ class Lifecycle {
   #saved(snapshot, text, version) {
     snapshot.record(text, version);
     if (snapshot.visit) snapshot.visit.hasWritten = true;
-  }
-
-  /** @type {(key: string, id: string, visit?: Visit) => Promise<void>} */
-  async #import(key, id, visit) {
-    if (!/^[!-~]{16,256}$/.test(id)) return;
-    const text = await this.#client.getKey(key);
-    const session = text && this.#decode(text, 'a connect-redis session');
-    if (!session) return;
-    const user = this.#userIn(session);
-    await this.#client.import(key, { id, data: text, user, ...this.#attributes(session, visit) });
-  }
-
-  /** @type {(text: string, what: string) => Data | undefined} */
-  #decode(text, what) {
-    const session = parseObject(text);
-    if (!session) this.#client.channel.log(`${what} is not a JSON object; leaving it unchanged and starting a new one`);
-    return session;
   }
 
   /** @param {Data} session */

@@ -20,7 +20,7 @@ const { merge } = require('./data');
 /** @typedef {Record<string, string[] | undefined>} Options */
 
 /** @type {Record<string, number>} */
-const VALUE_COUNTS = { REASON: 0, NOTOUCH: 0, FULL: 0, LOGIN: 0, BIND: 2, LIMIT: 2 };
+const VALUE_COUNTS = { ANYIP: 0, REASON: 0, NOTOUCH: 0, FULL: 0, LOGIN: 0, BIND: 2, LIMIT: 2 };
 const TOMBSTONE_MILLISECONDS = 60_000;
 
 /** @param {string[]} words */
@@ -43,12 +43,12 @@ class MemoryBackend {
   name = 'memory://';
   /** @type {Map<string, Entry>} */
   #sessions = new Map();
-  /** @type {Map<string, { reason: string, until: number }>} */
+  /** @type {Map<string, { reason: string, since: number, until: number }>} */
   #tombstones = new Map();
   /** @type {Map<string, { token: string, until: number }>} */
   #locks = new Map();
-  /** @type {Map<string, { until: number }>} The keys of superseded.js. */
-  #markers = new Map();
+  /** @type {((message?: string) => void) | undefined} */
+  #subscriber;
   #failures = { day: '', counts: new Map() };
   #nextSweep = 0;
 
@@ -61,38 +61,53 @@ class MemoryBackend {
       case 'SESSION.SET': return this.#set(first, rest[0], parseOptions(rest.slice(1)));
       case 'SESSION.TOUCH': return timeLeft(this.#apply(this.#find(first), parseOptions(rest)));
       case 'SESSION.REGENERATE': return this.#regenerate(first, parseOptions(rest));
-      case 'SESSION.DESTROY': return this.#revoke(this.#sessions.has(first) ? [first] : []);
+      case 'SESSION.DESTROY': return this.#revoke(this.#sessions.has(first) ? [first] : [], 'destroyed');
       case 'SESSION.LIST':
         return ['0', this.#of(first).map(([, e]) => [e.handle, e.created, e.seen, timeLeft(e), e.ip, e.meta])];
       case 'SESSION.KILL':
-        return this.#revoke(this.#of(first).filter(([, e]) => e.handle === rest[0]).map(([id]) => id));
-      case 'SESSION.LOGOUTALL': return this.#revoke(this.#of(first).map(([id]) => id).filter((id) => id !== rest[1]));
+        return this.#revoke(this.#of(first).filter(([, e]) => e.handle === rest[0]).map(([id]) => id), 'killed');
+      case 'SESSION.LOGOUTALL': return this.#logOutAll(first, rest[1]);
+      case 'SESSION.STATS': return [this.#live().length];
       case 'SESSION.LOGIN': return ['ok', 0, 'fail', this.#countFailure(first)];
       case 'SESSION.LOCK': return this.#lock(first, parseOptions(rest));
       case 'SESSION.EXTEND': return this.#extend(first, rest[0], Number(rest[1]));
       case 'SESSION.UNLOCK': return Number(this.#locks.get(first)?.token === rest[0] && this.#locks.delete(first));
-      case 'SET': return this.#markers.has(first) || this.#markers.set(first, { until: Date.now() + Number(rest[2]) });
-      case 'PTTL': return (this.#markers.get(first)?.until ?? 0) - Date.now();
       // There is no previous store to migrate from.
       case 'GET': case 'DEL': return null;
       default: throw new Error(`ERR memory:// does not implement ${name}`);
     }
   }
 
+  /** @param {(message?: string) => void} receive */
+  subscribe(receive) {
+    this.#subscriber = receive;
+    this.#publish();
+    return () => { this.#subscriber = undefined; };
+  }
+
+  /** @param {object} [event] */
+  #publish(event) {
+    const subscriber = this.#subscriber;
+    if (subscriber) queueMicrotask(() => subscriber === this.#subscriber && subscriber(JSON.stringify(event)));
+  }
+
   /** @type {(id: string, options?: Options) => Entry} */
   #find(id, options) {
     const entry = this.#sessions.get(id);
-    if (!entry || timeLeft(entry) <= 0) throw new Error(`NOSESSION ${this.#tombstones.get(id)?.reason ?? 'unknown'}`);
-    if (options && entry.boundTo && entry.boundTo !== options.IP?.[0]) {
+    if (!entry || timeLeft(entry) <= 0) {
+      const end = this.#tombstones.get(id);
+      throw new Error(`NOSESSION ${end ? `${end.reason} (${Date.now() - end.since} ms ago)` : 'unknown'}`);
+    }
+    if (options && !options.ANYIP && entry.boundTo && entry.boundTo !== options.IP?.[0]) {
       throw new Error('BINDMISMATCH the session is bound to another address');
     }
     return entry;
   }
 
+  #live() { return [...this.#sessions].filter(([, entry]) => timeLeft(entry) > 0); }
+
   /** @param {string} user */
-  #of(user) {
-    return [...this.#sessions].filter(([, entry]) => entry.user === user && timeLeft(entry) > 0);
-  }
+  #of(user) { return this.#live().filter(([, entry]) => entry.user === user); }
 
   /** @type {(entry: Entry, options: Options) => Entry} */
   #apply(entry, { USER, IDLE, ABSOLUTE, IP, META, BIND }) {
@@ -114,7 +129,7 @@ class MemoryBackend {
       const others = this.#of(USER[0]).map(([each]) => each).filter((each) => each !== replaced);
       const excess = others.slice(0, Math.max(0, others.length + 1 - Number(LIMIT[0])));
       if (excess.length > 0 && LIMIT[1] === 'REJECT') throw new Error('SESSIONLIMIT the user has too many sessions');
-      this.#revoke(excess);
+      this.#revoke(excess, 'evicted');
     }
     this.#sessions.set(id, this.#apply({ ...entry, handle: randomToken() }, options));
     return id;
@@ -163,11 +178,20 @@ class MemoryBackend {
     return [successor];
   }
 
-  /** @param {string[]} ids */
-  #revoke(ids, reason = 'revoked') {
+  /** @type {(user: string, except?: string) => unknown} */
+  #logOutAll(user, except = '') {
+    const spared = this.#sessions.get(except)?.handle ?? null;
+    this.#publish(user === '*' ? { type: 'all' } : { type: 'user', user, except: spared });
+    const ids = (user === '*' ? this.#live() : this.#of(user)).map(([id]) => id);
+    return this.#revoke(ids.filter((id) => id !== except), 'logout');
+  }
+
+  /** @type {(ids: string[], reason: string) => unknown} */
+  #revoke(ids, reason) {
     for (const id of ids) {
+      this.#publish({ type: 'session', handle: this.#sessions.get(id)?.handle, reason });
       this.#sessions.delete(id);
-      this.#tombstones.set(id, { reason, until: Date.now() + TOMBSTONE_MILLISECONDS });
+      this.#tombstones.set(id, { reason, since: Date.now(), until: Date.now() + TOMBSTONE_MILLISECONDS });
     }
     return [ids.length, 'confirmed'];
   }
@@ -200,7 +224,7 @@ class MemoryBackend {
     if (now < this.#nextSweep) return;
     this.#nextSweep = now + TOMBSTONE_MILLISECONDS;
     for (const [id, entry] of this.#sessions) if (timeLeft(entry) <= 0) this.#sessions.delete(id);
-    for (const map of [this.#tombstones, this.#locks, this.#markers]) {
+    for (const map of [this.#tombstones, this.#locks]) {
       for (const [id, { until }] of map) if (until <= now) map.delete(id);
     }
   }

@@ -25,8 +25,8 @@ class Requests {
     this.#settings = settings;
   }
 
-  /** @type {(id: string, visit?: Visit) => Promise<import('./data').Data | undefined>} */
-  async load(id, visit) {
+  /** @type {(id: string, visit?: Visit, retries?: boolean) => Promise<import('./data').Data | undefined>} */
+  async load(id, visit, retries = true) {
     if (!visit || !this.#settings.lock || visit.isWatched || visit.isSocket) return this.#reload(id, visit);
     const token = await this.#client.lock(id);
     visit.lock = token ? { id, token } : undefined;
@@ -34,7 +34,9 @@ class Requests {
     let session;
     try {
       session = await this.#lifecycle.load(id, visit);
-      return session;
+      // A session that was adopted just now had no lock to take.
+      const needsLock = session && !token && retries && Snapshot.of(session, id).isStored;
+      return needsLock ? await this.load(id, visit, false) : session;
     } finally {
       if (!session || visit.isClosed) await this.unlock(visit);
     }

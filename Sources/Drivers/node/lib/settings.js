@@ -15,6 +15,15 @@ const ofType = (type) => [`of type ${type}`, (value) => typeof value === type];
 /** @type {Rule} */
 const positive = ['a positive number', (value) => Number(value) > 0 && Number.isFinite(Number(value))];
 
+/**
+ * A later date would keep the fallback in use after the daemon has forgotten the first logouts.
+ * @param {any} value
+ */
+function isFallback({ since, read, remove = () => {} }) {
+  return (typeof since === 'string' || since instanceof Date) && new Date(since).getTime() <= Date.now()
+    && typeof read === 'function' && typeof remove === 'function';
+}
+
 /** @type {Record<string, Rule>} */
 const RULES = {
   url: ofType('string'),
@@ -33,6 +42,7 @@ const RULES = {
   rememberCookies: ['an array', Array.isArray],
   onRevoke: ofType('function'),
   migrate: ['true or { prefix, database }', (value) => ['boolean', 'object'].includes(typeof value)],
+  fallback: ['{ since, read, remove }, where since is the date of the switch and not in the future', isFallback],
   logger: ['an object with an error method', (value) => typeof value.error === 'function'],
 };
 
@@ -53,8 +63,10 @@ function settingsFrom(options) {
     }
   }
   const { migrate, ...rest } = /** @type {Options} */ (Object.fromEntries(given));
+  // A session that is in both stores could be adopted again after its logout.
+  if (migrate && rest.fallback) throw new TypeError('holdfast-sessions: set either migrate or fallback, not both');
   return {
-    url: '/run/holdfast/holdfast.sock',
+    url: rest.client ? undefined : '/run/holdfast/holdfast.sock',
     days: 30,
     limitPolicy: 'evict',
     bind: 'off',

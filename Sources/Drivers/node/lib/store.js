@@ -2,20 +2,32 @@
 'use strict';
 const { Channel } = require('./channel');
 const { Client } = require('./client');
-const { idOf, userID } = require('./data');
+const { copyData, idOf, userID } = require('./data');
+const { HoldfastError } = require('./errors');
+const { Events } = require('./events');
 const { Lifecycle } = require('./lifecycle');
 const { Requests } = require('./requests');
 const { settingsFrom } = require('./settings');
 const { Snapshot } = require('./snapshot');
 const { Visit } = require('./visit');
+const { Watches } = require('./watches');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {import('../index').User} User */
-/** @typedef {(error?: any, session?: Data) => void} Callback */
+/** @typedef {import('../index').Revocation} Revocation */
+/** @typedef {(error?: any, result?: any) => void} Callback */
 
 /** @type {(promise: Promise<any>, done?: Callback) => void} */
 function callBack(promise, done = () => {}) {
   promise.then((value) => done(null, value), done);
+}
+
+/** @type {(promise: Promise<any>, done?: Callback) => Promise<any> | void} */
+const callBackOrReturn = (promise, done) => (done ? callBack(promise, done) : promise);
+
+/** @param {unknown} callback */
+function requireCallback(callback) {
+  if (typeof callback !== 'function') throw new TypeError('holdfast-sessions: the callback must be a function');
 }
 
 /** @param {unknown} user */
@@ -38,6 +50,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   #client;
   #lifecycle;
   #requests;
+  #events;
+  #watches;
   /** @type {((request: object) => void) | undefined} */
   #generate;
   /** @type {Visit | undefined} The request that is calling `get()`, to which express-session passes only an id. */
@@ -64,6 +78,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     this.#client = new Client(new Channel(settings, timeout));
     this.#lifecycle = new Lifecycle(this, this.#client, settings);
     this.#requests = new Requests(this.#client, this.#lifecycle, settings);
+    this.#events = new Events(this.#client.channel);
+    this.#watches = new Watches(this.#client, this.#events);
   }
 
   /** @param {object} options */
@@ -136,6 +152,18 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     }), done);
   }
 
+  /** @param {Callback} [done] */
+  all(done) {
+    return callBackOrReturn(Promise.reject(new HoldfastError(
+      'ERR store.all() is not supported, because Holdfast never lists session ids; call store.devices()')), done);
+  }
+
+  /** @param {Callback} [done] */
+  length(done) { return callBackOrReturn(this.#client.countSessions(), done); }
+
+  /** @param {Callback} [done] */
+  clear(done) { return callBackOrReturn(this.#client.logOutAllUsers(), done); }
+
   /**
    * Leaves the old id to the next save, which is the first to know whether this is a login, a rotation or a logout.
    * @type {(request: any, done: Callback) => void}
@@ -166,6 +194,12 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @type {(request: any, data: Data) => Data} */
   createSession(request, data) {
     const snapshot = Snapshot.of(data, request.sessionID);
+    if (snapshot.isUnchecked && request.headers) {
+      // express-session compares the session with `data` to detect changes.
+      copyData({}, data);
+      this.generate(request);
+      return request.session;
+    }
     super.createSession(request, data);
     this.#adopt(request, snapshot);
     return request.session;
@@ -215,14 +249,60 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     return this.#client.list(this.#nameOf(user, request), current?.handle);
   }
 
-  /** @type {(user: User, handle: string) => Promise<boolean>} */
-  async end(user, handle) {
-    await this.#invalidateRememberTokens(userName(user));
-    return await this.#client.kill(userName(user), handle) === 1;
+  /** @type {(user: User, handle: string) => Promise<Revocation>} */
+  revoke(user, handle) { return this.#revoke(user, handle); }
+
+  /** @type {(request: any) => Promise<Revocation>} */
+  async logoutOthers(request) {
+    await this.#storedID(request);
+    const user = request.session && (this.#snapshotOf(request).user ?? this.#settings.userFrom(request.session));
+    return this.#revokeAll(user, request);
   }
 
+  /** @type {(user: User, except?: any) => Promise<Revocation>} */
+  logoutEverywhere(user, except) { return this.#revokeAll(user, except); }
+
+  /** @type {(user: User, request?: any) => Promise<number>} */
+  countFailedLogin(user, request) { return this.#countFailure(user, request); }
+
+  /** @type {(callback: (event: import('../index').RevocationEvent) => unknown) => () => void} */
+  onRevocation(callback) {
+    requireCallback(callback);
+    return this.#events.listen(callback);
+  }
+
+  /** @type {(target: any, callback: () => unknown) => () => void} */
+  watch(target, callback) {
+    requireCallback(callback);
+    if (typeof target === 'string') return this.#watches.add(target, undefined, callback);
+    return this.#watches.add(target.sessionID ?? '', Visit.of(target).ip, callback);
+  }
+
+  close() {
+    this.#watches.close();
+    this.#events.close();
+    this.#client.channel.close();
+  }
+
+  // The names and results of earlier releases.
+
+  /** @type {(user: User, handle: string) => Promise<boolean>} */
+  async end(user, handle) { return (await this.#revoke(user, handle)).count === 1; }
+
   /** @type {(user: User, except?: any) => Promise<number>} */
-  async logOutEverywhere(user, except) {
+  async logOutEverywhere(user, except) { return (await this.#revokeAll(user, except)).count; }
+
+  /** @type {(user: User, request?: any) => Promise<number>} */
+  loginFailed(user, request) { return this.#countFailure(user, request); }
+
+  /** @type {(user: User, handle: string) => Promise<Revocation>} */
+  async #revoke(user, handle) {
+    await this.#invalidateRememberTokens(userName(user));
+    return this.#client.kill(userName(user), handle);
+  }
+
+  /** @type {(user: User, except?: any) => Promise<Revocation>} */
+  async #revokeAll(user, except) {
     const request = typeof except === 'string' ? this.#requests.regenerated.get(except)?.request : except;
     const id = request ? await this.#storedID(request) : except;
     const name = this.#nameOf(user, request);
@@ -231,12 +311,10 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   }
 
   /** @type {(user: User, request?: any) => Promise<number>} */
-  async loginFailed(user, request) {
+  async #countFailure(user, request) {
     const name = typeof user === 'object' ? idOf(user) ?? user : user;
     return this.#client.countFailure(name, request && Visit.of(request).ip);
   }
-
-  close() { this.#client.channel.close(); }
 
   /**
    * The session names the request's own user, whatever `serializeUser` made of the object.

@@ -45,9 +45,9 @@ const actions = {
     for (const key of Object.keys(request.session)) if (key !== 'cookie') delete request.session[key];
   },
   expire: (request, seconds) => { request.session.cookie.maxAge = seconds * 1000; },
-  revoke: (request, handle) => store.end(request.user, handle),
-  logoutOthers: (request) => store.logOutEverywhere(request.user, request),
-  logoutEverywhere: (_, user) => store.logOutEverywhere(user),
+  revoke: (request, handle) => store.revoke(request.user, handle),
+  logoutOthers: (request) => store.logoutOthers(request),
+  logoutEverywhere: (_, user) => store.logoutEverywhere(user),
   gate: (_, name) => gate(name),
   stream(request, name) {
     request.res.write(' ');
@@ -60,7 +60,7 @@ const queries = {
   render: (request, key) => request.session[key],
   user: (request) => request.user,
   devices: (request) => store.devices(request.user, request),
-  loginFailed: (request, user) => store.loginFailed(user, request),
+  loginFailed: (request, user) => store.countFailedLogin(user, request),
 };
 
 async function run(request) {

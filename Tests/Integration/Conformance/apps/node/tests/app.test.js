@@ -2,7 +2,6 @@
 // The store together with the rest of an app: other middleware, failing routes, sockets and lookups.
 'use strict';
 const assert = require('node:assert/strict');
-const { createHash } = require('node:crypto');
 const { EventEmitter, once } = require('node:events');
 const { Readable } = require('node:stream');
 const { text } = require('node:stream/consumers');
@@ -10,6 +9,7 @@ const { test } = require('node:test');
 const { promisify } = require('node:util');
 const { createGunzip } = require('node:zlib');
 const compression = require('compression');
+const session = require('express-session');
 const { HoldfastStore } = require('holdfast-sessions');
 const { call, connect, site, unique } = require('./support');
 
@@ -18,7 +18,7 @@ const bounded = { timeout: 30_000 };
 const gzip = { 'accept-encoding': 'gzip' };
 const put = (key, value) => (request) => { request.session[key] = value; };
 const logIn = (user) => (request) => call(request, 'login', user, { keepSessionInfo: true });
-const contents = ({ session }) => ({ ...session, cookie: undefined });
+const contents = (request) => ({ ...request.session, cookie: undefined });
 const sessionID = (request) => request.sessionID;
 
 for (const position of ['before', 'after']) {
@@ -175,15 +175,40 @@ test('an unhandled error stores all changes', async (t) => {
 });
 
 test('a browser that missed its login gets a new session after ten seconds', async (t) => {
-  const [client, visitor] = [await connect(t), (await site(t)).browser()];
-  await visitor.visit(put('cart', 7));
-  const id = await visitor.read(sessionID);
-  await visitor.copy().visit(logIn(unique()));
-  // The marker's TTL tells how long ago the login was.
-  const marker = `holdfast:superseded:${createHash('sha256').update(id).digest('hex')}`;
-  await client.sendCommand(['PEXPIRE', marker, '290000']);
-  await visitor.visit(put('state', 2));
-  assert.deepEqual(await visitor.read(contents), { state: 2 });
+  const client = await connect(t);
+  for (const [age, expected] of [['(9999 ms ago)', {}], ['', {}], ['(10000 ms ago)', { state: 2 }]]) {
+    const sendCommand = (command) => client.sendCommand(command).catch((error) => {
+      throw new Error(error.message.replace(/\(\d+ ms ago\)$/, age));
+    });
+    const visitor = (await site(t, { client: { sendCommand } })).browser();
+    await visitor.visit(put('cart', 7));
+    await visitor.copy().visit(logIn(unique()));
+    await visitor.visit(put('state', 2));
+    assert.deepEqual(await visitor.read(contents), expected);
+  }
+});
+
+test('a lookup finds a bound session, and a request from another address never does', async (t) => {
+  const { app, store, browser } = await site(t, { bind: 'enforce' });
+  const [user, visitor, headers] = [unique(), browser(), { 'x-forwarded-for': '192.0.2.1' }];
+  app.set('trust proxy', 'loopback');
+  await visitor.visit(logIn(user), headers);
+  const id = (await visitor.visit(sessionID, headers)).value;
+  assert.equal((await call(store, 'get', id)).passport.user, user);
+  const job = { sessionID: id, sessionStore: store };
+  await call(store.createSession(job, await call(store, 'get', id)), 'reload');
+  assert.equal(job.session.passport.user, user);
+
+  for (const other of [visitor.copy(), (await site(t, { isBare: true })).browser(visitor.cookie)]) {
+    const { value, cookies } = await other.visit(contents);
+    assert.deepEqual([value, cookies], [{}, []]);
+  }
+  const settings = { secret: 'test', resave: false, saveUninitialized: false };
+  for (const middleware of [store.middleware(settings), session({ ...settings, store })]) {
+    const upgrade = { url: '/', headers: { cookie: visitor.cookie }, ip: '192.0.2.2' };
+    await promisify(middleware)(upgrade, {});
+    assert.deepEqual([upgrade.session.passport, upgrade.sessionID === id], [undefined, false]);
+  }
 });
 
 test("neither Socket.IO's long poll nor a finished response holds the lock", async (t) => {

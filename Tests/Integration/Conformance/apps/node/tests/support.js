@@ -3,6 +3,7 @@
 const crypto = require('node:crypto');
 const { once } = require('node:events');
 const http = require('node:http');
+const { setTimeout: sleep } = require('node:timers/promises');
 const { promisify } = require('node:util');
 const express = require('express');
 const session = require('express-session');
@@ -12,6 +13,15 @@ const { createClient } = require('redis');
 
 const unique = () => crypto.randomBytes(16).toString('hex');
 const call = (object, name, ...args) => promisify(object[name]).apply(object, args);
+
+/** The limit is shorter than a watch's periodic read, so that read cannot make up for a lost event. */
+async function until(condition) {
+  const deadline = Date.now() + 25_000;
+  while (!await condition()) {
+    if (Date.now() > deadline) throw new Error(`timed out waiting for ${condition}`);
+    await sleep(10);
+  }
+}
 
 async function connect(t) {
   const client = createClient({ socket: { path: process.env.APP_URL }, RESP: 2 });
@@ -44,6 +54,7 @@ async function site(t, { store: given, isBare = false, middleware = {}, before =
   t.after(() => {
     server.close();
     server.closeAllConnections();
+    if (!given) store.close();
   });
 
   const browser = (cookie = '') => ({
@@ -69,4 +80,4 @@ async function site(t, { store: given, isBare = false, middleware = {}, before =
   return { app, store, logs, browser };
 }
 
-module.exports = { call, connect, site, unique };
+module.exports = { call, connect, site, unique, until };
