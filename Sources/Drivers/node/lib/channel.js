@@ -70,7 +70,7 @@ class Channel {
   subscribe(receive) {
     if (this.#transport instanceof MemoryBackend) return this.#transport.subscribe(receive);
     if (!this.#settings.url) {
-      throw new TypeError('holdfast-sessions: revocation events need a connection of their own; '
+      throw new TypeError('holdfast-sessions: revocation events need a dedicated connection; '
         + 'set the option url in addition to client');
     }
     return subscribe(this.#settings, this, receive);

@@ -116,7 +116,10 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   }
 
   /** @type {(id: string, session: Data, done?: Callback) => void} */
-  set(id, session, done) {
+  set(id, session, done) { this.#save(id, session, done); }
+
+  /** @type {(id: string, session: Data, done?: Callback) => void} */
+  #save(id, session, done) {
     const snapshot = Snapshot.of(session, id);
     const { visit } = snapshot;
     if (!visit) return callBack(this.#lifecycle.save(snapshot, session), done);
@@ -136,8 +139,10 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
    * @type {(id: string, session: Data, done?: Callback) => void}
    */
   touch(id, session, done) {
-    const { isStored, isGone } = Snapshot.of(session, id);
-    if (!isStored && !isGone) callBack(this.#client.touch(id, {}), done);
+    const snapshot = Snapshot.of(session, id);
+    if (!snapshot.isStored && !snapshot.isGone) callBack(this.#client.touch(id, {}), done);
+    // A subclass that overrides set() must see every write, and nothing else.
+    else if (snapshot.serialize(session) === snapshot.text) this.#save(id, session, done);
     else this.set(id, session, done);
   }
 

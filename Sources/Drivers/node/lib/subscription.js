@@ -8,7 +8,7 @@ const GAPS = '__holdfast__:gap';
 const RECONNECT_MILLISECONDS = 500;
 
 /**
- * Subscribes to revocation events on a connection of its own, and reconnects until the returned function is called.
+ * Subscribes to revocation events on a dedicated connection, and reconnects until the returned function is called.
  * @param {import('./settings').Settings} settings
  * @param {import('./channel').Channel} channel
  * @param {(message?: string) => void} receive Gets no message if events may have been missed.

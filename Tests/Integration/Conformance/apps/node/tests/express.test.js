@@ -256,3 +256,16 @@ test('the middleware reads the session for a WebSocket upgrade, which has no res
   assert.equal(request.session.cart, 7);
   assert.ok(await (await connect(t)).sendCommand(['SESSION.LOCK', request.sessionID]));
 });
+
+test('touch() calls set() only for a changed cookie', async (t) => {
+  const { store, browser } = await site(t, { isBare: true });
+  const visitor = browser();
+  await visitor.visit(put('cart', 7));
+  const [id, { mock }] = [await visitor.read((request) => request.sessionID), t.mock.method(store, 'set')];
+  await visitor.visit(who);
+  assert.equal(mock.calls.length, 0);
+  const session = await call(store, 'get', id);
+  session.cookie.originalMaxAge = 900_000;
+  await call(store, 'touch', id, session);
+  assert.deepEqual([mock.calls.length, (await call(store, 'get', id)).cookie.originalMaxAge], [1, 900_000]);
+});
