@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 namespace Holdfast;
 
+use Closure;
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Record;
 use Holdfast\Exception\HoldfastException;
@@ -33,14 +34,13 @@ final class LinkedLogins
     }
 
     /**
-     * Reads the linked sessions, which extends their idle timeouts unless this is a lookup.
-     *
-     * @return ?string The `Backend` constant that says why one of them is unusable, or null if all are usable.
+     * @param Closure(string): (Record|string) $read Reads a session in the same way as the main one.
+     * @return ?string The `Backend` constant that says why a linked session is unusable, or null if all are usable.
      */
-    public function refusal(?string $ip, bool $isLookup): ?string
+    public function refusal(Closure $read): ?string
     {
         foreach ($this->ids as $id) {
-            $record = $this->backend->get($id, $ip, !$isLookup);
+            $record = $read($id);
             if (!$record instanceof Record) {
                 return $record;
             }
@@ -57,6 +57,21 @@ final class LinkedLogins
         $this->ids[$user] = $id;
     }
 
+    /**
+     * Adds a login from a previous store. Returns false if its user has been logged out everywhere.
+     *
+     * @param array<string, list<string|int>> $options
+     */
+    public function adopt(string $user, array $options): bool
+    {
+        $options['IDLE'][0] += self::MARGIN_SECONDS;
+        $isAdmitted = $this->backend->adopt($id = Session::generateId(), self::DATA, $options);
+        if ($isAdmitted) {
+            $this->ids[$user] = $id;
+        }
+        return $isAdmitted;
+    }
+
     public function remove(string $user): void
     {
         if (isset($this->ids[$user])) {
@@ -65,7 +80,7 @@ final class LinkedLogins
         }
     }
 
-    /** @param list<string> $users */
+    /** @param list<int|string> $users */
     public function keepOnly(array $users): void
     {
         try {

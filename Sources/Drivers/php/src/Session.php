@@ -21,13 +21,7 @@ final class Session
 {
     /** The session key under which the adapters keep a lifetime that the app has set. */
     public const LIFETIME_KEY = '_holdfast_lifetime';
-    /**
-     * PHP cannot renew a lock in the background, so its TTL is the request's time limit, within these bounds. The
-     * minimum is the usual timeout of a web server, and is also how long a crashed host can block a session.
-     */
-    private const LOCK_SECONDS_MIN = 60;
-    private const LOCK_SECONDS_MAX = 3600;
-    private const LOCK_ATTEMPT_SECONDS = 15;
+    private const REREADS_MAX = 3;
     private const MERGES_MAX = 200;
     private const PLACEHOLDER_IDLE_SECONDS = 600;
 
@@ -35,19 +29,24 @@ final class Session
     public int $idle;
     /** A lookup reads a session that is not the visitor's own, so it neither locks nor extends it. */
     public bool $isLookup = false;
+    /** Only for a lookup whose id does not come from the current request's cookie. */
+    public bool $ignoresBinding = false;
     /** Whether concurrent changes are merged even if the setting `lock` is off. */
     public bool $alwaysMerges = false;
+    public SessionLock $lock;
     private LinkedLogins $linked;
+    /** @var array<string> The linked sessions that the stored data names. */
+    private array $storedLinks = [];
     private ?string $id = null;
     private string $data = '';
     /** Null means that the next write is unconditional. */
     private ?int $version = null;
     private ?string $user = null;
-    private ?string $lockToken = null;
-    private ?string $lockedId = null;
     private bool $isEnded = false;
     /** Whether the id was already superseded at the first read, so that the request has seen none of the data. */
     private bool $wasSuperseded = false;
+    /** Whether a later read found the session gone, so that a login missing from the data is not a logout. */
+    private bool $wasLostAtRead = false;
     private ?HoldfastException $failure = null;
 
     public function __construct(
@@ -56,6 +55,7 @@ final class Session
         private Format $format,
         public Visitor $visitor,
     ) {
+        $this->lock = new SessionLock($backend, $settings);
         $this->linked = new LinkedLogins($backend);
         $this->idle = $settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
     }
@@ -123,19 +123,19 @@ final class Session
             return null;
         }
         return $this->attempt(function () use ($id): ?array {
-            $this->lock($id);
-            $record = $this->backend->get($id, $this->visitor->ip, !$this->isLookup);
-            if ($record === Backend::UNKNOWN && $this->settings->migrate) {
-                $this->import($id);
-                $record = $this->backend->get($id, $this->visitor->ip);
+            $this->isLookup || $this->lock->acquire($id);
+            $record = $this->read($id);
+            if ($record === Backend::UNKNOWN && $this->adoption()->adopt($id)) {
+                $record = $this->read($id);
             }
-            $values = $record instanceof Record ? $this->accept($id, $record) : null;
-            if ($values === null) {
-                $wasStored = $this->id !== null;
-                $this->forget($record === Backend::SUPERSEDED || $wasStored);
-                $this->wasSuperseded = $this->isEnded && !$wasStored;
+            $values = $this->accept($id, $record, self::REREADS_MAX);
+            if (is_array($values)) {
+                return $values;
             }
-            return $values;
+            $wasStored = $this->id !== null;
+            $this->forget($values === Backend::SUPERSEDED || $wasStored);
+            [$this->wasSuperseded, $this->wasLostAtRead] = [$this->isEnded && !$wasStored, $wasStored];
+            return null;
         });
     }
 
@@ -162,12 +162,19 @@ final class Session
      */
     public function saveWithLogins(array $users, Closure $save): void
     {
-        $users = $this->isEnded ? [] : array_values(array_diff($users, [$this->user]));
-        foreach (array_unique(array_diff($users, array_keys($this->linked->ids))) as $user) {
+        $users = array_values(array_diff($users, [$this->user]));
+        foreach ($this->isEnded ? [] : array_unique(array_diff($users, array_keys($this->linked->ids))) as $user) {
             $this->attempt(fn () => $this->linked->add($user, $this->options($user)));
         }
         $save(array_intersect_key($this->linked->ids, array_flip($users)));
-        $this->linked->keepOnly($this->id === null ? [] : $users);
+        if ($this->id !== null) {
+            $this->linked->keepOnly($users);
+            $this->storedLinks = $this->linked->ids;
+            return;
+        }
+        // The session may live on under an id from another request, and revoking a linked session would end it.
+        $stored = $this->isEnded ? array_keys(array_intersect_assoc($this->linked->ids, $this->storedLinks)) : [];
+        $this->linked->keepOnly($this->wasLostAtRead ? $stored : array_intersect($stored, $users));
     }
 
     /**
@@ -177,7 +184,7 @@ final class Session
      */
     public function linkLogin(string $user): void
     {
-        if ($user !== $this->user) {
+        if ($user !== $this->user && !$this->isEnded) {
             $this->attempt(fn () => $this->linked->add($user, $this->loginOptions($user)));
         }
     }
@@ -251,6 +258,13 @@ final class Session
         $this->idle = $this->settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
     }
 
+    /** Revokes a session by its id, also if it is still in the fallback store. */
+    public function destroyOther(#[\SensitiveParameter] string $id): void
+    {
+        $this->adoption()->discard($id);
+        $this->backend->destroy($id);
+    }
+
     public function expireAfter(int $seconds): void
     {
         if ($seconds < 1) {
@@ -268,12 +282,7 @@ final class Session
     /** Releases the lock, if it is held. */
     public function release(): void
     {
-        [$token, $this->lockToken] = [$this->lockToken, null];
-        try {
-            $token === null || $this->backend->unlock($this->lockedId, $token);
-        } catch (HoldfastException) {
-            // The request's work is done, and the lock also ends with its connection or its TTL.
-        }
+        $this->lock->release();
     }
 
     /** After a failure, the stored session is unknown, so every later step fails too instead of writing to it. */
@@ -292,15 +301,15 @@ final class Session
         }
     }
 
-    private function lock(#[\SensitiveParameter] string $id): void
+    private function read(#[\SensitiveParameter] string $id): Record|string
     {
-        $wait = min(self::LOCK_ATTEMPT_SECONDS, $this->settings->timeout * 0.6);
-        $ttl = min(max(self::LOCK_SECONDS_MIN, (int) ini_get('max_execution_time')), self::LOCK_SECONDS_MAX);
-        // After the deadline, the request continues without the lock and relies on the version check.
-        $deadline = microtime(true) + $ttl + self::LOCK_ATTEMPT_SECONDS;
-        while ($this->settings->lock && !$this->isLookup && $this->lockToken === null && microtime(true) < $deadline) {
-            [$this->lockToken, $this->lockedId] = [$this->backend->lock($id, $wait, $ttl), $id];
-        }
+        return $this->backend->get($id, $this->visitor->ip, !$this->isLookup, $this->ignoresBinding);
+    }
+
+    private function adoption(): Adoption
+    {
+        $options = fn (?string $user): array => $this->options($user);
+        return new Adoption($this->backend, $this->settings, $this->format, $options);
     }
 
     private function checksVersion(): bool
@@ -308,43 +317,38 @@ final class Session
         return $this->settings->lock || $this->alwaysMerges;
     }
 
-    /** @return ?array<mixed> */
-    private function accept(#[\SensitiveParameter] string $id, Record $record): ?array
+    /** @return array<mixed>|string The session's values, or the `Backend` constant that says why it is unusable. */
+    private function accept(#[\SensitiveParameter] string $id, Record|string $record, int $rereads): array|string
     {
+        if (!$record instanceof Record) {
+            return $record;
+        }
         $values = $record->data === '' ? [] : $this->format->decode($record->data);
         if ($values === null) {
             $this->settings->log("a session's data is unreadable. It was left unchanged, and a new session starts.");
-            return null;
+            return Backend::REFUSED;
         }
         $this->linked->ids = array_filter((array) ($values[LinkedLogins::KEY] ?? []), 'is_string');
-        $refusal = $this->linked->refusal($this->visitor->ip, $this->isLookup);
+        $refusal = $this->linked->refusal(fn (string $linkedId): Record|string => $this->read($linkedId));
         if ($refusal !== null) {
-            if ($refusal !== Backend::BOUND_ELSEWHERE && !$this->isLookup) {
+            // Another request may have logged that user out since the read, and kept the session.
+            $current = $this->read($id);
+            $hasChanged = !$current instanceof Record || $current->version !== $record->version;
+            if (!$hasChanged && $refusal !== Backend::BOUND_ELSEWHERE && !$this->isLookup) {
                 $this->backend->destroy($id);
                 $this->linked->keepOnly([]);
             }
             // Otherwise, saving this request's new session would revoke the linked sessions.
             $this->linked->ids = [];
-            return null;
+            return $hasChanged && $rereads > 0 ? $this->accept($id, $current, $rereads - 1) : Backend::REFUSED;
         }
+        $this->storedLinks = $this->linked->ids;
         if ($record->isMismatch) {
             $this->settings->log("a session that is bound to another address was used from {$this->visitor->ip}.");
         }
         [$this->id, $this->data, $this->user] = [$id, $record->data, $record->user];
         $this->version = $this->checksVersion() ? $record->version : null;
         return $values;
-    }
-
-    private function import(#[\SensitiveParameter] string $id): void
-    {
-        [$database, $key] = [$this->settings->migrateDatabase ?? 0, $this->settings->migratePrefix . $id];
-        $value = preg_match('/^[A-Za-z0-9,-]+$/D', $id) ? $this->backend->readKey($database, $key) : null;
-        $data = $value === null ? null : $this->format->unwrap($value);
-        $values = $data === null ? null : $this->format->decode($data);
-        if ($values) {
-            $options = ['ID' => [$id], 'DATA' => [$data], 'IFNOTREVOKED' => []];
-            $this->backend->import($database, $key, $options + $this->options($this->format->userOf($values)));
-        }
     }
 
     /** @param array<string, list<string|int>> $options */
@@ -380,7 +384,7 @@ final class Session
             } catch (HoldfastException $error) {
                 $error->errorCode() === 'CONFLICT' && $attempt < self::MERGES_MAX || throw $error;
             }
-            $record = $this->backend->get($this->id, $this->visitor->ip);
+            $record = $this->read($this->id);
             // A write that was retried after a lost reply conflicts with itself.
             if (!$record instanceof Record || $record->data === $merged) {
                 return $record instanceof Record;
@@ -397,8 +401,7 @@ final class Session
         if (!$this->backend->regenerate($this->id, $newId, $options + ($hasChanged ? ['DATA' => [$data]] : []))) {
             return false;
         }
-        // The lock moves with the session.
-        $this->id = $this->lockedId = $newId;
+        $this->lock->follow($this->id = $newId);
         if ($hasChanged) {
             [$this->data, $this->version] = [$data, $this->version === null ? null : $this->version + 1];
         }
@@ -409,7 +412,7 @@ final class Session
     {
         $this->release();
         [$this->id, $this->data, $this->user, $this->isEnded] = [null, '', null, $isEnded];
-        $this->wasSuperseded = false;
+        $this->wasSuperseded = $this->wasLostAtRead = false;
     }
 
     /** @return array<string, list<string|int>> */

@@ -17,6 +17,8 @@ use InvalidArgumentException;
  */
 abstract class Sessions
 {
+    private ?string $revocationState = null;
+
     public function __construct(protected Backend $backend, protected Settings $settings)
     {
     }
@@ -52,18 +54,24 @@ abstract class Sessions
     {
         $user = $user === null ? $this->session()?->anyUser() : $this->nameOf($user);
         if ($user === null || !preg_match('/^[0-9a-f]{24}$/D', $handle)) {
+            $this->revocationState = 'confirmed';
             return false;
         }
+        $this->revocationState = null;
         $this->invalidateRememberTokens($user);
-        return $this->backend->kill($user, $handle);
+        return $this->backend->kill($user, $handle, $this->revocationState);
     }
 
-    /** Revokes the current user's other sessions, and returns their number. */
-    public function logoutOthers(): int
+    /** Revokes a user's sessions except the current one, and returns their number. The default is the current user. */
+    public function logoutOthers(int|string|object|null $user = null): int
     {
         $session = $this->session();
-        $user = $session?->anyUser();
-        return $user === null ? 0 : $this->logoutAll($user, $session->idFor($user));
+        $user = $user === null ? $session?->anyUser() : $this->nameOf($user);
+        if ($user === null) {
+            $this->revocationState = 'confirmed';
+            return 0;
+        }
+        return $this->logoutAll($user, $session?->idFor($user));
     }
 
     /** Revokes all of a user's sessions, and returns their number. */
@@ -72,8 +80,42 @@ abstract class Sessions
         return $this->logoutAll($this->nameOf($user), null);
     }
 
-    /** Counts a failed login, and returns the user's failures today (UTC). */
+    /**
+     * Returns the state of this object's last `revoke()`, `logoutOthers()` or `logoutEverywhere()`: `confirmed`, or
+     * `pending` if it is not yet safe from a failover. Returns null if there was none, or if it failed.
+     */
+    public function revocationState(): ?string
+    {
+        return $this->revocationState;
+    }
+
+    /**
+     * Passes the revocations of all hosts to the callback, and blocks until the callback returns false. It is meant
+     * for a worker process, and reconnects after an outage. An exception in the callback is logged.
+     *
+     * @param callable(RevocationEvent): mixed $callback
+     */
+    public function onRevocation(callable $callback): void
+    {
+        foreach ($this->backend->revocations() as $event) {
+            try {
+                if ($callback($event) === false) {
+                    return;
+                }
+            } catch (\Throwable $error) {
+                $this->settings->log('a revocation callback threw ' . $error::class . ': ' . $error->getMessage());
+            }
+        }
+    }
+
+    /** The name of `countFailedLogin()` in earlier releases. */
     public function loginFailed(int|string|object $user): int
+    {
+        return $this->countFailedLogin($user);
+    }
+
+    /** Counts a failed login, and returns the user's failures today (UTC). */
+    public function countFailedLogin(int|string|object $user): int
     {
         // The name comes from a form, so it may be empty, "*" or longer than the daemon accepts.
         $name = substr($this->nameOf($user), 0, 256);
@@ -112,10 +154,11 @@ abstract class Sessions
 
     private function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId): int
     {
+        $this->revocationState = null;
         if ($user === '*') {
             throw new InvalidArgumentException('"*" is not a valid user: Holdfast would log out all users.');
         }
         $this->invalidateRememberTokens($user);
-        return $this->backend->logoutAll($user, $exceptId);
+        return $this->backend->logoutAll($user, $exceptId, $this->revocationState);
     }
 }

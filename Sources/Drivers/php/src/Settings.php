@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Holdfast;
 
 use Closure;
+use DateTimeInterface;
 use InvalidArgumentException;
 
 /** The validated settings that README.md describes. */
@@ -30,6 +31,9 @@ final class Settings
     public bool $migrate = false;
     public ?string $migratePrefix = null;
     public ?int $migrateDatabase = null;
+    public ?Fallback $fallback = null;
+    /** A Unix time in seconds. */
+    public ?int $since = null;
     public string $userKey = 'user_id';
     public ?string $clientIp = null;
     public ?string $guard = null;
@@ -46,6 +50,9 @@ final class Settings
             if ($value !== null) {
                 $this->{lcfirst(str_replace('_', '', ucwords((string) $name, '_')))} = self::parse("$name", $value);
             }
+        }
+        if ($this->fallback !== null && $this->since === null) {
+            throw new InvalidArgumentException('The Holdfast setting "fallback" needs "since", the switch date.');
         }
     }
 
@@ -82,11 +89,25 @@ final class Settings
                 is_array($value) && array_filter($value, 'is_string') === $value ? array_values($value) : null,
                 'a list of cookie names',
             ],
+            'fallback' => [$value instanceof Fallback ? $value : null, 'an implementation of ' . Fallback::class],
+            'since' => [self::pastTime($value), 'a date (YYYY-MM-DD, UTC) that is not in the future'],
             'on_revoke', 'logger' => [is_callable($value) ? Closure::fromCallable($value) : null, 'a callable'],
             default => throw new InvalidArgumentException(
                 "Unknown Holdfast setting \"$name\". The package's README lists all settings."
             ),
         };
         return $parsed ?? throw new InvalidArgumentException("The Holdfast setting \"$name\" must be $expected.");
+    }
+
+    /** A relative or future date would keep a fallback in use after the daemon has forgotten logouts. */
+    private static function pastTime(mixed $value): ?int
+    {
+        $time = match (true) {
+            $value instanceof DateTimeInterface => $value->getTimestamp(),
+            is_string($value) && preg_match('/^\d{4}-\d\d-\d\d$/D', $value) => strtotime("$value UTC"),
+            // Symfony's YAML parser turns an unquoted date into a Unix time.
+            default => is_int($value) ? $value : false,
+        };
+        return $time !== false && $time <= time() ? $time : null;
     }
 }

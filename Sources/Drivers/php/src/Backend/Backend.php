@@ -7,6 +7,8 @@ declare(strict_types=1);
 namespace Holdfast\Backend;
 
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\UnsupportedException;
+use Holdfast\RevocationEvent;
 
 /**
  * Where sessions are stored. The methods correspond to the `SESSION.*` commands.
@@ -23,9 +25,11 @@ interface Backend
     public const REFUSED = 'refused';
     /** The session is live, but bound to another address. */
     public const BOUND_ELSEWHERE = 'bound elsewhere';
+    /** How long a replaced id counts as `SUPERSEDED`. */
+    public const SUPERSEDED_MILLISECONDS = 10000;
 
     /** Returns the session or one of the constants. With `$extends`, the read extends the idle timeout. */
-    public function get(string $id, ?string $ip, bool $extends = true): Record|string;
+    public function get(string $id, ?string $ip, bool $extends = true, bool $ignoresBinding = false): Record|string;
 
     /** Returns the session's handle, or null if there is no such session. */
     public function handle(string $id, ?string $ip): ?string;
@@ -55,18 +59,26 @@ interface Backend
 
     public function destroy(string $id): void;
 
-    /** Returns the lock's token, or null if another request still holds the lock after the wait. */
-    public function lock(string $id, float $waitSeconds, int $ttlSeconds = 30): ?string;
+    /**
+     * Returns the lock's token, or null if another request still holds the lock after the wait.
+     *
+     * @param int $renewalSeconds How long the lock is kept from expiring.
+     */
+    public function lock(string $id, float $waitSeconds, int $renewalSeconds = 0): ?string;
 
     public function unlock(string $id, string $token): void;
 
     /** @return list<array{handle: string, created: int, seen: ?int, ttl: int, ip: ?string, meta: ?string}> */
     public function sessionsOf(string $user): array;
 
-    public function kill(string $user, string $handle): bool;
+    /** Sets `$state` to `confirmed` or `pending`. */
+    public function kill(string $user, string $handle, ?string &$state = null): bool;
 
-    /** Returns the number of revoked sessions. */
-    public function logoutAll(string $user, ?string $exceptId): int;
+    /** Returns the number of revoked sessions, and sets `$state` to `confirmed` or `pending`. */
+    public function logoutAll(string $user, ?string $exceptId, ?string &$state = null): int;
+
+    /** @return iterable<RevocationEvent> Starts with `missed`, and blocks until the next event. */
+    public function revocations(): iterable;
 
     /** Returns the user's failed logins today, including this one. */
     public function countFailedLogin(string $user, ?string $ip): int;
@@ -75,9 +87,18 @@ interface Backend
     public function readKey(int $database, string $key): ?string;
 
     /**
-     * Replaces a previous store's key with a session. Does nothing if the key is gone or the id is taken.
+     * Replaces a previous store's key with a session. Returns false if the key is gone or the id is taken.
      *
      * @param array<string, list<string|int>> $options
      */
-    public function import(int $database, string $key, array $options): void;
+    public function import(int $database, string $key, array $options): bool;
+
+    /**
+     * Creates a session that another store has verified. Returns false if the id has been used, or if the user has been
+     * logged out everywhere.
+     *
+     * @param array<string, list<string|int>> $options
+     * @throws UnsupportedException if the daemon cannot check that.
+     */
+    public function adopt(string $id, string $data, array $options): bool;
 }

@@ -10,6 +10,7 @@ use Holdfast\Exception\ConnectionException;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
+use Holdfast\Exception\UnsupportedException;
 use Holdfast\Settings;
 
 /** @internal Connects on demand, retries after a lost connection, and turns error replies into exceptions. */
@@ -47,6 +48,26 @@ final class Connection
         }
     }
 
+    /** Returns an authenticated socket that no other command uses. */
+    public function open(): Socket
+    {
+        $socket = new Socket($this->address->target, $this->settings->timeout);
+        $this->handshake($socket);
+        return $socket;
+    }
+
+    /** Makes the daemon release this connection's locks. The next command reconnects. */
+    public function close(): void
+    {
+        $this->socket?->shutDown();
+        $this->socket = null;
+    }
+
+    public function log(string $message): void
+    {
+        $this->settings->log($message);
+    }
+
     /** @param list<string|int> $command */
     private function exchange(#[\SensitiveParameter] array $command, ?int $database): mixed
     {
@@ -60,6 +81,7 @@ final class Connection
             $this->socket = null;
             try {
                 if ($isNew) {
+                    $this->database = -1;
                     $this->handshake($socket);
                 }
                 if ($database !== null && $database !== $this->database) {
@@ -79,7 +101,6 @@ final class Connection
 
     private function handshake(Socket $socket): void
     {
-        $this->database = -1;
         $password = $this->settings->password ?? $this->address->password ?? '';
         if ($password !== '') {
             $this->prepare($socket, ['AUTH', ...(array) $this->address->username, $password]);
@@ -104,6 +125,8 @@ final class Connection
         return match (true) {
             in_array($code, self::TRANSIENT_ERRORS, true) => new UnavailableException($error->getMessage()),
             $code === 'SESSIONLIMIT' => new SessionLimitException($error->getMessage()),
+            $code === 'ERR' && str_contains($error->getMessage(), 'is not a valid option')
+                => new UnsupportedException($error->getMessage()),
             $code === 'NOAUTH', $code === 'WRONGPASS' => new HoldfastException(
                 "$code the password for {$this->address->target} is missing or wrong. "
                 . 'Check the Holdfast settings "url" and "password".'

@@ -7,32 +7,34 @@ declare(strict_types=1);
 namespace Holdfast\Backend;
 
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\UnsupportedException;
 
 /** Stores sessions in Holdfast. */
 final class DaemonBackend implements Backend
 {
     /** How stale a device's last activity may be. */
     private const SLIDE_SECONDS = 60;
+    /** How long a crashed host can block a session, and how long a lock lasts without renewal. */
+    private const LOCK_MILLISECONDS = 30000;
     private const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
-
-    private SupersededIds $superseded;
 
     public function __construct(private Connection $connection)
     {
-        $this->superseded = new SupersededIds($connection);
     }
 
-    public function get(#[\SensitiveParameter] string $id, ?string $ip, bool $extends = true): Record|string
-    {
-        $extension = $extends ? ['SLIDE', self::SLIDE_SECONDS] : ['NOTOUCH'];
-        $reply = $this->connection->call(
-            ['SESSION.GET', $id, 'REASON', ...self::address($ip), ...$extension],
-            ['NOSESSION', 'BINDMISMATCH']
-        );
+    public function get(
+        #[\SensitiveParameter] string $id,
+        ?string $ip,
+        bool $extends = true,
+        bool $ignoresBinding = false,
+    ): Record|string {
+        $command = ['SESSION.GET', $id, 'REASON', ...($extends ? ['SLIDE', self::SLIDE_SECONDS] : ['NOTOUCH'])];
+        $expected = ['NOSESSION', 'BINDMISMATCH'];
+        $reply = $this->callPreferring($command, $ignoresBinding ? ['ANYIP'] : null, self::address($ip), $expected);
         if ($reply instanceof HoldfastException) {
             return match (true) {
                 str_starts_with($reply->getMessage(), 'NOSESSION regenerated')
-                    => $this->superseded->isProtected($id) ? self::SUPERSEDED : self::REFUSED,
+                    => self::isRecent($reply->getMessage()) ? self::SUPERSEDED : self::REFUSED,
                 str_starts_with($reply->getMessage(), 'NOSESSION unknown') => self::UNKNOWN,
                 $reply->errorCode() === 'BINDMISMATCH' => self::BOUND_ELSEWHERE,
                 default => self::REFUSED,
@@ -75,11 +77,7 @@ final class DaemonBackend implements Backend
     ): bool {
         $command = ['SESSION.REGENERATE', $id, 'ID', $newId, 'GRACE', 0, ...self::flatten($options)];
         $reply = $this->connection->call($command, ['NOSESSION', 'BINDMISMATCH', 'IDTAKEN']);
-        $isMoved = is_array($reply) && $reply[0] === $newId;
-        if ($isMoved) {
-            $this->superseded->mark($id);
-        }
-        return $isMoved;
+        return is_array($reply) && $reply[0] === $newId;
     }
 
     public function setIdleTimeout(#[\SensitiveParameter] string $id, int $seconds, ?string $ip): void
@@ -92,11 +90,13 @@ final class DaemonBackend implements Backend
         $this->connection->call(['SESSION.DESTROY', $id]);
     }
 
-    public function lock(#[\SensitiveParameter] string $id, float $waitSeconds, int $ttlSeconds = 30): ?string
+    public function lock(#[\SensitiveParameter] string $id, float $waitSeconds, int $renewalSeconds = 0): ?string
     {
         $wait = max(1, (int) ($waitSeconds * 1000));
-        $reply = $this->connection->call(
-            ['SESSION.LOCK', $id, 'TTL', 1000 * $ttlSeconds, 'WAIT', $wait, 'SCOPE', 'CONNECTION'],
+        $reply = $this->callPreferring(
+            ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'WAIT', $wait, 'SCOPE', 'CONNECTION'],
+            $renewalSeconds > 0 ? ['RENEW', 1000 * $renewalSeconds] : null,
+            [],
             ['LOCKBUSY', 'UNREPLICATED', 'NOSESSION']
         );
         // Only a busy lock is worth another attempt. Otherwise the version check protects the write.
@@ -105,8 +105,15 @@ final class DaemonBackend implements Backend
 
     public function unlock(#[\SensitiveParameter] string $id, string $token): void
     {
-        if ($token !== '') {
-            $this->connection->call(['SESSION.UNLOCK', $id, $token], ['NOSESSION', 'UNREPLICATED']);
+        if ($token === '') {
+            return;
+        }
+        $reply = null;
+        try {
+            $reply = $this->connection->call(['SESSION.UNLOCK', $id, $token], ['NOSESSION', 'UNREPLICATED']);
+        } finally {
+            // The daemon would otherwise keep renewing the lock for a worker that reuses its connection.
+            $reply === 1 || $this->connection->close();
         }
     }
 
@@ -122,15 +129,22 @@ final class DaemonBackend implements Backend
         return $sessions;
     }
 
-    public function kill(string $user, string $handle): bool
+    public function kill(string $user, string $handle, ?string &$state = null): bool
     {
-        return $this->connection->call(['SESSION.KILL', $user, $handle])[0] === 1;
+        [$count, $state] = $this->connection->call(['SESSION.KILL', $user, $handle]);
+        return $count === 1;
     }
 
-    public function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId): int
+    public function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId, ?string &$state = null): int
     {
         $exception = $exceptId === null ? [] : ['EXCEPT', $exceptId];
-        return $this->connection->call(['SESSION.LOGOUTALL', $user, ...$exception])[0];
+        [$count, $state] = $this->connection->call(['SESSION.LOGOUTALL', $user, ...$exception]);
+        return $count;
+    }
+
+    public function revocations(): iterable
+    {
+        return Subscription::events($this->connection);
     }
 
     public function countFailedLogin(string $user, ?string $ip): int
@@ -149,8 +163,49 @@ final class DaemonBackend implements Backend
         int $database,
         #[\SensitiveParameter] string $key,
         #[\SensitiveParameter] array $options
-    ): void {
-        $this->connection->call(['SESSION.IMPORT', $key, ...self::flatten($options)], ['NOKEY', 'IDTAKEN'], $database);
+    ): bool {
+        $command = ['SESSION.IMPORT', $key, ...self::flatten($options)];
+        // After a retry, the first attempt may have succeeded.
+        return is_array($this->connection->call($command, ['NOKEY', 'IDTAKEN'], $database))
+            || $this->connection->wasRetried;
+    }
+
+    public function adopt(#[\SensitiveParameter] string $id, #[\SensitiveParameter] string $data, array $options): bool
+    {
+        $command = ['SESSION.CREATE', $data, 'ID', $id, 'IFNOTREVOKED', ...self::flatten($options)];
+        try {
+            $reply = $this->connection->call($command, ['IDTAKEN', 'NOSESSION']);
+        } catch (UnsupportedException) {
+            throw new UnsupportedException('The Holdfast setting "fallback" needs a newer daemon. Upgrade holdfastd.');
+        }
+        return is_array($reply) || $reply->errorCode() === 'IDTAKEN' && $this->connection->wasRetried;
+    }
+
+    /**
+     * Sends a command with the preferred options, or with the others if there are none or the daemon is too old.
+     *
+     * @param list<string|int> $command
+     * @param ?list<string|int> $preferred
+     * @param list<string|int> $others
+     * @param list<string> $expected
+     */
+    private function callPreferring(
+        #[\SensitiveParameter] array $command,
+        ?array $preferred,
+        array $others,
+        array $expected
+    ): mixed {
+        try {
+            return $this->connection->call([...$command, ...$preferred ?? $others], $expected);
+        } catch (UnsupportedException $error) {
+            return $preferred === null ? throw $error : $this->connection->call([...$command, ...$others], $expected);
+        }
+    }
+
+    /** The error has no age if an earlier release replaced the id. */
+    private static function isRecent(string $error): bool
+    {
+        return !preg_match('/\((\d+) ms ago\)$/', $error, $age) || (int) $age[1] < self::SUPERSEDED_MILLISECONDS;
     }
 
     /** @return list<string> */

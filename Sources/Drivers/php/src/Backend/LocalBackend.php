@@ -7,10 +7,11 @@ declare(strict_types=1);
 namespace Holdfast\Backend;
 
 use Closure;
+use Holdfast\Adoption;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\SessionLimitException;
 
-/** Imitates the daemon for tests and development. It has no failover and no migration. */
+/** Imitates the daemon for tests and development. It has no failover and no previous Redis store. */
 final class LocalBackend implements Backend
 {
     private const TOMBSTONE_MILLISECONDS = 3600000;
@@ -19,23 +20,25 @@ final class LocalBackend implements Backend
     private array $sessions = [];
     /** @var array<string, array{string, int}> The reason and the end of each revoked id, by its hash. */
     private array $tombstones = [];
+    /** @var list<array<string, ?string>> The events of the current transaction. */
+    private array $events = [];
 
     public function __construct(private State $state)
     {
     }
 
-    public function get(string $id, ?string $ip, bool $extends = true): Record|string
+    public function get(string $id, ?string $ip, bool $extends = true, bool $ignoresBinding = false): Record|string
     {
-        return $this->transact(function () use ($id, $ip, $extends): Record|string {
+        return $this->transact(function () use ($id, $ip, $extends, $ignoresBinding): Record|string {
             $key = self::key($id);
             $session = $this->sessions[$key] ?? null;
             if ($session === null) {
                 [$reason, $end] = $this->tombstones[$key] ?? [self::UNKNOWN, null];
                 $age = $end === null ? 0 : self::now() - ($end - self::TOMBSTONE_MILLISECONDS);
-                return $age < SupersededIds::PROTECTION_MILLISECONDS ? $reason : self::REFUSED;
+                return $age < self::SUPERSEDED_MILLISECONDS ? $reason : self::REFUSED;
             }
             [$boundTo, $mode] = $session['bind'];
-            $isMismatch = $boundTo !== null && $boundTo !== $ip;
+            $isMismatch = !$ignoresBinding && $boundTo !== null && $boundTo !== $ip;
             if ($isMismatch && $mode === 'ENFORCE') {
                 return self::BOUND_ELSEWHERE;
             }
@@ -55,8 +58,13 @@ final class LocalBackend implements Backend
     {
         return $this->transact(function () use ($id, $data, $options): bool {
             $key = self::key($id);
-            if (isset($this->sessions[$key]) || isset($this->tombstones[$key])) {
+            $isAdoption = isset($options['IFNOTREVOKED']);
+            $markers = $isAdoption ? ["adopted:$key", 'logout:' . ($options['USER'][0] ?? '')] : [];
+            if (isset($this->sessions[$key]) || array_intersect([$key, ...$markers], array_keys($this->tombstones))) {
                 return false;
+            }
+            if ($isAdoption) {
+                $this->tombstones["adopted:$key"] = [self::REFUSED, self::now() + 1000 * Adoption::SECONDS];
             }
             $this->admit($options, null);
             $this->sessions[$key] = self::apply($options, [
@@ -95,7 +103,7 @@ final class LocalBackend implements Backend
             if (isset($options['DATA'])) {
                 $session = ['data' => $options['DATA'][0], 'version' => $session['version'] + 1] + $session;
             }
-            $this->revoke([$key], self::SUPERSEDED);
+            $this->revoke([$key], 'regenerated');
             $this->sessions[self::key($newId)] = self::apply($options, $session);
             return true;
         });
@@ -112,10 +120,10 @@ final class LocalBackend implements Backend
 
     public function destroy(string $id): void
     {
-        $this->transact(fn (): int => $this->revoke([self::key($id)]));
+        $this->transact(fn (): int => $this->revoke([self::key($id)], 'destroyed'));
     }
 
-    public function lock(string $id, float $waitSeconds, int $ttlSeconds = 30): ?string
+    public function lock(string $id, float $waitSeconds, int $renewalSeconds = 0): ?string
     {
         return $this->state->lock($id, $waitSeconds);
     }
@@ -133,17 +141,29 @@ final class LocalBackend implements Backend
         ], $this->ownedBy($user))));
     }
 
-    public function kill(string $user, string $handle): bool
+    public function kill(string $user, string $handle, ?string &$state = null): bool
     {
-        $matches = fn (array $session): bool => $session['handle'] === $handle;
-        return $this->transact(fn (): int => $this->revoke(array_keys(array_filter($this->ownedBy($user), $matches))))
-            > 0;
+        $state = 'confirmed';
+        return $this->transact(function () use ($user, $handle): bool {
+            $matches = fn (array $session): bool => $session['handle'] === $handle;
+            return $this->revoke(array_keys(array_filter($this->ownedBy($user), $matches)), 'killed') > 0;
+        });
     }
 
-    public function logoutAll(string $user, ?string $exceptId): int
+    public function logoutAll(string $user, ?string $exceptId, ?string &$state = null): int
     {
-        $except = $exceptId === null ? null : self::key($exceptId);
-        return $this->transact(fn (): int => $this->revoke(array_keys($this->ownedBy($user, $except))));
+        [$state, $except] = ['confirmed', $exceptId === null ? null : self::key($exceptId)];
+        return $this->transact(function () use ($user, $except): int {
+            $spared = $this->sessions[$except ?? '']['handle'] ?? null;
+            $this->events[] = ['type' => 'user', 'user' => $user, 'except' => $spared];
+            $this->tombstones["logout:$user"] = [self::REFUSED, self::now() + 1000 * Adoption::SECONDS];
+            return $this->revoke(array_keys($this->ownedBy($user, $except)), 'logout');
+        });
+    }
+
+    public function revocations(): iterable
+    {
+        return LocalEvents::follow($this->state);
     }
 
     public function countFailedLogin(string $user, ?string $ip): int
@@ -160,9 +180,14 @@ final class LocalBackend implements Backend
         return null;
     }
 
-    public function import(int $database, string $key, array $options): void
+    public function import(int $database, string $key, array $options): bool
     {
         throw new HoldfastException('Migration needs the Holdfast daemon. Check the "url" setting.');
+    }
+
+    public function adopt(string $id, string $data, array $options): bool
+    {
+        return $this->create($id, $data, $options + ['IFNOTREVOKED' => []]);
     }
 
     /** Runs the closure on the entries that have not expired. If it throws, nothing changes. */
@@ -172,7 +197,11 @@ final class LocalBackend implements Backend
             $now = self::now();
             $this->sessions = array_filter($state['sessions'] ?? [], fn (array $each) => self::expiry($each) > $now);
             $this->tombstones = array_filter($state['tombstones'] ?? [], fn (array $each) => $each[1] > $now);
+            $this->events = [];
             $result = $body();
+            foreach ($this->events as $event) {
+                LocalEvents::append($state, $event);
+            }
             [$state['sessions'], $state['tombstones']] = [$this->sessions, $this->tombstones];
             return $result;
         });
@@ -191,7 +220,7 @@ final class LocalBackend implements Backend
         if ($excess !== [] && $policy === 'REJECT') {
             throw new SessionLimitException('SESSIONLIMIT the user has reached the session limit');
         }
-        $this->revoke($excess);
+        $this->revoke($excess, 'evicted');
     }
 
     /** @return array<string, array<string, mixed>> */
@@ -202,12 +231,14 @@ final class LocalBackend implements Backend
     }
 
     /** @param list<string> $keys */
-    private function revoke(array $keys, string $reason = self::REFUSED): int
+    private function revoke(array $keys, string $reason): int
     {
         $live = array_filter($keys, fn (string $key): bool => isset($this->sessions[$key]));
         foreach ($live as $key) {
+            $this->events[] = ['type' => 'session', 'handle' => $this->sessions[$key]['handle'], 'reason' => $reason];
             unset($this->sessions[$key]);
-            $this->tombstones[$key] = [$reason, self::now() + self::TOMBSTONE_MILLISECONDS];
+            $refusal = $reason === 'regenerated' ? self::SUPERSEDED : self::REFUSED;
+            $this->tombstones[$key] = [$refusal, self::now() + self::TOMBSTONE_MILLISECONDS];
         }
         return count($live);
     }

@@ -58,6 +58,23 @@ final class Socket
         return $this->readReply(0);
     }
 
+    /** Returns a subscription's next message, or null if none arrives in time or a signal ends the wait. */
+    public function receive(int $seconds): mixed
+    {
+        [$readable, $none] = [[$this->stream], null];
+        if (!@stream_select($readable, $none, $none, $seconds)) {
+            return null;
+        }
+        $this->deadline = self::now() + $this->timeout;
+        return $this->readReply(0);
+    }
+
+    /** Ends the connection even if a child process has inherited it. */
+    public function shutDown(): void
+    {
+        @stream_socket_shutdown($this->stream, STREAM_SHUT_RDWR);
+    }
+
     public function hasTimedOut(): bool
     {
         return self::now() >= $this->deadline || (stream_get_meta_data($this->stream)['timed_out'] ?? false);
@@ -76,7 +93,7 @@ final class Socket
             ':' => (int) $text,
             '_' => null,
             '$' => (int) $text < 0 ? null : $this->readBulk((int) $text),
-            '*', '~', '%' => (int) $text < 0 ? null : $this->readList((int) $text, $type === '%', $depth + 1),
+            '*', '~', '>', '%' => (int) $text < 0 ? null : $this->readList((int) $text, $type === '%', $depth + 1),
             default => throw new ConnectionException(
                 "$this->target does not speak the Redis protocol. Check the \"url\" setting."
             ),

@@ -56,7 +56,7 @@ final class AuthListener
             ?? $event->credentials['username'] ?? null;
         $isName = is_scalar($user) || $user instanceof \Stringable;
         if ($this->settings->countFailedLogins && $event->guard === $this->settings->guard && $isName) {
-            app(Sessions::class)->loginFailed((string) $user);
+            app(Sessions::class)->countFailedLogin((string) $user);
         }
     }
 }

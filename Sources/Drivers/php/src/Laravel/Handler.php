@@ -15,6 +15,9 @@ use SessionHandlerInterface;
 /** @internal Reads and writes for the Store. Apps can also reach other sessions by id through it. */
 final class Handler implements SessionHandlerInterface
 {
+    /** Laravel's own drivers do not lock, and the changes of a request that stops waiting are merged. */
+    private const LOCK_WAIT_SECONDS = 60;
+
     /** The Store's session and its current id. */
     public ?Session $session = null;
     public ?string $id = null;
@@ -27,6 +30,9 @@ final class Handler implements SessionHandlerInterface
     {
         $session = new Session($this->backend, $this->settings, $this->format, $visitor);
         [$session->alwaysMerges, $session->isLookup] = [true, !$visitor->isRequest];
+        // The provider sees every request end, also under Octane, which does not count as the console.
+        $session->lock->isRenewed = !app()->runningInConsole();
+        $session->lock->waitSeconds = self::LOCK_WAIT_SECONDS;
         return $session;
     }
 
@@ -48,7 +54,7 @@ final class Handler implements SessionHandlerInterface
 
     public function destroy(#[\SensitiveParameter] string $id): bool
     {
-        $this->backend->destroy($id);
+        $this->sessionOf($id)->destroyOther($id);
         return true;
     }
 
@@ -70,7 +76,11 @@ final class Handler implements SessionHandlerInterface
 
     private function sessionOf(string $id): Session
     {
-        return ($id === $this->id ? $this->session : null)
-            ?? $this->newSession(new Visitor($this->session?->visitor->ip, null, false));
+        if ($id === $this->id && $this->session !== null) {
+            return $this->session;
+        }
+        $lookup = $this->newSession(new Visitor($this->session?->visitor->ip, null, false));
+        $lookup->ignoresBinding = !app()->bound('request') || !in_array($id, request()->cookies->all(), true);
+        return $lookup;
     }
 }

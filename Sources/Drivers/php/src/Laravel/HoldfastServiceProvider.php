@@ -32,7 +32,12 @@ final class HoldfastServiceProvider extends ServiceProvider
         // Auth::shouldUse() changes the default guard during a request.
         $guard = $this->app['config']->get('auth.defaults.guard', 'web');
         $this->app->singleton(Settings::class, static function (Container $app) use ($guard): Settings {
-            $settings = new Settings($app['config']->get('holdfast', []));
+            $values = $app['config']->get('holdfast', []);
+            // Cached configuration cannot hold objects.
+            if (is_string($values['fallback'] ?? null)) {
+                $values['fallback'] = $app->make($values['fallback']);
+            }
+            $settings = new Settings($values);
             $settings->guard ??= $guard;
             $settings->logger ??= static fn (string $message) => app('log')->error($message);
             return $settings;
@@ -50,6 +55,12 @@ final class HoldfastServiceProvider extends ServiceProvider
         $events->listen(Events\Login::class, [AuthListener::class, 'onLogin']);
         $events->listen([Events\Logout::class, Events\CurrentDeviceLogout::class], [AuthListener::class, 'onLogout']);
         $events->listen(Events\Failed::class, [AuthListener::class, 'onFailure']);
+        $events->listen(Events\OtherDeviceLogout::class, [PasswordListener::class, 'onOtherDeviceLogout']);
+        $events->listen('eloquent.updated: *', [PasswordListener::class, 'onModelUpdate']);
+        // An exception that escapes the kernel skips RequestHandled, and Octane's worker lives on.
+        $events->listen('Laravel\Octane\Events\WorkerErrorOccurred', static function (): void {
+            LaravelSessions::openStore()?->closeRequest();
+        });
         $events->listen(RequestHandled::class, static function (RequestHandled $event): void {
             LaravelSessions::openStore()?->finishRequest($event->response);
         });

@@ -7,13 +7,14 @@ declare(strict_types=1);
 namespace Holdfast\Laravel;
 
 use Holdfast\Changes;
-use Holdfast\MergingFormat;
+use Holdfast\LinkedLogins;
+use Holdfast\LinkingFormat;
 use Holdfast\PhpSerializer;
 use Illuminate\Contracts\Encryption\DecryptException;
 use Illuminate\Contracts\Encryption\Encrypter;
 
 /** @internal Laravel's session format, with the settings `session.encrypt` and `session.serialization`. */
-final class LaravelFormat implements MergingFormat
+final class LaravelFormat implements LinkingFormat
 {
     public function __construct(public string $guard, public string $serialization, private ?Encrypter $encrypter)
     {
@@ -34,17 +35,18 @@ final class LaravelFormat implements MergingFormat
         return self::idsByGuard($values)[$this->guard] ?? null;
     }
 
-    /**
-     * @param array<mixed> $values
-     * @return list<string> The users of all guards.
-     */
-    public function usersOf(array $values): array
+    public function loginsOf(array $values): array
     {
         $users = [];
         foreach (self::idsByGuard($values) as $guard => $id) {
             $users[] = (new UserNames($this->guard))->inGuard((string) $guard, $id);
         }
         return $users;
+    }
+
+    public function withLinks(string $data, array $ids): string
+    {
+        return $this->encode([LinkedLogins::KEY => $ids] + $this->decode($data, true));
     }
 
     /** For the same key, the last write wins, as in Laravel's own drivers. */
@@ -55,8 +57,7 @@ final class LaravelFormat implements MergingFormat
         if ($mine === null || $base === null || $theirs === null) {
             return null;
         }
-        $values = (new Changes($base, $mine))->applyTo($theirs);
-        return $this->encrypt($this->serialization === 'json' ? json_encode($values) : serialize($values));
+        return $this->encode((new Changes($base, $mine))->applyTo($theirs));
     }
 
     /** Laravel's Redis driver goes through the cache, which serializes the data once more. */
@@ -80,6 +81,12 @@ final class LaravelFormat implements MergingFormat
         } catch (DecryptException) {
             return '';
         }
+    }
+
+    /** @param array<mixed> $values */
+    private function encode(array $values): string
+    {
+        return $this->encrypt($this->serialization === 'json' ? json_encode($values) : serialize($values));
     }
 
     /**

@@ -83,7 +83,7 @@ final class Store extends BaseStore
             if (config('session.lifetime') !== $this->configuredMinutes) {
                 $this->expireAfter(self::configuredSeconds());
             }
-            $session->saveWithLogins($this->handler->format->usersOf($this->attributes), function (array $ids): void {
+            $session->saveWithLogins($this->handler->format->loginsOf($this->attributes), function (array $ids): void {
                 $ids === [] ? $this->forget(LinkedLogins::KEY) : $this->put(LinkedLogins::KEY, $ids);
                 parent::save();
             });
@@ -103,6 +103,8 @@ final class Store extends BaseStore
         if ($this->handler->session === null) {
             $visitor = new Visitor($this->request?->ip(), $this->request?->userAgent(), $this->request !== null);
             $this->handler->session = $this->handler->newSession($visitor);
+            // In a web process, the id may come from a cookie even without the session middleware.
+            $this->handler->session->ignoresBinding = $this->request === null && app()->runningInConsole();
             $this->configuredMinutes = config('session.lifetime');
             $this->resetIdleTimeout();
         }
@@ -113,7 +115,7 @@ final class Store extends BaseStore
     public function login(string $user): void
     {
         $id = $this->generateSessionId();
-        $isMoved = $this->session()->login($user, $id, null, $this->handler->format->usersOf($this->attributes));
+        $isMoved = $this->session()->login($user, $id, null, $this->handler->format->loginsOf($this->attributes));
         if (!$isMoved && $this->knownUser !== $user) {
             $this->forgetKnownUser();
         }
@@ -147,11 +149,20 @@ final class Store extends BaseStore
         return $this->request !== null;
     }
 
-    /** @internal Releases the lock, and makes the response's cookie agree with what is stored. */
-    public function finishRequest(Response $response): void
+    /** @internal Releases the lock. A streamed body or a terminating callback cannot take it again. */
+    public function closeRequest(): void
     {
         $this->request = null;
         $this->handler->close();
+        if ($this->handler->session !== null) {
+            $this->handler->session->lock->isEnabled = false;
+        }
+    }
+
+    /** @internal Releases the lock, and makes the response's cookie agree with what is stored. */
+    public function finishRequest(Response $response): void
+    {
+        $this->closeRequest();
         $lifetime = $this->get(Session::LIFETIME_KEY);
         foreach ($response->headers->getCookies() as $cookie) {
             if ($cookie->getName() !== $this->name || $cookie->isCleared()) {
@@ -195,7 +206,7 @@ final class Store extends BaseStore
     private function forgetKnownUser(): void
     {
         foreach ($this->attributes as $key => $value) {
-            if ($this->handler->format->usersOf([$key => $value]) === [$this->knownUser]) {
+            if ($this->handler->format->loginsOf([$key => $value]) === [$this->knownUser]) {
                 unset($this->attributes[$key]);
             }
         }

@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Holdfast\Laravel;
 
 use Illuminate\Contracts\Auth\Authenticatable;
+use Illuminate\Database\Eloquent\Model;
 
 /**
  * The names under which users are indexed. Ids repeat between user providers, so outside the main guard's provider a
@@ -45,6 +46,21 @@ final class UserNames
             }
         }
         return $id;
+    }
+
+    /** @return list<string> The user's name in each session guard whose provider reads the model's table. */
+    public function ofModel(Model $user): array
+    {
+        $tableOf = static fn (Model $model): array => [$model->getConnection()->getName(), $model->getTable()];
+        $names = [];
+        foreach (config('auth.guards', []) as $guard => $options) {
+            $class = config('auth.providers.' . self::providerOf($guard) . '.model');
+            $isCandidate = ($options['driver'] ?? null) === 'session' && is_subclass_of($class, Model::class);
+            if ($isCandidate && $tableOf(new $class()) === $tableOf($user)) {
+                $names[] = $this->inGuard($guard, (string) $user->getAuthIdentifier());
+            }
+        }
+        return array_values(array_unique($names));
     }
 
     /** @return array{string, string} A guard that can have this user, and the user's id. */

@@ -154,7 +154,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             $this->knownUser = $this->owner = $this->storedId = null;
             $this->destroyedId = $id;
         } else {
-            $this->backend->destroy($id);
+            $session->destroyOther($id);
         }
         return true;
     }
@@ -226,7 +226,10 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         $this->usedId = $this->knownUser = $this->owner = null;
         $isOpaque = !$this->isNative || !PhpSerializer::isSupported() || !Caller::isDirect();
         $format = new NativeFormat($this->userKey, $isOpaque);
-        return $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
+        $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
+        // Even a long-lived worker has to close PHP's session before its next request.
+        $this->session->lock->isRenewed = $this->session->lock->isRenewed || $this->isNative;
+        return $this->session;
     }
 
     private function load(#[\SensitiveParameter] string $id): void
@@ -237,11 +240,9 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         [$isNew, $this->createdId] = [$id === $this->createdId, null];
         $values = $isNew ? null : $session->load($id);
         $this->usedId = $values !== null || $session->isEnded() ? $id : null;
-        $this->knownUser = $this->owner = $this->userKey === null ? $session->user() : $this->userOf($values ?? []);
-        if ($this->userKey !== null && is_object($values[$this->userKey] ?? null)) {
-            // Objects are not instantiated here, so only Holdfast can name the user.
-            $this->knownUser = $this->owner = $session->user();
-        }
+        // Objects are not instantiated here, so only Holdfast can name such a user.
+        $isUnnamed = $this->userKey === null || is_object($values[$this->userKey] ?? null);
+        $this->knownUser = $this->owner = $isUnnamed ? $session->user() : $this->userOf($values ?? []);
         $session->idle = $values[Session::LIFETIME_KEY] ?? $session->idle;
     }
 

@@ -26,6 +26,10 @@ final class NativeFormat implements MergingFormat
     public function userOf(array $values): ?string
     {
         $user = $this->userKey === null ? null : $values[$this->userKey] ?? null;
+        if ($user instanceof \__PHP_Incomplete_Class) {
+            // A session from a previous store needs its user's name before PHP has decoded it.
+            $user = unserialize(serialize($user));
+        }
         $name = is_int($user) || is_string($user) || $user instanceof \Stringable ? (string) $user : '';
         return $name === '' ? null : $name;
     }

@@ -26,9 +26,13 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
     {
         [$settings, $backend] = [new Reference(Settings::class), new Reference(Backend::class)];
         $requests = new Reference('request_stack');
+        $values = array_replace([], ...$configs);
+        if (is_string($values['fallback'] ?? null)) {
+            $values['fallback'] = new Reference($values['fallback']);
+        }
         $container->register(Settings::class, Settings::class)
             ->setFactory([StorageFactory::class, 'settings'])
-            ->setArguments([array_replace([], ...$configs), self::OPTIONS, self::optional('logger')]);
+            ->setArguments([$values, self::OPTIONS, self::optional('logger')]);
         $container->register(Backend::class, Backend::class)
             ->setFactory([Backends::class, 'open'])
             ->setArguments([$settings]);
@@ -41,7 +45,7 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
         $container->register(Sessions::class, SymfonySessions::class)
             ->setArguments([$backend, $settings, $requests, new Reference('event_dispatcher')]);
         $container->register(KernelListener::class, KernelListener::class)
-            ->setArguments([self::OPTIONS])
+            ->setArguments([self::OPTIONS, new Reference(self::STORAGE_FACTORY)])
             ->addTag('kernel.event_subscriber');
         $container->register(SecurityListener::class, SecurityListener::class)
             ->setArguments([$settings, new Reference(Sessions::class), self::tokens()])

@@ -22,19 +22,25 @@ use Symfony\Component\HttpKernel\KernelEvents;
 final class KernelListener implements EventSubscriberInterface
 {
     /** @param array<string, mixed> $options The options of `framework.session`. */
-    public function __construct(private array $options)
+    public function __construct(private array $options, private StorageFactory $storages)
     {
     }
 
     public static function getSubscribedEvents(): array
     {
         return [
+            KernelEvents::REQUEST => ['onRequest', 4096],
             // A rejected login goes to the app's own listeners first. Symfony renders the error page at -128.
             KernelEvents::EXCEPTION => [['onException', 256], ['onRejection', -64]],
             // Symfony saves the session and sets its cookie at -1000.
             KernelEvents::RESPONSE => ['onResponse', -1001],
             KernelEvents::TERMINATE => ['onTerminate', -1000],
         ];
+    }
+
+    public function onRequest(): void
+    {
+        $this->storages->isServing = true;
     }
 
     public function onException(ExceptionEvent $event): void

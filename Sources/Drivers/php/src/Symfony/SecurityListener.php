@@ -77,7 +77,7 @@ final class SecurityListener implements EventSubscriberInterface
     {
         $badge = $event->getPassport()?->getBadge(UserBadge::class);
         if ($this->settings->countFailedLogins && $badge instanceof UserBadge) {
-            $this->sessions->loginFailed($badge->getUserIdentifier());
+            $this->sessions->countFailedLogin($badge->getUserIdentifier());
         }
     }
 }

@@ -25,6 +25,8 @@ final class StorageFactory implements SessionStorageFactoryInterface
     /** With Symfony's default of 0, the time of last use would turn every read into a write. */
     private const METADATA_THRESHOLD_SECONDS = 60;
 
+    /** @internal Also true in a terminate listener, where the request stack is already empty. */
+    public bool $isServing = false;
     /** @var WeakMap<Storage, true> */
     private WeakMap $storages;
 
@@ -81,6 +83,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
     /** @internal Symfony 5.4 keeps one session object for all requests of a worker. */
     public function reset(): void
     {
+        $this->isServing = false;
         foreach ($this->storages as $storage => $_) {
             $storage->reset();
         }
@@ -90,6 +93,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
     {
         $session = new Session($this->backend, $this->settings, new SymfonyFormat(), $this->visitor());
         $session->isLookup = !$session->visitor->isRequest;
+        $session->ignoresBinding = $session->isLookup && !$this->isServing;
         return $session;
     }
 }

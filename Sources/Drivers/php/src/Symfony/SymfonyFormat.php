@@ -7,13 +7,14 @@ declare(strict_types=1);
 namespace Holdfast\Symfony;
 
 use Holdfast\Changes;
-use Holdfast\MergingFormat;
+use Holdfast\LinkedLogins;
+use Holdfast\LinkingFormat;
 use Holdfast\PhpSerializer;
 use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
 use Symfony\Component\Security\Core\Authentication\Token\TokenInterface;
 
 /** @internal Symfony's bags in the format of PHP's session extension, as its native storage writes them. */
-final class SymfonyFormat implements MergingFormat
+final class SymfonyFormat implements LinkingFormat
 {
     public const ATTRIBUTES = '_sf2_attributes';
 
@@ -24,7 +25,17 @@ final class SymfonyFormat implements MergingFormat
 
     public function userOf(array $values): ?string
     {
-        return self::usersOf(self::tokensOf($values))[0] ?? null;
+        return $this->loginsOf($values)[0] ?? null;
+    }
+
+    public function loginsOf(array $values): array
+    {
+        return self::usersOf(self::tokensOf($values));
+    }
+
+    public function withLinks(string $data, array $ids): string
+    {
+        return PhpSerializer::encode([LinkedLogins::KEY => $ids] + $this->decode($data));
     }
 
     /** Merges the keys of each bag. For the same key, the last write wins, as with Symfony's Redis handler. */

@@ -58,7 +58,7 @@ function runSteps(string $json, array $actions, ?Sessions $sessions): Closure
         'revoke' => fn (string $handle) => $sessions->revoke($handle),
         'logoutOthers' => fn () => $sessions->logoutOthers(),
         'logoutEverywhere' => fn (string $user) => $sessions->logoutEverywhere($user),
-        'loginFailed' => fn (string $user) => $sessions->loginFailed($user),
+        'loginFailed' => fn (string $user) => $sessions->countFailedLogin($user),
         'gate' => 'passGate',
         'stream' => fn () => null,
         'fail' => fn () => throw new RuntimeException('The step "fail" ran.'),

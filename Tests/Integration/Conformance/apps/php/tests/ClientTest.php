@@ -16,35 +16,6 @@ use Holdfast\Visitor;
 
 require __DIR__ . '/support.php';
 
-const TIMES = ['IDLE' => [600], 'ABSOLUTE' => [600]];
-
-/** @param array<string, mixed> $values */
-function session(array $values = []): Session
-{
-    return new Session(backend($values), new Settings($values), new NativeFormat('user_id'), new Visitor());
-}
-
-/** Runs the body with the path of a socket whose connections a child process passes to the closure. */
-function withServer(Closure $serve, Closure $body): void
-{
-    $path = getenv('APP_GATES') . '/' . bin2hex(random_bytes(4));
-    $listener = stream_socket_server("unix://$path");
-    $child = pcntl_fork();
-    if ($child === 0) {
-        for ($number = 0; $client = @stream_socket_accept($listener, 60); $number++) {
-            $serve($client, $number);
-            fclose($client);
-        }
-        exit(0);
-    }
-    try {
-        $body($path);
-    } finally {
-        posix_kill($child, SIGKILL);
-        pcntl_waitpid($child, $status);
-    }
-}
-
 /** A relay that closes its first connection instead of delivering the reply to a command. */
 function losingReplyTo(string $name): Closure
 {
@@ -116,7 +87,7 @@ runTests([
     'a lost reply is retried without an error' => function (): void {
         foreach (['SESSION.CREATE', 'SESSION.GET', 'SESSION.SET', 'SESSION.REGENERATE'] as $name) {
             withServer(losingReplyTo($name), function (string $path): void {
-                [$session, $id, $newId] = [session(['url' => $path]), newName(), newName()];
+                [$session, $id, $newId] = [newSession(['url' => $path]), newName(), newName()];
                 $session->save($id, 'a|i:1;');
                 same(['a' => 1], $session->load($id));
                 $session->rotate($newId);
@@ -134,21 +105,21 @@ runTests([
     },
     'a write after a lost lock does not overwrite another' => function (): void {
         $id = command('SESSION.CREATE', 'a|i:1;')[0];
-        ($slow = session())->load($id);
+        ($slow = newSession())->load($id);
         command('SESSION.SET', $id, 'a|i:2;');
         same('CONFLICT', strtok(thrown(HoldfastException::class, fn () => $slow->save($id, 'a|i:3;')), ' '));
         same(['a|i:2;', false], [command('SESSION.GET', $id)[0], isLocked($id)]);
     },
     'without the lock, the last write wins' => function (): void {
         $id = command('SESSION.CREATE', 'a|i:1;')[0];
-        ($slow = session(['lock' => false]))->load($id);
+        ($slow = newSession(['lock' => false]))->load($id);
         same(false, isLocked($id));
         command('SESSION.SET', $id, 'a|i:2;');
         $slow->save($id, 'a|i:3;');
         same('a|i:3;', command('SESSION.GET', $id)[0]);
     },
     'the lock follows a login and ends with the write' => function (): void {
-        ($session = session())->load(command('SESSION.CREATE', 'a|i:1;')[0]);
+        ($session = newSession())->load(command('SESSION.CREATE', 'a|i:1;')[0]);
         $session->login(newName(), $id = newName(), 'a|i:2;');
         same(true, isLocked($id));
         $session->save($id, 'a|i:3;');
@@ -167,12 +138,12 @@ runTests([
     },
     'migration leaves an undecodable key alone' => function (): void {
         command('SET', 'old:' . ($id = newName()), 'a|i:1', 'EX', 600);
-        same(null, session(['migrate' => true, 'migrate_prefix' => 'old:'])->load($id));
+        same(null, newSession(['migrate' => true, 'migrate_prefix' => 'old:'])->load($id));
         same('a|i:1', command('GET', "old:$id"));
     },
     'memory:// is shared within the process until it is reset' => function (): void {
-        session(['url' => 'memory://'])->login('ann', $id = newName(), 'a|i:1;');
-        same(['a' => 1], session(['url' => 'memory://'])->load($id));
+        newSession(['url' => 'memory://'])->login('ann', $id = newName(), 'a|i:1;');
+        same(['a' => 1], newSession(['url' => 'memory://'])->load($id));
         same(null, command('SESSION.GET', $id));
         MemoryState::reset();
         same(Backend::UNKNOWN, backend(['url' => 'memory://'])->get($id, null));
@@ -194,7 +165,7 @@ runTests([
         $wrong = ['url' => getenv('APP_PASSWORD_URL'), 'password' => $secret];
         foreach ([$wrong, ['url' => '/missing.sock'], ['url' => "http://:$secret@h"]] as $values) {
             try {
-                session($values)->load($secret);
+                newSession($values)->load($secret);
             } catch (Exception $error) {
                 $own = fn (array $frame): bool => str_starts_with($frame['class'] ?? '', 'Holdfast');
                 $traces[] = str_contains(print_r(array_filter($error->getTrace(), $own), true), $secret);
@@ -213,19 +184,40 @@ runTests([
         thrown(HoldfastException::class, fn () => $backend->create(newName(), 'a|i:1;', TIMES));
         same('kept', file_get_contents("$directory/other"));
     },
-    'a lock lasts for the time limit of its request' => function (): void {
-        foreach ([0 => 60, 600 => 600] as $limit => $seconds) {
-            set_time_limit($limit);
-            ($session = session())->load($id = command('SESSION.CREATE', 'a|i:1;')[0]);
-            $busy = thrown(HoldfastException::class, fn () => command('SESSION.LOCK', $id));
-            same(true, preg_match('/\d+/', $busy, $left) && $left[0] / 1000 > $seconds - 29);
+    'an older daemon still locks and looks up' => function (): void {
+        withServer(olderDaemon(), function (string $path): void {
+            [$session, $lookup] = [newSession(['url' => $path]), newSession(['url' => $path])];
+            $session->lock->isRenewed = $lookup->isLookup = $lookup->ignoresBinding = true;
+            same(['a' => 1], $session->load($id = command('SESSION.CREATE', 'a|i:1;')[0]));
+            same(true, isLocked($id));
+            // The relay serves one connection at a time.
+            unset($session);
+            same(['a' => 1], $lookup->load($id));
+        });
+    },
+    'a lock that could not be released ends with its connection' => function (): void {
+        $refuse = fn (string $request) => str_contains($request, 'UNLOCK') ? "-OVERLOADED try again\r\n" : null;
+        withServer(relay($refuse), function (string $path): void {
+            $session = newSession(['url' => $path]);
+            $session->lock->isRenewed = true;
+            $session->load($id = command('SESSION.CREATE', 'a|i:1;')[0]);
             $session->release();
+            same(true, backend()->lock($id, 15) !== null);
+        });
+    },
+    'a long-lived worker asks for no renewal unless its adapter does' => function (): void {
+        same([false], renewalsOf(fn (string $path) => newSession(['url' => $path])->load(newName())));
+    },
+    'a replaced id is protected for ten seconds, or without an age for as long as it is reported' => function (): void {
+        $outcomes = [' (9999 ms ago)' => Backend::SUPERSEDED, ' (10000 ms ago)' => Backend::REFUSED];
+        foreach ($outcomes + ['' => Backend::SUPERSEDED] as $age => $expected) {
+            withServer(relay(fn () => "-NOSESSION regenerated: the id was replaced$age\r\n"), fn (string $path)
+                => same($expected, backend(['url' => $path])->get(newName(), null)));
         }
-        set_time_limit(0);
     },
     'a write after a lost lock keeps the changes to other keys' => function (): void {
         $id = command('SESSION.CREATE', 'a|i:1;b|i:1;c|i:1;')[0];
-        ($slow = session())->load($id);
+        ($slow = newSession())->load($id);
         command('SESSION.SET', $id, 'a|i:2;b|i:1;c|i:1;');
         $slow->save($id, 'a|i:1;b|i:3;d|O:8:"stdClass":0:{}');
         same('a|i:2;b|i:3;d|O:8:"stdClass":0:{}', command('SESSION.GET', $id)[0]);

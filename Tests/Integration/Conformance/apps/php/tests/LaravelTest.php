@@ -4,6 +4,7 @@
 
 declare(strict_types=1);
 
+use Holdfast\LinkedLogins;
 use Holdfast\Sessions;
 use Illuminate\Auth\Events;
 use Illuminate\Container\Container;
@@ -78,6 +79,12 @@ function registerFormerHandler(Container $app): void
         fn (object $event) => $owner($event->user->getAuthIdentifier())
     );
     $app['events']->listen(Events\Logout::class, fn () => $owner(null));
+}
+
+/** Makes the app behave as under Octane, where PHP runs on the command line. */
+function leaveConsole(Container $app): void
+{
+    (fn () => $this->isRunningInConsole = false)->call($app);
 }
 
 /** Laravel's middleware as it treats a precognitive request. */
@@ -262,7 +269,8 @@ runTests([
             $admin = newName();
             $id = $worker(null, fn () => Auth::guard('admin')->loginUsingId($admin))->id;
             $who = fn () => Auth::guard('admin')->id();
-            same('', $worker(null, fn ($session) => $session->getHandler()->read($id), '192.0.2.1')->result);
+            $read = fn ($session) => str_contains($session->getHandler()->read($id), $admin);
+            same([true, false], [$worker(null, $read, '192.0.2.1')->result, $worker($id, $read, '192.0.2.1')->result]);
             same([null, $admin], [$worker($id, $who, '192.0.2.1')->result, $worker($id, $who)->result]);
         }
     },
@@ -312,6 +320,87 @@ runTests([
         Auth::loginUsingId($user = newName());
         app('session')->driver()->save();
         same(1, count(command('SESSION.LIST', $user)[1]));
+    },
+    'a job reads a bound session, but a web process without the middleware does not' => function (): void {
+        $id = logIn(worker(['holdfast.bind' => 'enforce']), $user = newName());
+        same([$user, null], array_map(function (?Closure $boot) use ($id): ?string {
+            worker([], $boot);
+            ($store = app('session')->driver())->setId($id);
+            $store->start();
+            return $store->get(Auth::getName());
+        }, [null, Closure::fromCallable('leaveConsole')]));
+    },
+    'a lock is renewed during its request, and is not taken again afterward' => function (): void {
+        $id = logIn(worker(), newName());
+        same([true], renewalsOf(function (string $path) use ($id): void {
+            worker(['holdfast.url' => $path], Closure::fromCallable('leaveConsole'))($id, fn () => null);
+            app('session')->driver()->start();
+            same(false, isLocked($id));
+        }));
+    },
+    'an error that escapes the kernel under Octane releases the lock' => function (): void {
+        $id = logIn(worker(), newName());
+        ($store = app('session')->driver())->setId($id);
+        $store->setRequestOnHandler(request());
+        $store->start();
+        same(true, isLocked($id));
+        event('Laravel\Octane\Events\WorkerErrorOccurred');
+        same(false, isLocked($id));
+    },
+    'a request that loses to a rotation leaves the other guard logged in' => function (): void {
+        $worker = worker(SECOND_GUARD + ['holdfast.lock' => false]);
+        $pages = [
+            fn ($session) => $session->put('a', 1),
+            fn ($session) => $session->regenerate(),
+            fn ($session) => $session->start(),
+            fn ($session, string $admin) => Auth::guard('admin')->loginUsingId($admin),
+            fn ($session) => [Auth::guard('admin')->logout()],
+        ];
+        same([true, true, true, true, false], array_map(function (Closure $page) use ($worker): bool {
+            [$admin, $newId] = [newName(), newName()];
+            $id = $worker(logIn($worker, newName()), fn () => Auth::guard('admin')->loginUsingId($admin))->id;
+            $rotate = fn () => command('SESSION.REGENERATE', $id, 'ID', $newId, 'GRACE', 0);
+            same(200, $worker($id, fn ($session) => [$rotate(), $page($session, $admin)])->status);
+            return $worker($newId, fn () => Auth::guard('admin')->id())->result === $admin;
+        }, $pages));
+    },
+    'a read that overlaps the logout of another guard keeps the session' => function (): void {
+        [$worker, $user] = [worker(SECOND_GUARD), newName()];
+        $id = $worker(logIn($worker, $user), fn () => Auth::guard('admin')->loginUsingId(newName()))->id;
+        $link = current(unserialize(command('SESSION.GET', $id)[0])[LinkedLogins::KEY]);
+        $logOut = function (string $request) use ($worker, $id, $link): void {
+            str_contains($request, $link) && $worker($id, fn () => Auth::guard('admin')->logout());
+        };
+        withServer(relay($logOut), function (string $path) use ($id, $user): void {
+            $worker = worker(SECOND_GUARD + ['holdfast.url' => $path, 'holdfast.lock' => false]);
+            same([$user, null], $worker($id, fn () => [Auth::id(), Auth::guard('admin')->id()])->result);
+        });
+    },
+    'a logout everywhere holds for each guard of a session in a previous store' => function (): void {
+        $key = fn (string $guard) => "login_{$guard}_" . sha1(Illuminate\Auth\SessionGuard::class);
+        foreach (['fallback', 'migrate'] as $source) {
+            foreach ([true, false] as $isRevokedFirst) {
+                [$id, $user, $admin] = [newName(), newName(), newName()];
+                $data = serialize([$key('web') => $user, $key('admin') => $admin]);
+                command('SET', "old:$id", serialize($data), 'EX', 600);
+                $worker = worker(SECOND_GUARD + [
+                    "holdfast.$source" => $source === 'migrate' ?: fallback([$id => $data]),
+                    'holdfast.since' => time(), 'holdfast.migrate_prefix' => 'old:', 'holdfast.migrate_database' => 0,
+                ]);
+                if (!$isRevokedFirst) {
+                    // A lookup adopts the session without saving it.
+                    same(true, str_contains($worker(null, fn ($s) => $s->getHandler()->read($id))->result, $admin));
+                }
+                same((int) !$isRevokedFirst, command('SESSION.LOGOUTALL', "admins:$admin")[0]);
+                same([null, null], $worker($id, fn () => [Auth::id(), Auth::guard('admin')->id()])->result);
+            }
+        }
+    },
+    'the handler also destroys a session that is still in the fallback store' => function (): void {
+        $store = fallback([$id = newName() => serialize(['a' => 1])]);
+        $worker = worker(['holdfast.fallback' => $store, 'holdfast.since' => time()]);
+        $worker(null, fn ($session) => $session->getHandler()->destroy($id));
+        same([], $store->rows);
     },
     'a rejected login gives 409' => function (): void {
         logIn($worker = worker(['holdfast.limit' => 1, 'holdfast.limit_policy' => 'reject']), $user = newName());

@@ -5,8 +5,12 @@
 declare(strict_types=1);
 
 use Holdfast\Settings;
+use Holdfast\Symfony\HoldfastExtension;
+use Holdfast\Symfony\KernelListener;
+use Holdfast\Symfony\StorageFactory;
 use Holdfast\Symfony\SymfonyFormat;
 use Holdfast\Symfony\SymfonySessions;
+use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\EventDispatcher\EventDispatcher;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
@@ -164,6 +168,32 @@ runTests([
         $sessions = new SymfonySessions(backend(), $settings, new RequestStack(), new EventDispatcher(), true);
         same(1, $sessions->logoutEverywhere(new SymfonyApp\User($user)));
         same(1, count(preg_grep('/RevokingSessions/', (array) $log)));
+    },
+    'a job reads a bound session, but a terminate listener does not' => function (): void {
+        $id = command('SESSION.CREATE', '_sf2_attributes|' . serialize(['a' => 1]), 'BIND', '192.0.2.1')[0];
+        $factory = new StorageFactory(backend(), new Settings(), new RequestStack(), [], '_sf2_meta', 0);
+        $read = function () use ($factory, $id): ?int {
+            ($session = new Session($factory->createStorage(null)))->setId($id);
+            return $session->get('a');
+        };
+        ($events = new EventDispatcher())->addSubscriber(new KernelListener([], $factory));
+        same(1, $read());
+        $events->dispatch(new stdClass(), 'kernel.request');
+        same(null, $read());
+    },
+    'a service is the fallback, and the login of every firewall is indexed' => function (): void {
+        $token = fn (string $user) => serialize(new UsernamePasswordToken(new SymfonyApp\User($user), 'main', ['R']));
+        [$id, $users] = [newName(), [newName(), newName()]];
+        $bag = ['_security_main' => $token($users[0]), '_security_other' => $token($users[1])];
+        $container = new ContainerBuilder();
+        $container->setParameter('session.storage.options', []);
+        $container->set('old', fallback([$id => '_sf2_attributes|' . serialize($bag)]));
+        (new HoldfastExtension())->load([['fallback' => 'old', 'since' => time()]], $container);
+        $settings = $container->get(Settings::class);
+        $factory = new StorageFactory(backend(), $settings, new RequestStack(), [], '_sf2_meta', 0);
+        ($session = new Session($factory->createStorage(null)))->setId($id);
+        same($bag, $session->all());
+        same([1, 1], array_map(fn (string $user) => count(backend()->sessionsOf($user)), $users));
     },
     'a rejected login gives 409' => function (): void {
         steps(null, ['login', $user = newName()]);

@@ -8,9 +8,15 @@ use Holdfast\Backend\Address;
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Backends;
 use Holdfast\Backend\Connection;
+use Holdfast\Fallback;
+use Holdfast\Native\NativeFormat;
+use Holdfast\Session;
 use Holdfast\Settings;
+use Holdfast\Visitor;
 
 require_once getenv('APP_DIRECTORY') . '/vendor/autoload.php';
+
+const TIMES = ['IDLE' => [600], 'ABSOLUTE' => [600]];
 
 // phpcs:ignore PSR1.Classes.ClassDeclaration.MissingNamespace
 final class UserId
@@ -87,7 +93,86 @@ function isLocked(string $id): bool
 /** Makes the replacement of this id appear to be ten seconds old. */
 function ageSupersededId(string $id): void
 {
-    command('PEXPIRE', 'holdfast:superseded:' . hash('sha256', $id), 290000);
+    $command = ['HINCRBY', 'session:{' . hash('sha256', $id) . '}', 'replaced', -10000];
+    same(true, (new Connection(new Address(getenv('APP_URL')), new Settings()))->call($command, [], 1) > 0);
+}
+
+/** @param array<string, mixed> $values */
+function newSession(array $values = []): Session
+{
+    return new Session(backend($values), new Settings($values), new NativeFormat('user_id'), new Visitor());
+}
+
+/** Runs the body with the path of a socket whose connections a child process passes to the closure. */
+function withServer(Closure $serve, Closure $body): void
+{
+    $path = getenv('APP_GATES') . '/' . bin2hex(random_bytes(4));
+    $listener = stream_socket_server("unix://$path");
+    $child = pcntl_fork();
+    if ($child === 0) {
+        for ($number = 0; $client = @stream_socket_accept($listener, 60); $number++) {
+            $serve($client, $number);
+            fclose($client);
+        }
+        exit(0);
+    }
+    try {
+        $body($path);
+    } finally {
+        posix_kill($child, SIGKILL);
+        pcntl_waitpid($child, $status);
+    }
+}
+
+/** A relay to the daemon. The closure gets each request, and returns a reply to send instead, or null. */
+function relay(Closure $intercept): Closure
+{
+    return function ($client) use ($intercept): void {
+        $daemon = stream_socket_client('unix://' . getenv('APP_URL'));
+        while ($request = fread($client, 65536)) {
+            fwrite($client, $intercept($request) ?? (fwrite($daemon, $request) ? fread($daemon, 65536) : ''));
+        }
+    };
+}
+
+function olderDaemon(): Closure
+{
+    return relay(fn (string $request) => preg_match('/\n(ANYIP|RENEW)\r|SESSION.CREATE.*IFNOTREVOKED/s', $request)
+        ? "-ERR SESSION.X: argument 3 is not a valid option; allowed: IP\r\n"
+        : null);
+}
+
+/** Runs the body with a socket path, and returns for each lock that it takes whether the lock is renewed. */
+function renewalsOf(Closure $body): array
+{
+    touch($log = getenv('APP_GATES') . '/' . newName());
+    withServer(relay(function (string $request) use ($log): void {
+        if (str_contains($request, 'SESSION.LOCK')) {
+            file_put_contents($log, (int) str_contains($request, "RENEW\r\n\$7\r\n3600000") . "\n", FILE_APPEND);
+        }
+    }), $body);
+    return array_map(fn (string $line) => $line === "1\n", file($log));
+}
+
+/** A previous store with these sessions by id. The closure runs before each read. */
+function fallback(array $rows, ?Closure $onRead = null): Fallback
+{
+    return new class ($rows, $onRead) implements Fallback {
+        public function __construct(public array $rows, private ?Closure $onRead)
+        {
+        }
+
+        public function read(string $id): ?string
+        {
+            $this->onRead?->__invoke($id);
+            return $this->rows[$id] ?? null;
+        }
+
+        public function delete(string $id): void
+        {
+            unset($this->rows[$id]);
+        }
+    };
 }
 
 /** A value that the daemon refuses to store. */

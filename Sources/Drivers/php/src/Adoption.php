@@ -1,0 +1,131 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+namespace Holdfast;
+
+use Closure;
+use Holdfast\Backend\Backend;
+use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\UnavailableException;
+use Holdfast\Exception\UnsupportedException;
+
+/**
+ * Moves sessions from a previous store into Holdfast, under their own ids.
+ *
+ * @internal
+ */
+final class Adoption
+{
+    /** How long the daemon remembers logouts and adopted ids. */
+    public const SECONDS = 30 * 86400;
+
+    /** @param Closure(?string): array<string, list<string|int>> $options The options of a user's new session. */
+    public function __construct(
+        private Backend $backend,
+        private Settings $settings,
+        private Format $format,
+        private Closure $options,
+    ) {
+    }
+
+    /** Returns whether the id is worth another read. A concurrent request may also have adopted it. */
+    public function adopt(#[\SensitiveParameter] string $id): bool
+    {
+        $hasFallback = $this->hasFallback($id);
+        if ($this->settings->migrate && self::isPlausible($id)) {
+            $this->import($id);
+        }
+        $data = $hasFallback ? $this->askFallback('read', $id) : null;
+        $create = fn (string $data, array $options): bool => $this->backend->adopt($id, $data, $options);
+        if ($data !== null && $this->store($data, $create)) {
+            $this->askFallback('delete', $id);
+        }
+        return $this->settings->migrate || $hasFallback;
+    }
+
+    /** Keeps a session that is still in the fallback store from being adopted. */
+    public function discard(#[\SensitiveParameter] string $id): void
+    {
+        $this->hasFallback($id) && $this->askFallback('delete', $id);
+    }
+
+    private function import(#[\SensitiveParameter] string $id): void
+    {
+        [$database, $key] = [$this->settings->migrateDatabase ?? 0, $this->settings->migratePrefix . $id];
+        $value = $this->backend->readKey($database, $key);
+        $data = $value === null ? null : $this->format->unwrap($value);
+        $data === null || $this->store($data, fn (string $data, array $options): bool
+            => $this->backend->import($database, $key, ['ID' => [$id], 'DATA' => [$data], 'IFNOTREVOKED' => []]
+                + $options));
+    }
+
+    /**
+     * Creates the session, unless one of its users has been logged out everywhere.
+     *
+     * @param Closure(string, array<string, list<string|int>>): bool $create
+     * @return bool False if the data is empty or unreadable, and must be left in its store.
+     */
+    private function store(#[\SensitiveParameter] string $data, #[\SensitiveParameter] Closure $create): bool
+    {
+        $values = $this->format->decode($data);
+        if (!$values) {
+            return false;
+        }
+        [$user, $linked] = [$this->format->userOf($values), new LinkedLogins($this->backend)];
+        $isAdmitted = $this->link($linked, $values, $user);
+        if ($isAdmitted && $linked->ids !== []) {
+            $data = $this->format->withLinks($data, $linked->ids);
+        }
+        if (!$isAdmitted || !$create($data, ($this->options)($user))) {
+            $linked->keepOnly([]);
+        }
+        return true;
+    }
+
+    /**
+     * Indexes the logins besides the owner's, and returns false if one of them is refused.
+     *
+     * @param array<mixed> $values
+     */
+    private function link(LinkedLogins $linked, #[\SensitiveParameter] array $values, ?string $owner): bool
+    {
+        $users = $this->format instanceof LinkingFormat ? $this->format->loginsOf($values) : [];
+        try {
+            foreach (array_unique(array_diff($users, [$owner])) as $user) {
+                if (!$linked->adopt($user, ($this->options)($user))) {
+                    return false;
+                }
+            }
+        } catch (UnsupportedException) {
+            // An older daemon can still import a Redis key. The first save then links these logins.
+        }
+        return true;
+    }
+
+    private function hasFallback(#[\SensitiveParameter] string $id): bool
+    {
+        return $this->settings->fallback !== null && time() < $this->settings->since + self::SECONDS
+            && self::isPlausible($id);
+    }
+
+    private function askFallback(string $method, #[\SensitiveParameter] string $id): ?string
+    {
+        try {
+            return $this->settings->fallback->$method($id);
+        } catch (UnavailableException $error) {
+            throw $error;
+        } catch (\Throwable $error) {
+            // The cause is not attached, because a database error quotes its query, and with it the id.
+            $cause = $error::class . ': ' . str_replace($id, '[session id]', $error->getMessage());
+            throw new HoldfastException("The Holdfast fallback store could not $method a session. $cause");
+        }
+    }
+
+    private static function isPlausible(#[\SensitiveParameter] string $id): bool
+    {
+        return preg_match('/^[A-Za-z0-9,-]+$/D', $id) === 1;
+    }
+}
