@@ -1,0 +1,21 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+use Illuminate\Contracts;
+use Illuminate\Foundation;
+
+require_once 'Illuminate/autoload.php';
+require_once __DIR__ . '/../vendor/autoload.php';
+
+$app = new Foundation\Application(dirname(__DIR__));
+$app->singleton(Contracts\Http\Kernel::class, App\HttpKernel::class);
+$app->singleton(Contracts\Console\Kernel::class, Foundation\Console\Kernel::class);
+$app->singleton(Contracts\Debug\ExceptionHandler::class, Foundation\Exceptions\Handler::class);
+// One file stands in for most of the usual config directory.
+$app->afterBootstrapping(Foundation\Bootstrap\LoadConfiguration::class, function ($app): void {
+    $app['config']->set(require __DIR__ . '/config.php');
+});
+return $app;
