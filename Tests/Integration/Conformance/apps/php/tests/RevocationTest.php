@@ -36,13 +36,18 @@ runTests([
             [$backend, $user, $ids] = [backend($settings), newName(), [newName(), newName()]];
             array_map(fn (string $id) => $backend->create($id, '', TIMES + ['USER' => [$user]]), $ids);
             [$killed, $spared] = array_map(fn (string $id) => $backend->handle($id, null), $ids);
-            $events = events($settings, fn (RevocationEvent $event, int $number) => $number === 1
-                ? [$backend->kill($user, $killed), $backend->logoutAll($user, $ids[1])]
-                : $event->user !== $user);
-            same([['type' => 'missed'], ['type' => 'user', 'user' => $user, 'except' => $spared]], [
-                $events[0], end($events),
-            ]);
-            same(true, in_array(['type' => 'session', 'handle' => $killed, 'reason' => 'killed'], $events, true));
+            // A cluster's shards publish in any order.
+            $awaited = [
+                ['type' => 'session', 'handle' => $killed, 'reason' => 'killed'],
+                ['type' => 'user', 'user' => $user, 'except' => $spared],
+            ];
+            $revoke = fn () => [$backend->kill($user, $killed), $backend->logoutAll($user, $ids[1])];
+            $events = events($settings, function (RevocationEvent $event, int $number) use (&$awaited, $revoke): bool {
+                $number === 1 && $revoke();
+                $awaited = array_filter($awaited, fn (array $each) => $each !== array_filter((array) $event));
+                return $awaited !== [];
+            });
+            same([['type' => 'missed'], []], [$events[0], $awaited]);
         }
     },
     'a subscription survives errors, and reports what it may have missed' => function (): void {
