@@ -12,11 +12,13 @@ module Holdfast
       USER_BYTES_MAX = 256
       LOCK_TTL_MILLISECONDS = 30_000
       LOCK_WAIT_MILLISECONDS_MAX = 600_000
+      # For this long, a request with a replaced id may be concurrent with the one that replaced it.
+      SUPERSEDED_MILLISECONDS = 10_000
 
       # `id` is set if the session was regenerated within a grace period.
       Stored = Struct.new(:data, :version, :user, :id, :handle)
 
-      attr_reader :settings
+      attr_reader :settings, :backend
 
       def initialize(settings, backend = settings.memory? ? MemoryBackend::SHARED : Connection.for(settings))
         @settings = settings
@@ -37,12 +39,26 @@ module Holdfast
         return :bound_elsewhere if e.code == 'BINDMISMATCH'
         raise unless e.code == 'NOSESSION'
 
-        :superseded if e.message.start_with?('NOSESSION regenerated')
+        # The age is missing if an earlier release changed the id.
+        age = e.message[/\((\d+) ms ago\)/, 1].to_i
+        :superseded if e.message.start_with?('NOSESSION regenerated') && age < SUPERSEDED_MILLISECONDS
+      end
+
+      # Like `get`, outside the session's own request. Only an older daemon checks the binding, against `ip`.
+      def look_up(id, ip: nil, **options)
+        get(id, anyip: true, notouch: true, **options)
+      rescue UnknownOptionError
+        get(id, ip:, notouch: true, **options)
       end
 
       # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
       def create(data, **options)
         ignoring('IDTAKEN') { call('SESSION.CREATE', data, **options) }
+      end
+
+      # Creates a session that another store has verified. Returns :created, :taken or :revoked.
+      def adopt(data, **options)
+        ignoring('NOSESSION') { create(data, **options, ifnotrevoked: true) ? :created : :taken } || :revoked
       end
 
       # Returns false if the session is gone.
@@ -65,10 +81,6 @@ module Holdfast
 
       def get_key(key) = ignoring('WRONGTYPE') { call('GET', key) }
 
-      def add_key(key, milliseconds) = call('SET', key, 1, px: milliseconds, nx: true)
-
-      def milliseconds_left(key) = call('PTTL', key)
-
       def import(key, **options)
         ignoring('NOKEY', 'IDTAKEN', 'TOOBIG') { call('SESSION.IMPORT', key, **options, ifnotrevoked: true) }
       end
@@ -84,13 +96,13 @@ module Holdfast
         rows.map { |row| row.merge(user_agent: Payload.parse(utf8(row[:meta]))&.fetch('userAgent', nil)) }
       end
 
-      def kill(user, handle) = call('SESSION.KILL', user, handle).first
+      def kill(user, handle) = Revocation.new(*call('SESSION.KILL', user, handle).first(2))
 
       def log_out_all(user, except: nil)
         # The daemon reads * as every user, which a user's name must never trigger.
         raise ArgumentError, 'holdfast-sessions: * is not a valid user name' if user.to_s == '*'
 
-        call('SESSION.LOGOUTALL', user, except:).first
+        Revocation.new(*call('SESSION.LOGOUTALL', user, except:).first(2))
       end
 
       # The name comes from a login form, so it can be anything.
@@ -133,7 +145,7 @@ module Holdfast
 
       def tls_errors = defined?(OpenSSL::SSL::SSLError) ? [OpenSSL::SSL::SSLError] : []
 
-      def expected?(error) = EXPECTED_CODES.include?(error.code)
+      def expected?(error) = EXPECTED_CODES.include?(error.code) || error.is_a?(UnknownOptionError)
 
       def translate(error)
         case error

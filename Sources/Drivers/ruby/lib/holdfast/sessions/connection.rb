@@ -6,6 +6,9 @@ module Holdfast
     # A pool of redis-rb connections, so that a command that waits blocks only its own request.
     class Connection
       IDLE_MAX = 32
+      GAP_CHANNEL = '__holdfast__:gap'
+      EVENT_CHANNEL = '__holdfast__:revocations'
+      KEEPALIVE_SECONDS = 60
       NETWORK_ERRORS = [Redis::BaseConnectionError, SystemCallError, IOError, SocketError].freeze
 
       @pools = {}
@@ -36,6 +39,19 @@ module Holdfast
         raise
       rescue *NETWORK_ERRORS
         attempt(Redis.new(@options.dup), command)
+      end
+
+      # Yields each revocation event's text until the connection is lost, and nil whenever some may have been missed.
+      def subscribe
+        # redis-rb 5 enables TCP keepalive by itself.
+        keepalive = Redis::VERSION.to_i < 5 && @options[:host] ? { tcp_keepalive: KEEPALIVE_SECONDS } : {}
+        redis = Redis.new(@options.merge(keepalive))
+        redis.subscribe(GAP_CHANNEL, EVENT_CHANNEL) do |on|
+          on.subscribe { |channel, _| yield nil if channel == EVENT_CHANNEL }
+          on.message { |channel, text| yield(channel == EVENT_CHANNEL ? text : nil) }
+        end
+      ensure
+        redis&.close
       end
 
       # The default would print the password.

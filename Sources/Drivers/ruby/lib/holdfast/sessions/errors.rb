@@ -13,6 +13,7 @@ module Holdfast
         when /\AERR unknown command/
           Error.new('ERR the server has no session commands; connect to holdfastd instead of Redis')
         when /\ANOAUTH/ then Error.new('NOAUTH Holdfast requires a password; set the password option')
+        when /\AERR .*is not a valid option/ then UnknownOptionError.new(reply)
         when /\ASESSIONLIMIT/ then SessionLimitError.new(reply)
         else (OUTAGE_CODES.include?(reply[/\A\w+/]) ? UnavailableError : Error).new(reply)
         end
@@ -24,6 +25,9 @@ module Holdfast
 
     # Sessions are temporarily unavailable. The middleware responds with status 503.
     class UnavailableError < Error; end
+
+    # The daemon is too old for one of a command's options.
+    class UnknownOptionError < Error; end
 
     # A login was rejected because the user has too many sessions.
     class SessionLimitError < Error; end

@@ -10,6 +10,8 @@ module Holdfast
         attr_writer :client
 
         def client = @client ||= Client.new(Settings.new)
+
+        def configured? = !@client.nil?
       end
 
       # The address of holdfastd.
@@ -31,7 +33,7 @@ module Holdfast
       # Warden and Devise logins do not need this. Raises SessionLimitError if the limit rejects the login.
       def login(env, user)
         name = names_of(user, env).first
-        env['rack.session']['user'] = user.is_a?(Integer) ? user : name
+        env['rack.session'][Payload::USER_KEY] = user.is_a?(Integer) ? user : name
         env['rack.session'].options[:renew] = true
         env[Visit::KEY]&.login(name)
         user
@@ -47,26 +49,56 @@ module Holdfast
         end
       end
 
-      # Revokes one session of a user. Returns whether it existed.
-      def end(user, handle)
+      # Revokes one session of a user. Returns a Revocation.
+      def revoke(user, handle)
         names = names_of(user)
         Helpers.client.settings.invalidate_remember_tokens(names.first)
-        names.any? { |name| Helpers.client.kill(name, handle) == 1 }
+        Revocation.sum(names.map { |name| Helpers.client.kill(name, handle) })
       end
 
-      # Revokes a user's sessions, except that of the request `but`. Returns how many it revoked.
-      def log_out_everywhere(user, but: nil)
+      # Revokes a user's sessions, except that of the request `but`. Returns a Revocation.
+      def logout_everywhere(user, but: nil)
         names = names_of(user, but)
         kept = settled_visit(but)
         client_for(but).settings.invalidate_remember_tokens(names.first)
-        names.sum { |name| client_for(but).log_out_all(name, except: kept&.id_for(name)) }
+        Revocation.sum(names.map { |name| client_for(but).log_out_all(name, except: kept&.id_for(name)) })
       end
 
+      # Revokes the other sessions of the request's user. Pass the user if the session can have several logins.
+      def logout_others(env, user = nil) = logout_everywhere(user || settled_visit(env)&.users&.first, but: env)
+
       # Counts a failed login. Returns the user's failures today.
-      def login_failed(user, env = nil)
+      def count_failed_login(user, env = nil)
         name = user.respond_to?(:id) ? names_of(user, env).first : user
         client_for(env).count_failure(name, ip: visit(env)&.ip)
       end
+
+      # Passes each Event to the block, on a background thread. Returns an object with `cancel`.
+      def on_revocation(&callback)
+        raise ArgumentError, 'holdfast-sessions: on_revocation needs a block' unless callback
+
+        Subscription.for(Helpers.client).on_revocation(callback)
+      end
+
+      # Calls the block once, on a background thread, when a session has ended. Takes a request's env or a session id.
+      # Returns an object with `cancel`.
+      def watch(session, &callback)
+        raise ArgumentError, 'holdfast-sessions: watch needs a block' unless callback
+
+        env = session if session.is_a?(Hash)
+        raise ArgumentError, 'holdfast-sessions: the request did not pass the middleware' if env && !visit(env)
+
+        client = client_for(env)
+        Subscription.for(client).watch(Watch.new(client, env ? visit(env).ids : [session.to_s], callback))
+      end
+
+      # The names of earlier releases, with their plain results.
+
+      def end(user, handle) = revoke(user, handle).count.positive?
+
+      def log_out_everywhere(user, but: nil) = logout_everywhere(user, but:).count
+
+      alias login_failed count_failed_login
 
       private
 

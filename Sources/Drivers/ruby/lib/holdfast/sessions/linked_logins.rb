@@ -12,21 +12,33 @@ module Holdfast
       # The linked sessions' ids by user.
       attr_reader :ids
 
+      # The links of those users who are still logged in. An earlier release leaves a link behind at a logout.
+      def self.ids_in(data, settings)
+        ids = data[Payload::LOGINS_KEY]
+        ids.is_a?(Hash) ? ids.slice(*settings.users_in(data), data[Payload::USER_KEY].to_s) : {}
+      end
+
+      # Returns :revoked or :bound_elsewhere if a linked session is unusable, or nil. The block reads a session.
+      def self.refusal(data, settings, &)
+        replies = ids_in(data, settings).values.map(&)
+        replies.include?(nil) ? :revoked : replies.find { |reply| reply == :bound_elsewhere }
+      end
+
+      # Every write extends the main session, but a read extends a linked one only once per interval.
+      def self.outlasting(idle) = idle + Record::SLIDE_SECONDS
+
       def initialize(client, stored_ids = nil)
         @client = client
         @stored = stored_ids.is_a?(Hash) ? stored_ids : {}
         @ids = @stored.dup
+        @live_ids = @ids.values
       end
 
-      # Returns :revoked or :bound_elsewhere if a linked session is unusable, or nil. The options are SESSION.GET's.
-      def refusal(users, **options)
-        replies = @ids.slice(*users).values.map { |id| @client.get(id, **options) }
-        replies.include?(nil) ? :revoked : replies.find { |reply| reply == :bound_elsewhere }
-      end
-
+      # The user's previous link stays until the new one is stored, unless it would count against the session limit.
       def add(user, id, idle:, **options)
-        remove(user)
-        @client.create(DATA, id:, user:, idle: outlasting(idle), **options)
+        remove(user) if options[:limit]
+        @client.create(DATA, id:, user:, idle: LinkedLogins.outlasting(idle), **options)
+        @live_ids << id
         @ids[user] = id
       end
 
@@ -34,11 +46,11 @@ module Holdfast
       def remove(user)
         id = @ids[user] or return true
         was_live = @client.destroy(id).first == 1
-        @ids.delete(user)
+        @live_ids.delete(@ids.delete(user))
         was_live
       end
 
-      def expire_after(idle) = @ids.each_value { |id| @client.touch(id, idle: outlasting(idle)) }
+      def expire_after(idle) = @ids.each_value { |id| @client.touch(id, idle: LinkedLogins.outlasting(idle)) }
 
       # Records that the main session now has these users, and revokes the other linked sessions.
       def stored(users)
@@ -46,19 +58,22 @@ module Holdfast
         discard_unstored
       end
 
+      # Records that the write was refused. The session may live on under another id, so these users keep their
+      # previous links. The others have logged out, which must hold there too.
+      def not_stored(users)
+        @stored = @stored.slice(*users)
+        discard_unstored
+      end
+
       # Never fails: the error is logged, and a linked session expires by itself.
       def discard_unstored
-        (@ids.values - @stored.values).each { |id| @client.destroy(id) }
+        (@live_ids - @stored.values).each { |id| @client.destroy(id) }
       rescue Error
         nil
       ensure
         @ids = @stored.dup
+        @live_ids = @ids.values
       end
-
-      private
-
-      # Every write extends the main session, but a read extends a linked one only once per interval.
-      def outlasting(idle) = idle + Record::SLIDE_SECONDS
     end
   end
 end

@@ -7,8 +7,10 @@ module Holdfast
   module Sessions
     # The memory:// backend: the session commands that this gem sends, within one process.
     class MemoryBackend
-      VALUE_COUNTS = { 'REASON' => 0, 'NOTOUCH' => 0, 'FULL' => 0, 'LOGIN' => 0, 'BIND' => 2, 'LIMIT' => 2 }.freeze
+      VALUE_COUNTS = { 'REASON' => 0, 'NOTOUCH' => 0, 'ANYIP' => 0, 'FULL' => 0, 'LOGIN' => 0,
+                       'BIND' => 2, 'LIMIT' => 2 }.freeze
       TOMBSTONE_MILLISECONDS = 60_000
+      QUEUED_EVENTS_MAX = 10_000
 
       Entry = Struct.new(:data, :version, :handle, :created, :seen, :idle, :deadline, :user, :ip, :meta, :bound_to)
 
@@ -16,7 +18,6 @@ module Holdfast
         @sessions = {}
         @tombstones = {}
         @locks = {}
-        @markers = {}
         @failures = {}
         @next_sweep = 0
         @mutex = Mutex.new
@@ -33,6 +34,13 @@ module Holdfast
         end
       end
 
+      # Like Connection#subscribe, for the process's one Subscription.
+      def subscribe
+        events = @mutex.synchronize { @events = Queue.new }
+        yield nil
+        loop { yield events.pop }
+      end
+
       private
 
       def run(name, first, rest)
@@ -42,16 +50,14 @@ module Holdfast
         when 'SESSION.SET' then set(first, rest.first, parse(rest.drop(1)))
         when 'SESSION.TOUCH' then time_left(apply(find(first), parse(rest)))
         when 'SESSION.REGENERATE' then regenerate(first, parse(rest))
-        when 'SESSION.DESTROY' then revoke(@sessions.slice(first).keys)
+        when 'SESSION.DESTROY' then revoke(@sessions.slice(first).keys, 'destroyed')
         when 'SESSION.LIST' then ['0', sessions_of(first).values.map { |entry| row(entry) }]
-        when 'SESSION.KILL' then revoke(sessions_of(first).select { |_, entry| entry.handle == rest.first }.keys)
-        when 'SESSION.LOGOUTALL' then revoke(sessions_of(first).keys - rest.drop(1))
+        when 'SESSION.KILL' then kill(first, rest.first)
+        when 'SESSION.LOGOUTALL' then log_out_all(first, rest[1])
         when 'SESSION.LOGIN' then ['ok', 0, 'fail', count_failure(first)]
         when 'SESSION.LOCK' then lock(first, parse(rest))
         when 'SESSION.EXTEND' then extend_lock(first, *rest)
         when 'SESSION.UNLOCK' then unlock(first, rest.first)
-        when 'SET' then @markers[first] ||= [rest.first, now + rest[2].to_i]
-        when 'PTTL' then (@markers.dig(first, 1) || 0) - now
         when 'GET' then nil # There is no previous store to migrate from.
         else refuse("ERR memory:// does not implement #{name}")
         end
@@ -79,10 +85,15 @@ module Holdfast
 
       def find(id, options = nil)
         entry = @sessions[id]
-        refuse("NOSESSION #{@tombstones.dig(id, 0) || 'unknown'}") unless entry && time_left(entry).positive?
-        is_elsewhere = options && entry.bound_to && entry.bound_to != options[:ip]
+        refuse("NOSESSION #{cause_of_end(id)}") unless entry && time_left(entry).positive?
+        is_elsewhere = options && !options[:anyip] && entry.bound_to && entry.bound_to != options[:ip]
         refuse('BINDMISMATCH the session is bound to another address') if is_elsewhere
         entry
+      end
+
+      def cause_of_end(id)
+        reason, expiry = @tombstones.fetch(id) { return 'unknown' }
+        reason == 'regenerated' ? "#{reason} (#{now - expiry + TOMBSTONE_MILLISECONDS} ms ago)" : reason
       end
 
       def apply(entry, options)
@@ -102,7 +113,7 @@ module Holdfast
           others = sessions_of(options[:user]).keys - [replaced]
           excess = others - others.last(options[:limit].first.to_i - 1)
           refuse('SESSIONLIMIT the user has too many sessions') if excess.any? && options[:limit].last == 'REJECT'
-          revoke(excess)
+          revoke(excess, 'evicted')
         end
         entry.handle = SecureRandom.hex(12)
         @sessions[id] = apply(entry, options)
@@ -143,9 +154,24 @@ module Holdfast
         [successor]
       end
 
-      def revoke(ids, reason = 'revoked')
+      def kill(user, handle) = revoke(sessions_of(user).select { |_, entry| entry.handle == handle }.keys, 'killed')
+
+      def log_out_all(user, kept_id)
+        result = revoke(sessions_of(user).keys - [kept_id], 'logout')
+        publish(type: 'user', user:, except: @sessions[kept_id]&.handle)
+        result
+      end
+
+      # A full queue ends with a gap.
+      def publish(event)
+        return if @events.nil? || @events.size > QUEUED_EVENTS_MAX
+
+        @events << (JSON.generate(event) if @events.size < QUEUED_EVENTS_MAX)
+      end
+
+      def revoke(ids, reason)
         ids.each do |id|
-          @sessions.delete(id)
+          publish(type: 'session', handle: @sessions.delete(id).handle, reason:)
           @tombstones[id] = [reason, now + TOMBSTONE_MILLISECONDS]
         end
         [ids.size, 'confirmed']
@@ -186,7 +212,7 @@ module Holdfast
 
         @next_sweep = now + TOMBSTONE_MILLISECONDS
         @sessions.keep_if { |_, entry| time_left(entry).positive? }
-        [@tombstones, @locks, @markers].each { |table| table.keep_if { |_, (_, expiry)| expiry > now } }
+        [@tombstones, @locks].each { |table| table.keep_if { |_, (_, expiry)| expiry > now } }
       end
     end
   end

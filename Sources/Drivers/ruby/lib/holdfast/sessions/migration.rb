@@ -14,17 +14,17 @@ module Holdfast
       def import(id, **attributes)
         key = [@settings.migration[:namespace], Rack::Session::SessionId.new(id).private_id].compact.join(':')
         bytes = @client.get_key(key) or return
-        text = convert(bytes) or return
-        @client.import(key, id:, data: text, user: @settings.user_in(JSON.parse(text)), **attributes)
+        adoption = decode(id, bytes) or return
+        adoption.store(**attributes) { |data, user| @client.import(key, id:, data:, user:, **attributes) }
       end
 
       private
 
-      def convert(bytes)
+      def decode(id, bytes)
         data = Marshal.load(bytes.b) # rubocop:disable Security/MarshalLoad -- The previous store loaded the same key.
         raise TypeError unless data.is_a?(Hash)
 
-        Payload.generate(data.compact)
+        Adoption.new(@client, id, data)
       rescue StandardError => e
         # The error's message could quote the session's data.
         @settings.log("cannot decode a session of the previous store (#{e.class}); leaving it unchanged")

@@ -13,6 +13,8 @@ module Holdfast
       # Holds the ids of LinkedLogins. Apps do not see this key either.
       LOGINS_KEY = 'holdfast.logins'
       OWN_KEYS = [LIFETIME_KEY, LOGINS_KEY].freeze
+      # HoldfastSession.login keeps its user under this key, which apps may also use themselves.
+      USER_KEY = 'user'
 
       def self.generate(data) = JSON.generate(plain(data))
 

@@ -32,7 +32,8 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     lifetime = (default_options[:max_age] || default_options[:expire_after])&.to_i
     visit = Holdfast::Sessions::Visit.new(@client, request, lifetime) { generate_sid.public_id }
     request.set_header(Holdfast::Sessions::Visit::KEY, visit)
-    respond(request, app, visit)
+    Holdfast::Sessions::Subscription.resume(@client)
+    Holdfast::Sessions::PasswordChanges.during(request.env) { respond(request, app, visit) }
   ensure
     visit&.finish
   end
@@ -41,8 +42,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
 
   # Looks up any session, such as another device's, without extending it.
   def find_session(request, session_id)
-    ip = Holdfast::Sessions::Origin.ip(request) if request
-    data = Holdfast::Sessions::Record.look_up(@client, public_id(session_id), ip:) if session_id
+    data = look_up(request, public_id(session_id)) if session_id
     data ? [session_id, data] : [generate_sid, {}]
   end
 
@@ -70,6 +70,15 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   def visit_of(request) = request&.get_header(Holdfast::Sessions::Visit::KEY)
 
   def public_id(session_id) = session_id.respond_to?(:public_id) ? session_id.public_id : session_id
+
+  # The binding applies only if the request's own cookie names the session.
+  def look_up(request, id)
+    ip = Holdfast::Sessions::Origin.ip(request) if request
+    is_own = request && request.cookies[key] == id
+    Holdfast::Sessions::Record.look_up(id, @client.settings) do |each_id|
+      is_own ? @client.get(each_id, ip:, notouch: true) : @client.look_up(each_id, ip:)
+    end
+  end
 
   def load_session(request)
     visit = visit_of(request) or return super

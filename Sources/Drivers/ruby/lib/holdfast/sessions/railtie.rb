@@ -7,11 +7,13 @@ require_relative 'rails_store'
 
 module Holdfast
   module Sessions
-    # Gives the gem's errors their HTTP statuses in Rails.
+    # Gives the gem's errors their HTTP statuses in Rails, and connects it to Devise's models.
     class Railtie < Rails::Railtie
       config.action_dispatch.rescue_responses.merge!(
         SessionLimitError.name => :conflict, UnavailableError.name => :service_unavailable
       )
+
+      ActiveSupport.on_load(:active_record) { singleton_class.prepend(PasswordChanges::Declaration) }
     end
   end
 end

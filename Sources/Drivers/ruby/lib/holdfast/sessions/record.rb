@@ -11,14 +11,11 @@ module Holdfast
       # `user` is the one that Holdfast has recorded, and `text` the JSON from which `data` was parsed.
       attr_reader :id, :user, :text, :data
 
-      # Returns a session's data, or nil, without locking or extending it.
-      def self.look_up(client, id, ip:)
-        stored = client.get(id, ip:, notouch: true)
+      # Returns a session's data, or nil. The block reads a session by its id.
+      def self.look_up(id, settings, &read)
+        stored = read.call(id)
         data = Payload.parse(stored.data) if stored.is_a?(Client::Stored)
-        return unless data
-
-        linked = LinkedLogins.new(client, data[Payload::LOGINS_KEY])
-        data.except(*Payload::OWN_KEYS) unless linked.refusal(client.settings.users_in(data), ip:, notouch: true)
+        data.except(*Payload::OWN_KEYS) if data && !LinkedLogins.refusal(data, settings, &read)
       end
 
       # The state is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
@@ -41,14 +38,22 @@ module Holdfast
 
       def written? = @is_written == true
 
-      # Reads the session that a cookie names. Unless it exists, the record keeps its own, fresh id.
-      def load(cookie_id, attributes)
-        return unless ID_FORMAT.match?(cookie_id.to_s.b)
+      # Whether the record still has the id that the request's cookie led to.
+      def original_id? = id == @original_id
 
-        @lock = Lock.acquire(@client, cookie_id) if attributes[:lock]
-        stored = read(cookie_id, attributes.except(:lock))
-        @state = :superseded if stored == :superseded && Superseded.protected?(@client, cookie_id)
+      # Whether another request has changed or ended the session since the read.
+      def outdated?(ip:)
+        stored = @client.get(id, ip:, notouch: true)
+        !stored.is_a?(Client::Stored) || stored.version != @version
+      end
+
+      # Reads a session, and returns false if its id is unknown. Unless it is usable, the record keeps its fresh id.
+      def load(cookie_id, ip:, lock:)
+        @lock = Lock.acquire(@client, cookie_id) if lock
+        stored = @client.get(cookie_id, ip:, slide: SLIDE_SECONDS)
+        @state = :superseded if stored == :superseded
         adopt(stored, cookie_id) if stored.is_a?(Client::Stored)
+        !stored.nil?
       ensure
         unlock unless stored?
       end
@@ -102,22 +107,13 @@ module Holdfast
 
       private
 
-      def read(id, attributes)
-        stored = @client.get(id, ip: attributes[:ip], slide: SLIDE_SECONDS)
-        return stored if stored || !@client.settings.migration
-
-        Migration.new(@client).import(id, **attributes)
-        # Also without an import, because a concurrent request may have been faster.
-        @client.get(id, ip: attributes[:ip])
-      end
-
       def adopt(stored, cookie_id)
         data = Payload.parse(stored.data)
         unless data
           return @client.settings.log('a stored session is not a JSON object; leaving it unchanged and ignoring it')
         end
 
-        @id = stored.id || cookie_id
+        @id = @original_id = stored.id || cookie_id
         @version = stored.version
         @user = stored.user
         @state = :stored
@@ -126,7 +122,6 @@ module Holdfast
 
       # After a merge the version stays outdated, so that a later write is merged too.
       def moved(new_id, text, user, is_exact)
-        Superseded.mark(@client, id)
         @id = new_id
         @lock&.id = new_id
         @user = user || @user

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # frozen_string_literal: true
 
+require 'date'
 require 'uri'
 
 module Holdfast
@@ -10,6 +11,8 @@ module Holdfast
       DEFAULT_SOCKET = '/run/holdfast/holdfast.sock'
       DEFAULT_IDLE_SECONDS = 7200
       MEMORY_URL = 'memory://'
+      # The daemon remembers logouts and adopted ids for this long.
+      FALLBACK_SECONDS = 30 * 86_400
 
       positive = ['a positive number', ->(value) { value.respond_to?(:to_f) && value.to_f.positive? }]
       text = ['a string', ->(value) { value.is_a?(String) || value.respond_to?(:to_path) }]
@@ -37,6 +40,11 @@ module Holdfast
         migrate: [false, 'true or a hash with namespace and database', lambda { |value|
           value.is_a?(Hash) ? (value.keys - %i[namespace database]).empty? : [true, false].include?(value)
         }],
+        fallback: [nil, *callable],
+        since: [nil, 'a Date or a Time that is not in the future', lambda { |value|
+          # A local date can be a day ahead of UTC.
+          (value.is_a?(Date) || value.is_a?(Time)) && value.to_date <= Time.now.utc.to_date + 1
+        }],
         logger: [nil, 'a logger', ->(value) { value.respond_to?(:error) }]
       }.freeze
 
@@ -49,6 +57,9 @@ module Holdfast
           [name, value]
         end
         @endpoint = parse_address unless memory?
+        return if self[:since] || !self[:fallback]
+
+        raise ArgumentError, 'holdfast-sessions: the option fallback must come with since, the date of the switch'
       end
 
       def [](name) = @values.fetch(name)
@@ -77,6 +88,13 @@ module Holdfast
         return unless self[:migrate]
 
         { namespace: 'rack:session', database: 0 }.merge(self[:migrate] == true ? {} : self[:migrate])
+      end
+
+      # The fallback hook, while it is safe to use.
+      def fallback
+        return if memory? || !self[:fallback]
+
+        self[:fallback] if Time.now.to_i < self[:since].to_time.to_i + FALLBACK_SECONDS
       end
 
       # The options for Redis.new. Giving a URL keeps redis-rb from taking a password or database from REDIS_URL.

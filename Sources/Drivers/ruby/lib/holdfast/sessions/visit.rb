@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # frozen_string_literal: true
 
+require 'monitor'
+
 module Holdfast
   module Sessions
     # The session of one request. It decides which commands a save needs, as Sources/Drivers/README.md specifies.
@@ -19,6 +21,8 @@ module Holdfast
         @linked = LinkedLogins.new(client)
         @pending_links = []
         @pending_logouts = []
+        # Action Cable loads the session on another thread, while the request ends.
+        @loading = Monitor.new
       end
 
       def settings = client.settings
@@ -38,9 +42,24 @@ module Holdfast
 
       # Reads the session once, and returns its data.
       def load(cookie_id)
-        @record ||= noting_errors { read(cookie_id) }
+        @loading.synchronize { noting_errors { read(cookie_id) } unless @record }
         JSON.parse(@record.text).except(*Payload::OWN_KEYS)
       end
+
+      # The users who are logged in, starting with the session's own.
+      def users
+        data = current_data
+        [@pending_user || @record.user, *users_in(data), helper_user_in(data)].compact.uniq
+      end
+
+      # The ids of the session and of its linked logins.
+      def ids
+        current_data
+        [@record.id, *LinkedLogins.ids_in(@record.data, settings).values]
+      end
+
+      # Gives the session a new id at the next save.
+      def rotate = (options[:renew] = true)
 
       # Makes the session the user's at the next save.
       def login(user)
@@ -69,8 +88,9 @@ module Holdfast
 
       # Revokes the id. Later writes start an anonymous session.
       def log_out
-        current_data
+        data = current_data
         noting_errors { @record.destroy }
+        session.delete(Payload::USER_KEY) if helper_user_in(data)
         @has_logged_out ||= !(@record.user || settings.user_in(@record.data)).nil?
         options[lifetime_option] = @default_lifetime if lifetime && lifetime == @record.data[Payload::LIFETIME_KEY]
         @linked.stored([])
@@ -89,12 +109,14 @@ module Holdfast
       def settle_id = @is_finished ? current_data : commit(defers_data: true)
 
       # After an exception, no cookie is sent. An id that nobody knows must not count against the session limit.
-      def abandon = (try_to_log_out if new_id?)
+      def abandon = (try_to_log_out if stored? && !@record.original_id?)
 
-      # A cookie with a lifetime is sent with every response. That must not replace the cookie of a concurrent login.
+      # A cookie is sent again if it has a lifetime, and replaced if its session was adopted. Neither may replace the
+      # cookie of a concurrent login.
       def sends_cookie?
         return false unless stored?
-        return true if new_id? || @record.written? || !lifetime
+        return true unless @record.original_id?
+        return true if !new_id? && (@record.written? || !lifetime)
 
         client.get(@record.id, ip:, notouch: true).is_a?(Client::Stored)
       rescue UnavailableError
@@ -114,7 +136,7 @@ module Holdfast
       def finish
         # A request that was not saved must not undo the logout of one scope. In an outage, the logout itself fails.
         try_to_log_out unless @pending_logouts.empty? || @outage
-        @is_finished = true
+        @loading.synchronize { @is_finished = true }
         @record&.unlock
         @linked.discard_unstored
       end
@@ -147,27 +169,12 @@ module Holdfast
 
       def read(cookie_id)
         @cookie_id = cookie_id
-        record = Record.new(client, @new_id.call)
-        record.load(cookie_id, attributes.merge(lock: settings.lock? && !@is_finished)) if cookie_id
-        record = verify_linked_logins(record) if record.data.key?(Payload::LOGINS_KEY)
+        lock = settings.lock? && !@is_finished
+        record = Loader.new(client, @request, attributes, lock:, &@new_id).load(cookie_id)
+        @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
         stored_lifetime = record.data[Payload::LIFETIME_KEY]
         options[lifetime_option] = stored_lifetime if stored_lifetime.is_a?(Integer) && !own_lifetime
-        record
-      end
-
-      def verify_linked_logins(record)
-        @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
-        refusal = @linked.refusal(settings.users_in(record.data), ip:, slide: Record::SLIDE_SECONDS) or return record
-        if refusal == :revoked
-          record.destroy
-          @linked.stored([])
-        end
-        record.unlock
-        @linked = LinkedLogins.new(client)
-        Record.new(client, @new_id.call)
-      rescue Error
-        record.unlock
-        raise
+        @record = record
       end
 
       def current_data
@@ -190,6 +197,12 @@ module Holdfast
       def user_in(data)
         users = users_in(data)
         users.include?(@record.user) ? @record.user : users.first
+      end
+
+      # The user of HoldfastSession.login. The app's own value under that key is not a login.
+      def helper_user_in(data)
+        name = data[Payload::USER_KEY].to_s
+        name if [@pending_user, @record.user, *@linked.ids.keys].include?(name)
       end
 
       # The data to compare with in order to recognize a login or a logout.
@@ -216,9 +229,9 @@ module Holdfast
       end
 
       def commit(defers_data:)
+        user = user_logging_in(current_data)
+        log_out if !user && lost_user?(current_data)
         data = current_data
-        user = user_logging_in(data)
-        log_out if !user && lost_user?(data)
         noting_errors { apply(user, data, defers_data) }
         @settled = (as_stored(data) if defers_data && stored?)
         @pending_logouts = [] unless defers_data
@@ -229,7 +242,7 @@ module Holdfast
       end
 
       def apply(user, data, defers_data)
-        linked_users = users_in(data) - [user_in(data), user]
+        linked_users = [*users_in(data), *helper_user_in(data)].uniq - [user || @record.user]
         # A linked login that takes over the session must not outlive its revocation.
         if user && !@linked.remove(user) && !@is_login && !@pending_user
           @record.revoke
@@ -239,8 +252,10 @@ module Holdfast
         @record.start_over if options[:renew]
         link(linked_users) if user || !@record.gone?
         text = encode(data, linked_users) unless defers_data
-        user ? store_login(user, text) : store(text, data.empty?)
-        @linked.stored(stored? ? linked_users : []) unless defers_data
+        user ? store_login(user, text, linked_users) : store(text, data.empty?)
+        return if defers_data
+
+        stored? ? @linked.stored(linked_users) : @linked.not_stored(linked_users)
       rescue Error
         undo_login if user || @pending_links.any?
         raise
@@ -256,8 +271,7 @@ module Holdfast
       def lost_user?(data)
         return !user_in(data) if settings.user_in(known_data)
 
-        # HoldfastSession.login keeps the user under this key.
-        @record.user && known_data['user'].to_s == @record.user && !data.key?('user')
+        @record.user && known_data[Payload::USER_KEY].to_s == @record.user && !data.key?(Payload::USER_KEY)
       end
 
       # This also indexes the additional logins of a session that an earlier release has stored.
@@ -286,11 +300,12 @@ module Holdfast
 
       def new_lifetime? = own_lifetime != @record.data[Payload::LIFETIME_KEY]
 
-      def store_login(user, text)
+      def store_login(user, text, linked_users)
         login = { **attributes, user:, login: true, limit: limit_words, bind: bind_words }
         former = @record
         @record.regenerate(@new_id.call, text || text_to_keep(user), **login) if @record.stored?
-        return if @record.stored?
+        # A new session would undo the revocation of a previous user who stays logged in.
+        return if @record.stored? || linked_users.include?(former.user)
 
         @record.unlock
         @record = Record.new(client, @record.gone? ? @new_id.call : @record.id)

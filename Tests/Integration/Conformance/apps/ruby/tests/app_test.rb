@@ -13,13 +13,6 @@ class RackAppTest < Minitest::Test
   Member = Struct.new(:id) { def to_key = [id] }
   Mapping = Struct.new(:to, :rememberable?)
 
-  def log_in(browser, **scopes)
-    scopes.each { |scope, id| browser.visit { |_, env| env['warden'].set_user(id, scope:) } }
-    browser
-  end
-
-  def users(browser) = browser.visit { |_, env| %i[user admin].map { env['warden'].user(_1) } }.value
-
   # Provides the part of Devise that the gem reads.
   def with_devise(**mappings)
     Object.const_set(:Devise, Struct.new(:mappings, :default_scope).new(mappings, mappings.keys.first))
@@ -164,9 +157,12 @@ class RackAppTest < Minitest::Test
     browser = visitor
     browser.visit { |session| session['cart'] = 7 }
     log_in(browser.copy, user: unique)
-    # The marker's TTL tells how long ago the login was.
-    HoldfastSession.ask('PEXPIRE', "holdfast:superseded:#{Digest::SHA256.hexdigest(browser.id)}", 290_000)
-    browser.visit { |session| session['state'] = 2 }
+    later = lambda do |_, send|
+      send.call
+    rescue Redis::CommandError => e
+      raise Redis::CommandError, e.message.sub(/\((\d+) ms ago\)/) { "(#{Regexp.last_match(1).to_i + 10_000} ms ago)" }
+    end
+    intercepting(later) { browser.visit { |session| session['state'] = 2 } }
     assert_equal({ 'state' => 2 }, browser.data)
   end
 
@@ -180,6 +176,59 @@ class RackAppTest < Minitest::Test
     assert_equal({ 'a' => 1 }, found.value.last)
     store.delete_session(nil, id, drop: true)
     assert_empty other.data
+  end
+
+  def test_only_a_lookup_of_another_session_ignores_the_binding
+    [ENV.fetch('APP_URL'), 'memory://'].each do |url|
+      browser = log_in(visitor(url:, bind: :enforce), user: unique, admin: admin = unique)
+      store = store_class.new(nil, url:, key: 'sid')
+      own = Rack::Request.new('HTTP_COOKIE' => "sid=#{browser.id}", 'REMOTE_ADDR' => '192.0.2.1')
+      assert_equal([2, 0], [nil, own].map { store.find_session(_1, browser.id).last.size })
+      HoldfastSession.logout_everywhere("admin:#{admin}")
+      assert_empty store.find_session(nil, browser.id).last
+    end
+  end
+
+  def test_a_lookup_works_with_an_older_daemon
+    browser = logged_in(unique)
+    store = store_class.new(nil, url: ENV.fetch('APP_URL'), logger: Logger.new(log))
+    assert_equal [1, ''], [with_older_daemon { store.find_session(nil, browser.id).last.size }, log.string]
+  end
+
+  def test_revocations_report_their_count_and_state
+    user = unique
+    browser, = Array.new(4) { logged_in(user) }
+    other = browser.visit { |_, env| HoldfastSession.devices(user, current: env).find { !_1[:current] } }.value
+    results = [HoldfastSession.revoke(user, other[:handle]),
+               browser.visit { |_, env| HoldfastSession.logout_others(env) }.value]
+    assert_equal [[1, 2], user], [results.map(&:count), browser.user]
+    assert_empty results.map(&:state) - %w[confirmed pending]
+    pending = intercepting(->(_, send) { [send.call.first, 'pending'] }) { HoldfastSession.logout_everywhere(user) }
+    assert_equal [{ count: 1, state: 'pending' }, false], [pending.to_h, pending.confirmed?]
+    assert_raises(ArgumentError) { browser.visit { |_, env| HoldfastSession.logout_others(env) } }
+    assert_equal 1, HoldfastSession.count_failed_login(user)
+  end
+
+  # Action Cable reads the session on a worker thread.
+  def test_a_read_that_overlaps_the_end_of_its_request_releases_the_lock
+    browser = logged_in(user = unique, lock: true)
+    request = Thread.current
+    reader = nil
+    events = Queue.new
+    pause = lambda do |command, send|
+      if command.first == 'SESSION.GET'
+        events << :reading
+        wait_until { request[:has_responded] && request.stop? }
+      end
+      send.call
+    end
+    intercepting(pause) do
+      browser.visit { |session| (reader = Thread.new { session.to_hash }) && events.pop && request[:has_responded] = 1 }
+      reader.join
+    end
+    assert_equal user, browser.user
+  ensure
+    request[:has_responded] = nil
   end
 
   def test_structs_sets_and_times_are_stored_as_json

@@ -25,7 +25,8 @@ class GemTest < Minitest::Test
 
   def test_an_invalid_setting_is_named_and_a_password_is_not_quoted
     [{ url: 'http://:secret@127.0.0.1' }, { url: 'redis://:secret%@127.0.0.1' }, { url: '' }, { limit: 0 },
-     { limit_policy: :x }, { bind: true }, { protocol: 4 }, { timeout: -1 }, { migrate: { db: 1 } }].each do |options|
+     { limit_policy: :x }, { bind: true }, { protocol: 4 }, { timeout: -1 }, { migrate: { db: 1 } },
+     { fallback: proc {} }, { since: '2020-01-01' }, { since: Date.today + 3 }].each do |options|
       error = assert_raises(ArgumentError) { app(**options) }
       assert_includes error.message, "option #{options.keys.first} must"
       refute_includes error.full_message, 'secret'
@@ -56,7 +57,14 @@ class GemTest < Minitest::Test
     client = client_with { |(name)| replies.fetch(name) }
     assert_equal ['{}', 4, 'ann', 5, nil], client.ask('SESSION.GET', 'id')
     assert_equal [row.transform_keys(&:to_sym).merge(user_agent: 'a')], client.list('ann')
-    assert_equal [2, 3], [client.count_failure('ann'), client.log_out_all('ann')]
+    assert_equal [2, 3], [client.count_failure('ann'), client.log_out_all('ann').count]
+  end
+
+  def test_a_replaced_id_is_protected_for_ten_seconds_or_if_its_age_is_unknown
+    results = [' (9999 ms ago)', ' (10000 ms ago)', ''].map do |age|
+      client_with { |_| raise Redis::CommandError, "NOSESSION regenerated: the id has changed#{age}" }.get(unique)
+    end
+    assert_equal [:superseded, nil, :superseded], results
   end
 
   def test_a_star_does_not_log_out_every_user

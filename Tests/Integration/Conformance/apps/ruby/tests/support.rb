@@ -2,9 +2,11 @@
 # frozen_string_literal: true
 
 require 'minitest/autorun'
+require 'minitest/mock'
 require 'securerandom'
 require 'stringio'
 require 'logger'
+require 'timeout'
 require 'action_dispatch'
 require 'warden'
 require 'holdfast/sessions'
@@ -62,13 +64,34 @@ module Support
 
   def logged_in(user, **options) = visitor(**options).tap { _1.visit { |_, env| env['warden'].set_user(user) } }
 
+  def log_in(browser, **scopes)
+    scopes.each { |scope, id| browser.visit { |_, env| env['warden'].set_user(id, scope:) } }
+    browser
+  end
+
+  def users(browser) = browser.visit { |_, env| %i[user admin].map { env['warden'].user(_1) } }.value
+
   def seconds_left(visitor) = HoldfastSession.ask('SESSION.GET', visitor.id, 'NOTOUCH')[3] / 1000.0
+
+  def wait_until = Timeout.timeout(30) { sleep 0.005 until yield }
+
+  # Passes each command to the handler, with a lambda that sends it.
+  def intercepting(handler, &)
+    backend = Holdfast::Sessions::Connection.for(Holdfast::Sessions::Helpers.client.settings)
+    original = backend.method(:call)
+    backend.stub(:call, ->(command) { handler.call(command, -> { original.call(command) }) }, &)
+  end
+
+  # Rejects the options that an older daemon lacks.
+  def with_older_daemon(&)
+    intercepting(lambda do |command, send|
+      is_new = command.include?('ANYIP') || (command.first == 'SESSION.CREATE' && command.include?('IFNOTREVOKED'))
+      is_new ? raise(Redis::CommandError, 'ERR SESSION: argument 3 is not a valid option; allowed: IP') : send.call
+    end, &)
+  end
 
   # Makes one command fail as it does without a master.
   def failing(name, &)
-    connection = Holdfast::Sessions::Connection.for(Holdfast::Sessions::Helpers.client.settings)
-    original = connection.method(:call)
-    failure = ->(command) { command.first == name ? raise(Redis::CommandError, 'NOMASTER x') : original.call(command) }
-    connection.stub(:call, failure, &)
+    intercepting(->(command, send) { command.first == name ? raise(Redis::CommandError, 'NOMASTER x') : send.call }, &)
   end
 end

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'digest'
+
+module Holdfast
+  module Sessions
+    # Prepares the data of another store's session, and links its additional logins.
+    #
+    # The daemon refuses the link of a user who was logged out everywhere, so the first read ends such a session.
+    class Adoption
+      def initialize(client, id, data, user = nil)
+        @client = client
+        @id = id
+        @data = JSON.parse(Payload.generate(data)).compact.except(*Payload::OWN_KEYS)
+        @user, *@other_users = [*user, *client.settings.users_in(@data)].uniq
+      end
+
+      # Yields the text and the user to a block that stores the session, and returns the block's result.
+      def store(**attributes)
+        links = @other_users.to_h { |user| [user, link_id(user)] }
+        created = link(links, **attributes)
+        data = created && links.any? ? @data.merge(Payload::LOGINS_KEY => links) : @data
+        result = yield JSON.generate(data), @user
+        created.each { |id| @client.destroy(id) } if created&.any? && !@client.look_up(@id)
+        result
+      end
+
+      private
+
+      # Concurrent requests must arrive at the same links.
+      def link_id(user) = Digest::SHA256.hexdigest(JSON.generate(['link', @id, user]))
+
+      # Returns the ids that this request created. With an older daemon it returns nil, and the first save links them.
+      def link(links, idle:, **attributes)
+        idle = LinkedLogins.outlasting(idle)
+        links.filter_map do |user, id|
+          id if @client.adopt(LinkedLogins::DATA, id:, user:, idle:, **attributes) == :created
+        end
+      rescue UnknownOptionError
+        nil
+      end
+    end
+  end
+end

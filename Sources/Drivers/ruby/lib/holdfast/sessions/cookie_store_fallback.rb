@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'openssl'
+
+module Holdfast
+  module Sessions
+    # The fallback hook for the encrypted cookies of Rails' CookieStore.
+    class CookieStoreFallback
+      # `key` is the name of the session cookie.
+      def initialize(key)
+        @key = key.to_s
+      end
+
+      def call(cookie, request)
+        # The request's own jar would send the old cookie again if it has a rotated secret.
+        data = ActionDispatch::Cookies::CookieJar.build(request, @key => cookie).signed_or_encrypted[@key]
+        return unless data.is_a?(Hash)
+
+        data = JSON.parse(Payload.generate(data))
+        former_id = data.delete('session_id') or return
+        { data:, id: digest(request, former_id, data) }
+      end
+
+      private
+
+      # Rails encrypts the cookie again for every response. All of those copies must lead to one session, or an earlier
+      # copy would undo a logout. The logins are included, with Devise's password salt, so that a copy from before a
+      # login or a password change does not gain the later access.
+      def digest(request, former_id, data)
+        users = request.get_header(Visit::KEY).settings.users_in(data).sort
+        logins = data.select { |key, _| WardenSupport::KEY.match?(key) }.sort
+        secret = request.key_generator.generate_key('holdfast adopted session')
+        OpenSSL::HMAC.hexdigest('SHA256', secret, JSON.generate([former_id, users, logins]))[0, 32]
+      end
+    end
+  end
+end
