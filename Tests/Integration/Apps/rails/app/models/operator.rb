@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+# A member of staff. Operators have their own Devise scope, and their ids overlap with those of users.
+class Operator < ActiveRecord::Base
+  devise :database_authenticatable
+end

@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+if ENV.key?('APP_COOKIE_STORE')
+  Rails.application.config.session_store :cookie_store, key: '_app_session'
+else
+  Rails.application.config.session_store(
+    :holdfast,
+    url: ENV.fetch('APP_URL'), key: '_app_session', same_site: :lax,
+    on_revoke: ->(id) { User.where(id:).update_all(remember_created_at: nil) },
+    fallback: Holdfast::Sessions::CookieStoreFallback.new('_app_session'), since: Date.today
+  )
+end
