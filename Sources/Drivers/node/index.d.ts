@@ -165,6 +165,12 @@ export class HoldfastStore extends session.Store {
   clear(done?: (error?: any, result?: Revocation) => void): any;
 
   /**
+   * Reads a session without extending it or checking its IP binding, which `get()` enforces. It is meant for jobs:
+   * never pass an id that a visitor sent.
+   */
+  lookUp(id: string): Promise<SessionData | undefined>;
+
+  /**
    * Assigns the session to a user and gives it a new id. Passport logins do not need this.
    * If the login fails, the request's unsaved changes are discarded.
    * @throws {SessionLimitError} If the limit rejects the login.

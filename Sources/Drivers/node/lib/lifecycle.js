@@ -38,18 +38,15 @@ class Lifecycle {
     this.#migration = new Migration(client, settings);
   }
 
-  /** @type {(id: string, visit?: Visit) => Promise<Data | undefined>} */
-  async load(id, visit) {
-    // This is a lookup, or a request through plain session(). In that case, createSession() and a save follow.
+  /** @type {(id: string, visit?: Visit, how?: { skipsBinding?: boolean }) => Promise<Data | undefined>} */
+  async load(id, visit, { skipsBinding = false } = {}) {
+    // This is a lookup, or a request through plain session(). In that case, a save follows.
     const isLookup = !visit?.request.headers;
-    const read = () => this.#client.get(id, isLookup ? { notouch: true } : { ip: visit?.ip, slide: SLIDE_SECONDS });
+    const options = { ip: visit?.ip, ...(isLookup ? { notouch: true } : { slide: SLIDE_SECONDS }) };
+    const read = () => (skipsBinding ? this.#client.lookUp(id) : this.#client.get(id, options));
     let stored = await read();
     if (!stored && await this.#migration.adopt(id, (data) => this.#attributes(data, visit))) stored = await read();
     const snapshot = new Snapshot(id);
-    if (stored === 'bound' && isLookup) {
-      stored = await this.#client.lookUp(id);
-      snapshot.isUnchecked = true;
-    }
     if (stored === 'superseded' || (stored === 'outdated' && visit?.snapshot)) {
       const empty = { cookie: { expires: null, originalMaxAge: null } };
       Object.assign(snapshot.attach(empty), { isGone: true, wasSuperseded: true });

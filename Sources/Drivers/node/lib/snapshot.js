@@ -18,8 +18,6 @@ class Snapshot {
   deferred;
   /** The read did not extend the idle timeout, and an extension is due. */
   needsTouch = false;
-  /** A lookup read the session without checking its binding, so no request may use it. */
-  isUnchecked = false;
   /** @type {string | undefined} The user that Holdfast has recorded. */
   user;
   /** @type {Snapshot | undefined} The session that `regenerate()` replaces at the next save. */

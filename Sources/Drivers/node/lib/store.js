@@ -2,7 +2,7 @@
 'use strict';
 const { Channel } = require('./channel');
 const { Client } = require('./client');
-const { copyData, idOf, userID } = require('./data');
+const { idOf, userID } = require('./data');
 const { HoldfastError } = require('./errors');
 const { Events } = require('./events');
 const { Lifecycle } = require('./lifecycle');
@@ -56,8 +56,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   #generate;
   /** @type {Visit | undefined} The request that is calling `get()`, to which express-session passes only an id. */
   #reader;
-  /** @type {unknown} The Express app of the latest request. */
-  #app;
+  /** @type {WeakMap<object, unknown>} The Express app of each server's latest request. */
+  #apps = new WeakMap();
   #hasWarned = false;
 
   /**
@@ -92,8 +92,9 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
       const hasResponse = typeof response.once === 'function';
       const isSocket = !hasResponse || request._query?.EIO !== undefined;
       const isClosed = Boolean(response.writableEnded || response.destroyed);
-      this.#app = request.app ?? this.#app;
-      const visit = Object.assign(Visit.of(request), { options: all, app: this.#app, isSocket, isClosed });
+      const server = request.socket?.server;
+      if (server && request.app) this.#apps.set(server, request.app);
+      const visit = Object.assign(Visit.of(request), { options: all, app: this.#apps.get(server), isSocket, isClosed });
       visit.response = hasResponse ? response : undefined;
       visit.response?.once('close', () => {
         visit.isClosed = true;
@@ -109,7 +110,10 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
 
   // The interface that express-session calls.
 
-  /** @type {(id: string, done: Callback) => void} */
+  /**
+   * Never skips the binding check: a call without a known request may still be for a visitor's cookie.
+   * @type {(id: string, done: Callback) => void}
+   */
   get(id, done) {
     const visit = this.#reader?.request.sessionID === id ? this.#reader : undefined;
     callBack(this.#requests.load(id, visit), done);
@@ -199,12 +203,6 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @type {(request: any, data: Data) => Data} */
   createSession(request, data) {
     const snapshot = Snapshot.of(data, request.sessionID);
-    if (snapshot.isUnchecked && request.headers) {
-      // express-session compares the session with `data` to detect changes.
-      copyData({}, data);
-      this.generate(request);
-      return request.session;
-    }
     super.createSession(request, data);
     this.#adopt(request, snapshot);
     return request.session;
@@ -221,6 +219,13 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   }
 
   // The interface that apps call.
+
+  /** @type {(id: string) => Promise<Data | undefined>} */
+  async lookUp(id) {
+    const session = await this.#lifecycle.load(id, undefined, { skipsBinding: true });
+    // The placeholder for a superseded id is of use only to a request.
+    return session && Snapshot.of(session, id).isStored ? session : undefined;
+  }
 
   /** @type {(request: any, user: User) => Promise<void>} */
   async login(request, user) {

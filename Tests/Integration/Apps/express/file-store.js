@@ -7,7 +7,8 @@ const { Store } = require('express-session');
 module.exports = class FileStore extends Store {
   get(id, done) {
     fs.readFile(`sessions/${id}`, 'utf8', (error, text) => {
-      if (error) done(error.code === 'ENOENT' ? null : error);
+      // express-session lets a store report a missing session with the code ENOENT.
+      if (error) done(error);
       else done(null, JSON.parse(text));
     });
   }

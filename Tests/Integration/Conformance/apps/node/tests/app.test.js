@@ -194,12 +194,11 @@ test('a lookup finds a bound session, and a request from another address never d
   app.set('trust proxy', 'loopback');
   await visitor.visit(logIn(user), headers);
   const id = (await visitor.visit(sessionID, headers)).value;
-  assert.equal((await call(store, 'get', id)).passport.user, user);
-  const job = { sessionID: id, sessionStore: store };
-  await call(store.createSession(job, await call(store, 'get', id)), 'reload');
-  assert.equal(job.session.passport.user, user);
 
-  for (const other of [visitor.copy(), (await site(t, { isBare: true })).browser(visitor.cookie)]) {
+  // A store in front of this one, such as a cache, passes on only the data.
+  const wrapper = Object.assign(new session.Store(), { get: store.get.bind(store), set: store.set.bind(store) });
+  const plain = [await site(t, { isBare: true }), await site(t, { isBare: true, store: wrapper })];
+  for (const other of [visitor.copy(), ...plain.map((each) => each.browser(visitor.cookie))]) {
     const { value, cookies } = await other.visit(contents);
     assert.deepEqual([value, cookies], [{}, []]);
   }
@@ -209,6 +208,13 @@ test('a lookup finds a bound session, and a request from another address never d
     await promisify(middleware)(upgrade, {});
     assert.deepEqual([upgrade.session.passport, upgrade.sessionID === id], [undefined, false]);
   }
+  // Some WebSocket libraries pass the id in a visitor's cookie straight to get().
+  assert.equal(await call(store, 'get', id), undefined);
+
+  await call(store, 'set', id, Object.assign(await store.lookUp(id), { cart: 7 }));
+  assert.deepEqual((await visitor.visit(contents, headers)).value, { passport: { user }, cart: 7 });
+  await store.logoutEverywhere(user);
+  assert.equal(await store.lookUp(id), undefined);
 });
 
 test("neither Socket.IO's long poll nor a finished response holds the lock", async (t) => {
@@ -226,14 +232,19 @@ test("neither Socket.IO's long poll nor a finished response holds the lock", asy
 });
 
 test("a WebSocket behind a proxy has the address that the app's pages have", async (t) => {
-  const { app, store, browser } = await site(t, { bind: 'enforce' });
+  const { app, server, store, browser } = await site(t, { bind: 'enforce' });
   const [user, visitor, headers] = [unique(), browser(), { 'x-forwarded-for': '192.0.2.1' }];
   app.set('trust proxy', 'loopback');
+  // This app shares the store, but trusts no proxy.
+  const direct = await site(t, { store });
+  await direct.browser().visit(contents);
   await visitor.visit(logIn(user), headers);
-  const socket = { remoteAddress: '127.0.0.1' };
-  const request = { url: '/', headers: { ...headers, cookie: visitor.cookie }, socket, connection: socket };
-  await promisify(store.middleware({ secret: 'test' }))(request, {});
-  assert.equal(request.session.passport?.user, user);
+  for (const [listener, expected] of [[server, user], [direct.server, undefined]]) {
+    const socket = { remoteAddress: '127.0.0.1', server: listener };
+    const request = { url: '/', headers: { ...headers, cookie: visitor.cookie }, socket, connection: socket };
+    await promisify(store.middleware({ secret: 'test' }))(request, {});
+    assert.equal(request.session.passport?.user, expected);
+  }
 });
 
 test('a lookup does not extend a session, and a request does', async (t) => {
@@ -251,7 +262,7 @@ test('a lookup does not extend a session, and a request does', async (t) => {
     await visitor.visit(put('cart', 7));
     const id = await visitor.read(sessionID);
     assert.equal(extensions.splice(0).length, 1);
-    assert.deepEqual([(await call(store, 'get', id)).cart, extensions], [7, []]);
+    assert.deepEqual([(await call(store, 'get', id)).cart, (await store.lookUp(id)).cart, extensions], [7, 7, []]);
   }
 });
 

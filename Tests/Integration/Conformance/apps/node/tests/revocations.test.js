@@ -258,3 +258,10 @@ test('length() counts the sessions, clear() revokes them, and all() explains its
   await until(async () => await real.store.length() > 0);
   await assert.rejects(call(real.store, 'all'), /store.all\(\) is not supported/);
 });
+
+test('clear() fails for a client that is not an administrator', async (t) => {
+  const app = await site(t, { url: APP_PASSWORD_URL });
+  const visitor = await device(app);
+  await assert.rejects(call(app.store, 'clear'), /restricted to root/);
+  assert.equal(await visitor.read(who), visitor.user);
+});

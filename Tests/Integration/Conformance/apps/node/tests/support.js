@@ -77,7 +77,7 @@ async function site(t, { store: given, isBare = false, middleware = {}, before =
     },
     async read(page) { return (await this.visit(page)).value; },
   });
-  return { app, store, logs, browser };
+  return { app, server, store, logs, browser };
 }
 
 module.exports = { call, connect, site, unique, until };
