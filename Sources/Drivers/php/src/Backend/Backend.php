@@ -14,6 +14,8 @@ use Holdfast\RevocationEvent;
  * Where sessions are stored. The methods correspond to the `SESSION.*` commands.
  *
  * `$options` maps a command's option names to their arguments, such as `['USER' => ['ann'], 'LOGIN' => []]`.
+ *
+ * @internal Apps select a backend with the `url` setting. The methods change with the daemon's commands.
  */
 interface Backend
 {

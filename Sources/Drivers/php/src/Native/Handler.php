@@ -229,6 +229,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
         // Even a long-lived worker has to close PHP's session before its next request.
         $this->session->lock->isRenewed = $this->session->lock->isRenewed || $this->isNative;
+        $this->session->lock->isReleasedByPhp = $this->isNative;
         return $this->session;
     }
 

@@ -205,6 +205,34 @@ runTests([
             same(true, backend()->lock($id, 15) !== null);
         });
     },
+    'a request does not wait for its own lock' => function (): void {
+        $id = command('SESSION.CREATE', 'a|i:1;')[0];
+        same([false], renewalsOf(function (string $path) use ($id): void {
+            $backend = backend(['url' => $path]);
+            $open = fn () => new Session($backend, new Settings(), new NativeFormat('user_id'), new Visitor());
+            [$first, $second] = [$open(), $open()];
+            $second->lock->waitSeconds = 1;
+            same([['a' => 1], ['a' => 1]], [$first->load($id), $second->load($id)]);
+            $second->release();
+            same(true, isLocked($id));
+        }));
+    },
+    'a lock ends with its request even if a child process has inherited the connection' => function (): void {
+        foreach (['exit;', 'trigger_error("fatal", E_USER_ERROR);'] as $end) {
+            $id = command('SESSION.CREATE', 'a|i:1;')[0];
+            $script = 'require $argv[1]; $session = newSession(); $session->lock->isRenewed = true;'
+                . '$session->load($argv[2]); echo exec("sleep 600 >/dev/null 2>&1 & echo $!"), "\n";' . $end;
+            $arguments = [PHP_BINARY, '-r', $script, __DIR__ . '/support.php', $id];
+            exec(implode(' ', array_map('escapeshellarg', $arguments)) . ' 2>/dev/null', $lines);
+            [$child, $lines] = [(int) $lines[0], []];
+            same(true, $child > 0);
+            try {
+                same(false, isLocked($id));
+            } finally {
+                posix_kill($child, SIGKILL);
+            }
+        }
+    },
     'a long-lived worker asks for no renewal unless its adapter does' => function (): void {
         same([false], renewalsOf(fn (string $path) => newSession(['url' => $path])->load(newName())));
     },
