@@ -28,9 +28,9 @@ class Adapter(App):
         options = "-d opcache.enable_cli=1 -d display_errors=0 -d log_errors=1 -d error_log=/dev/stderr"
         return ["sh", "-c", f'HOLDFAST_URL=$APP_URL exec php -q {options} -S "127.0.0.1:$APP_PORT" index.php']
 
-    def artisan(self, *arguments):
+    def artisan(self, *arguments, **environment):
         subprocess.run(["php", "artisan.php", *arguments], cwd=self.directory, check=True,
-                       env={**os.environ, **self.environment()})
+                       env={**os.environ, **self.environment(), **environment})
 
     def prepare(self):
         self.artisan("tables:create")
@@ -50,6 +50,7 @@ class Adapter(App):
     def checks(self):
         return [self.forms_need_their_token, self.a_password_change_revokes_the_other_sessions,
                 self.logout_other_devices_keeps_this_device_remembered, self.a_reset_revokes_only_that_users_sessions,
+                self.only_a_committed_change_revokes, self.a_command_changes_a_password_without_the_daemon,
                 self.a_worker_gets_the_revocations_of_another_host, self.database_sessions_are_adopted]
 
     def forms_need_their_token(self):
@@ -80,6 +81,21 @@ class Adapter(App):
         (user_id,), = self.query("SELECT id FROM users WHERE name = ?", user)
         self.artisan("password:reset", user)
         expect(topology.ask(self.deployment.socket, "SESSION.LIST", user_id)[1], [], "the devices after the reset")
+
+    def only_a_committed_change_revokes(self):
+        user = self.new_user()
+        self.logged_in(user)
+        (user_id,), = self.query("SELECT id FROM users WHERE name = ?", user)
+        for end, count in ("rollback", 1), ("commit", 0):
+            self.artisan("password:transact", user, end)
+            devices = topology.ask(self.deployment.socket, "SESSION.LIST", user_id)[1]
+            expect(len(devices), count, f"the devices after a {end}")
+
+    def a_command_changes_a_password_without_the_daemon(self):
+        user = self.new_user()
+        before = self.query("SELECT password FROM users WHERE name = ?", user)
+        self.artisan("password:reset", user, HOLDFAST_URL=os.path.join(self.directory, "missing.sock"))
+        expect(self.query("SELECT password FROM users WHERE name = ?", user) != before, True, "a new password")
 
     def a_worker_gets_the_revocations_of_another_host(self):
         browser = self.logged_in(self.new_user(), 1)

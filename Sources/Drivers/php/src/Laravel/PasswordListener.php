@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 namespace Holdfast\Laravel;
 
+use Holdfast\Exception\HoldfastException;
 use Holdfast\Sessions;
 use Holdfast\Settings;
 use Illuminate\Auth\Events\OtherDeviceLogout;
@@ -46,10 +47,29 @@ final class PasswordListener
             return;
         }
         $column = method_exists($user, 'getAuthPasswordName') ? $user->getAuthPasswordName() : 'password';
-        if ($user->wasChanged($column) && !self::isRehashing() && self::usesDriver()) {
-            foreach (self::names()->ofModel($user) as $name) {
+        if (!$user->wasChanged($column) || self::isRehashing()) {
+            return;
+        }
+        // Before the commit, the old password still works, and a rollback would not restore the sessions.
+        $connection = $user->getConnection();
+        $connection->transactionLevel() > 0 && app()->bound('db.transactions')
+            ? $connection->afterCommit(static fn () => self::revoke($user))
+            : self::revoke($user);
+    }
+
+    /** Only a request with a session depends on the daemon. A seeder or a job may run where there is none. */
+    private static function revoke(Model $user): void
+    {
+        try {
+            foreach (self::usesDriver() ? self::names()->ofModel($user) : [] as $name) {
                 app(Sessions::class)->logoutOthers($name);
             }
+        } catch (\Exception $error) {
+            LaravelSessions::openStore() === null || throw $error;
+            // A database error quotes its query, which can contain the remember token.
+            $cause = $error instanceof HoldfastException ? $error->getMessage() : $error::class;
+            $message = "the sessions of user {$user->getAuthIdentifier()} were not revoked after a password change";
+            app(Settings::class)->log("$message: $cause");
         }
     }
 

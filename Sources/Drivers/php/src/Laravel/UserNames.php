@@ -51,12 +51,14 @@ final class UserNames
     /** @return list<string> The user's name in each session guard whose provider reads the model's table. */
     public function ofModel(Model $user): array
     {
-        $tableOf = static fn (Model $model): array => [$model->getConnection()->getName(), $model->getTable()];
+        // Another model's connection may not be configured yet, as with a tenant's database.
+        $sharesTable = static fn (Model $model): bool => $model->getTable() === $user->getTable()
+            && ($model->getConnectionName() ?? config('database.default')) === $user->getConnection()->getName();
         $names = [];
         foreach (config('auth.guards', []) as $guard => $options) {
             $class = config('auth.providers.' . self::providerOf($guard) . '.model');
             $isCandidate = ($options['driver'] ?? null) === 'session' && is_subclass_of($class, Model::class);
-            if ($isCandidate && $tableOf(new $class()) === $tableOf($user)) {
+            if ($isCandidate && $sharesTable(new $class())) {
                 $names[] = $this->inGuard($guard, (string) $user->getAuthIdentifier());
             }
         }

@@ -7,6 +7,7 @@ declare(strict_types=1);
 use App\User;
 use Illuminate\Database\Schema\Blueprint;
 use Illuminate\Support\Facades\Artisan;
+use Illuminate\Support\Facades\DB;
 use Illuminate\Support\Facades\Hash;
 use Illuminate\Support\Facades\Schema;
 
@@ -33,6 +34,12 @@ Artisan::command('tables:create', function () {
 
 Artisan::command('password:reset {name}', function (string $name) {
     User::firstWhere('name', $name)->update(['password' => Hash::make('new')]);
+});
+
+Artisan::command('password:transact {name} {end}', function (string $name, string $end) {
+    DB::beginTransaction();
+    User::firstWhere('name', $name)->update(['password' => Hash::make('new')]);
+    $end === 'commit' ? DB::commit() : DB::rollBack();
 });
 
 // Neither change is a new password for this user.
