@@ -50,7 +50,7 @@ module Holdfast
         # Otherwise, the model's id could be another user's name.
         def indexed?(user)
           Helpers.configured? && !Helpers.client.settings[:user_from] &&
-            ::Devise.mappings.each_value.any? { |mapping| user.is_a?(mapping.to) }
+            UserNames.mappings.each_value.any? { |mapping| user.is_a?(mapping.to) }
         end
       end
 

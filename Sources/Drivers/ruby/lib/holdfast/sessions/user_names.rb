@@ -16,9 +16,15 @@ module Holdfast
           scopes.empty? ? [id] : scopes.map { |scope| WardenSupport.name_for(scope, id) }.uniq
         end
 
-        private
+        # Devise's scopes. The routes define them, and Rails 8 may not have loaded those outside a request.
+        def mappings
+          return {} unless defined?(::Devise.mappings)
 
-        def mappings = defined?(::Devise.mappings) ? ::Devise.mappings : {}
+          ::Rails.application.reload_routes_unless_loaded if defined?(::Rails.application.reload_routes_unless_loaded)
+          ::Devise.mappings
+        end
+
+        private
 
         def model?(user) = user.respond_to?(:to_key) || user.respond_to?(:id)
 

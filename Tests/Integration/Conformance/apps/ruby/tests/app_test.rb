@@ -133,6 +133,21 @@ class RackAppTest < Minitest::Test
     assert_raises(ArgumentError) { HoldfastSession.log_out_everywhere(Object.new) }
   end
 
+  # Rails 8 loads the routes, which define Devise's scopes, only on demand.
+  def test_a_helper_finds_the_scope_before_the_routes_are_loaded
+    member = Member.new(unique)
+    user = logged_in(member.id)
+    log_in(visitor, admin: member.id)
+    application = Object.new
+    def application.reload_routes_unless_loaded = Devise.mappings[:admin] = Mapping.new(Member, false)
+    Object.const_set(:Rails, Module.new) unless defined?(Rails)
+    Rails.define_singleton_method(:application) { application }
+    with_devise { HoldfastSession.logout_everywhere(member) }
+    assert_equal [member.id, []], [user.user, HoldfastSession.devices("admin:#{member.id}")]
+  ensure
+    Rails.singleton_class.remove_method(:application) if defined?(Rails.application)
+  end
+
   def test_a_revocation_warns_once_about_remember_me_without_a_hook
     with_devise(user: Mapping.new(Member, true)) do
       app
