@@ -42,8 +42,8 @@ module Holdfast
         }],
         fallback: [nil, *callable],
         since: [nil, 'a Date or a Time that is not in the future', lambda { |value|
-          # A local date can be a day ahead of UTC.
-          (value.is_a?(Date) || value.is_a?(Time)) && value.to_date <= Time.now.utc.to_date + 1
+          # A later date would keep the fallback in use after the daemon has forgotten the first logouts.
+          (value.is_a?(Date) || value.is_a?(Time)) && value.to_time <= Time.now
         }],
         logger: [nil, 'a logger', ->(value) { value.respond_to?(:error) }]
       }.freeze

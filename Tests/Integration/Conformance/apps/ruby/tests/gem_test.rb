@@ -26,7 +26,8 @@ class GemTest < Minitest::Test
   def test_an_invalid_setting_is_named_and_a_password_is_not_quoted
     [{ url: 'http://:secret@127.0.0.1' }, { url: 'redis://:secret%@127.0.0.1' }, { url: '' }, { limit: 0 },
      { limit_policy: :x }, { bind: true }, { protocol: 4 }, { timeout: -1 }, { migrate: { db: 1 } },
-     { fallback: proc {} }, { since: '2020-01-01' }, { since: Date.today + 3 }].each do |options|
+     { fallback: proc {} }, { since: '2020-01-01' }, { since: Date.today + 3 },
+     { since: Time.now + 3600 }].each do |options|
       error = assert_raises(ArgumentError) { app(**options) }
       assert_includes error.message, "option #{options.keys.first} must"
       refute_includes error.full_message, 'secret'
