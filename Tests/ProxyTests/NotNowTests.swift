@@ -71,6 +71,33 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test func aCommandInFlightAtItsPipelinesDeadlineDoesNotWaitAgain() throws {
+    let error = "NOREPLICAS Not enough good replicas to write."
+    let master = FakeMaster()
+    let rig = Rig.serving(master) { $0.waitMilliseconds = 5_000 }
+    let client = rig.connect()
+    master.fault = { line, _ in line.hasPrefix("SET") ? .error(error) : nil }
+    rig.push(client, "SET a 1", "SET b 1")
+    rig.advance(4_800)
+    master.isHoldingReplies = true
+    rig.advance(300)
+    let (id, connection) = try #require(
+      rig.sortedConnections.first { $0.1.outbox.starts(with: "-NOREPLICAS".utf8) })
+    rig.deliver(id, connection, limit: error.utf8.count + 3)
+    rig.advance(20)
+    #expect(client.replies() == ["-\(error)"])
+    master.isHoldingReplies = false
+    rig.advance(300)
+    #expect(client.replies() == ["-\(error)"])
+    // The next command gets a wait of its own.
+    rig.push(client, "SET c 1")
+    rig.advance(4_000)
+    master.fault = nil
+    rig.advance(300)
+    #expect(client.replies() == ["+OK"])
+    rig.expectNothingHeld()
+  }
+
   /// A script may return Redis' own words after it has written.
   @Test(arguments: [
     "LOADING Redis is loading the dataset in memory",
