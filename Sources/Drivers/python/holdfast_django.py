@@ -11,13 +11,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import contextvars
 import importlib.util
 import os
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterator
-from typing import Any, NamedTuple
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 if importlib.util.find_spec("holdfast_sessions") is None:
     # This file was reached through a symlink, and the package is next to its target.
@@ -32,14 +31,20 @@ from django.contrib.sessions.exceptions import SessionInterrupted
 from django.contrib.sessions.middleware import SessionMiddleware as DjangoMiddleware
 from django.core.exceptions import ObjectDoesNotExist
 from django.core.handlers.exception import response_for_exception
-from django.core.signals import request_finished
-from django.http import HttpRequest, HttpResponse, parse_cookie
+from django.db import transaction
+from django.db.models.signals import post_save
+from django.http import HttpRequest, HttpResponse
 from django.utils.cache import patch_vary_headers
 from django.utils.http import http_date
 
-from holdfast_sessions import Device, SessionConflictError, SessionLimitError, django_checks, django_settings, users
+from holdfast_sessions import (
+    Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, django_caller, django_checks,
+    django_settings, users,
+)
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.data import MISSING, Data, DataFormat
+from holdfast_sessions.django_caller import Caller
+from holdfast_sessions.django_fallback import cached_database_sessions, database_sessions
 from holdfast_sessions.errors import error_page, is_outage
 from holdfast_sessions.lifecycle import MERGES_MAX, Lifecycle
 from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
@@ -48,34 +53,14 @@ from holdfast_sessions.visitor import Visitor
 
 __all__ = [
     "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "ASGIMiddleware", "Device",
-    "SessionConflictError", "SessionLimitError", "SessionMiddleware", "SessionStore", "adevices", "aend",
-    "alog_out_everywhere", "alogin_failed", "call", "devices", "end", "log_out_everywhere", "login_failed",
+    "Revocation", "RevocationEvent", "SessionConflictError", "SessionLimitError", "SessionMiddleware", "SessionStore",
+    "acount_failed_login", "adevices", "aend", "alog_out_everywhere", "alogin_failed", "alogout_everywhere",
+    "alogout_others", "arevoke", "cached_database_sessions", "call", "count_failed_login", "database_sessions",
+    "devices", "end", "log_out_everywhere", "login_failed", "logout_everywhere", "logout_others", "on_revocation",
+    "revoke", "watch",
 ]
 
 _EXPIRY_KEY = "_session_expiry"
-
-
-class _Caller(NamedTuple):
-    """The request or connection that is being served. Libraries create their own stores without passing it."""
-
-    cookie: str | None
-    # A function, because later middleware may replace the proxy's address with the client's.
-    visitor: Callable[[], Visitor]
-
-
-_NO_CALLER = _Caller(None, Visitor)
-_caller = contextvars.ContextVar("holdfast_caller", default=_NO_CALLER)
-# The store of this request's latest login. It does not depend on `_caller`, which Django's own middleware does not set.
-_login_store: contextvars.ContextVar[SessionStore | None] = contextvars.ContextVar("holdfast_login", default=None)
-
-
-@contextlib.contextmanager
-def _serving(cookies: dict[str, str], visitor: Callable[[], Visitor]) -> Iterator[None]:
-    token = _caller.set(_Caller(cookies.get(settings.SESSION_COOKIE_NAME), visitor))
-    try:
-        yield
-    finally:
-        _caller.reset(token)
 
 
 def _redis() -> Any:
@@ -109,10 +94,12 @@ class SessionStore(SessionBase):
         self.failure: redis.RedisError | None = None
         self._rejection: SessionLimitError | None = None
         self._request: HttpRequest | None = None
-        self._caller = _caller.get()
-        # With Django's own middleware, the visitor's session cannot be told from another, so every read extends.
-        self._state.is_lookup = session_key != self._caller.cookie and (
-            self._caller is not _NO_CALLER or django_checks.has_middleware())
+        self._caller = caller = django_caller.current()
+        self._state.is_lookup = caller is None or bool(session_key and not caller.has_sent(session_key))
+        if caller is None or self._state.is_lookup:
+            self._state.trusts_lookups = django_caller.knows_all_visitors()
+        elif caller.first_store is None:
+            caller.first_store = self
         self._is_logging_in = self._has_assigned = self._has_set_expiry = False
 
     @property
@@ -201,9 +188,8 @@ class SessionStore(SessionBase):
 
     def delete(self, session_key: str | None = None) -> None:
         if key := session_key or self.session_key:
-            if key == self._state.next_id:
-                self.save()
-            self._run(self._state.destroy(key))
+            # A pending login is stored under another id until the save.
+            self._run(self._state.destroy((self._state.id or key) if key == self._state.next_id else key))
 
     def release(self) -> None:
         """Releases the session's lock early, so that its next request can start."""
@@ -223,7 +209,6 @@ class SessionStore(SessionBase):
             for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY):
                 data.pop(key, None)
             raise
-        _login_store.set(self)
 
     def _settle(self) -> None:
         self._get_session()
@@ -237,7 +222,12 @@ class SessionStore(SessionBase):
             self.modified = False
 
     def _run(self, operation: Operation[T]) -> T:
-        self._state.visitor = self._caller.visitor() if self._request is None else _visitor(self._request)
+        if self._request is not None:
+            self._state.visitor = _visitor(self._request)
+        elif self._caller is not None:
+            self._state.visitor = self._caller.visitor()
+            # An app can make any store the request's session.
+            self._state.is_lookup &= self._caller.session is not self
         try:
             return _run(operation)
         except redis.RedisError as error:
@@ -262,7 +252,7 @@ class SessionMiddleware(DjangoMiddleware):
 
     def __call__(self, request: HttpRequest) -> Any:
         try:
-            with _serving(request.COOKIES, lambda: _visitor(request)):
+            with _serving(request):
                 return super().__call__(request)
         except BaseException:
             _release_lock(request)
@@ -270,7 +260,7 @@ class SessionMiddleware(DjangoMiddleware):
 
     async def __acall__(self, request: HttpRequest) -> Any:
         try:
-            with _serving(request.COOKIES, lambda: _visitor(request)):
+            with _serving(request):
                 return await super().__acall__(request)
         except BaseException:
             # When the client disconnects, Django cancels the request without calling process_response.
@@ -351,11 +341,12 @@ class ASGIMiddleware:
 
     def __init__(self, app: Callable[..., Awaitable[Any]]) -> None:
         self.app = app
+        django_caller.has_asgi_middleware = True
 
     async def __call__(self, scope: dict[str, Any], receive: Any, send: Any) -> Any:
         headers = {name: value.decode("latin-1") for name, value in reversed(list(scope.get("headers", ())))}
         visitor = Visitor.from_request((scope.get("client") or [None])[0], headers.get(b"user-agent"))
-        with _serving(parse_cookie(headers.get(b"cookie", "")), lambda: visitor):
+        with django_caller.serving(Caller.from_scope(scope, lambda: visitor)):
             return await self.app(scope, receive, send)
 
 
@@ -366,31 +357,51 @@ def devices(user: Any, current: SessionBase | None = None) -> list[Device]:
     handle = None
     if isinstance(current, SessionStore):
         current._settle()
-        handle = current._run(current._state.handle(current._get_session()))
+        handle = current._run(current._state.handle())
     return _run(users.devices(_primary_key(user), handle))
 
 
-def end(user: Any, handle: str) -> bool:
-    """Revokes one of the user's sessions by its handle. Returns whether it existed."""
-    return _primary_key(user) is not None and _run(users.revoke(_primary_key(user), handle))
+def revoke(user: Any, handle: str) -> Revocation:
+    """Revokes one of the user's sessions by its handle."""
+    return Revocation() if _primary_key(user) is None else _run(users.revoke(_primary_key(user), handle))
 
 
-def log_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
-    """Revokes all of the user's sessions except `but`, such as `request.session`, and returns how many there were."""
+def logout_others(request: HttpRequest) -> Revocation:
+    """Revokes all sessions of the request's user except the current one."""
+    return logout_everywhere(request.user, but=request.session)
+
+
+def logout_everywhere(user: Any, but: SessionBase | None = None) -> Revocation:
+    """Revokes all of the user's sessions except `but`, such as `request.session`."""
     if getattr(user, "is_anonymous", False):
-        return 0
+        return Revocation()
     name = users.user_id(_primary_key(user))
     kept_id = None if but is None else but.session_key
     if isinstance(but, SessionStore):
         but._settle()
-        kept_id = but._state.id
-    if (own := _login_store.get()) is not None and own is not but and own._state.next_id:
-        own._run(own._state.save_login_of([name], own._get_session()))
+        kept_id = but._state.id if but._state.user == name else None
     users.invalidate_remember_tokens(django_settings.options(), user)
     return _run(users.revoke_all(name, kept_id))
 
 
-def login_failed(user: Any, request: HttpRequest | None = None) -> int:
+def on_revocation(callback: Callable[[RevocationEvent], object]) -> Callable[[], None]:
+    """Passes the revocations of all hosts to the callback, until the returned function is called.
+
+    If an event loop is running, the callback runs on that loop and may be asynchronous. Otherwise, it runs in a thread.
+    """
+    return django_settings.client(django_settings.options()).subscription.on_revocation(callback)
+
+
+def watch(session: SessionBase | str | None, callback: Callable[[], object]) -> Callable[[], None]:
+    """Calls back once when a session or session key stops working, unless the returned function is called first.
+
+    It does not block, and runs the callback as `on_revocation` does.
+    """
+    key = session if session is None or isinstance(session, str) else session.session_key
+    return django_settings.client(django_settings.options()).subscription.watch(key, callback)
+
+
+def count_failed_login(user: Any, request: HttpRequest | None = None) -> int:
     """Counts a failed login for a user or a login name, and returns that user's failures today."""
     if isinstance(user, str):
         # Statistics use the primary key, as sessions do. The name comes from a form, so the database may reject it.
@@ -404,19 +415,57 @@ async def adevices(user: Any, current: SessionBase | None = None) -> list[Device
     return list(await sync_to_async(devices)(user, current))
 
 
+async def arevoke(user: Any, handle: str) -> Revocation:
+    """The asynchronous version of `revoke`."""
+    result: Revocation = await sync_to_async(revoke)(user, handle)
+    return result
+
+
+async def alogout_others(request: HttpRequest) -> Revocation:
+    """The asynchronous version of `logout_others`."""
+    result: Revocation = await sync_to_async(logout_others)(request)
+    return result
+
+
+async def alogout_everywhere(user: Any, but: SessionBase | None = None) -> Revocation:
+    """The asynchronous version of `logout_everywhere`."""
+    result: Revocation = await sync_to_async(logout_everywhere)(user, but)
+    return result
+
+
+async def acount_failed_login(user: Any, request: HttpRequest | None = None) -> int:
+    """The asynchronous version of `count_failed_login`."""
+    return int(await sync_to_async(count_failed_login)(user, request))
+
+
+# Names of earlier releases
+
+login_failed, alogin_failed = count_failed_login, acount_failed_login
+
+
+def end(user: Any, handle: str) -> bool:
+    """Like `revoke`, but returns only whether the session existed."""
+    return bool(revoke(user, handle))
+
+
+def log_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
+    """Like `logout_everywhere`, but returns only the count."""
+    return logout_everywhere(user, but).count
+
+
 async def aend(user: Any, handle: str) -> bool:
     """The asynchronous version of `end`."""
-    return bool(await sync_to_async(end)(user, handle))
+    return bool(await arevoke(user, handle))
 
 
 async def alog_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
     """The asynchronous version of `log_out_everywhere`."""
-    return int(await sync_to_async(log_out_everywhere)(user, but))
+    return (await alogout_everywhere(user, but)).count
 
 
-async def alogin_failed(user: Any, request: HttpRequest | None = None) -> int:
-    """The asynchronous version of `login_failed`."""
-    return int(await sync_to_async(login_failed)(user, request))
+def _serving(request: HttpRequest) -> contextlib.AbstractContextManager[None]:
+    inputs = [*request.META.values(), *request.COOKIES.values()]
+    return django_caller.serving(Caller(inputs, lambda: _visitor(request), request))
 
 
 def _release_lock(request: HttpRequest) -> None:
@@ -442,14 +491,29 @@ def _on_login_failed(credentials: dict[str, Any], request: HttpRequest | None = 
         name = credentials.get("username", credentials.get(_user_model().USERNAME_FIELD))
         # The client has logged the error, and the login fails either way.
         with contextlib.suppress(redis.RedisError):
-            login_failed(name, request)
+            count_failed_login(name, request)
 
 
-def _on_request_finished(**_: Any) -> None:
-    # Under WSGI, the thread's next request has the same context.
-    _login_store.set(None)
+def _on_saved(instance: Any, created: bool, using: str, update_fields: Any = None, **_: Any) -> None:
+    """Revokes the other sessions after a password change. Django itself rejects them only at their next request."""
+    # set_password() sets this until the save is over, whereas the upgrade of a hash does not.
+    if created or getattr(instance, "_password", None) is None or not isinstance(instance, _user_model()):
+        return
+    if (update_fields is not None and "password" not in update_fields) or not django_checks.has_engine():
+        return
+    # The remember-me hook may save the user again.
+    if getattr(instance, "_holdfast_password", None) == instance.password:
+        return
+    instance._holdfast_password = instance.password
+    session = caller.session if (caller := django_caller.current()) else None
+
+    def revoke_others() -> None:
+        # The client has logged the error, and the password has changed either way.
+        with contextlib.suppress(redis.RedisError):
+            logout_everywhere(instance, but=session if isinstance(session, SessionStore) else None)
+    transaction.on_commit(revoke_others, using)
 
 
 auth.user_login_failed.connect(_on_login_failed)
-request_finished.connect(_on_request_finished)
+post_save.connect(_on_saved)
 django_checks.register()

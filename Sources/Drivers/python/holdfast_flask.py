@@ -28,7 +28,10 @@ import redis
 from flask.json.tag import TaggedJSONSerializer
 from flask.sessions import SessionInterface, SessionMixin
 
-from holdfast_sessions import Device, SessionConflictError, SessionLimitError, flask_login_support, flask_users, users
+from holdfast_sessions import (
+    Device, FallbackSession, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, flask_fallback,
+    flask_login_support, flask_users, users,
+)
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime
@@ -42,8 +45,8 @@ from holdfast_sessions.options import Options
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
-    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "Holdfast", "Session",
-    "SessionConflictError", "SessionLimitError",
+    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "Holdfast", "Revocation",
+    "RevocationEvent", "Session", "SessionConflictError", "SessionLimitError", "cookie_sessions",
 ]
 
 _REQUEST_ATTRIBUTE = "_holdfast"
@@ -69,7 +72,7 @@ class _RequestState:
         self.values: Data | None = None
         self.loaded_cookie_lifetime = _cookie_lifetime({})
         self.failure: Exception | None = None
-        self.is_unreadable = False
+        self.is_unreadable = self.has_responded = False
 
     def run(self, operation: Operation[T]) -> T:
         try:
@@ -160,7 +163,7 @@ class Holdfast(SessionInterface):
         for error in (SessionUnavailableError, SessionLimitError):
             app.register_error_handler(error, _handle_error)
         # In debug mode, an exception skips save_session.
-        app.teardown_request(_release_lock)
+        app.teardown_request(_finish)
         flask_login_support.connect(app, self._on_flask_login, self._on_flask_logout)
 
     # For views
@@ -203,36 +206,73 @@ class Holdfast(SessionInterface):
         """Lists the sessions of a user, given as an id or as Flask-Login's user object."""
         names, handle = self._ids(user), None
         if flask.has_request_context() and self.user in names:
-            handle = _state().run(_state().lifecycle.handle(_state().data()))
+            handle = _state().run(_state().lifecycle.handle())
         return [device for name in names for device in self._configuration.client.run(users.devices(name, handle))]
 
-    def end(self, user: object, handle: str) -> bool:
-        """Revokes one of the user's sessions by its handle. Returns whether it existed."""
-        return any(self._configuration.client.run(users.revoke(name, handle)) for name in self._ids(user))
+    def revoke(self, user: object, handle: str) -> Revocation:
+        """Revokes one of the user's sessions by its handle."""
+        return users.combine(self._configuration.client.run(users.revoke(name, handle)) for name in self._ids(user))
 
-    def log_out_everywhere(self, user: object, but_here: bool = False) -> int:
-        """Revokes all of the user's sessions, except the current one if `but_here`. Returns how many there were."""
+    def logout_others(self) -> Revocation:
+        """Revokes all sessions of the current user except the current one."""
+        if (name := self.user) is None:
+            return Revocation()
+        # Only Flask-Security's user object has both of the ids under which its sessions can be indexed.
+        account = flask_login_support.current_user()
+        is_same = hasattr(account, "fs_uniquifier") and name in self._ids(account)
+        return self.logout_everywhere(account if is_same else name, but_here=True)
+
+    def logout_everywhere(self, user: object, but_here: bool = False) -> Revocation:
+        """Revokes all of the user's sessions, except the current one if `but_here`."""
         names, kept_id, kept_user = self._ids(user), None, None
         if not names:
-            return 0
+            return Revocation()
         if but_here and flask.has_request_context():
             kept_user, state = flask_login_support.current_user(), _state()
             state.verified_data()
             state.run(state.lifecycle.settle())
             kept_id = state.lifecycle.id
-        elif flask.has_request_context() and (own := _find_state()) and own.values:
-            own.run(own.lifecycle.save_login_of(names, own.values))
         options = self._configuration.options
         users.invalidate_remember_tokens(options, user)
         if options.invalidate_remember_tokens and kept_user is not None:
             flask_login_support.renew_token(kept_user, _state().data())
-        return sum(self._configuration.client.run(users.revoke_all(name, kept_id)) for name in names)
+        return users.combine(self._configuration.client.run(users.revoke_all(name, kept_id)) for name in names)
 
-    def login_failed(self, user: object) -> int:
+    def count_failed_login(self, user: object) -> int:
         """Counts a failed login and returns the user's failures today."""
         visitor = _visitor(flask.request) if flask.has_request_context() else Visitor()
         name = flask_users.login_id(user, self._configuration.data_format)
         return self._configuration.client.run(users.count_failed_login(name, visitor))
+
+    def on_revocation(self, callback: Callable[[RevocationEvent], object]) -> Callable[[], None]:
+        """Passes the revocations of all hosts to the callback, until the returned function is called.
+
+        The callback runs in a background thread, without an app context.
+        """
+        return self._configuration.client.subscription.on_revocation(callback)
+
+    def watch(self, callback: Callable[[], object]) -> Callable[[], None]:
+        """Calls back once when the current session's id stops working, unless the returned function is called first.
+
+        The callback runs as that of `on_revocation` does.
+        """
+        state = _state()
+        state.verified_data()
+        return self._configuration.client.subscription.watch(state.lifecycle.id, callback)
+
+    # Names of earlier releases
+
+    def end(self, user: object, handle: str) -> bool:
+        """Like `revoke`, but returns only whether the session existed."""
+        return bool(self.revoke(user, handle))
+
+    def log_out_everywhere(self, user: object, but_here: bool = False) -> int:
+        """Like `logout_everywhere`, but returns only the count."""
+        return self.logout_everywhere(user, but_here).count
+
+    def login_failed(self, user: object) -> int:
+        """The same as `count_failed_login`."""
+        return self.count_failed_login(user)
 
     # Low-level access
 
@@ -292,6 +332,7 @@ class Holdfast(SessionInterface):
         if not isinstance(session, Session):
             return
         state, resends_cookie = session._holdfast, False
+        state.has_responded = True
         try:
             if not session.accessed:
                 return
@@ -351,7 +392,8 @@ class Holdfast(SessionInterface):
                     response.delete_cookie(cookie, **attributes)
 
     def _on_flask_login(self) -> None:
-        if _is_copy():
+        # In a streamed body, no response could carry a new id.
+        if _is_copy() or _state().has_responded:
             return
         state, configuration = _state(), self._configuration
         if configuration.data_format.user(state.data()) is not None and not state.lifecycle.has_explicit_login:
@@ -377,6 +419,12 @@ class Holdfast(SessionInterface):
         if configuration is None:
             raise RuntimeError("Holdfast has no app yet. Call init_app(app) first.")
         return configuration
+
+
+def cookie_sessions(cookie: str) -> FallbackSession | None:
+    """The `HOLDFAST_FALLBACK` for Flask's own signed cookie sessions."""
+    app = flask.current_app
+    return flask_fallback.find(app, cookie, app.extensions["holdfast"]._configuration.data_format)
 
 
 def _find_state() -> _RequestState | None:
@@ -412,8 +460,10 @@ def _login(state: _RequestState, operation: Callable[[Data], Operation[None]]) -
         raise
 
 
-def _release_lock(_: BaseException | None) -> None:
+def _finish(_: BaseException | None) -> None:
     if state := _find_state():
+        if state.lifecycle.next_id:
+            state.run(state.lifecycle.discard())
         state.run(state.lifecycle.release())
 
 

@@ -31,8 +31,11 @@ from starlette.requests import HTTPConnection
 from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from holdfast_sessions import ConfigurationError, Device, SessionConflictError, SessionLimitError, users
+from holdfast_sessions import (
+    ConfigurationError, Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, users,
+)
 from holdfast_sessions.async_client import AsyncClient
+from holdfast_sessions.client import Client
 from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, custom_lifetime
 from holdfast_sessions.errors import error_page, is_outage
 from holdfast_sessions.lifecycle import Lifecycle
@@ -41,7 +44,10 @@ from holdfast_sessions.migration import PreviousStore
 from holdfast_sessions.options import DEFAULT_SOCKET, Options
 from holdfast_sessions.visitor import Visitor
 
-__all__ = ["Device", "Holdfast", "SessionConflictError", "SessionLimitError", "SessionMiddleware", "Starsessions"]
+__all__ = [
+    "Device", "Holdfast", "Revocation", "RevocationEvent", "SessionConflictError", "SessionLimitError",
+    "SessionMiddleware", "Starsessions",
+]
 
 _SCOPE_KEY = "holdfast"
 _STARSESSIONS_ID = re.compile(r"[A-Za-z0-9_-]+")
@@ -117,6 +123,7 @@ class Holdfast:
     ) -> None:
         self._options = Options(url, **options)
         self._client = AsyncClient(self._options)
+        self._subscription = Client(self._options).subscription
         self._lifetime = _seconds(lifetime)
         if self._lifetime < 1:
             raise ConfigurationError("The Holdfast setting lifetime must be at least one second.")
@@ -165,15 +172,20 @@ class Holdfast:
         """Lists the user's sessions. Pass the request as `current` to mark the current device."""
         name, handle = users.user_id(_identity(user)), None
         if current is not None and await self.user(current) == name:
-            handle = await self._client.run(_state(current).lifecycle.handle(await self.load(current)))
+            handle = await self._client.run(_state(current).lifecycle.handle())
         return await self._client.run(users.devices(name, handle))
 
-    async def end(self, user: object, handle: str) -> bool:
-        """Revokes one of the user's sessions by its handle. Returns whether it existed."""
+    async def revoke(self, user: object, handle: str) -> Revocation:
+        """Revokes one of the user's sessions by its handle."""
         return await self._client.run(users.revoke(_identity(user), handle))
 
-    async def log_out_everywhere(self, user: object, but: HTTPConnection | None = None) -> int:
-        """Revokes all of the user's sessions except that of the request `but`, and returns how many there were."""
+    async def logout_others(self, request: HTTPConnection) -> Revocation:
+        """Revokes all sessions of the request's user except the current one."""
+        user = await self.user(request)
+        return Revocation() if user is None else await self.logout_everywhere(user, but=request)
+
+    async def logout_everywhere(self, user: object, but: HTTPConnection | None = None) -> Revocation:
+        """Revokes all of the user's sessions except that of the request `but`."""
         name, kept_id = users.user_id(_identity(user)), None
         if but is not None and await self.user(but) == name:
             kept_id = _state(but).lifecycle.id
@@ -181,13 +193,40 @@ class Holdfast:
             await result
         return await self._client.run(users.revoke_all(name, kept_id))
 
-    async def login_failed(self, user: object, request: HTTPConnection | None = None) -> int:
+    async def count_failed_login(self, user: object, request: HTTPConnection | None = None) -> int:
         """Counts a failed login and returns the user's failures today."""
         visitor = Visitor() if request is None else _visitor(request)
         return await self._client.run(users.count_failed_login(_identity(user), visitor))
 
+    def on_revocation(self, callback: Callable[[RevocationEvent], object]) -> Callable[[], None]:
+        """Passes the revocations of all hosts to the callback, until the returned function is called.
+
+        If an event loop is running, the callback runs on it and may be asynchronous. Otherwise, it runs in a thread.
+        """
+        return self._subscription.on_revocation(callback)
+
+    def watch(self, connection: HTTPConnection, callback: Callable[[], object]) -> Callable[[], None]:
+        """Calls back once when the session's id stops working, unless the returned function is called first.
+
+        The callback runs as that of `on_revocation` does.
+        """
+        return self._subscription.watch(_state(connection).lifecycle.id, callback)
+
+    async def end(self, user: object, handle: str) -> bool:
+        """Like `revoke`, but returns only whether the session existed."""
+        return bool(await self.revoke(user, handle))
+
+    async def log_out_everywhere(self, user: object, but: HTTPConnection | None = None) -> int:
+        """Like `logout_everywhere`, but returns only the count."""
+        return (await self.logout_everywhere(user, but)).count
+
+    async def login_failed(self, user: object, request: HTTPConnection | None = None) -> int:
+        """The same as `count_failed_login`."""
+        return await self.count_failed_login(user, request)
+
     async def close(self) -> None:
-        """Closes idle connections. The middleware calls this when the app shuts down."""
+        """Closes idle connections and drops all revocation callbacks. The middleware calls this at shutdown."""
+        self._subscription.close()
         await self._client.close()
 
     def _idle_seconds(self, data: Data) -> int:

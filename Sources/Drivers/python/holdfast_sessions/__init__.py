@@ -4,11 +4,13 @@
 Only the names that this module exports are public.
 """
 from .errors import ConfigurationError, SessionConflictError, SessionLimitError, SessionUnavailableError, is_outage
+from .events import RevocationEvent
+from .fallback import FallbackSession
 from .memory import clear_memory
-from .users import Device
+from .users import Device, Revocation
 
 __version__ = "0.2.0"
 __all__ = [
-    "ConfigurationError", "Device", "SessionConflictError", "SessionLimitError", "SessionUnavailableError",
-    "clear_memory", "is_outage",
+    "ConfigurationError", "Device", "FallbackSession", "Revocation", "RevocationEvent", "SessionConflictError",
+    "SessionLimitError", "SessionUnavailableError", "clear_memory", "is_outage",
 ]

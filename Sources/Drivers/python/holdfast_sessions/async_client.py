@@ -68,6 +68,8 @@ class AsyncClient:
                 await _disconnect(connection)
 
     async def _execute(self, command: Command) -> Any:
+        if command.awaited is not None:
+            return await command.awaited
         if self._address.scheme == "memory":
             if command.arguments[0] == "SESSION.LOCK":
                 return await asyncio.to_thread(shared_memory.execute_command, *command.arguments)

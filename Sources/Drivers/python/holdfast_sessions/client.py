@@ -18,6 +18,7 @@ from .lock import SessionLock
 from .memory import shared_memory
 from .operation import Command, Operation, T, text
 from .options import Options
+from .subscription import Subscription
 
 # A thread uses one connection at a time. redis-py 8 would otherwise fail the 101st thread.
 _CONNECTIONS_MAX = 10_000
@@ -30,6 +31,7 @@ class Client:
         self._address = Address.parse(options)
         self.redis = self._connect(0)
         self._databases: dict[int, Any] = {}
+        self.subscription = Subscription(self._address, self.run)
 
     def call(self, *arguments: Any, backend: Any = None) -> Any:
         """Sends one command, and retries it once if the connection is lost. `backend` replaces `self.redis`."""
@@ -44,6 +46,8 @@ class Client:
         try:
             command = next(operation)
             while True:
+                if command.awaited is not None:
+                    raise TypeError("In Django and Flask, the fallback hook must not be asynchronous.")
                 target = self._database(command.database) if command.database else backend
                 try:
                     reply = self._execute(command.arguments, target)
@@ -104,6 +108,6 @@ def log_failure(address: Address, command: Command | None, error: redis.RedisErr
         advice = " (check the password setting)"
     elif isinstance(error, redis.ConnectionError):
         advice = " (check the address and that holdfastd is running)"
-    name = text(command.arguments[0]) if command else "a command"
+    name = text(command.arguments[0]) if command and command.arguments else "a command"
     logger.error("Holdfast at %s: %s failed with %s: %s%s",
                  address.description, name, type(error).__name__, error, advice)

@@ -2,7 +2,7 @@
 """Django system checks. They do not connect, so management commands work without a daemon."""
 from __future__ import annotations
 
-from collections.abc import Iterable
+import functools
 from typing import Any
 
 from django.conf import settings
@@ -23,7 +23,7 @@ def check_settings(**_: Any) -> list[Any]:
         django_settings.previous_store()
     except ConfigurationError as error:
         return [checks.Error(str(error), id="holdfast.E001")]
-    if not _has_subclass([settings.SESSION_ENGINE + ".SessionStore"], "holdfast_django.SessionStore"):
+    if not has_engine():
         return [checks.Warning(
             "SESSION_ENGINE does not use Holdfast, so device lists and revocation have no effect.",
             hint='Set SESSION_ENGINE = "holdfast_django".', id="holdfast.W001")]
@@ -50,11 +50,16 @@ def check_deployment(**_: Any) -> list[Any]:
         hint="Set HOLDFAST_URL to the daemon's socket in production.", id="holdfast.W004")]
 
 
+def has_engine() -> bool:
+    return _has_subclass((settings.SESSION_ENGINE + ".SessionStore",), "holdfast_django.SessionStore")
+
+
 def has_middleware() -> bool:
-    return _has_subclass(settings.MIDDLEWARE, "holdfast_django.SessionMiddleware")
+    return _has_subclass(tuple(settings.MIDDLEWARE), "holdfast_django.SessionMiddleware")
 
 
-def _has_subclass(paths: Iterable[str], base_path: str) -> bool:
+@functools.lru_cache(maxsize=8)
+def _has_subclass(paths: tuple[str, ...], base_path: str) -> bool:
     base = import_string(base_path)
     for path in paths:
         try:

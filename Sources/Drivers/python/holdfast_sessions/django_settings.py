@@ -18,19 +18,21 @@ from .errors import ConfigurationError
 from .migration import PreviousStore
 from .options import SETTING_NAMES, Options
 
-_DJANGO_ID = re.compile(r"[a-z0-9]{32}")
+DJANGO_ID = re.compile(r"[a-z0-9]{32}")
 
 
 def options() -> Options:
     """Reads the settings on each call, so `override_settings` takes effect."""
-    name = SETTING_NAMES["invalidate_remember_tokens"]
+    hooks = {option: _hook(SETTING_NAMES[option]) for option in ("invalidate_remember_tokens", "fallback")}
+    return Options.from_settings(lambda setting: getattr(settings, setting, None), hooks)
+
+
+def _hook(name: str) -> Any:
     hook = getattr(settings, name, None)
-    if isinstance(hook, str):
-        try:
-            hook = import_string(hook)
-        except ImportError as error:
-            raise ConfigurationError(f"{name} must be the dotted path of a function: {error}") from error
-    return Options.from_settings(lambda setting: getattr(settings, setting, None), {"invalidate_remember_tokens": hook})
+    try:
+        return import_string(hook) if isinstance(hook, str) else hook
+    except ImportError as error:
+        raise ConfigurationError(f"{name} must be the dotted path of a function: {error}") from error
 
 
 def client(current: Options) -> Client:
@@ -57,7 +59,7 @@ def previous_store() -> PreviousStore | None:
         raise ConfigurationError("HOLDFAST_MIGRATE_FROM must name a cache with Django's RedisCache or django-redis.")
 
     def key(session_id: str) -> str | None:
-        return str(cache.make_key(KEY_PREFIX + session_id)) if _DJANGO_ID.fullmatch(session_id) else None
+        return str(cache.make_key(KEY_PREFIX + session_id)) if DJANGO_ID.fullmatch(session_id) else None
     return PreviousStore(_database(settings.CACHES[alias]), key, decode)
 
 

@@ -60,6 +60,11 @@ def error_code(error: BaseException | None) -> str | None:
     return str(error).partition(" ")[0] if isinstance(error, redis.ResponseError) else None
 
 
+def is_unknown_option(error: BaseException | None) -> bool:
+    """Returns whether the daemon is too old for one of a command's options."""
+    return isinstance(error, redis.ResponseError) and "is not a valid option" in str(error)
+
+
 def is_password_error(error: BaseException | None) -> bool:
     # redis-py 4.3 does not know WRONGPASS.
     return isinstance(error, redis.AuthenticationError) or error_code(error) == "WRONGPASS"

@@ -2,27 +2,26 @@
 """The lifecycle of one request's session, for all frameworks."""
 from __future__ import annotations
 
-import re
 import secrets
-from collections.abc import Container
 from typing import Any
 
 import redis
 
-from . import superseded
+from . import fallback, superseded
 from .data import Data, DataFormat
 from .errors import SessionConflictError, SessionLimitError, error_code, logger
 from .lock import SessionLock
 from .migration import PreviousStore
-from .operation import Operation, fields, send, text
+from .operation import SESSION_ID, Operation, fields, get_from_any_address, send, text
 from .options import Options
-from .users import devices, user_id
+from .users import user_id
 from .visitor import Visitor
 
 # The daemon merges JSON, so only other formats use these attempts. One competing request wins each of them.
 MERGES_MAX = 64
 _SLIDE_SECONDS = 60
-_ID = re.compile(r"[!-~]{16,256}")
+# Bounds the device entry of a login whose request never saves.
+_PENDING_LOGIN_SECONDS = 600
 _UNKNOWN = ("NOSESSION", "BINDMISMATCH")
 _CONFLICT = "The session was not saved because other requests kept changing it. Enable session locking."
 
@@ -52,6 +51,8 @@ class Lifecycle:
         self.next_id: str | None = None
         # The session is not the visitor's own, so reading it does not count as activity.
         self.is_lookup = False
+        # Whether a lookup skips the binding check. It must not if it could be a visitor's own read after all.
+        self.trusts_lookups = False
         self.is_discarded = False
         self._format = data_format
         self._previous = previous
@@ -62,7 +63,8 @@ class Lifecycle:
         # The encoded data as this request last read or wrote it, and the user whom it identifies.
         self._base = b""
         self._identity: str | None = None
-        self._next_user: str | None = None
+        # The fallback has chosen a new id. Its cookie needs a write first, which detects a concurrent login.
+        self._is_renamed = False
         self._has_logged_in = False
         # This request has stored data under an id that the browser does not know yet.
         self._is_provisional = False
@@ -87,7 +89,7 @@ class Lifecycle:
         return self._has_logged_out and self.user is None
 
     def is_unchanged(self, data: Data) -> bool:
-        is_settled = not self._is_clearing and self.next_id is None
+        is_settled = not self._is_clearing and not self._is_renamed and self.next_id is None
         return is_settled and self.id is not None and self._format.dumps(data) == self._base
 
     def changes_identity(self, data: Data) -> bool:
@@ -111,10 +113,13 @@ class Lifecycle:
     def load(self) -> Operation[Data]:
         """Returns the session's data, which is empty if the id is unknown."""
         found, is_missing = yield from self._read()
-        if is_missing and self.id and self._previous:
-            arguments = self._lifetime_arguments if self.is_lookup else self._new_session_arguments
-            if (yield from self._previous.adopt(self.id, self._format, arguments)):
-                found, _ = yield from self._read()
+        if is_missing and self.id and self._previous and SESSION_ID.fullmatch(self.id):
+            if (yield from self._previous.adopt(self.id, self._format, self._adoption_arguments)):
+                found, is_missing = yield from self._read()
+        if is_missing and self.id and (hook := self.options.active_fallback):
+            self.id = yield from fallback.adopt(hook, self.id, self._format, self._adoption_arguments)
+            found, _ = yield from self._read()
+            self._is_renamed = bool(found) and self.has_new_id
         data = self._format.decode(found[0]) if found else None
         if found and data is not None:
             self._note_read(found, data)
@@ -131,10 +136,16 @@ class Lifecycle:
         self.id = self.user = self._identity = self._anonymous_data = None
 
     def exists(self, session_id: str | None) -> Operation[bool]:
-        if not session_id or not _ID.fullmatch(session_id):
+        if not session_id:
             return False
-        if session_id == self.next_id:
+        if session_id == self.next_id or (yield from self._is_stored(session_id)):
             return True
+        # Libraries drop their own records of sessions that do not exist, so those of the fallback store must count.
+        return bool(self.options.active_fallback) and (yield from self._is_stored((yield from self._adopt(session_id))))
+
+    def _is_stored(self, session_id: str) -> Operation[bool]:
+        if not SESSION_ID.fullmatch(session_id):
+            return False
         try:
             return (yield from send("SESSION.GET", session_id, "NOTOUCH", *self.visitor.ip_arguments)) is not None
         except redis.ResponseError as error:
@@ -142,25 +153,28 @@ class Lifecycle:
                 raise
             return True
 
-    def handle(self, data: Data) -> Operation[str | None]:
-        """Returns the handle under which the device list shows this session. Saves a pending login first."""
-        if self.next_id:
-            yield from self.save(data)
+    def _adopt(self, cookie: str) -> Operation[str]:
+        """Adopts any session of the fallback store, without this visitor's details. Returns its id."""
+        hook = self.options.active_fallback
+        return (yield from fallback.adopt(hook, cookie, self._format, self._lifetime_arguments)) if hook else cookie
+
+    def handle(self) -> Operation[str | None]:
+        """Returns the handle under which the device list shows this session."""
         if self.id is None:
             return None
-        reply = yield from send("SESSION.GET", self.id, "NOTOUCH", "FULL", *self.visitor.ip_arguments, ignore=_UNKNOWN)
+        reply = yield from self._peek("FULL")
         # Only the flag for a mismatched address can follow the handle.
         return next(text(field) for field in reversed(fields(reply)) if isinstance(field, bytes)) if reply else None
 
     def _read(self) -> Operation[tuple[list[Any] | None, bool]]:
         """Returns the session's fields, and whether the previous store could have the session instead."""
-        if self.id is None or not _ID.fullmatch(self.id):
-            return None, False
+        if self.id is None or not SESSION_ID.fullmatch(self.id):
+            return None, True
         if self.lock:
             yield from self.lock.acquire(self.id)
         activity = ("NOTOUCH",) if self.is_lookup else ("SLIDE", _SLIDE_SECONDS)
         try:
-            reply = yield from send("SESSION.GET", self.id, "REASON", *self.visitor.ip_arguments, *activity)
+            reply = yield from self._get("REASON", *activity)
         except redis.ResponseError as error:
             if error_code(error) not in _UNKNOWN:
                 raise
@@ -168,10 +182,24 @@ class Lifecycle:
                 logger.warning("Cannot read a bound session because there is no client IP address. Configure the "
                                "framework to take it from your proxy; in Channels, add holdfast_django.ASGIMiddleware.")
             is_replaced = str(error).startswith("NOSESSION regenerated")
-            self.is_detached = is_replaced and (yield from superseded.is_protected(self.id))
+            self.is_detached = is_replaced and superseded.is_protected(str(error))
             self._was_superseded = self.is_detached and not self._is_loaded
             return None, error_code(error) == "NOSESSION" and not is_replaced
         return fields(reply), False
+
+    def _peek(self, *options: Any) -> Operation[Any]:
+        """Reads the session without extending it. Returns None if the id is unknown."""
+        try:
+            return (yield from self._get("NOTOUCH", *options))
+        except redis.ResponseError as error:
+            if error_code(error) not in _UNKNOWN:
+                raise
+            return None
+
+    def _get(self, *options: Any) -> Operation[Any]:
+        if self.is_lookup and self.trusts_lookups and self.id:
+            return get_from_any_address(self.id, *options, otherwise=self.visitor.ip_arguments)
+        return send("SESSION.GET", self.id, *options, *self.visitor.ip_arguments)
 
     def _note_read(self, found: list[Any], data: Data) -> None:
         self._version, self.user = found[1], text(found[2]) or None
@@ -194,10 +222,9 @@ class Lifecycle:
         yield from self.settle()
         identity = self._format.user(data)
         if self._needs_login(identity):
-            yield from self.login(identity, data)
-            return True
-        self.next_id = None
-        if identity != self._identity and not self.has_explicit_login:
+            return (yield from self._store_login(identity, data, may_create=self.next_id is None))
+        is_login_abandoned, self.next_id = self.next_id is not None, None
+        if is_login_abandoned or (identity != self._identity and not self.has_explicit_login):
             yield from self._end()
         if self.is_detached:
             return False
@@ -206,7 +233,7 @@ class Lifecycle:
                 yield from self.create(data)
             return True
         encoded = self._format.dumps(data)
-        if encoded == self._base and not even_if_unchanged:
+        if encoded == self._base and not even_if_unchanged and not self._is_renamed:
             return True
         if identity is not None and self.user is None:
             # The session was stored without its user. This is not a login, so it cannot revive a revoked session.
@@ -215,11 +242,6 @@ class Lifecycle:
         # An anonymous session's new id may belong to a login that only the app knows about.
         self._is_provisional |= self.has_new_id and self.user is None
         return is_stored
-
-    def save_login_of(self, users: Container[str], data: Data) -> Operation[None]:
-        """Saves the data if it has a pending login of one of these users, so that a revocation finds the session."""
-        if self.next_id and self._next_user is not None and self._next_user in users:
-            yield from self.save(data)
 
     def discard(self) -> Operation[None]:
         """Undoes a failed request's login and data by withholding the id under which they are stored. Never fails."""
@@ -240,10 +262,13 @@ class Lifecycle:
 
     def create(self, data: Data) -> Operation[None]:
         """Stores the data as a new session, even if it is empty."""
+        if self.next_id:
+            yield from self.save(data)
+            return
         self._is_clearing = False
         user = self._format.user(data)
         arguments = self._login_arguments(data) if user else self._new_session_arguments(data)
-        yield from self._create(self._take_next_id(), data, user, arguments)
+        yield from self._create(_new_id(), data, user, arguments)
 
     def _create(self, session_id: str, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
         encoded = self._format.dumps(data)
@@ -281,7 +306,7 @@ class Lifecycle:
 
     def _rebase(self, data: Data) -> Operation[bool]:
         """Merges other requests' changes into `data`. Returns False if the session is gone."""
-        reply = yield from send("SESSION.GET", self.id, "NOTOUCH", *self.visitor.ip_arguments, ignore=_UNKNOWN)
+        reply = yield from self._peek()
         if not reply:
             return self._detach()
         found = fields(reply)
@@ -294,39 +319,55 @@ class Lifecycle:
     # Changing the id
 
     def begin_login(self, data: Data) -> Operation[None]:
-        """Reserves a new id for the user whom the data identifies. The next save stores the login with all changes.
+        """Indexes the session under the user whom the data identifies, so that a revocation finds it from now on.
 
-        Raises `SessionLimitError` if the login is rejected.
+        The identity is not stored yet: the next save does that, with all other changes and under `next_id`. Only then
+        does the login count, or evict another session. Raises `SessionLimitError` if the login is rejected.
         """
-        if not self._is_loaded:
-            yield from self.load()
+        yield from self.settle()
         name = user_id(self._format.user(data))
-        if self.options.limit and self.options.limit_policy == "reject":
-            others = len((yield from devices(name, None))) - (self.user == name)
-            if others >= self.options.limit:
-                # The app must learn of a rejection before it acts on the login, and only the daemon can decide.
-                yield from self.login(name, data)
-                return
-        self.next_id, self._next_user = _new_id(), name
+        limit = self._limit_arguments if self.options.limit_policy == "reject" else []
+        # A session that is already indexed only has to prove that it is live.
+        is_indexed = name == self.user and not limit and (
+            yield from self._change_id(_new_id(), *self.visitor.ip_arguments))
+        if not is_indexed:
+            arguments = ["IDLE", _PENDING_LOGIN_SECONDS, *self.visitor.device_arguments, *limit]
+            try:
+                if self.id is None or not (yield from self._change_id(_new_id(), "USER", name, *arguments)):
+                    yield from self._create(_new_id(), {}, name, arguments)
+            except SessionLimitError:
+                yield from self._log_out_former_user(data)
+                raise
+            self.user, self._is_provisional = name, True
+        self.next_id = _new_id()
 
     def login(self, user: object, data: Data) -> Operation[None]:
         """Moves the data to a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
+        yield from self._store_login(user, data, may_create=True)
+
+    def _store_login(self, user: object, data: Data, *, may_create: bool) -> Operation[bool]:
         name, arguments = user_id(user), self._login_arguments(data)
-        new_id = self._take_next_id()
+        # After an error, the login stays pending, so that another save cannot create a revoked session again.
+        new_id = self.next_id or _new_id()
         yield from self.settle()
         try:
             if self.id is None or not (yield from self._regenerate(new_id, data, name, arguments)):
+                if not may_create:
+                    # The session was revoked after `begin_login`.
+                    self.next_id, self._identity, self.is_discarded = None, name, True
+                    return self._detach()
                 yield from self._create(new_id, data, name, arguments)
         except SessionLimitError:
-            if self.user is not None:
-                yield from self.logout()
-                dict.clear(data)
+            yield from self._log_out_former_user(data)
             raise
+        self.next_id = None
         self._has_logged_in = self._is_provisional = True
+        return True
 
-    def _take_next_id(self) -> str:
-        reserved, self.next_id = self.next_id, None
-        return reserved or _new_id()
+    def _log_out_former_user(self, data: Data) -> Operation[None]:
+        if self.user is not None:
+            yield from self.logout()
+            dict.clear(data)
 
     def rotate(self) -> Operation[None]:
         """Changes the id and keeps the stored data, the user and the absolute lifetime."""
@@ -366,10 +407,7 @@ class Lifecycle:
             if error_code(error) not in _UNKNOWN:
                 raise
             return self._detach()
-        was_cookie = self.id == self.cookie
         self._move_to(text(fields(reply)[0]))
-        if was_cookie and self.cookie:
-            yield from superseded.mark(self.cookie)
         return True
 
     def _move_to(self, session_id: str) -> None:
@@ -404,10 +442,13 @@ class Lifecycle:
 
     def destroy(self, session_id: str) -> Operation[bool]:
         """Revokes any session by its id. Returns whether it existed."""
-        if not _ID.fullmatch(session_id):
+        if not (self._is_loaded and session_id == self.id):
+            if self._previous and SESSION_ID.fullmatch(session_id):
+                yield from self._previous.discard(session_id)
+            # The daemon refuses to adopt an id twice, which also covers stores that cannot delete.
+            session_id = yield from self._adopt(session_id)
+        if not SESSION_ID.fullmatch(session_id):
             return False
-        if self._previous and not (self._is_loaded and session_id == self.id):
-            yield from self._previous.discard(session_id)
         return bool(fields((yield from send("SESSION.DESTROY", session_id)))[0])
 
     def release(self) -> Operation[None]:
@@ -418,8 +459,6 @@ class Lifecycle:
 
     @property
     def current_user(self) -> str | None:
-        if self.next_id:
-            return self._next_user
         return None if self._is_clearing else self.user
 
     def settle(self) -> Operation[None]:
@@ -452,10 +491,15 @@ class Lifecycle:
     def _new_session_arguments(self, data: Data) -> list[Any]:
         return [*self._lifetime_arguments(data), *self.visitor.device_arguments]
 
+    def _adoption_arguments(self, data: Data) -> list[Any]:
+        return self._lifetime_arguments(data) if self.is_lookup else self._new_session_arguments(data)
+
+    @property
+    def _limit_arguments(self) -> list[Any]:
+        return ["LIMIT", self.options.limit, self.options.limit_policy.upper()] if self.options.limit else []
+
     def _login_arguments(self, data: Data) -> list[Any]:
-        arguments = ["LOGIN", *self._new_session_arguments(data)]
-        if self.options.limit:
-            arguments += ["LIMIT", self.options.limit, self.options.limit_policy.upper()]
+        arguments = ["LOGIN", *self._new_session_arguments(data), *self._limit_arguments]
         if self.options.bind and self.visitor.ip:
             arguments += ["BIND", self.visitor.ip, self.options.bind.upper()]
         elif self.options.bind:

@@ -2,10 +2,13 @@
 """The backend for `memory://`: the session commands that this package sends, executed within the process."""
 from __future__ import annotations
 
+import contextlib
 import json
+import queue
 import secrets
 import threading
 import time
+import weakref
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -14,11 +17,14 @@ from typing import Any
 from redis import ResponseError
 
 _TOMBSTONE_MILLISECONDS = 60_000
+_MARKER_MILLISECONDS = 30 * 86_400_000
+_EVENTS_MAX = 10_000
 _SESSIONS_PER_USER_MAX = 1000
 _FAILED_USERS_MAX = 50_000
 _DATA_BYTES_MAX = 512 << 10
 # How many values follow an option, if not one.
-_ARITY = {b"LOGIN": 0, b"REASON": 0, b"NOTOUCH": 0, b"FULL": 0, b"NX": 0, b"BIND": 2, b"LIMIT": 2}
+_ARITY = {b"LOGIN": 0, b"REASON": 0, b"NOTOUCH": 0, b"FULL": 0, b"ANYIP": 0, b"IFNOTREVOKED": 0, b"BIND": 2,
+          b"LIMIT": 2}
 
 _Options = dict[str, Any]
 
@@ -60,7 +66,7 @@ class _Session:
 
     def check_binding(self, options: _Options) -> list[int]:
         """Returns the extra reply field for a mismatch that is only reported."""
-        if self.binding is None or self.binding[0] == options.get("IP"):
+        if self.binding is None or "ANYIP" in options or self.binding[0] == options.get("IP"):
             return []
         if self.binding[1] == b"ENFORCE":
             raise ResponseError("BINDMISMATCH the session is bound to another address")
@@ -73,10 +79,11 @@ class MemoryBackend:
     def __init__(self) -> None:
         self._changed = threading.Condition()
         self._sessions: dict[bytes, _Session] = {}
-        # When each replaced id may be forgotten.
+        # When each id was replaced.
         self._regenerated: dict[bytes, int] = {}
-        # When each plain key expires. The driver never reads their values.
-        self._markers: dict[bytes, int] = {}
+        # When the record of each logout everywhere and of each adopted id expires.
+        self._markers: dict[tuple[str, bytes], int] = {}
+        self._subscribers: weakref.WeakSet[queue.Queue[bytes]] = weakref.WeakSet()
         self._failures: Counter[bytes] = Counter()
         self._day = self._next_sweep = 0
 
@@ -100,17 +107,34 @@ class MemoryBackend:
             self._regenerated.clear()
             self._markers.clear()
             self._failures.clear()
+            self._publish({"type": "all"})
             self._changed.notify_all()
 
-    def _on_set(self, key: bytes, _: bytes, *arguments: bytes) -> None:
-        if self._on_pttl(key) < 0:
-            self._markers[key] = _now() + int(_parse(arguments)["PX"])
+    def subscribe(self) -> queue.Queue[bytes]:
+        """Returns a queue that receives revocation events for as long as it exists."""
+        messages: queue.Queue[bytes] = queue.Queue()
+        with self._changed:
+            self._subscribers.add(messages)
+        return messages
 
-    def _on_pttl(self, key: bytes) -> int:
-        return max(-2, self._markers.get(key, 0) - _now())
+    def _publish(self, event: dict[str, str | None]) -> None:
+        for messages in self._subscribers:
+            if messages.qsize() >= _EVENTS_MAX:
+                with contextlib.suppress(queue.Empty):
+                    while True:
+                        messages.get_nowait()
+                # The subscriber reports an empty message as a gap.
+                messages.put(b"")
+            messages.put(json.dumps(event).encode())
 
     def _on_session_create(self, data: bytes, *arguments: bytes) -> list[Any]:
         options, session = _parse(arguments), _Session(_checked(data))
+        if "IFNOTREVOKED" in options:
+            if ("logout", options.get("USER")) in self._markers:
+                raise ResponseError("NOSESSION logout: the user was logged out everywhere")
+            if ("adopted", options["ID"]) in self._markers or self._find(options["ID"]):
+                raise ResponseError("IDTAKEN the id is or was in use")
+            self._markers["adopted", options["ID"]] = _now() + _MARKER_MILLISECONDS
         evicted = self._make_room(session, options)
         session.touch(options)
         session_id = options.get("ID") or secrets.token_hex(32).encode()
@@ -159,18 +183,22 @@ class MemoryBackend:
         session.touch(options)
         new_id = options.get("ID") or secrets.token_hex(32).encode()
         self._sessions[new_id] = self._sessions.pop(session_id)
-        self._regenerated[session_id] = _now() + _TOMBSTONE_MILLISECONDS
+        self._regenerated[session_id] = _now()
+        self._publish({"type": "session", "handle": session.handle.decode(), "reason": "regenerated"})
         return [new_id, 1, b"confirmed", session.handle, evicted]
 
     def _on_session_destroy(self, session_id: bytes) -> list[Any]:
-        return self._revoke([session_id] if self._find(session_id) else [])
+        return self._revoke([session_id] if self._find(session_id) else [], "destroyed")
 
     def _on_session_kill(self, user: bytes, handle: bytes) -> list[Any]:
-        return self._revoke([key for key, session in self._of_user(user) if session.handle == handle])
+        return self._revoke([key for key, session in self._of_user(user) if session.handle == handle], "killed")
 
     def _on_session_logoutall(self, user: bytes, *arguments: bytes) -> list[Any]:
         kept = _parse(arguments).get("EXCEPT")
-        return self._revoke([key for key, _ in self._of_user(user) if key != kept])
+        self._markers["logout", user] = _now() + _MARKER_MILLISECONDS
+        spared = next((session.handle.decode() for key, session in self._of_user(user) if key == kept), None)
+        self._publish({"type": "user", "user": user.decode(errors="replace"), "except": spared})
+        return self._revoke([key for key, _ in self._of_user(user) if key != kept], "logout")
 
     def _on_session_list(self, user: bytes, *_: bytes) -> list[Any]:
         sessions = [session for _key, session in self._of_user(user)]
@@ -215,15 +243,17 @@ class MemoryBackend:
     def _require(self, session_id: bytes) -> _Session:
         if session := self._find(session_id):
             return session
-        reason = "regenerated" if session_id in self._regenerated else "unknown"
-        raise ResponseError(f"NOSESSION {reason}: the session does not exist")
+        if (replaced := self._regenerated.get(session_id)) is not None:
+            raise ResponseError(f"NOSESSION regenerated: the id was replaced ({abs(_now() - replaced)} ms ago)")
+        raise ResponseError("NOSESSION unknown: the session does not exist")
 
     def _of_user(self, user: bytes) -> list[tuple[bytes, _Session]]:
         return [(key, session) for key, session in self._sessions.items() if session.user == user and session.ttl > 0]
 
-    def _revoke(self, session_ids: list[bytes]) -> list[Any]:
+    def _revoke(self, session_ids: list[bytes], reason: str) -> list[Any]:
         for session_id in session_ids:
-            del self._sessions[session_id]
+            handle = self._sessions.pop(session_id).handle
+            self._publish({"type": "session", "handle": handle.decode(), "reason": reason})
         return [len(session_ids), b"confirmed"]
 
     def _make_room(self, session: _Session, options: _Options) -> list[bytes]:
@@ -236,14 +266,15 @@ class MemoryBackend:
         excess = others[:max(0, len(others) + 1 - int(limit))]
         if excess and policy == b"REJECT":
             raise ResponseError("SESSIONLIMIT the user has reached the session limit")
-        self._revoke([key for key, _ in excess])
+        self._revoke([key for key, _ in excess], "evicted")
         return [evicted.handle for _, evicted in excess]
 
     def _sweep(self) -> None:
         if (now := _now()) >= self._next_sweep:
             self._next_sweep = now + _TOMBSTONE_MILLISECONDS
             self._sessions = {key: session for key, session in self._sessions.items() if session.ttl > 0}
-            self._regenerated = {key: end for key, end in self._regenerated.items() if end > now}
+            self._regenerated = {
+                key: at for key, at in self._regenerated.items() if now - at < _TOMBSTONE_MILLISECONDS}
             self._markers = {key: end for key, end in self._markers.items() if end > now}
 
 

@@ -5,13 +5,15 @@ An operation is a generator. It yields each command, and the client sends it the
 """
 from __future__ import annotations
 
-from collections.abc import Generator
+import re
+from collections.abc import Awaitable, Generator, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 import redis
 
-from .errors import error_code
+from .errors import error_code, is_unknown_option
 
+SESSION_ID = re.compile(r"[!-~]{16,256}")
 _NOT_HOLDFAST = "the server has no session commands; connect to holdfastd instead of Redis"
 
 
@@ -19,6 +21,8 @@ class Command(NamedTuple):
     arguments: tuple[Any, ...]
     # Only commands for the previous store's keys depend on the connection's database.
     database: int = 0
+    # The result of an asynchronous hook, which the client awaits instead of sending a command.
+    awaited: Awaitable[Any] | None = None
 
 
 T = TypeVar("T")
@@ -36,6 +40,16 @@ def send(*arguments: Any, database: int = 0, ignore: tuple[str, ...] = ()) -> Op
             # Redis quotes the command's arguments, which include the session id.
             raise redis.ResponseError(_NOT_HOLDFAST) from None
         raise
+
+
+def get_from_any_address(session_id: str, *options: Any, otherwise: Sequence[str] = ()) -> Operation[Any]:
+    """Reads a session without checking its binding. An older daemon gets the options `otherwise` instead of ANYIP."""
+    try:
+        return (yield from send("SESSION.GET", session_id, "ANYIP", *options))
+    except redis.ResponseError as error:
+        if not is_unknown_option(error):
+            raise
+    return (yield from send("SESSION.GET", session_id, *otherwise, *options))
 
 
 def fields(reply: Any) -> list[Any]:

@@ -6,11 +6,15 @@ import math
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import date, datetime, time, timedelta, timezone
 from typing import Any
 
 from .errors import ConfigurationError
 
 DEFAULT_SOCKET = "/run/holdfast/holdfast.sock"
+# How long the daemon remembers logouts and adopted ids.
+_FALLBACK_PERIOD = timedelta(days=30)
+_EARLIEST_TIME_ZONE = timezone(timedelta(hours=14))
 
 # The name of each option in Django's settings and Flask's config.
 SETTING_NAMES = {
@@ -25,6 +29,8 @@ SETTING_NAMES = {
     "bind": "HOLDFAST_SESSION_BIND",
     "remember_cookies": "HOLDFAST_REMEMBER_COOKIES",
     "invalidate_remember_tokens": "HOLDFAST_INVALIDATE_REMEMBER_TOKENS",
+    "fallback": "HOLDFAST_FALLBACK",
+    "fallback_since": "HOLDFAST_FALLBACK_SINCE",
 }
 
 
@@ -43,6 +49,8 @@ class Options:
     bind: str | None = None
     remember_cookies: Sequence[str] = ()
     invalidate_remember_tokens: Callable[[Any], object] | None = None
+    fallback: Callable[[str], Any] | None = None
+    fallback_since: date | str | None = None
 
     def __post_init__(self) -> None:
         _require("url", isinstance(self.url, (str, os.PathLike)) and self.url != "", "a socket path or a URL")
@@ -59,6 +67,12 @@ class Options:
         _require("remember_cookies", is_list, "a list of cookie names")
         hook = self.invalidate_remember_tokens
         _require("invalidate_remember_tokens", hook is None or callable(hook), "a function")
+        _require("fallback", self.fallback is None or callable(self.fallback), "a function")
+        if self.fallback is not None:
+            # With a later date, the fallback would outlast the daemon's record of logouts.
+            since = _moment(self.fallback_since)
+            _require("fallback_since", since is not None and since <= datetime.now(timezone.utc),
+                     'the date of the switch to Holdfast, as "YYYY-MM-DD", and not in the future')
 
     @classmethod
     def from_settings(cls, setting: Callable[[str], Any], overrides: Mapping[str, Any]) -> Options:
@@ -72,6 +86,24 @@ class Options:
     @property
     def absolute_seconds(self) -> int:
         return max(1, int(self.days * 86_400))
+
+    @property
+    def active_fallback(self) -> Callable[[str], Any] | None:
+        """The fallback hook, until its period ends."""
+        since = _moment(self.fallback_since) if self.fallback else None
+        return self.fallback if since and datetime.now(timezone.utc) - since < _FALLBACK_PERIOD else None
+
+
+def _moment(value: object) -> datetime | None:
+    """A date counts from its earliest start in any time zone, which cannot be after the switch."""
+    if isinstance(value, str):
+        try:
+            value = date.fromisoformat(value)
+        except ValueError:
+            return None
+    if isinstance(value, datetime):
+        return value.astimezone(timezone.utc)
+    return datetime.combine(value, time(), _EARLIEST_TIME_ZONE) if isinstance(value, date) else None
 
 
 def _is_positive(value: object) -> bool:

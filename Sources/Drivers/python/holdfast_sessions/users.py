@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
-from typing import Any, Optional, TypedDict
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, Literal, Optional, TypedDict
 
 from .errors import logger
 from .operation import Operation, fields, send, text
@@ -32,6 +34,25 @@ class Device(TypedDict):
     current: bool
 
 
+@dataclass(frozen=True)
+class Revocation:
+    """The result of a revocation. It is true if a session ended."""
+
+    #: How many sessions ended.
+    count: int = 0
+    #: "pending" if the revocation is not yet safe from a failover. The daemon then retries it.
+    state: Literal["confirmed", "pending"] = "confirmed"
+
+    def __bool__(self) -> bool:
+        return self.count > 0
+
+
+def combine(revocations: Iterable[Revocation]) -> Revocation:
+    parts = list(revocations)
+    is_pending = any(part.state == "pending" for part in parts)
+    return Revocation(sum(part.count for part in parts), "pending" if is_pending else "confirmed")
+
+
 def user_id(user: object) -> str:
     """Rejects values that name no single user. To the daemon, `*` means all users."""
     if user is None or str(user) in ("", "*"):
@@ -55,16 +76,21 @@ def devices(user: object, current_handle: str | None) -> Operation[list[Device]]
             return found
 
 
-def revoke(user: object, handle: str) -> Operation[bool]:
+def revoke(user: object, handle: str) -> Operation[Revocation]:
     # Handles come from forms, so a malformed one is not an error.
     if len(handle) != 24 or handle.strip("0123456789abcdef"):
-        return False
-    return bool(fields((yield from send("SESSION.KILL", user_id(user), handle)))[0] == 1)
+        return Revocation()
+    return _revocation((yield from send("SESSION.KILL", user_id(user), handle)))
 
 
-def revoke_all(user: object, except_id: str | None) -> Operation[int]:
+def revoke_all(user: object, except_id: str | None) -> Operation[Revocation]:
     exception = ["EXCEPT", except_id] if except_id else []
-    return int(fields((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))[0])
+    return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))
+
+
+def _revocation(reply: Any) -> Revocation:
+    count, state = fields(reply)[:2]
+    return Revocation(int(count), text(state))
 
 
 def invalidate_remember_tokens(options: Options, user: object) -> object:

@@ -7,6 +7,7 @@ import socket
 import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import redis
@@ -49,6 +50,12 @@ def is_locked(session_id):
 
 def fail(error):
     raise error
+
+
+def in_thread(function):
+    """Runs a function outside the current request's context."""
+    with ThreadPoolExecutor(1) as pool:
+        return pool.submit(function).result()
 
 
 def use_missing_cache():

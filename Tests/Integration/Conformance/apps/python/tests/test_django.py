@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Behavior that is specific to Django."""
 import asyncio
+import contextlib
 import pickle
 import unittest
 from datetime import timedelta
@@ -15,6 +16,7 @@ from django.conf import settings
 from django.contrib import auth
 from django.contrib.sessions.backends.base import UpdateError
 from django.core import checks
+from django.db import transaction
 from django.http import HttpResponse, StreamingHttpResponse
 from django.test import AsyncClient, RequestFactory, override_settings
 from django_site import Browser, new_user
@@ -96,6 +98,63 @@ class LoginTests(unittest.TestCase):
                 self.assertEqual((browser.visit(log_in).status_code, counts), (status, [0, 1]))
                 self.assertEqual((holdfast_django.devices(user), browser.text(lambda request: request.user.pk)),
                                  ([], "None"))
+
+    def test_another_requests_logout_everywhere_revokes_a_login_in_flight(self):
+        for middleware in (settings.MIDDLEWARE, STOCK_MIDDLEWARE):
+            for is_repeated in (False, True):
+                with self.subTest(middleware[0], is_repeated=is_repeated), override_settings(MIDDLEWARE=middleware):
+                    user = new_user()
+                    browser = logged_in(user) if is_repeated else Browser()
+
+                    def log_in(request, user=user):
+                        auth.login(request, user)
+                        support.in_thread(lambda: holdfast_django.log_out_everywhere(user))
+                        with contextlib.suppress(UpdateError):
+                            request.session.save()
+                    self.assertLess(browser.visit(log_in).status_code, 500)
+                    self.assertEqual((holdfast_django.devices(user), browser.text(lambda request: request.user.pk)),
+                                     ([], "None"))
+
+    def test_a_login_after_a_logout_everywhere_succeeds(self):
+        browser = logged_in(user := new_user())
+        browser.text(lambda request: (
+            request.user.pk, holdfast_django.logout_everywhere(user), auth.login(request, user)))
+        self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
+
+    def test_a_password_change_updates_the_device_list(self):
+        def change(request):
+            request.user.set_password("new")
+            request.user.save()
+            auth.update_session_auth_hash(request, request.user)
+        for middleware in (settings.MIDDLEWARE, STOCK_MIDDLEWARE):
+            for view in (change, transaction.atomic(change)):
+                with self.subTest(middleware[0]), override_settings(
+                        MIDDLEWARE=middleware, HOLDFAST_INVALIDATE_REMEMBER_TOKENS=lambda user: user.save()):
+                    browser = logged_in(user := new_user())
+                    logged_in(user)
+                    browser.text(view)
+                    self.assertEqual(len(holdfast_django.devices(user)), 1)
+                    self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
+
+    def test_only_a_committed_password_change_revokes(self):
+        logged_in(user := new_user())
+        user.save()
+        with self.assertRaises(ZeroDivisionError), transaction.atomic():
+            user.set_password("rolled back")
+            user.save()
+            raise ZeroDivisionError
+        self.assertEqual(len(holdfast_django.devices(user)), 1)
+        user.set_password("reset")
+        user.save()
+        self.assertEqual(holdfast_django.devices(user), [])
+
+    def test_the_contracts_names(self):
+        browser = logged_in(user := new_user())
+        logged_in(user)
+        self.assertEqual(browser.text(holdfast_django.logout_others), "Revocation(count=1, state='confirmed')")
+        handle = holdfast_django.devices(user)[0]["handle"]
+        self.assertEqual([bool(asyncio.run(holdfast_django.arevoke(user, handle))) for _ in range(2)], [True, False])
+        self.assertEqual(holdfast_django.count_failed_login(user), 1)
 
     def test_a_rejected_login_in_a_middleware_gives_409(self):
         logged_in(user := new_user())
@@ -254,19 +313,46 @@ class OtherComponentTests(unittest.TestCase):
         self.assertEqual([b"NOTOUCH" in request for request in relay.requests if b"SESSION.GET" in request],
                          [False, True, True])
 
-    def test_a_read_extends_the_session_with_djangos_own_middleware(self):
-        relay = support.Relay(self)
+    def test_with_djangos_own_middleware_only_the_visitors_session_is_extended(self):
+        relay, own, other = support.Relay(self), support.create('{"a":1}'), support.create('{"a":2}')
+
+        def look(request):
+            return request.session["a"], SessionStore(other)["a"]
         with override_settings(HOLDFAST_URL=relay.path, MIDDLEWARE=STOCK_MIDDLEWARE):
-            Browser(support.create('{"a":1}')).text(lambda request: request.session["a"])
-        self.assertEqual([b"SLIDE" in request for request in relay.requests if b"SESSION.GET" in request], [True])
+            Browser(own).text(look)
+            django_site.actions.append(look)
+            client = AsyncClient()
+            client.cookies["sessionid"] = own
+            asyncio.run(client.get("/"))
+            SessionStore(own).load()
+        self.assertEqual([b"SLIDE" in request for request in relay.requests if b"SESSION.GET" in request],
+                         [True, False, True, False, False])
 
     @override_settings(HOLDFAST_SESSION_BIND="enforce")
-    def test_a_second_store_uses_the_requests_address(self):
-        user = new_user()
-        key = logged_in(user).session_id
-        self.assertEqual(Browser().text(lambda _: SessionStore(key).get(auth.SESSION_KEY)), str(user.pk))
-        with self.assertLogs("holdfast_sessions", "WARNING") as log:
-            self.assertEqual(SessionStore(key).load(), {})
+    def test_only_lookups_skip_the_binding(self):
+        key = logged_in(user := new_user()).session_id
+
+        def look(_):
+            return SessionStore(key).get(auth.SESSION_KEY)
+
+        def replace(request):
+            request.session = SessionStore(key)
+            return request.session.get(auth.SESSION_KEY)
+
+        def from_elsewhere(action, cookie=None, **headers):
+            browser = Browser(cookie)
+            browser.defaults.update(REMOTE_ADDR="127.0.0.2", **headers)
+            return browser.text(action)
+        self.assertEqual([Browser(key).text(look), from_elsewhere(look)], [str(user.pk)] * 2)
+        self.assertEqual([from_elsewhere(look, key), from_elsewhere(look, HTTP_X_SESSION_TOKEN=key),
+                          from_elsewhere(replace)], ["None"] * 3)
+        with mock.patch.dict("sys.modules", {"channels.sessions": None}):
+            with mock.patch("holdfast_sessions.django_caller.has_asgi_middleware", True):
+                self.assertEqual(look(None), str(user.pk))
+            # Without the driver's middleware, a socket's read cannot be told from that of a job.
+            with mock.patch("holdfast_sessions.django_caller.has_asgi_middleware", False):
+                with self.assertLogs("holdfast_sessions", "WARNING") as log:
+                    self.assertIsNone(look(None))
         self.assertIn("no client IP address", log.output[0])
 
 

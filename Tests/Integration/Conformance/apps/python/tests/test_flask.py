@@ -12,7 +12,7 @@ from flask import session
 from flask_site import Site
 
 from holdfast_flask import Holdfast
-from holdfast_sessions import ConfigurationError, clear_memory
+from holdfast_sessions import ConfigurationError, Revocation, clear_memory
 
 
 class SessionTests(unittest.TestCase):
@@ -186,24 +186,15 @@ class SupersededIdTests(unittest.TestCase):
                 self.assertEqual(site.text(lambda site=site: (site.holdfast.user, dict(session))),
                                  "(None, {'state': 2})")
 
-    def test_after_another_clients_login_it_starts_with_the_first_request(self):
-        site = Site()
-        site.cookies["session"] = session_id = support.create("{}")
-        support.call("SESSION.REGENERATE", session_id, "GRACE", 0)
-        with mock.patch("holdfast_sessions.superseded.PROTECTION_MILLISECONDS", 0):
-            self.assertEqual(["Set-Cookie" in site.visit(lambda: session.update(a=1)).headers for _ in range(2)],
-                             [False, True])
-
-    def test_a_refused_marker_keeps_the_login_and_the_protection(self):
-        relay, user = support.Relay(self), support.unique()
-        relay.reject, relay.error = "SET", "OOM command not allowed"
-        site = Site(HOLDFAST_URL=relay.path)
-        site.text(lambda: session.update(a=1))
-        before = dict(site.cookies)
-        site.text(lambda: site.holdfast.login(user))
-        self.assertEqual(site.text(lambda: site.holdfast.user), user)
-        site.cookies = before
-        self.assertNotIn("Set-Cookie", site.visit(lambda: session.update(a=2)).headers)
+    def test_the_daemons_age_decides(self):
+        relay = support.Relay(self)
+        relay.reject = "SESSION.GET"
+        for age, starts_over in ((" (9999 ms ago)", False), (" (10000 ms ago)", True), ("", False)):
+            with self.subTest(age):
+                relay.error = f"NOSESSION regenerated: the session has a new id{age}"
+                site = Site(HOLDFAST_URL=relay.path)
+                site.cookies["session"] = support.unique()
+                self.assertEqual("Set-Cookie" in site.visit(lambda: session.update(a=1)).headers, starts_over)
 
 
 class User(flask_login.UserMixin):
@@ -255,6 +246,35 @@ class FlaskLoginTests(unittest.TestCase):
             flask_login.login_user(self.user), site.holdfast.log_out_everywhere(support.unique()),
             site.holdfast.log_out_everywhere(self.user), session.update(a=1))), "(True, 0, 1, None)")
         self.assertEqual((site.holdfast.devices(self.user), self.is_logged_in(site)), ([], False))
+
+    def test_another_requests_logout_everywhere_revokes_a_login_in_flight(self):
+        for url in support.BACKENDS:
+            for before in (lambda: None, lambda: session.update(a=1), lambda: flask_login.login_user(self.user)):
+                with self.subTest(url):
+                    site = Site(HOLDFAST_URL=url)
+                    flask_login.LoginManager(site.app).user_loader(lambda _: self.user)
+                    site.text(before)
+                    site.text(lambda url=url: (flask_login.login_user(self.user, remember=True), support.in_thread(
+                        lambda: Site(HOLDFAST_URL=url).holdfast.log_out_everywhere(self.user.id))))
+                    self.assertEqual((site.holdfast.devices(self.user), self.is_logged_in(site)), ([], False))
+
+    def test_a_login_that_is_never_saved_leaves_no_device(self):
+        site = self.site(PROPAGATE_EXCEPTIONS=True)
+        self.assertRaises(ZeroDivisionError, site.visit, lambda: (flask_login.login_user(self.user), 1 / 0))
+        self.assertEqual(site.holdfast.devices(self.user.name), [])
+        site.text(lambda: (flask_login.login_user(self.user), session.pop("_user_id")))
+        self.assertEqual(site.holdfast.devices(self.user.name), [])
+
+    def test_the_contracts_names(self):
+        site, other = self.remembered(), self.remembered()
+        self.assertEqual(site.text(site.holdfast.logout_others), str(Revocation(1, "confirmed")))
+        self.assertEqual((self.is_logged_in(site), self.is_logged_in(other)), (True, False))
+        self.assertEqual(other.text(other.holdfast.logout_others), str(Revocation(0, "confirmed")))
+        handle = site.holdfast.devices(self.user)[0]["handle"]
+        self.assertEqual([site.holdfast.revoke(self.user, handle).count for _ in range(2)], [1, 0])
+        self.assertEqual(site.holdfast.count_failed_login(self.user), 1)
+        with mock.patch.object(site.holdfast.redis, "execute_command", return_value=[2, b"pending"]):
+            self.assertEqual(site.holdfast.logout_everywhere(self.user), Revocation(2, "pending"))
 
     def test_an_object_without_an_id_is_refused(self):
         self.assertRaises(TypeError, self.site().holdfast.log_out_everywhere, object())

@@ -67,6 +67,21 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
             self.assertEqual([(message["code"], message.get("reason")) for message in browser.messages], [expected])
             self.assertFalse(support.is_locked(browser.cookies["session"]))
 
+    async def test_a_revocation_calls_back_on_the_event_loop(self):
+        for url in support.BACKENDS:
+            browser, user, ended = self.start(url), support.unique(), asyncio.Event()
+            other = Browser(self.app)
+
+            async def close(ended=ended):
+                ended.set()
+            for each in (browser, other):
+                await self.visit(each, lambda request, user=user: self.holdfast.login(request, user))
+            await self.visit(other, lambda request, close=close: self.holdfast.watch(request, close))
+            self.assertEqual(await self.visit(browser, self.holdfast.logout_others),
+                             "Revocation(count=1, state='confirmed')")
+            await asyncio.wait_for(ended.wait(), support.WAIT_SECONDS)
+            self.assertEqual(await self.visit(browser, self.holdfast.user), user)
+
     async def test_an_error_response_carries_the_new_id(self):
         relay, user = support.Relay(self), support.unique()
         relay.reject = "SESSION.SET"

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The request or connection that Django is serving. Libraries create their own session stores without passing it."""
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import sys
+import threading
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from django.core import signals
+from django.http import HttpRequest
+
+from . import django_checks
+from .visitor import Visitor
+
+
+@dataclass
+class Caller:
+    # The headers, cookies and query string.
+    inputs: Iterable[object] = field(repr=False)
+    # A function, because later middleware may replace the proxy's address with the client's.
+    visitor: Callable[[], Visitor] = Visitor
+    request: HttpRequest | None = None
+    # The first store that was not a lookup.
+    first_store: object = None
+
+    @classmethod
+    def from_scope(cls, scope: Mapping[str, Any], visitor: Callable[[], Visitor] = Visitor) -> Caller:
+        values = [scope.get("query_string", b""), *(value for _, value in scope.get("headers", ()))]
+        return cls([value.decode("latin-1") if isinstance(value, bytes) else value for value in values], visitor)
+
+    @property
+    def session(self) -> object:
+        return getattr(self.request, "session", self.first_store)
+
+    def has_sent(self, session_key: str) -> bool:
+        """Besides the cookie, libraries accept keys from headers, such as django-allauth's X-Session-Token."""
+        return any(isinstance(value, str) and session_key in value for value in list(self.inputs))
+
+
+#: Whether this process has created `holdfast_django.ASGIMiddleware`.
+has_asgi_middleware = False
+_served: contextvars.ContextVar[Caller | None] = contextvars.ContextVar("holdfast_caller", default=None)
+# For requests that do not pass through the driver's middleware. Under ASGI, a signal's receiver shares either its
+# context or its thread with Django's own middleware, depending on Django's version.
+_signaled: contextvars.ContextVar[Caller | None] = contextvars.ContextVar("holdfast_request", default=None)
+_thread = threading.local()
+
+
+def current() -> Caller | None:
+    return _served.get() or _signaled.get() or getattr(_thread, "caller", None)
+
+
+@contextlib.contextmanager
+def serving(caller: Caller) -> Iterator[None]:
+    token = _served.set(caller)
+    try:
+        yield
+    finally:
+        _served.reset(token)
+
+
+def knows_all_visitors() -> bool:
+    """Returns whether every visitor passes through the driver, so that no lookup can be a visitor's own read."""
+    is_socket_possible = _served.get() is None and "channels.sessions" in sys.modules and not has_asgi_middleware
+    return django_checks.has_middleware() and not is_socket_possible
+
+
+def _on_request_started(environ: Mapping[str, Any] | None = None, scope: Any = None, **_: Any) -> None:
+    _thread.caller = Caller(environ.values()) if environ is not None else Caller.from_scope(scope or {})
+    _signaled.set(_thread.caller)
+
+
+def _on_request_finished(**_: Any) -> None:
+    _thread.caller = None
+    _signaled.set(None)
+
+
+signals.request_started.connect(_on_request_started)
+signals.request_finished.connect(_on_request_finished)

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Adopts sessions from a store outside Redis, which the app's fallback hook reads."""
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+import redis
+
+from .data import Data, DataFormat
+from .errors import error_code, is_unknown_option, logger
+from .operation import SESSION_ID, Command, Operation, send
+from .users import user_id
+
+_OLD_DAEMON = "the fallback setting needs SESSION.CREATE IFNOTREVOKED; upgrade holdfastd"
+
+
+@dataclass(frozen=True)
+class FallbackSession:
+    """A session that a fallback hook has found and verified."""
+
+    data: Data = field(repr=False)
+    #: The id of the user who is logged in. The default is the user whom the data identifies.
+    user: object = None
+    #: The session's id, if that is not the cookie itself: 16 to 256 printable ASCII characters that cannot be guessed.
+    id: str | None = field(default=None, repr=False)
+    #: Deletes the record in the previous store.
+    delete: Callable[[], object] | None = None
+
+
+def adopt(
+    hook: Callable[[str], Any], cookie: str, data_format: DataFormat, options: Callable[[Data], list[Any]]
+) -> Operation[str]:
+    """Returns the id to read next. Even if the hook finds nothing, a concurrent request may have adopted the cookie."""
+    found: FallbackSession | None = yield from _call(hook, cookie)
+    if found is None:
+        return cookie
+    session_id = found.id or cookie
+    if not SESSION_ID.fullmatch(session_id):
+        raise ValueError("The fallback hook must return an id of 16 to 256 printable ASCII characters.")
+    user = data_format.user(found.data) if found.user is None else user_id(found.user)
+    try:
+        yield from send(
+            "SESSION.CREATE", data_format.dumps(found.data), "ID", session_id, *(["USER", user] if user else []),
+            "IFNOTREVOKED", *options(found.data), ignore=("IDTAKEN", "NOSESSION"))
+    except redis.ResponseError as error:
+        if is_unknown_option(error):
+            raise redis.ResponseError(_OLD_DAEMON) from error
+        if error_code(error) != "TOOBIG":
+            raise
+        logger.error("Cannot adopt a session of the fallback store; leaving its record unchanged: %s", error)
+        return session_id
+    if found.delete:
+        yield from _call(found.delete)
+    return session_id
+
+
+def _call(function: Callable[..., Any], *arguments: Any) -> Operation[Any]:
+    try:
+        result = function(*arguments)
+        return (yield Command((), awaited=result)) if inspect.isawaitable(result) else result
+    except redis.RedisError as error:
+        # The client would report this as an outage of Holdfast.
+        raise RuntimeError("The fallback hook's Redis client failed.") from error

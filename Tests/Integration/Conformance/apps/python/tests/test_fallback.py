@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Adopting sessions from stores outside Redis."""
+import asyncio
+import unittest
+from datetime import date, datetime, timedelta, timezone
+from importlib import import_module
+from unittest import mock
+
+import flask_site
+import support
+from asgi_browser import Browser as AsgiBrowser
+from django.contrib import auth
+from django.test import override_settings
+from django_site import Browser, new_user
+from flask import session
+from flask.sessions import SecureCookieSessionInterface
+from starlette.responses import PlainTextResponse
+
+import holdfast_django
+import holdfast_starlette
+from holdfast_flask import cookie_sessions
+from holdfast_sessions import ConfigurationError, FallbackSession
+from holdfast_sessions.options import Options
+
+YESTERDAY = date.today() - timedelta(days=1)
+
+
+def falling_back(hook="holdfast_django.database_sessions", **others):
+    return override_settings(HOLDFAST_FALLBACK=hook, HOLDFAST_FALLBACK_SINCE=YESTERDAY, **others)
+
+
+def stock_store(engine="db", key=None):
+    return import_module(f"django.contrib.sessions.backends.{engine}").SessionStore(key)
+
+
+def stock_login(user, engine="db"):
+    with override_settings(SESSION_ENGINE=f"django.contrib.sessions.backends.{engine}"):
+        browser = Browser()
+        browser.force_login(user)
+        return browser.session_id
+
+
+def user_of(session_id):
+    return Browser(session_id).text(lambda request: request.user.pk)
+
+
+class SettingTests(unittest.TestCase):
+    def test_the_date_is_required_and_ends_the_fallback(self):
+        now = datetime.now(timezone.utc)
+        for since in (None, "soon", 7, now + timedelta(hours=1), date.today() + timedelta(days=3)):
+            with self.subTest(since), self.assertRaisesRegex(ConfigurationError, "HOLDFAST_FALLBACK_SINCE"):
+                Options(fallback=print, fallback_since=since)
+        dates = (YESTERDAY.isoformat(), now - timedelta(days=29, hours=23), now - timedelta(days=30), "2020-01-01")
+        self.assertEqual([Options(fallback=print, fallback_since=since).active_fallback for since in dates],
+                         [print, print, None, None])
+
+
+class DjangoTests(unittest.TestCase):
+    def test_both_engines(self):
+        for url in support.BACKENDS:
+            for engine, hook in (("db", "database_sessions"), ("cached_db", "cached_database_sessions")):
+                with self.subTest(url=url, engine=engine), falling_back(f"holdfast_django.{hook}", HOLDFAST_URL=url):
+                    key = stock_login(user := new_user(), engine)
+                    self.assertEqual([user_of(key), user_of(key)], [str(user.pk)] * 2)
+                    self.assertEqual((len(holdfast_django.devices(user)), stock_store(engine, key).load()), (1, {}))
+
+    def test_a_concurrent_request_can_delete_the_row_first(self):
+        key, calls = stock_login(user := new_user()), []
+
+        def hook(cookie):
+            calls.append(cookie)
+            if len(calls) == 1:
+                holdfast_django.SessionStore(cookie).load()
+            return holdfast_django.database_sessions(cookie)
+        with falling_back(hook):
+            self.assertEqual((user_of(key), len(calls)), (str(user.pk), 2))
+
+    def test_logouts_hold_even_if_the_row_stays(self):
+        def hook(cookie):
+            return (found := holdfast_django.database_sessions(cookie)) and FallbackSession(found.data)
+        logouts = [lambda user, key: Browser(key).text(auth.logout),
+                   lambda user, key: Browser(key).text(lambda request: request.session.flush()),
+                   lambda user, key: holdfast_django.SessionStore().delete(key),
+                   lambda user, key: holdfast_django.logout_everywhere(user),
+                   lambda user, key: (user_of(key), holdfast_django.revoke(
+                       user, holdfast_django.devices(user)[0]["handle"]))]
+        for url in support.BACKENDS:
+            for number, log_out in enumerate(logouts):
+                with self.subTest(url=url, number=number), falling_back(hook, HOLDFAST_URL=url):
+                    key = stock_login(user := new_user())
+                    log_out(user, key)
+                    self.assertEqual((user_of(key), holdfast_django.devices(user)), ("None", []))
+
+    @falling_back()
+    def test_a_refused_row_is_deleted_and_an_expired_one_is_ignored(self):
+        refused, expired = stock_login(user := new_user()), stock_login(new_user())
+        holdfast_django.logout_everywhere(user)
+        stock_store().model.objects.filter(pk=expired).update(expire_date=datetime.now(timezone.utc))
+        self.assertEqual((user_of(refused), user_of(expired), stock_store().exists(refused)), ("None", "None", False))
+
+    def test_an_error_in_the_hook_fails_the_request(self):
+        for hook in (lambda _: 1 / 0, lambda _: support.use_missing_cache()):
+            with falling_back(hook):
+                response = Browser(support.unique()).visit(lambda request: request.user.pk)
+                self.assertEqual((response.status_code, list(response.cookies)), (500, []))
+
+    def test_an_older_daemon_is_reported(self):
+        relay, key = support.Relay(self), stock_login(new_user())
+        relay.reject, relay.error = "SESSION.CREATE", "ERR SESSION.CREATE: argument 6 is not a valid option"
+        with falling_back(HOLDFAST_URL=relay.path):
+            self.assertIn("upgrade holdfastd", str(Browser(key).visit(lambda request: request.user.pk).exc_info[1]))
+        self.assertTrue(stock_store().exists(key))
+
+
+class FlaskTests(unittest.TestCase):
+    def site(self, cookie=None, **data):
+        site = flask_site.Site(HOLDFAST_FALLBACK=cookie_sessions, HOLDFAST_FALLBACK_SINCE=YESTERDAY)
+        with site.app.test_request_context():
+            signer = SecureCookieSessionInterface().get_signing_serializer(site.app)
+            site.cookies["session"] = cookie or signer.dumps(data)
+        return site
+
+    def test_requests_with_one_cookie_arrive_at_one_session(self):
+        user, text = support.unique(), "".join(support.unique() for _ in range(20))
+        first = self.site(_user_id=user, pair=(1, 2), text=text)
+        second = self.site(first.cookies["session"])
+        first.text(lambda: session.update(a=1))
+        self.assertEqual(second.text(lambda: (session["a"], session["pair"], session["text"])), str((1, (1, 2), text)))
+        self.assertEqual((first.cookies, len(first.cookies["session"])), (second.cookies, 40))
+        self.assertEqual(len(first.holdfast.devices(user)), 1)
+
+    def test_a_logout_holds_for_every_spelling_of_the_cookie(self):
+        site = self.site(_user_id=support.unique())
+        cookie = site.cookies["session"]
+        site.text(site.holdfast.logout)
+        self.assertEqual([self.site(each).text(lambda: dict(session)) for each in (cookie, cookie + "=")], ["{}"] * 2)
+
+    def test_equal_anonymous_cookies_share_no_session(self):
+        first = self.site(language="en")
+        second = self.site(first.cookies["session"])
+        first.text(lambda: session.update(awaits_code="ann"))
+        self.assertEqual(second.text(lambda: dict(session)), "{'language': 'en'}")
+
+    def test_forged_and_expired_cookies_are_ignored(self):
+        cookie = self.site(_user_id=support.unique()).cookies["session"]
+        with mock.patch("itsdangerous.TimestampSigner.get_timestamp", return_value=1_600_000_000):
+            expired = self.site(_user_id=support.unique())
+        for site in (self.site("x" + cookie), self.site("."), expired):
+            self.assertEqual(site.text(lambda: dict(session)), "{}")
+
+    def test_a_slow_first_request_leaves_a_newer_cookie_alone(self):
+        slow = self.site(_user_id=support.unique())
+        quick = self.site(slow.cookies["session"])
+        response = slow.visit(lambda: (session["_user_id"], quick.text(quick.holdfast.rotate)))
+        self.assertEqual((response.status_code, response.headers.get("Set-Cookie")), (200, None))
+
+
+class StarletteTests(unittest.TestCase):
+    def test_an_asynchronous_hook(self):
+        user, cookie = support.unique(), support.unique()
+        rows = {cookie: {"cart": 7}}
+
+        async def delete():
+            del rows[cookie]
+
+        async def hook(key):
+            return FallbackSession(rows[key], user, delete=delete)
+        holdfast = holdfast_starlette.Holdfast(support.URL, fallback=hook, fallback_since=YESTERDAY)
+
+        async def app(scope, *rest):
+            await PlainTextResponse(str(scope["session"]))(scope, *rest)
+
+        async def visit():
+            browser = AsgiBrowser(holdfast_starlette.SessionMiddleware(app, holdfast), session=cookie)
+            try:
+                return await browser.get(), await browser.get(), len(await holdfast.devices(user))
+            finally:
+                await holdfast.close()
+        self.assertEqual((asyncio.run(visit()), rows), (("{'cart': 7}", "{'cart': 7}", 1), {}))
