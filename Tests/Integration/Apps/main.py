@@ -20,11 +20,33 @@ from scenario import Journey
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
+class AppDeployment:
+    """The deployment as one app sees it. Apps have equal user ids, so each has its own key prefix and two daemons."""
+
+    def __init__(self, shared, name):
+        self._shared, self._name = shared, name
+        self.sockets = [os.path.join(shared.folder, f"{name}{host}.sock") for host in range(2)]
+        self.socket = self.sockets[0]
+
+    def __getattr__(self, name):
+        return getattr(self._shared, name)
+
+    def start_daemons(self):
+        settings = [word for each in (*self.settings, f"sessions.prefix={self._name}:") for word in ("--set", each)]
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")}
+        for host, path in enumerate(self.sockets):
+            self.run(f"{self._name}{host}", topology.holdfastd_program(),
+                     ["holdfastd", "--listen", path, *self.backend_options(), *settings], env=environment)
+
+    def wait_until_writable(self):
+        for path in self.sockets:
+            topology.wait_until("a replicated write", lambda path=path: topology.ask(path, "SET", "ready", 1), 90.0)
+
+
 class Run:
     def __init__(self, deployment):
         self.deployment, self.apps, self.has_failed = deployment, [], False
         self.is_cluster = isinstance(deployment, ClusterTopology)
-        self.sockets = [deployment.socket, os.path.join(deployment.folder, "second.sock")]
 
     def each(self, what, action):
         """Returns each app's result, and leaves out the apps that have failed."""
@@ -51,21 +73,19 @@ class Run:
             spec = importlib.util.spec_from_file_location(f"{name}_adapter", os.path.join(HERE, name, "adapter.py"))
             module = importlib.util.module_from_spec(spec)
             spec.loader.exec_module(module)
-            self.apps.append(module.Adapter(name, directory, self.deployment))
+            self.apps.append(module.Adapter(name, directory, AppDeployment(self.deployment, name)))
             stack.callback(self.apps[-1].stop)
 
     def start(self):
         # Starting the apps takes all the CPU time, so the sentinels come afterward.
-        self.each("start", lambda app: (app.prepare(), *map(app.start, self.sockets)))
+        self.each("start", lambda app: (app.prepare(), *map(app.start, app.deployment.sockets)))
         deployment = self.deployment
         # Asynchronous replication could lose the last login, which is not the driver's fault.
         deployment.settings = ["durability.mode=replicated"]
         deployment.down_after_milliseconds = 5000
         deployment.start()
-        deployment.run("second", topology.holdfastd_program(), [
-            "holdfastd", "--listen", self.sockets[1], *deployment.backend_options(), "--set", *deployment.settings],
-            env={name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")})
-        topology.wait_until("the second daemon", lambda: topology.ask(self.sockets[1], "SET", "ready", 1, "EX", 60))
+        self.each("start", lambda app: app.deployment.start_daemons())
+        self.each("start", lambda app: app.deployment.wait_until_writable())
 
     def check(self, app):
         for check in app.checks():
@@ -80,7 +100,7 @@ class Run:
         program = os.path.join(os.path.dirname(topology.holdfastd_program()), "holdfast")
         command = [program, "switchover", "--yes", "--socket", deployment.socket]
         if self.is_cluster:
-            deployment.gather_sessions()
+            deployment.gather_sessions("*:")
             deployment.wait_until_replicated()
             command += ["--master", f"{topology.HOST}:{deployment.shards[0].master}"]
         result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
@@ -93,14 +113,20 @@ class Run:
         deployment.wait_until_replicated(90.0)
 
     def crash(self):
+        deployment = self.deployment
         if self.is_cluster:
-            self.deployment.gather_sessions()
-        self.deployment.wait_until_replicated(90.0)
-        self.deployment.kill_master()
-        self.deployment.wait_for_new_master()
+            deployment.gather_sessions("*:")
+        deployment.wait_until_replicated(90.0)
+        deployment.kill_master()
+        # Replicated writes wait for the killed node, so it must return.
         if self.is_cluster:
-            self.deployment.restart_killed_master()
-        topology.wait_until("a replicated write", lambda: topology.ask(self.sockets[1], "SET", "ready", 1), 90.0)
+            deployment.wait_for_new_master()
+            deployment.restart_killed_master()
+        else:
+            killed = deployment.master_port
+            deployment.adopt_new_master()
+            deployment.restart_node(killed)
+        self.each("master crash", lambda app: app.deployment.wait_until_writable())
 
     def survive(self, name, fault):
         journeys = self.each(f"before the {name}", Journey)

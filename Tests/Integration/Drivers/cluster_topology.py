@@ -138,12 +138,12 @@ class ClusterTopology(topology.Topology):
         self.ports[port] = self.run(f"redis{port}", topology.server_program(), self.ports[port].args)
         self.wait_until_replicated()
 
-    def gather_sessions(self) -> None:
+    def gather_sessions(self, prefix_pattern: str = "") -> None:
         """Moves all sessions to the first shard. Their ids are random, so a crash could otherwise miss them all."""
         first, *others = self.shards
         for shard in others:
-            self._move_slots(shard.slots_of("session:*"), shard, first)
-        if not first.slots_of("session:*"):
+            self._move_slots(shard.slots_of(f"{prefix_pattern}session:*"), shard, first)
+        if not first.slots_of(f"{prefix_pattern}session:*"):
             raise RuntimeError("no key matches session:*; update gather_sessions to the daemon's key format")
 
     def gather(self, keys: Iterable[str]) -> None:
