@@ -81,8 +81,9 @@ class Run:
         self.each("start", lambda app: (app.prepare(), *map(app.start, app.deployment.sockets)))
         deployment = self.deployment
         # Asynchronous replication could lose the last login, which is not the driver's fault.
-        deployment.settings = ["durability.mode=replicated"]
-        deployment.down_after_milliseconds = 5000
+        # The wait outlasts a split vote among the sentinels, but not the drivers' timeout.
+        deployment.settings = ["durability.mode=replicated", "failover.waitMilliseconds=24000"]
+        deployment.down_after_milliseconds = 3000
         deployment.start()
         self.each("start", lambda app: app.deployment.start_daemons())
         self.each("start", lambda app: app.deployment.wait_until_writable())
