@@ -31,15 +31,13 @@ from django.contrib.sessions.exceptions import SessionInterrupted
 from django.contrib.sessions.middleware import SessionMiddleware as DjangoMiddleware
 from django.core.exceptions import ObjectDoesNotExist
 from django.core.handlers.exception import response_for_exception
-from django.db import transaction
-from django.db.models.signals import post_save
 from django.http import HttpRequest, HttpResponse
 from django.utils.cache import patch_vary_headers
 from django.utils.http import http_date
 
 from holdfast_sessions import (
     Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, django_caller, django_checks,
-    django_settings, users,
+    django_passwords, django_settings, users,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.data import MISSING, Data, DataFormat
@@ -341,7 +339,6 @@ class ASGIMiddleware:
 
     def __init__(self, app: Callable[..., Awaitable[Any]]) -> None:
         self.app = app
-        django_caller.has_asgi_middleware = True
 
     async def __call__(self, scope: dict[str, Any], receive: Any, send: Any) -> Any:
         headers = {name: value.decode("latin-1") for name, value in reversed(list(scope.get("headers", ())))}
@@ -494,26 +491,10 @@ def _on_login_failed(credentials: dict[str, Any], request: HttpRequest | None = 
             count_failed_login(name, request)
 
 
-def _on_saved(instance: Any, created: bool, using: str, update_fields: Any = None, **_: Any) -> None:
-    """Revokes the other sessions after a password change. Django itself rejects them only at their next request."""
-    # set_password() sets this until the save is over, whereas the upgrade of a hash does not.
-    if created or getattr(instance, "_password", None) is None or not isinstance(instance, _user_model()):
-        return
-    if (update_fields is not None and "password" not in update_fields) or not django_checks.has_engine():
-        return
-    # The remember-me hook may save the user again.
-    if getattr(instance, "_holdfast_password", None) == instance.password:
-        return
-    instance._holdfast_password = instance.password
-    session = caller.session if (caller := django_caller.current()) else None
-
-    def revoke_others() -> None:
-        # The client has logged the error, and the password has changed either way.
-        with contextlib.suppress(redis.RedisError):
-            logout_everywhere(instance, but=session if isinstance(session, SessionStore) else None)
-    transaction.on_commit(revoke_others, using)
+def _on_password_changed(user: Any, session: object) -> None:
+    logout_everywhere(user, but=session if isinstance(session, SessionStore) else None)
 
 
 auth.user_login_failed.connect(_on_login_failed)
-post_save.connect(_on_saved)
+django_passwords.connect(_on_password_changed)
 django_checks.register()

@@ -9,9 +9,10 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
+from urllib.parse import unquote
 
 from django.core import signals
-from django.http import HttpRequest
+from django.http import HttpRequest, parse_cookie
 
 from . import django_checks
 from .visitor import Visitor
@@ -19,7 +20,7 @@ from .visitor import Visitor
 
 @dataclass
 class Caller:
-    # The headers, cookies and query string.
+    # The headers, cookies, path and query string.
     inputs: Iterable[object] = field(repr=False)
     # A function, because later middleware may replace the proxy's address with the client's.
     visitor: Callable[[], Visitor] = Visitor
@@ -29,7 +30,7 @@ class Caller:
 
     @classmethod
     def from_scope(cls, scope: Mapping[str, Any], visitor: Callable[[], Visitor] = Visitor) -> Caller:
-        values = [scope.get("query_string", b""), *(value for _, value in scope.get("headers", ()))]
+        values = [scope.get("path"), scope.get("query_string"), *(value for _, value in scope.get("headers", ()))]
         return cls([value.decode("latin-1") if isinstance(value, bytes) else value for value in values], visitor)
 
     @property
@@ -38,11 +39,12 @@ class Caller:
 
     def has_sent(self, session_key: str) -> bool:
         """Besides the cookie, libraries accept keys from headers, such as django-allauth's X-Session-Token."""
-        return any(isinstance(value, str) and session_key in value for value in list(self.inputs))
+        values = [value for value in list(self.inputs) if isinstance(value, str)]
+        # Escapes in a query string or a quoted cookie must not turn the visitor's own key into a lookup.
+        return any(session_key in value for value in values) or any(
+            session_key in unquote(value) or session_key in parse_cookie(value).values() for value in values)
 
 
-#: Whether this process has created `holdfast_django.ASGIMiddleware`.
-has_asgi_middleware = False
 _served: contextvars.ContextVar[Caller | None] = contextvars.ContextVar("holdfast_caller", default=None)
 # For requests that do not pass through the driver's middleware. Under ASGI, a signal's receiver shares either its
 # context or its thread with Django's own middleware, depending on Django's version.
@@ -65,7 +67,8 @@ def serving(caller: Caller) -> Iterator[None]:
 
 def knows_all_visitors() -> bool:
     """Returns whether every visitor passes through the driver, so that no lookup can be a visitor's own read."""
-    is_socket_possible = _served.get() is None and "channels.sessions" in sys.modules and not has_asgi_middleware
+    # Even if one route has ASGIMiddleware, another may lack it.
+    is_socket_possible = _served.get() is None and "channels.sessions" in sys.modules
     return django_checks.has_middleware() and not is_socket_possible
 
 

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import pickle
+import sys
 import unittest
 from datetime import timedelta
 from unittest import mock
@@ -147,6 +148,40 @@ class LoginTests(unittest.TestCase):
         user.set_password("reset")
         user.save()
         self.assertEqual(holdfast_django.devices(user), [])
+
+    def test_a_password_change_works_without_autocommit(self):
+        logged_in(user := new_user())
+        transaction.set_autocommit(False)
+        try:
+            user.set_password("new")
+            user.save()
+        finally:
+            transaction.commit()
+            transaction.set_autocommit(True)
+        self.assertEqual(holdfast_django.devices(user), [])
+
+    def test_a_failed_revocation_does_not_fail_a_password_change(self):
+        for url in (support.MISSING_SOCKET, ""):
+            with self.subTest(url), override_settings(HOLDFAST_URL=url):
+                user = new_user()
+                user.set_password("new")
+                with self.assertLogs("holdfast_sessions", "ERROR"):
+                    user.save()
+                user.refresh_from_db()
+                self.assertTrue(user.check_password("new"))
+
+    def test_other_models_with_a_password_need_no_user_model(self):
+        group = auth.models.Group.objects.create(name=support.unique())
+        group._password, group.name = "secret", support.unique()
+        with mock.patch("django.conf.settings.AUTH_USER_MODEL", "missing.User"):
+            group.save()
+        self.assertEqual(auth.models.Group.objects.get(pk=group.pk).name, group.name)
+
+    def test_a_hash_upgrade_revokes_nothing(self):
+        logged_in(user := new_user())
+        with mock.patch("django.contrib.auth.hashers.MD5PasswordHasher.must_update", return_value=True):
+            self.assertNotEqual(auth.authenticate(username=user.username, password="right").password, user.password)
+        self.assertEqual(len(holdfast_django.devices(user)), 1)
 
     def test_the_contracts_names(self):
         browser = logged_in(user := new_user())
@@ -346,13 +381,35 @@ class OtherComponentTests(unittest.TestCase):
         self.assertEqual([Browser(key).text(look), from_elsewhere(look)], [str(user.pk)] * 2)
         self.assertEqual([from_elsewhere(look, key), from_elsewhere(look, HTTP_X_SESSION_TOKEN=key),
                           from_elsewhere(replace)], ["None"] * 3)
+        django_site.actions.append(look)
+        escaped = f"{key[:9]}%{ord(key[9]):x}{key[10:]}"
+        self.assertEqual(Browser().get(f"/?key={escaped}", REMOTE_ADDR="127.0.0.2").content, b"None")
+        with mock.patch.dict("sys.modules"):
+            sys.modules.pop("channels.sessions", None)
+            self.assertEqual(look(None), str(user.pk))
+
+    @override_settings(HOLDFAST_SESSION_BIND="enforce")
+    def test_a_socket_never_skips_the_binding(self):
+        key = logged_in(user := new_user()).session_id
+
+        async def read(*_):
+            return SessionStore(key).get(auth.SESSION_KEY)
+
+        def connect(app, address, **scope):
+            return asyncio.run(app({"client": (address, 1), **scope}, None, None))
+        wrapped = holdfast_django.ASGIMiddleware(read)
+        # Channels decodes the escapes of a quoted cookie.
+        cookies = (f"sessionid={key}", f'sessionid="{key[:9]}\\{ord(key[9]):03o}{key[10:]}"')
+        scopes = [{"path": f"/socket/{key}"}, *({"headers": [(b"cookie", each.encode())]} for each in cookies)]
         with mock.patch.dict("sys.modules", {"channels.sessions": None}):
-            with mock.patch("holdfast_sessions.django_caller.has_asgi_middleware", True):
-                self.assertEqual(look(None), str(user.pk))
-            # Without the driver's middleware, a socket's read cannot be told from that of a job.
-            with mock.patch("holdfast_sessions.django_caller.has_asgi_middleware", False):
-                with self.assertLogs("holdfast_sessions", "WARNING") as log:
-                    self.assertIsNone(look(None))
+            for scope in scopes:
+                with self.subTest(scope):
+                    self.assertEqual([connect(wrapped, address, **scope) for address in ("127.0.0.1", "127.0.0.2")],
+                                     [str(user.pk), None])
+            self.assertEqual(connect(wrapped, None, type="channel"), str(user.pk))
+            # Another route can lack the driver's middleware, or have it inside Channels' own.
+            with self.assertLogs("holdfast_sessions", "WARNING") as log:
+                self.assertIsNone(connect(read, "127.0.0.2"))
         self.assertIn("no client IP address", log.output[0])
 
 
