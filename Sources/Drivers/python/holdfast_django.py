@@ -96,6 +96,7 @@ class SessionStore(SessionBase):
         self._state.is_lookup = caller is None or bool(session_key and not caller.has_sent(session_key))
         if caller is None or self._state.is_lookup:
             self._state.trusts_lookups = django_caller.knows_all_visitors()
+            self._state.viewer = self._viewer
         elif caller.first_store is None:
             caller.first_store = self
         self._is_logging_in = self._has_assigned = self._has_set_expiry = False
@@ -198,6 +199,10 @@ class SessionStore(SessionBase):
     @classmethod
     def clear_expired(cls) -> None:
         """Does nothing, because Redis expires sessions."""
+
+    def _viewer(self) -> str | None:
+        session = self._caller and self._caller.session
+        return session._state.user if isinstance(session, SessionStore) else None
 
     def _begin_login(self) -> None:
         data = self._get_session()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+from collections.abc import Callable
 from typing import Any
 
 import redis
@@ -53,6 +54,8 @@ class Lifecycle:
         self.is_lookup = False
         # Whether a lookup skips the binding check. It must not if it could be a visitor's own read after all.
         self.trusts_lookups = False
+        # Returns the user who is logged in to the request that makes the lookup.
+        self.viewer: Callable[[], str | None] = lambda: None
         self.is_discarded = False
         self._format = data_format
         self._previous = previous
@@ -198,8 +201,13 @@ class Lifecycle:
 
     def _get(self, *options: Any) -> Operation[Any]:
         if self.is_lookup and self.trusts_lookups and self.id:
-            return get_from_any_address(self.id, *options, otherwise=self.visitor.ip_arguments)
-        return send("SESSION.GET", self.id, *options, *self.visitor.ip_arguments)
+            # A visitor may have sent the id in a body or a token, so only the visitor's other devices are exempt.
+            viewer, address = self.viewer(), self.visitor.ip_arguments
+            if viewer or not address:
+                reply = yield from get_from_any_address(self.id, *options, otherwise=address)
+                if not address or not reply or text(fields(reply)[2]) == viewer:
+                    return reply
+        return (yield from send("SESSION.GET", self.id, *options, *self.visitor.ip_arguments))
 
     def _note_read(self, found: list[Any], data: Data) -> None:
         self._version, self.user = found[1], text(found[2]) or None

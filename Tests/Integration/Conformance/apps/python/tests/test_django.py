@@ -378,7 +378,15 @@ class OtherComponentTests(unittest.TestCase):
             browser = Browser(cookie)
             browser.defaults.update(REMOTE_ADDR="127.0.0.2", **headers)
             return browser.text(action)
-        self.assertEqual([Browser(key).text(look), from_elsewhere(look)], [str(user.pk)] * 2)
+
+        def look_as(viewer):
+            browser = Browser()
+            browser.defaults.update(REMOTE_ADDR="127.0.0.2")
+            browser.text(lambda request: auth.login(request, viewer))
+            return browser.text(lambda request: request.session.get(auth.SESSION_KEY) and look(request))
+        self.assertEqual([Browser(key).text(look), look_as(user)], [str(user.pk)] * 2)
+        # The key could have come from the request's body.
+        self.assertEqual([from_elsewhere(look), look_as(new_user())], ["None"] * 2)
         self.assertEqual([from_elsewhere(look, key), from_elsewhere(look, HTTP_X_SESSION_TOKEN=key),
                           from_elsewhere(replace)], ["None"] * 3)
         django_site.actions.append(look)
