@@ -17,6 +17,7 @@ const describe = (error, id) => (error instanceof Error ? `${error}`.replaceAll(
 class Migration {
   #client;
   #settings;
+  #hasLoggedEnd = false;
 
   /**
    * @param {import('./client').Client} client
@@ -30,6 +31,11 @@ class Migration {
   get #fallback() {
     const { fallback, url } = this.#settings;
     const isActive = fallback && Date.now() < new Date(fallback.since).getTime() + FALLBACK_MILLISECONDS;
+    if (fallback && !isActive && !this.#hasLoggedEnd) {
+      this.#hasLoggedEnd = true;
+      this.#settings.logger.error(
+        'holdfast-sessions: the fallback ended 30 days after its since date; correct the date or remove the fallback');
+    }
     return isActive && url !== 'memory://' ? fallback : undefined;
   }
 

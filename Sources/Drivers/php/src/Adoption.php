@@ -107,8 +107,14 @@ final class Adoption
 
     private function hasFallback(#[\SensitiveParameter] string $id): bool
     {
-        return $this->settings->fallback !== null && time() < $this->settings->since + self::SECONDS
-            && self::isPlausible($id);
+        if ($this->settings->fallback === null || !self::isPlausible($id)) {
+            return false;
+        }
+        if (time() >= $this->settings->since + self::SECONDS) {
+            $this->settings->log('the fallback ended 30 days after "since"; correct the date or remove the fallback.');
+            return false;
+        }
+        return true;
     }
 
     private function askFallback(string $method, #[\SensitiveParameter] string $id): ?string

@@ -2,6 +2,7 @@
 """The settings that all frameworks share."""
 from __future__ import annotations
 
+import functools
 import math
 import os
 from collections.abc import Callable, Mapping, Sequence
@@ -9,7 +10,7 @@ from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from typing import Any
 
-from .errors import ConfigurationError
+from .errors import ConfigurationError, logger
 
 DEFAULT_SOCKET = "/run/holdfast/holdfast.sock"
 # How long the daemon remembers logouts and adopted ids.
@@ -91,7 +92,16 @@ class Options:
     def active_fallback(self) -> Callable[[str], Any] | None:
         """The fallback hook, until its period ends."""
         since = _moment(self.fallback_since) if self.fallback else None
-        return self.fallback if since and datetime.now(timezone.utc) - since < _FALLBACK_PERIOD else None
+        if since and datetime.now(timezone.utc) - since >= _FALLBACK_PERIOD:
+            _warn_of_ended_fallback(since)
+            return None
+        return self.fallback if since else None
+
+
+@functools.lru_cache(maxsize=8)
+def _warn_of_ended_fallback(_since: datetime) -> None:
+    """Logs once for each date."""
+    logger.warning("The fallback ended 30 days after HOLDFAST_FALLBACK_SINCE; correct the date or remove the fallback.")
 
 
 def _moment(value: object) -> datetime | None:

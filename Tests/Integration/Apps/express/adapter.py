@@ -2,7 +2,6 @@
 """Express with compression, static files, Passport and ws. The store and the sockets are the manual's code blocks."""
 import datetime
 import gzip
-import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -19,7 +18,7 @@ class Adapter(App):
     def prepare(self):
         store = Section("express.md", "Other stores").code_blocks(SOCKET)[0]
         yesterday = datetime.date.today() - datetime.timedelta(days=1)
-        Path(self.directory, "store.recipe").write_text(re.sub(r"\d{4}-\d\d-\d\d", str(yesterday), store), "utf-8")
+        Path(self.directory, "store.recipe").write_text(store.replace("YYYY-MM-DD", str(yesterday)), "utf-8")
         sockets = Section("express.md", "WebSockets").code_blocks(SOCKET)[0]
         Path(self.directory, "sockets.recipe").write_text(sockets, "utf-8")
         Path(self.directory, "public/page.html").write_bytes(PAGE)

@@ -93,8 +93,12 @@ module Holdfast
       # The fallback hook, while it is safe to use.
       def fallback
         return if memory? || !self[:fallback]
+        return self[:fallback] if Time.now.to_i < self[:since].to_time.to_i + FALLBACK_SECONDS
+        return if @has_logged_end
 
-        self[:fallback] if Time.now.to_i < self[:since].to_time.to_i + FALLBACK_SECONDS
+        @has_logged_end = true
+        log('the fallback ended 30 days after its since date; correct the date or remove the fallback')
+        nil
       end
 
       # The options for Redis.new. Giving a URL keeps redis-rb from taking a password or database from REDIS_URL.

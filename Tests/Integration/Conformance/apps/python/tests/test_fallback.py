@@ -53,6 +53,9 @@ class SettingTests(unittest.TestCase):
         dates = (YESTERDAY.isoformat(), now - timedelta(days=29, hours=23), now - timedelta(days=30), "2020-01-01")
         self.assertEqual([Options(fallback=print, fallback_since=since).active_fallback for since in dates],
                          [print, print, None, None])
+        with self.assertLogs("holdfast_sessions", "WARNING") as log:
+            self.assertIsNone(Options(fallback=print, fallback_since="2019-01-01").active_fallback)
+        self.assertIn("HOLDFAST_FALLBACK_SINCE", log.output[0])
 
 
 class DjangoTests(unittest.TestCase):
