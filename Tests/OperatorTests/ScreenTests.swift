@@ -136,6 +136,13 @@ struct ScreenTests {
     )
   }
 
+  @Test func aLongWaitIsUnhealthyInEveryMode() {
+    #expect(StatusScreen.isHealthy(Self.status([("oldest-wait-ms", .integer(1999))])))
+    let status = Self.status([("oldest-wait-ms", .integer(2000))])
+    #expect(!StatusScreen.isHealthy(status))
+    #expect(StatusScreen().line(status).contains("requests have waited for 2.0 s"))
+  }
+
   @Test func statusShowsAFence() {
     let status = Self.status([("fence", .text("a leader")), ("fenced-ms", .integer(1500))])
     #expect(StatusScreen().text(status).contains("writes are paused (1.5 s so far): a leader"))

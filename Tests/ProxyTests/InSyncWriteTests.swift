@@ -83,6 +83,18 @@ import Testing
     #expect(shard.run(for: 60) == ["+OK"])
   }
 
+  @Test func aWriteThatALaggingReplicaDelaysCountsAsWaiting() {
+    let shard = Shard(replicas: [1, 2])
+    shard.acknowledging = [1]
+    #expect(shard.send("SET a 1", for: 200).isEmpty)
+    #expect(shard.rig.shard.statistics.waiting == 0)
+    #expect(shard.run(for: 1800).isEmpty)
+    #expect(shard.rig.shard.statistics.waiting == 1)
+    shard.report(down: [2])
+    #expect(shard.run(for: 200) == ["+OK"])
+    #expect(shard.rig.shard.statistics.waiting == 0)
+  }
+
   @Test func onlyALateConfirmationCountsAsAWait() {
     let shard = Shard(replicas: [1, 2])
     #expect(shard.send("SET a 1", for: 200) == ["+OK"])

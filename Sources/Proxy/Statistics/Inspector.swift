@@ -28,7 +28,7 @@ struct Inspector: WorkerComponent {
   }
 
   /// The deadlines of the clients that wait for a master, with an unsent, deferred or redirected
-  /// command. Waits for a lock do not count.
+  /// command, or for the in-sync set. Waits for a lock do not count.
   private var waitDeadlines: [ClientID: Int64] {
     var deadlines: [ClientID: Int64] = [:]
     func add(_ id: ClientID, _ deadline: Int64) {
@@ -40,6 +40,13 @@ struct Inspector: WorkerComponent {
       guard let state = client.cluster, state.redirectedCount > 0 else { continue }
       for part in state.parts where !part.isDone && part.request.awaitedTarget != nil {
         add(client.id, part.request.deadlineMilliseconds)
+      }
+    }
+    // Every in-sync write is held briefly, but one can also wait for a lagging replica to leave.
+    for upstream in router.upstreams {
+      for item in upstream.held.items.prefix(while: { now - $0.arrivedMilliseconds >= 1_000 })
+      where item.isInSyncWrite {
+        add(item.due.client, item.arrivedMilliseconds + configuration.waitMilliseconds)
       }
     }
     for link in links.all {

@@ -49,9 +49,9 @@ struct StatusScreen {
       && !status.isRedisSilent && !hasLongWait(status)
   }
 
-  /// Whether a request has waited for much longer than the migration of a slot normally takes.
+  /// Whether a request has waited for much longer than a slot's migration or replication takes.
   private static func hasLongWait(_ status: Fields) -> Bool {
-    status.text("mode") == "cluster" && status.number("oldest-wait-ms") >= 2_000
+    status.number("oldest-wait-ms") >= 2_000
   }
 
   /// Whether requests get through and, if they do not, why and for how long.
@@ -89,7 +89,7 @@ struct StatusScreen {
     if Self.hasLongWait(status) {
       return (
         "SERVING, but requests have waited for \(status.duration("oldest-wait-ms")); run holdfast "
-          + "doctor, which reports open slots", .warning
+          + "doctor to find the cause", .warning
       )
     }
     return status.text("state") == "serving"
