@@ -6,7 +6,7 @@ extension WebSession {
 
   /// Returns once this session has ended or has a new id, or immediately if there is no session.
   ///
-  /// Run it beside a WebSocket's handler, and close the socket when it returns. It never extends
+  /// Run it with a WebSocket's handler, and close the socket when it returns. It never extends
   /// the session, and keeps waiting during an outage.
   ///
   /// - Throws: `CancellationError`, or ``HoldfastError`` if the session cannot be read at first.

@@ -45,7 +45,7 @@ enum OwnChannel: CaseIterable {
     allCases.first { bytes.isExactly($0.name) }
   }
 
-  /// Whether a command subscribes to revocation events, and at most to gaps besides.
+  /// Whether a command subscribes to revocation events, and to no other channel but gaps.
   static func subscribesToRevocations(_ arguments: RequestArguments) -> Bool {
     guard arguments.matches(0, "SUBSCRIBE") else { return false }
     let channels: [OwnChannel?] = (1..<arguments.count).map { named(by: arguments[$0]) }
