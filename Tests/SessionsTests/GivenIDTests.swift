@@ -52,7 +52,13 @@ import Testing
       if state == "regenerated" { try runner.run("REGENERATE", Self.new) }
       let old = state == "same" ? Self.new : text(try runner.create("mine", "USER", "u"))
       let key = try runner.sessionKey(bytes(Self.new))
-      let before = try runner.redis(bytes("HGETALL"), key)
+      // Redis changes the order of the fields while it rehashes them.
+      func fields() throws -> [[UInt8]: [UInt8]] {
+        let all = try #require(try runner.redis(bytes("HGETALL"), key).elements).compactMap(\.bulk)
+        let pairs = stride(from: 0, to: all.count, by: 2).map { (all[$0], all[$0 + 1]) }
+        return Dictionary(uniqueKeysWithValues: pairs)
+      }
+      let before = try fields()
       let listed = try runner.run("LIST", "u").rows.count
       // Without a master, the command cannot tell whose session the new id is before its cleanup.
       for losesMaster in [false, true] {
@@ -60,7 +66,7 @@ import Testing
         let reply = try runner.run("REGENERATE", old, "ID", Self.new)
         #expect(reply.word == (losesMaster ? "NOMASTER" : "IDTAKEN"))
         if losesMaster { try runner.run(try #require(runner.last?.remainder)) }
-        #expect(try runner.redis(bytes("HGETALL"), key) == before)
+        #expect(try fields() == before)
         #expect(try runner.run("GET", old, "NOTOUCH").word == "answer")
         #expect(try runner.run("LIST", "u").rows.count == listed)
       }
