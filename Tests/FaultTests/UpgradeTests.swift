@@ -21,7 +21,11 @@ struct UpgradeTests {
         try await old.upgrade(to: next)
         try await lab.waitUntilAgreed()
         for sentinel in lab.sentinels {
+          // With slower timers than the others, it would announce a promotion so late that one of
+          // them undoes it.
+          let timers = try await sentinel.timers()
           try await sentinel.upgrade(to: next)
+          if let timers { try await sentinel.setTimers(timers) }
           try await lab.waitUntilAgreed()
           try await load.waitForProgress()
           // New ones lead among old ones, and the last among new ones.
