@@ -57,8 +57,13 @@ struct OperatorFaultTests {
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
       let history = try await Load.on(daemon) { load in
-        // The sentinels' own PUBLISH hangs, and every PING behind it.
-        try await old.pauseClients(milliseconds: 6000, writesOnly: true)
+        // After a split vote, the sentinels would not try again before the pause ends.
+        try await eventually("a promotion during the pause") { () -> Bool in
+          // The sentinels' own PUBLISH hangs, and every PING behind it.
+          try await old.pauseClients(milliseconds: 6000, writesOnly: true)
+          return (try? await recorder.wait(for: "+promoted-slave", timeoutMilliseconds: 15_000))
+            != nil
+        }
         try await recorder.wait(for: "+odown")
         try await daemon.waitUntilServing(insteadOf: old)
         try await load.waitForProgress()
