@@ -89,7 +89,7 @@ import Testing
     master.isHoldingReplies = false
     rig.advance(300)
     #expect(client.replies() == ["-\(error)"])
-    // The next command gets a wait of its own.
+    // The next command starts a new wait.
     rig.push(client, "SET c 1")
     rig.advance(4_000)
     master.fault = nil
