@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Foundation
 import Proxy
+import Sessions
 import Synchronization
 import Testing
 
@@ -45,9 +46,20 @@ struct TranscriptDigest {
     }
   }
 
+  private static func describe(_ pending: PendingDenial) -> String {
+    let epoch = pending.epoch.map { [$0.user, $0.former, $0.current, $0.spared] } ?? []
+    return "\(pending.handles) \(pending.user) \(epoch) \(pending.delayMilliseconds)"
+  }
+
   mutating func add(_ action: Action) {
-    // Describing the payload leaves out its type's name, which a refactoring may change.
-    let text = if case .note(let note) = action { "\(note)" } else { "\(action)" }
+    // These descriptions leave out the payload's type name, which a refactoring may change.
+    let text =
+      switch action {
+      case .note(let note): "\(note)"
+      case .deny(let pending): "deny \(Self.describe(pending))"
+      case .allow(let pending): "allow \(Self.describe(pending))"
+      default: "\(action)"
+      }
     add(text.utf8, to: .max)
   }
 
