@@ -91,7 +91,7 @@ let package = Package(
       name: "TLSClient", dependencies: [.product(name: "NIOCore", package: "swift-nio"), nioTLS],
       swiftSettings: strict),
     .target(
-      name: "SentinelMonitor",
+      name: "Monitor",
       dependencies: [
         "Doctor", "Failover", "Platform", "RESP", "RESPClient", "Resolver", "TLSClient", nioTLS,
       ] + nio,
@@ -115,7 +115,7 @@ let package = Package(
     .target(
       name: "Settings",
       dependencies: [
-        "CYAML", "Failover", "Gateway", "Proxy", "RESP", "SentinelMonitor", "Sessions", "Systemd",
+        "CYAML", "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Sessions", "Systemd",
         "Wording", nioTLS,
       ],
       swiftSettings: strict),
@@ -123,7 +123,7 @@ let package = Package(
     .target(
       name: "Operations",
       dependencies: [
-        "Doctor", "Failover", "Gateway", "Platform", "Proxy", "RESP", "Resolver", "SentinelMonitor",
+        "Doctor", "Failover", "Gateway", "Platform", "Proxy", "RESP", "Resolver", "Monitor",
         "Sessions", "Settings", "Systemd", "Wording", nioTLS,
         .product(name: "Histogram", package: "hdrhistogram-swift"),
         .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -134,7 +134,7 @@ let package = Package(
       name: "holdfastd",
       dependencies: [
         "CLinux", "Failover", "Gateway", "Operations", "Proxy", "RESP", "Resolver",
-        "SentinelMonitor", "Settings", "Systemd", "Wording", nioTLS,
+        "Monitor", "Settings", "Systemd", "Wording", nioTLS,
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -148,7 +148,7 @@ let package = Package(
     .target(
       name: "Setup",
       dependencies: [
-        "Doctor", "Failover", "Gateway", "Proxy", "RESP", "SentinelMonitor", "Settings", "Wording",
+        "Doctor", "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Settings", "Wording",
         nioTLS,
       ],
       swiftSettings: strict),
@@ -156,7 +156,7 @@ let package = Package(
     .target(
       name: "Migration",
       dependencies: [
-        "Failover", "Gateway", "Proxy", "RESP", "Resolver", "SentinelMonitor", "Sessions",
+        "Failover", "Gateway", "Proxy", "RESP", "Resolver", "Monitor", "Sessions",
         "Settings", "Wording", nioTLS,
       ],
       swiftSettings: strict),
@@ -262,7 +262,7 @@ let package = Package(
     .testTarget(
       name: "OperationsTests",
       dependencies: [
-        "Failover", "Operations", "Proxy", "RESP", "SentinelMonitor", "Settings", "Systemd",
+        "Failover", "Operations", "Proxy", "RESP", "Monitor", "Settings", "Systemd",
         "TestSupport", .product(name: "NIOHTTP1", package: "swift-nio"),
       ] + nio,
       swiftSettings: strict),
@@ -280,7 +280,7 @@ let package = Package(
     .testTarget(
       name: "FuzzTests",
       dependencies: [
-        "Doctor", "Failover", "Proxy", "ProxyTestKit", "RESP", "SentinelMonitor", "Sessions",
+        "Doctor", "Failover", "Proxy", "ProxyTestKit", "RESP", "Monitor", "Sessions",
         "TestSupport",
       ],
       swiftSettings: strict),
@@ -297,7 +297,7 @@ let package = Package(
     .testTarget(
       name: "FaultTests",
       dependencies: [
-        "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "Scenarios", "SentinelMonitor",
+        "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "Scenarios", "Monitor",
         "TestSupport",
       ],
       swiftSettings: strict),

@@ -5,7 +5,7 @@ import NIOSSL
 import Proxy
 import RESP
 import Resolver
-import SentinelMonitor
+import Monitor
 import Sessions
 import Settings
 

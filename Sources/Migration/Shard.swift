@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import RESP
-import SentinelMonitor
+import Monitor
 import Wording
 
 /// A master of the cluster, and the replicas that must confirm the copy.

@@ -4,14 +4,14 @@ import Failover
 import Gateway
 import Glibc
 import Proxy
-import SentinelMonitor
+import Monitor
 import Settings
 import Systemd
 
 /// The parts of a running daemon that operators ask about.
 package struct RunningDaemon: Sendable {
   let gateway: Gateway
-  let monitor: SentinelMonitor
+  let monitor: TopologyMonitor
   let events: EventLog
   let live: LiveSettings
   let troubles: Troubles
@@ -24,7 +24,7 @@ package struct RunningDaemon: Sendable {
 
   /// A daemon of these parts, which starts now.
   package init(
-    gateway: Gateway, monitor: SentinelMonitor, events: EventLog, live: LiveSettings,
+    gateway: Gateway, monitor: TopologyMonitor, events: EventLog, live: LiveSettings,
     troubles: Troubles, version: String
   ) {
     self.gateway = gateway
@@ -68,7 +68,7 @@ package struct RunningDaemon: Sendable {
     snapshot.hostName = Self.hostName
     snapshot.wallMilliseconds = HostClock.wallMilliseconds
     snapshot.uptimeSeconds = started.duration(to: .now).components.seconds
-    snapshot.nowMilliseconds = SentinelMonitor.nowMilliseconds
+    snapshot.nowMilliseconds = TopologyMonitor.nowMilliseconds
     snapshot.settings = live.current
     snapshot.counts = try await gateway.statistics()
     snapshot.monitor = monitor.status.including(snapshot.counts.connectionProblem)

@@ -3,7 +3,7 @@ import Doctor
 import Failover
 import Gateway
 import Proxy
-import SentinelMonitor
+import Monitor
 import Sessions
 import Settings
 import Systemd

@@ -2,7 +2,7 @@
 import Failover
 import Gateway
 import Proxy
-import SentinelMonitor
+import Monitor
 import ServiceLifecycle
 import Settings
 import Systemd
@@ -67,7 +67,7 @@ package struct StatusService: Service {
   private func announce(after announced: inout UInt64, waiting: Int) async {
     let reports = daemon.gateway.refreshReports()
     for report in reports.all where report.timeline.number > announced {
-      let now = SentinelMonitor.nowMilliseconds
+      let now = TopologyMonitor.nowMilliseconds
       guard report.timeline.outcome != .underway, let ended = report.timeline.endedMilliseconds,
         Self.hasFigures(after: now - ended, waiting: waiting)
       else { return }
@@ -121,7 +121,7 @@ package struct StatusService: Service {
       let counts = try? await daemon.gateway.statistics()
       waiting = counts?.waiting ?? 0
       failing =
-        counts?.recent.failing(atMilliseconds: SentinelMonitor.nowMilliseconds).map(\.cause) ?? []
+        counts?.recent.failing(atMilliseconds: TopologyMonitor.nowMilliseconds).map(\.cause) ?? []
       status = status.including(counts?.connectionProblem)
     }
     let failures = failing.map { "requests failing with \($0.rawValue), " }.joined()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Gateway
 import Proxy
-import SentinelMonitor
+import Monitor
 import Sessions
 import Systemd
 

@@ -2,7 +2,7 @@
 import Failover
 import Gateway
 import Proxy
-import SentinelMonitor
+import Monitor
 import Sessions
 import Systemd
 

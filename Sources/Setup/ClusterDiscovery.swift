@@ -2,7 +2,7 @@
 import Doctor
 import Failover
 import RESP
-import SentinelMonitor
+import Monitor
 import Wording
 
 /// Finds the shards of a cluster, and checks that the listed nodes belong to it.

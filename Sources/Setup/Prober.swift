@@ -2,7 +2,7 @@
 import Failover
 import NIOSSL
 import RESP
-import SentinelMonitor
+import Monitor
 import Settings
 
 /// Queries the servers of one role, and turns failures into advice about the command's options.

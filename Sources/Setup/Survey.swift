@@ -2,7 +2,7 @@
 import Doctor
 import Failover
 import RESP
-import SentinelMonitor
+import Monitor
 
 /// Collects the facts that decide which features a deployment supports. It changes nothing.
 struct Survey: Sendable {

@@ -9,7 +9,7 @@ import NIOPosix
 import Operations
 import Proxy
 import Resolver
-import SentinelMonitor
+import Monitor
 import ServiceLifecycle
 import Settings
 import Systemd
@@ -77,14 +77,14 @@ struct Daemon {
         onNote: { events.post(JournalEvent($0)) })
       watched.cluster?.remember(in: gateway.clusterIdentityFile, events, troubles)
     }
-    let monitor = SentinelMonitor(
+    let monitor = TopologyMonitor(
       configuration: watched, group: controlLoops,
       onView: { gateway.publish($0) },
       onNote: { events.post(JournalEvent($0)) },
       onTimeline: { [live] in
         var timeline = $0
         timeline.wereWritesReplicated = live.current.durability.survivesFailover
-        gateway.record(timeline, nowMilliseconds: SentinelMonitor.nowMilliseconds)
+        gateway.record(timeline, nowMilliseconds: TopologyMonitor.nowMilliseconds)
       })
     let listeners = Listeners(gateway, settings, events)
     let secrets = wiring.secrets
@@ -211,7 +211,7 @@ struct Daemon {
 
 /// Runs the control plane. It ends after the data plane, which needs to know the master until then.
 private struct MonitorService: Service {
-  let monitor: SentinelMonitor
+  let monitor: TopologyMonitor
   let reports: AsyncStream<LinkReport>
   let clusterReports: AsyncStream<ClusterReport>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Gateway
-import SentinelMonitor
+import Monitor
 import ServiceLifecycle
 import Synchronization
 import Systemd
@@ -9,7 +9,7 @@ import Systemd
 /// since the last time.
 struct WatchdogService: Service {
   let gateway: Gateway
-  let monitor: SentinelMonitor
+  let monitor: TopologyMonitor
 
   func run() async throws {
     guard let period = Notify.watchdogMicroseconds else {

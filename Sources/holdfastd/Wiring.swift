@@ -5,7 +5,7 @@ import NIOSSL
 import Operations
 import Proxy
 import RESP
-import SentinelMonitor
+import Monitor
 import Sessions
 import Settings
 import Systemd

@@ -7,7 +7,7 @@ import RESP
 import TestSupport
 import Testing
 
-@testable import SentinelMonitor
+@testable import Monitor
 
 /// Sentinels and nodes that answer nonsense to the control plane: every field of every answer,
 /// every event. Nothing may trap, and what is told to shards and people is told in order.

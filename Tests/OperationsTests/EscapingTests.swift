@@ -3,7 +3,7 @@ import Failover
 import Foundation
 import Proxy
 import RESP
-import SentinelMonitor
+import Monitor
 import Settings
 import TestSupport
 import Testing

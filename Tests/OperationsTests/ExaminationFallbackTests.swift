@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Operations
-@testable import SentinelMonitor
+@testable import Monitor
 
 /// What doctor learns when commands or files are hidden, or a server has several addresses.
 struct ExaminationFallbackTests {
@@ -24,19 +24,19 @@ struct ExaminationFallbackTests {
       }
     }
     #expect(called.contains("PEXPIRE"))
-    #expect(called.subtracting(SentinelMonitor.neededCommands).sorted() == [])
+    #expect(called.subtracting(TopologyMonitor.neededCommands).sorted() == [])
   }
 
   @Test func aDeniedTrialKeyIsNotAMissingPermission() {
     let denied = RESPValue.text("User u has no permissions to access the 'holdfast:doctor' key")
-    let needs = SentinelMonitor.needs + SentinelMonitor.sentinelNeeds
+    let needs = TopologyMonitor.needs + TopologyMonitor.sentinelNeeds
     var node = Server(host: "a", port: 1)
     node.readPermissions([denied] + needs.map { $0.name == "HSET" ? denied : .text("OK") })
     #expect(node.missingPermissions == [])
   }
 
   @Test func commandInfoFindsRenamedCommands() {
-    let names = SentinelMonitor.neededCommands
+    let names = TopologyMonitor.neededCommands
     var node = Server(host: "a", port: 1)
     node.readCommands(names.map { .array([$0 == "DEL" ? .null : .array([.text($0)])]) })
     #expect(node.absentCommands == ["DEL"] && node.commandsNotAsked == nil)

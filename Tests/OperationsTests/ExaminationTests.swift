@@ -3,7 +3,7 @@ import Doctor
 import RESP
 import Testing
 
-@testable import SentinelMonitor
+@testable import Monitor
 
 /// What servers answer when `holdfast doctor` has them asked.
 struct ExaminationTests {
@@ -21,7 +21,7 @@ struct ExaminationTests {
 
   private static func answers(_ changed: [String: RESPValue]) -> [RESPValue] {
     [denied]
-      + (SentinelMonitor.needs + SentinelMonitor.sentinelNeeds).map {
+      + (TopologyMonitor.needs + TopologyMonitor.sentinelNeeds).map {
         changed[$0.name] ?? .text("OK")
       }
   }

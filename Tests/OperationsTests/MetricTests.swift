@@ -2,7 +2,7 @@
 import Failover
 import Gateway
 import RESP
-import SentinelMonitor
+import Monitor
 import Systemd
 import TestSupport
 import Testing

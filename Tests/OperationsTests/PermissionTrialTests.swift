@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
 import RESP
-import SentinelMonitor
+import Monitor
 import Testing
 
 struct PermissionTrialTests {

@@ -4,7 +4,7 @@ import NIOCore
 import NIOPosix
 import Testing
 
-@testable import SentinelMonitor
+@testable import Monitor
 
 struct ReadBarrierTests {
   private final class Listener: ChannelInboundHandler, Sendable {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Testing
 
-@testable import SentinelMonitor
+@testable import Monitor
 
 @Suite struct ReturnDelayTests {
   @Test func alternatingAnswersNeverUndoAMove() {

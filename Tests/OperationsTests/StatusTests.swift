@@ -2,7 +2,7 @@
 import Failover
 
 import RESP
-import SentinelMonitor
+import Monitor
 import Testing
 
 @testable import Operations

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import Gateway
-import SentinelMonitor
+import Monitor
 import Systemd
 
 extension ClusterWatch {

@@ -4,7 +4,7 @@ import Failover
 import Gateway
 import Proxy
 import RESP
-import SentinelMonitor
+import Monitor
 import Sessions
 import Settings
 import Systemd
@@ -84,8 +84,8 @@ extension Console {
   }
 
   private static func outage(_ status: TrackerStatus) -> DeploymentFacts.Outage? {
-    let since = status.availability.sinceMilliseconds ?? SentinelMonitor.nowMilliseconds
-    let seconds = (SentinelMonitor.nowMilliseconds - since) / 1000
+    let since = status.availability.sinceMilliseconds ?? TopologyMonitor.nowMilliseconds
+    let seconds = (TopologyMonitor.nowMilliseconds - since) / 1000
     switch status.view.state {
     case .serving: return nil
     case .waiting(let reason), .hopeless(let reason):

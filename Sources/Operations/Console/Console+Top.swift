@@ -5,7 +5,7 @@ import Histogram
 import NIOCore
 import Proxy
 import RESP
-import SentinelMonitor
+import Monitor
 
 // `HOLDFAST.TOP`: counts since the start and recent latencies. Two answers together give rates.
 extension Console {

@@ -3,7 +3,7 @@ import Failover
 import Gateway
 import Proxy
 import RESP
-import SentinelMonitor
+import Monitor
 import Settings
 import Synchronization
 import Systemd

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
 import Failover
-import SentinelMonitor
+import Monitor
 
 extension RunningDaemon {
   /// A snapshot with the servers' timeout, for `HOLDFAST.STATUS` and `/status.json`.

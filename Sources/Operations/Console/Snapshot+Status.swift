@@ -5,7 +5,7 @@ import Gateway
 import Glibc
 import Proxy
 import RESP
-import SentinelMonitor
+import Monitor
 import Sessions
 import Settings
 import Systemd

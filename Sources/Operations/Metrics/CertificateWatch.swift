@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import NIOSSL
-import SentinelMonitor
+import Monitor
 import Settings
 import Synchronization
 
@@ -27,7 +27,7 @@ final class CertificateWatch: Sendable {
   }
 
   /// Runs until the task is canceled. Returns immediately if nothing uses TLS.
-  func watch(_ monitor: SentinelMonitor, _ live: LiveSettings) async {
+  func watch(_ monitor: TopologyMonitor, _ live: LiveSettings) async {
     // Only a restart changes these settings.
     let settings = live.current
     let named = settings.certificateFiles
@@ -52,7 +52,7 @@ final class CertificateWatch: Sendable {
   }
 
   private func askServers(
-    _ monitor: SentinelMonitor, _ due: inout [NodeAddress: ContinuousClock.Instant]
+    _ monitor: TopologyMonitor, _ due: inout [NodeAddress: ContinuousClock.Instant]
   ) async {
     let known = monitor.tlsServers
     due = due.filter { known[$0.key] != nil }

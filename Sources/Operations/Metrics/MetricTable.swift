@@ -3,7 +3,7 @@ import Failover
 import Gateway
 import Proxy
 import RESP
-import SentinelMonitor
+import Monitor
 import Sessions
 import Settings
 import Systemd

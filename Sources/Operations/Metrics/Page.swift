@@ -2,7 +2,7 @@
 import Failover
 import Proxy
 import RESP
-import SentinelMonitor
+import Monitor
 import Wording
 
 /// An HTTP response.

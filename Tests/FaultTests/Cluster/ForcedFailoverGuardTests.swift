@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@testable import SentinelMonitor
+@testable import Monitor
 
 /// The simulator only imitates this script, so it runs here on real replicas, without a daemon.
 @Suite("The script around CLUSTER FAILOVER FORCE", .faultTest)

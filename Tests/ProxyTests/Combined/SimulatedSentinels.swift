@@ -8,14 +8,14 @@ import TestSupport
 /// The Sentinel simulator as a scenario's deployment. It does not repoint replicas, which has its
 /// own simulator in `FailoverTests`.
 final class SimulatedSentinels: SimulatedDeployment {
-  private let model: Cluster
+  private let model: ModelDeployment
   private let servers: [SimulatedRedis]
   /// The manual says that writes wait for a failover whose leader has died, until their deadline.
   private var leaderTimeoutEnd: Int64 = 0
 
   init(_ scenario: Scenario, _ configure: (inout ProxyConfiguration) -> Void) {
     let settings = scenario.settings
-    model = Cluster(
+    model = ModelDeployment(
       seed: scenario.seed, lagMilliseconds: 0, replicaCount: settings.replicas,
       haste: settings.usesFastFailover ? .refused : .never, configure)
     model.stepMillisecondsMin = 8

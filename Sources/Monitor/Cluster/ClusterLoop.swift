@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Failover
+import NIOCore
+import RESP
+
+/// Feeds events to a `ClusterTracker` and performs its actions.
+struct ClusterLoop: ControlLoop {
+  struct Snapshot: StatusSource {
+    fileprivate let tracker: ClusterTracker
+    fileprivate let availability: Availability
+
+    var status: TrackerStatus {
+      var status = tracker.status
+      status.availability = availability
+      return status
+    }
+  }
+
+  /// A node's worker: at most one request is pending.
+  private struct Node {
+    let requests: AsyncStream<ClusterProbe>.Continuation
+    var usedAt: Int64
+  }
+
+  private static let nodeIdleMilliseconds: Int64 = 60_000
+  private static let stableTickMilliseconds: Int64 = 1000
+
+  private let watch: ClusterWatch
+  private let configuration: MonitorConfiguration
+  private let group: any EventLoopGroup
+  private let inbox: Inbox
+  private let onTimeline: @Sendable (FailoverTimeline) -> Void
+  private var timelines = ShardTimelines()
+  private var tracker: ClusterTracker
+  private var availability = Availability()
+  private var nodes: [NodeAddress: Node] = [:]
+  private var hostLoss: HostLossWorkers
+
+  init(
+    watch: ClusterWatch, configuration: MonitorConfiguration, group: any EventLoopGroup,
+    inbox: Inbox, onTimeline: @escaping @Sendable (FailoverTimeline) -> Void
+  ) {
+    self.watch = watch
+    self.configuration = configuration
+    self.group = group
+    self.inbox = inbox
+    self.onTimeline = onTimeline
+    hostLoss = HostLossWorkers(configuration, group, inbox)
+    var settings = ClusterTracker.Configuration(seeds: watch.seeds)
+    settings.identity = watch.identity
+    // Hosts that saw the same failover must not poll in lockstep.
+    settings.tickMilliseconds = Backoff.jittered(Self.stableTickMilliseconds)
+    settings.rotationOffset = .random(in: 0 ... .max)
+    settings.isFastFailoverEnabled = configuration.haste == .refused
+    settings.hostLoss = configuration.hostLoss
+    settings.whenImpossible = configuration.whenHopeless
+    settings.maintenanceSlot = HashSlot(key: MasterTracker.maintenanceKey.utf8).index
+    tracker = ClusterTracker(configuration: settings)
+    availability.update(tracker.overallView, nowMilliseconds: TopologyMonitor.nowMilliseconds)
+  }
+
+  var snapshot: Snapshot { Snapshot(tracker: tracker, availability: availability) }
+  var isFailingOver: Bool { false }
+  var tickMilliseconds: Int64 { tracker.tickMilliseconds }
+
+  mutating func process(_ items: [Inbox.Item], _ tasks: inout DiscardingTaskGroup) {
+    for item in items {
+      switch item {
+      case .cluster(let event): handle(event, &tasks)
+      case .hostLoss(let event): handle(.hostLoss(event), &tasks)
+      case .clusterNote(let note): watch.onNote(note)
+      case .switchoverRequested(let replica):
+        timelines.switchoverRequested(at: replica, nowMilliseconds: TopologyMonitor.nowMilliseconds)
+      // Only reports that concern all shards arrive this way.
+      case .event(.linkReported(let report)): handle(.reported(.link(shard: 0, report)), &tasks)
+      case .event(.tick):
+        handle(.tick, &tasks)
+        endIdleNodes()
+      case .event, .note, .failoverAccepted: break
+      }
+    }
+    hostLoss.watch(tracker.view.shards.map(\.address), isUrgent: false, &tasks)
+  }
+
+  mutating func stalled(_ tasks: inout DiscardingTaskGroup) {
+    let report = LinkReport(generation: 0, event: .stoodStill(isRepeated: false))
+    handle(.reported(.link(shard: 0, report)), &tasks)
+  }
+
+  mutating func end() {
+    for node in nodes.values { node.requests.finish() }
+    nodes = [:]
+    hostLoss.end()
+  }
+
+  private mutating func handle(_ event: ClusterEvent, _ tasks: inout DiscardingTaskGroup) {
+    let now = TopologyMonitor.nowMilliseconds
+    let earlier = tracker.confirmedIdentity
+    let actions = tracker.handle(event, nowMilliseconds: now)
+    if let identity = tracker.confirmedIdentity, identity != earlier { watch.onIdentity(identity) }
+    let ended = timelines.update(tracker, actions: actions, nowMilliseconds: now)
+    defer { for timeline in ended { onTimeline(timeline) } }
+    for action in actions {
+      switch action {
+      case .probe(let address, let probe): send(probe, to: address, now, &tasks)
+      case .forceFailover(let request):
+        let command = ForcedFailoverCommand(configuration: configuration, group: group)
+        tasks.addTask { [inbox] in
+          let outcome = await command.send(request)
+          switch outcome {
+          case .accepted: inbox.post(.cluster(.forceAccepted(request)))
+          case .declined: break
+          case .failed(let failure):
+            let reason = "\(request.replica): \(failure)"
+            inbox.post(.clusterNote(.failoverNotForced(request.master, reason: reason)))
+          }
+        }
+      case .queryLink(let query): hostLoss.send(query, &tasks)
+      case .publish(let view):
+        watch.onView(timelines.numbered(view))
+        availability.update(tracker.overallView, nowMilliseconds: now)
+      case .note(let note): watch.onNote(note)
+      }
+    }
+  }
+
+  private mutating func send(
+    _ probe: ClusterProbe, to address: NodeAddress, _ now: Int64,
+    _ tasks: inout DiscardingTaskGroup
+  ) {
+    if nodes[address] == nil {
+      let (requests, continuation) = AsyncStream<ClusterProbe>.makeStream(
+        bufferingPolicy: .bufferingNewest(1))
+      nodes[address] = Node(requests: continuation, usedAt: now)
+      tasks.addTask { [configuration, group, inbox] in
+        var worker = ClusterNodeWorker(address, configuration, group, inbox)
+        await worker.run(requests)
+      }
+    }
+    nodes[address]?.usedAt = now
+    nodes[address]?.requests.yield(probe)
+    guard probe.checksName else { return }
+    tasks.addTask { [configuration, group, inbox] in
+      var worker = ClusterNodeWorker(address, configuration, group, inbox)
+      guard case .answered(_, let reply) = await worker.survey() else { return }
+      inbox.post(.cluster(.nameChecked(address, reply)))
+    }
+  }
+
+  private mutating func endIdleNodes() {
+    let now = TopologyMonitor.nowMilliseconds
+    for (address, node) in nodes where now - node.usedAt > Self.nodeIdleMilliseconds {
+      node.requests.finish()
+      nodes[address] = nil
+    }
+  }
+}

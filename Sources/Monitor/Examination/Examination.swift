@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Platform
+public import Doctor
+import Failover
+import Glibc
+import NIOCore
+import RESP
+
+extension DeploymentFacts.Server {
+  init(_ address: NodeAddress) { self.init(host: address.host, port: address.port) }
+
+  /// Parses an `INFO` reply. `asked` and `now` are this host's wall-clock times of the request and
+  /// the reply, in milliseconds.
+  mutating func readInfo(_ reply: RESPValue, asked: Int64, now: Int64) {
+    if case .error(let text) = reply { failure = "INFO failed: \(text)" }
+    reply.forEachInfoLine { name, value in
+      info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
+    }
+    // Redis 7 reports its time in `INFO`.
+    if let time = info["server_time_usec"].flatMap({ Int64($0) }).map({ $0 / 1000 }) {
+      skewMilliseconds = ClockOffset(server: time, asked: asked, answered: now).leadMilliseconds
+    }
+  }
+
+  /// Parses the `ACL DRYRUN` replies. Each is `OK` or a reason, which Redis sends as a string
+  /// rather than an error (`acl.c`, `aclCommand`).
+  mutating func readPermissions(_ replies: [RESPValue]) {
+    guard let forgery = replies.first else { return permissionsNotAsked = "no answer" }
+    let (needs, sentinelNeeds) = (TopologyMonitor.needs, TopologyMonitor.sentinelNeeds)
+    var (missing, absent): ([String], [String]) = ([], [])
+    for (index, (need, reply)) in zip(needs + sentinelNeeds, replies.dropFirst()).enumerated() {
+      if case .error(let text) = reply {
+        guard text.hasPrefix("ERR Command '"), text.hasSuffix("not found") else {
+          return permissionsNotAsked = text
+        }
+        absent.append(need.name)
+      } else if reply.text != "OK", index < needs.count {
+        // Redis checks the command first, and the user need not have access to the trial's key.
+        if reply.text?.hasSuffix("'\(TopologyMonitor.trialKey)' key") == true { continue }
+        missing.append(need.name)
+      }
+    }
+    (missingPermissions, absentCommands) = (missing, absent)
+    mayPublishAsSentinel = forgery.text == "OK"
+  }
+
+  /// - Parameter end: The certificate's expiry in seconds since 1970; nil without TLS.
+  mutating func readCertificate(end: Int?) {
+    certificateDaysLeft = end.map {
+      DeploymentFacts.daysLeft(until: $0, now: Int(HostClock.wallMilliseconds / 1000))
+    }
+  }
+}
+
+/// Operator requests, which use their own connections.
+extension TopologyMonitor {
+  /// Parameters of Redis that matter for failovers and sessions; none of them is a secret.
+  private static let parameters = [
+    "maxmemory", "maxmemory-policy", "save", "appendonly", "min-replicas-to-write",
+    "repl-backlog-size", "replica-priority", "replica-read-only", "timeout",
+    "client-output-buffer-limit", "port", "tls-auth-clients", "proto-max-bulk-len",
+    "client-query-buffer-limit",
+  ]
+  static let askMilliseconds: Int64 = 3000
+  private static let subscribingMilliseconds: Int64 = 5000
+  /// The maximum number of other nodes at which a node's `masterauth` is tested.
+  private static let loginsMax = 4
+  /// The commands that Holdfast itself sends. If one is not permitted, a feature breaks.
+  static let needs = connectionNeeds + sessionNeeds
+  private static let connectionNeeds: [(name: String, command: [String])] = [
+    ("INFO", ["INFO", "server"]), ("PING", ["PING"]), ("ROLE", ["ROLE"]),
+    ("SELECT", ["SELECT", "1"]),
+    ("CLIENT KILL", ["CLIENT", "KILL", "ID", "1"]), ("CLIENT UNBLOCK", ["CLIENT", "UNBLOCK", "1"]),
+    ("WAIT", ["WAIT", "1", "1"]), ("PUBLISH", ["PUBLISH", "holdfast:barrier", ""]),
+    ("SUBSCRIBE", ["SUBSCRIBE", "__holdfast__:gap"]), ("MULTI", ["MULTI"]), ("EXEC", ["EXEC"]),
+    ("SCAN", ["SCAN", "0"]), ("TIME", ["TIME"]), ("SCRIPT LOAD", ["SCRIPT", "LOAD", "return 1"]),
+    ("EVAL", ["EVAL", "return 1", "0"]),
+    ("EVALSHA", ["EVALSHA", String(repeating: "0", count: 40), "0"]),
+  ]
+  private static let forgery = ["PUBLISH", "__sentinel__:hello", "x"]
+  /// The commands that sentinels use to promote or reconfigure a node (`sentinel.c`,
+  /// `sentinelSendSlaveOf`). Our user does not need permission for them, but they must exist.
+  static let sentinelNeeds: [(name: String, command: [String])] = [
+    ("SLAVEOF", ["SLAVEOF", "NO", "ONE"]), ("CONFIG", ["CONFIG", "REWRITE"]),
+  ]
+
+  private static func trials(as user: String) -> [[String]] {
+    ([forgery] + (needs + sentinelNeeds).map(\.command)).map { ["ACL", "DRYRUN", user] + $0 }
+  }
+
+  /// Queries all known sentinels and nodes concurrently.
+  public func examine() async -> DeploymentFacts { await examine(DeploymentFacts()) }
+
+  /// Queries all known sentinels and nodes concurrently, and adds the results to `known`, whose
+  /// settings decide which permissions are checked.
+  public func examine(_ known: DeploymentFacts) async -> DeploymentFacts {
+    guard configuration.cluster == nil else { return await examineCluster(known) }
+    let permissions = known.features.permissions(in: known.kind)
+    let status = status
+    // Our password must not reach another deployment's nodes, and its sentinels do not count.
+    let ownSentinels = status.sentinels.filter { !$0.isStranger }
+    var addresses: [NodeAddress] = []
+    // A node that sentinels report but that is not in use yet may explain an outage.
+    let named = [status.view.address] + ownSentinels.map(\.master)
+    for node in named.compactMap({ $0 }) + status.replicas.map(\.address)
+    where !addresses.contains(node) { addresses.append(node) }
+    // `masterauth` is never sent to an address that is known only from a sentinel's vote.
+    let own = [status.view.address].compactMap { $0 } + status.replicas.map(\.address)
+    let nodes = addresses
+    async let askedNodes = inOrder(nodes) { node in
+      await self.ask(
+        node: node, besides: own.contains(node) ? own.filter { $0 != node } : [], permissions)
+    }
+    let sentinels = await inOrder(ownSentinels) {
+      await self.ask(sentinel: $0.address, permissions)
+    }
+    var facts = known
+    facts.nodes = DeploymentFacts.Server.distinct(await askedNodes.map { ($0.info["run_id"], $0) })
+    facts.strangerSentinels = status.sentinels.filter(\.isStranger).map { .init($0.address) }
+    // Subscriptions are still being established right after startup.
+    let isSettled =
+      status.masterSinceMilliseconds.map {
+        Self.nowMilliseconds - $0 > Self.subscribingMilliseconds
+      } ?? false
+    var counted: [(id: String?, server: DeploymentFacts.Server)] = []
+    for (sentinel, var server) in zip(ownSentinels, sentinels) {
+      if isSettled { server.isHeard = sentinel.isHeard }
+      if sentinel.isForgotten, server.failure != nil {
+        facts.forgottenSentinels.append(server)
+      } else {
+        counted.append((sentinel.id, server))
+      }
+    }
+    facts.sentinels = DeploymentFacts.Server.distinct(counted)
+    return facts
+  }
+
+  /// Runs `ask` for all items concurrently, and returns the results in the items' order.
+  func inOrder<Item: Sendable, Answer: Sendable>(
+    _ items: [Item], _ ask: @escaping @Sendable (Item) async -> Answer
+  ) async -> [Answer] {
+    await withTaskGroup(of: (Int, Answer).self) { tasks in
+      for (index, item) in items.enumerated() { tasks.addTask { (index, await ask(item)) } }
+      var answers: [(Int, Answer)] = []
+      for await answer in tasks { answers.append(answer) }
+      return answers.sorted { $0.0 < $1.0 }.map(\.1)
+    }
+  }
+
+  /// Tests a node's `masterauth` at the other nodes, since it may have to replicate any of them. An
+  /// outdated password would otherwise show only when replication breaks after a failover.
+  private func masterPasswordRefusal(
+    _ login: [String], at others: [NodeAddress]
+  ) async -> String? {
+    for other in others.prefix(Self.loginsMax) {
+      let anonymous = Dialer(node: other, .operators, configuration, group, isAnonymous: true)
+      guard case .error(let text)? = try? await ask(anonymous, [["AUTH"] + login]).replies.first
+      else { continue }
+      return "\(other): \(text)"
+    }
+    return nil
+  }
+
+  private func ask(
+    sentinel address: NodeAddress, _ permissions: [Permission]
+  ) async -> DeploymentFacts.Server {
+    var report = DeploymentFacts.Server(address)
+    guard case .sentinels(_, let name) = configuration.mode else { return report }
+    let asked = HostClock.wallMilliseconds
+    do {
+      let (replies, end) = try await ask(
+        Dialer(sentinel: address, .operators, configuration, group),
+        [["INFO"], ["SENTINEL", "MASTER", name], ["SENTINEL", "CKQUORUM", name]])
+      report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
+      report.readCertificate(end: end)
+      report.info["role"] = "sentinel"
+      for (key, value) in replies[1].dictionary ?? [:] { report.settings[key] = value.text }
+      if case .error(let text) = replies[1] { report.settingsRefusal = text }
+      if case .error(let text) = replies[2] { report.quorumRefusal = text }
+      // A server that does not monitor the master has its own finding.
+      guard report.settingsRefusal == nil else { return report }
+      let user = configuration.sentinelCredentials()?.username ?? "default"
+      report.info["acl-user"] = user
+      report.denials = try await denials(
+        of: permissions.filter(\.isForSentinels), user: user,
+        Dialer(sentinel: address, .operators, configuration, group))
+    } catch {
+      report.failure = error.failure.reason
+      report.readCertificate(
+        end: await refusedCertificateEnd(error, address, configuration.sentinelTLS))
+    }
+    return report
+  }
+
+  func ask(
+    node address: NodeAddress, besides others: [NodeAddress], _ permissions: [Permission]
+  ) async -> DeploymentFacts.Server {
+    var report = DeploymentFacts.Server(address)
+    let queries = Self.parameters.map { ["CONFIG", "GET", $0] }
+    let user = configuration.redisCredentials()?.username ?? "default"
+    let trials = Self.trials(as: user)
+    let asked = HostClock.wallMilliseconds
+    do {
+      let (replies, end) = try await ask(
+        Dialer(node: address, .operators, configuration, group),
+        [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]] + queries + trials)
+      report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
+      report.readCertificate(end: end)
+      if case .error = replies[1] {
+        report.info["acl-user"] = configuration.redisCredentials()?.username
+      } else {
+        report.info["acl-user"] = replies[1].text
+      }
+      let master = replies[2].dictionary?.compactMapValues(\.text) ?? [:]
+      report.hasMasterPassword = master["masterauth"].map { !$0.isEmpty }
+      if let password = master["masterauth"], !password.isEmpty {
+        let login = [master["masteruser"] ?? "", password].filter { !$0.isEmpty }
+        report.masterPasswordRefusal = await masterPasswordRefusal(login, at: others)
+      }
+      for reply in replies.dropFirst(3).prefix(queries.count) {
+        for (key, value) in reply.dictionary ?? [:] { report.settings[key] = value.text }
+        if case .error(let text) = reply { report.settingsRefusal = text }
+      }
+      report.completeSettingsFromInfo()
+      report.isOpen = await isOpen(address)
+      report.readPermissions(Array(replies.suffix(trials.count)))
+      report.denials = try await denials(
+        of: permissions.filter { !$0.isForSentinels }, user: user,
+        Dialer(node: address, .operators, configuration, group))
+      if report.permissionsNotAsked != nil {
+        let dialer = Dialer(node: address, .operators, configuration, group)
+        let answer = try? await ask(dialer, Self.neededCommands.map { ["COMMAND", "INFO", $0] })
+        report.readCommands(answer?.replies ?? [])
+      }
+    } catch {
+      report.failure = error.failure.reason
+      report.readCertificate(
+        end: await refusedCertificateEnd(error, address, configuration.redisTLS))
+    }
+    return report
+  }
+
+  /// Whether a node answers without a password; nil if unknown.
+  private func isOpen(_ address: NodeAddress) async -> Bool? {
+    guard configuration.redisCredentials() != nil else { return nil }
+    let anonymous = Dialer(node: address, .operators, configuration, group, isAnonymous: true)
+    guard let reply = try? await ask(anonymous, [["PING"]]).replies.first else { return nil }
+    if case .error(let text) = reply { return text.hasPrefix("NOAUTH") ? false : nil }
+    return true
+  }
+
+  func ask(
+    _ dialer: Dialer, _ commands: [[String]]
+  ) async throws(ConnectionError) -> (replies: [RESPValue], certificateEnd: Int?) {
+    var dialer = dialer
+    let connection = try await dialer.open()
+    defer { connection.close() }
+    let replies = try await connection.ask(commands, timeoutMilliseconds: Self.askMilliseconds)
+    return (replies, await connection.certificateEnd)
+  }
+}

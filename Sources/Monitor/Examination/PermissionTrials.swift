@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import RESP
+
+/// Finds out which permissions a server denies, for doctor and `holdfast init`.
+package enum PermissionTrials {
+  /// Asks `ACL DRYRUN`. If the server lacks or denies that, sends the harmless trials themselves.
+  ///
+  /// - Parameter ask: Sends commands as `user`.
+  package static func denials<Failure>(
+    of permissions: [Permission], user: String,
+    ask: ([[String]]) async throws(Failure) -> [RESPValue]
+  ) async throws(Failure) -> [Denial] {
+    guard !permissions.isEmpty else { return [] }
+    var denials: [Denial] = []
+    var unanswered: [Permission] = []
+    let dryRuns = try await ask(permissions.map { ["ACL", "DRYRUN", user] + $0.trial })
+    for (permission, reply) in zip(permissions, dryRuns) {
+      if case .error(let text) = reply {
+        if text.hasPrefix("ERR Command '") {
+          denials.append(Denial(permission, .absent))
+        } else {
+          unanswered.append(permission)
+        }
+      } else if let reason = reply.text, reason != "OK" {
+        denials.append(Denial(permission, cause(reason)))
+      }
+    }
+    guard !unanswered.isEmpty else { return denials }
+    for (permission, reply) in zip(unanswered, try await ask(unanswered.map(\.trial))) {
+      guard case .error(let text) = reply else { continue }
+      if text.hasPrefix("NOPERM") { denials.append(Denial(permission, cause(text))) }
+      if text.hasPrefix("ERR unknown command") { denials.append(Denial(permission, .absent)) }
+    }
+    return denials
+  }
+
+  /// All versions say "permissions to run" of a command, and "to access" of a key or channel.
+  private static func cause(_ reason: String) -> Denial.Cause {
+    reason.contains("permissions to access") ? .keyOrChannel : .command
+  }
+}
+
+extension TopologyMonitor {
+  func denials(
+    of permissions: [Permission], user: String, _ dialer: Dialer
+  ) async throws(ConnectionError) -> [Denial] {
+    try await PermissionTrials.denials(of: permissions, user: user) {
+      (commands) async throws(ConnectionError) in try await ask(dialer, commands).replies
+    }
+  }
+}

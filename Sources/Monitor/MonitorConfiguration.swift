@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+public import Failover
+public import NIOSSL
+public import RESP
+public import Resolver
+
+/// TLS settings for connections to sentinels or Redis nodes.
+public struct TLS: Sendable {
+  /// Returns the TLS context. It is called for each connection, so that renewed certificates take
+  /// effect immediately.
+  public var context: @Sendable () -> NIOSSLContext
+  /// The name that certificates must have; nil for the host name being connected to.
+  public var serverName: String?
+
+  /// Creates TLS settings.
+  public init(context: @escaping @Sendable () -> NIOSSLContext, serverName: String?) {
+    self.context = context
+    self.serverName = serverName
+  }
+}
+
+/// What a `TopologyMonitor` watches, and how.
+public struct MonitorConfiguration: Sendable {
+  /// Where the master comes from.
+  public enum Mode: Sendable {
+    /// Discover the master through these seed sentinels, which are never dropped.
+    case sentinels(addresses: [NodeAddress], masterName: String)
+    /// One fixed Redis, for development and small sites.
+    case fixed(NodeAddress)
+  }
+
+  /// Times, all in milliseconds.
+  public struct Timings: Sendable {
+    /// The timeout for resolving a name and connecting.
+    public var connectTimeoutMilliseconds: Int64 = 500
+    /// The timeout for one pipeline of queries to a sentinel, and for `AUTH`.
+    public var queryTimeoutMilliseconds: Int64 = 500
+    /// The timeout for a probe. A slower node is not used until it answers in time.
+    public var probeTimeoutMilliseconds: Int64 = 500
+    /// The poll interval while everything is healthy, ±20%. The master is probed three times as
+    /// often.
+    public var pollMilliseconds: Int64 = 5000
+    /// The interval for an awaited node, and for a sentinel without a subscription, ±20%.
+    public var urgentPollMilliseconds: Int64 = 100
+    /// The minimum interval between pings on a subscription.
+    public var subscriptionPingMilliseconds: Int64 = 2500
+    /// A subscription is closed if a ping goes unanswered for this long.
+    public var subscriptionSilenceMilliseconds: Int64 = 2500
+    /// The longest wait before a failed connection is tried again.
+    public var backoffMaxMilliseconds: Int64 = 2000
+    /// The wait after credentials were refused.
+    public var refusedBackoffMilliseconds: Int64 = 5000
+    /// How long failover must be impossible before requests fail immediately.
+    public var hopelessAfterMilliseconds: Int64 = 1500
+    /// How long a promoted replica accepts writes without a majority's confirmation.
+    public var provisionalMilliseconds = TrackerConfiguration.usualProvisionalMilliseconds
+    /// How long writes stay fenced for a failover whose leader is unreachable.
+    public var waitMilliseconds: Int64 = 15_000
+
+    /// The defaults.
+    public init() {}
+  }
+
+  /// Where the master comes from.
+  public var mode: Mode
+  /// If set, this cluster is monitored and ``mode`` is ignored.
+  package var cluster: ClusterWatch?
+  /// Called for each connection to a sentinel; returns nil to skip `AUTH`.
+  public var sentinelCredentials: @Sendable () -> Credentials?
+  /// Called for each connection to a Redis node; returns nil to skip `AUTH`.
+  public var redisCredentials: @Sendable () -> Credentials?
+  /// TLS for sentinels; nil for plain TCP.
+  public var sentinelTLS: TLS?
+  /// TLS for Redis nodes; nil for plain TCP.
+  public var redisTLS: TLS?
+  /// The resolver that all components share, along with its cached addresses.
+  public var names: NameResolver
+  /// The prefix of the monitor's client names. Each connection appends its purpose.
+  public var connectionName = "holdfast"
+  /// Timeouts and intervals.
+  public var timings: Timings
+  /// Whether a promoted replica is used before a sentinel reports it.
+  public var earlyCutOver: EarlyCutOver
+  /// Whether to trigger a failover when the master is provably dead.
+  public var haste: Haste
+  /// What happens to requests while failover is impossible.
+  public var whenHopeless: WhenHopeless
+  /// Nil unless a master whose host is silent is replaced.
+  package var hostLoss: HostLossTiming?
+  /// How many commands apps have sent. An idle host pings the masters less often.
+  package var commandCount: @Sendable () -> UInt64 = { 0 }
+  /// Whether writes wait until the sentinels have confirmed a promotion.
+  package var areWritesReplicated: @Sendable () -> Bool = { false }
+  /// Whether to repoint the other replicas in a failover that this monitor requested.
+  package var repointsReplicas = false
+  /// Called on the monitor's loop after each attempt to repoint a replica. Must not block.
+  package var onRepointed: @Sendable (RepointingResult) -> Void = { _ in }
+
+  /// Creates a configuration, by default without credentials or TLS.
+  public init(
+    mode: Mode,
+    sentinelCredentials: @escaping @Sendable () -> Credentials? = { nil },
+    redisCredentials: @escaping @Sendable () -> Credentials? = { nil },
+    sentinelTLS: TLS? = nil,
+    redisTLS: TLS? = nil,
+    names: NameResolver = NameResolver(),
+    timings: Timings = Timings(),
+    earlyCutOver: EarlyCutOver = .always,
+    haste: Haste = .never,
+    whenHopeless: WhenHopeless = .fail
+  ) {
+    self.mode = mode
+    self.sentinelCredentials = sentinelCredentials
+    self.redisCredentials = redisCredentials
+    self.sentinelTLS = sentinelTLS
+    self.redisTLS = redisTLS
+    self.names = names
+    self.timings = timings
+    self.earlyCutOver = earlyCutOver
+    self.haste = haste
+    self.whenHopeless = whenHopeless
+  }
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+public import Failover
+import NIOCore
+import Platform
+import RESP
+
+extension TopologyMonitor {
+  /// Sends `SENTINEL FAILOVER` to one sentinel after another until one accepts it. Returns their
+  /// reasons if none does, or why a switchover would lose data now.
+  ///
+  /// Only the leader knows about a failover, and two leaders may promote two nodes. So all hosts
+  /// use the same order, and stop after a sentinel that may have started one.
+  public func commandFailover() async -> Result<NodeAddress, FailoverRefusal> {
+    guard case .sentinels(_, let name) = configuration.mode else {
+      return .failure(
+        FailoverRefusal(reason: "there are no sentinels because redis.address is set"))
+    }
+    if let reason = await switchoverObstacle(masterName: name) {
+      return .failure(FailoverRefusal(reason: reason))
+    }
+    var reasons: [String] = []
+    for sentinel in status.sentinelsToCommand {
+      var dialer = Dialer(sentinel: sentinel.address, .operators, configuration, group)
+      let connection: RESPConnection
+      do throws(ConnectionError) {
+        connection = try await dialer.open()
+      } catch {
+        reasons.append("\(sentinel.address): \(error.failure.reason)")
+        continue
+      }
+      defer { connection.close() }
+      do throws(ConnectionError) {
+        let sentAt = Self.nowMilliseconds
+        let replies = try await connection.ask(
+          [["SENTINEL", "FAILOVER", name]], timeoutMilliseconds: Self.askMilliseconds)
+        guard case .error(let text)? = replies.first else {
+          inbox.post(.failoverAccepted(by: sentinel.address, sentAt: sentAt))
+          return .success(sentinel.address)
+        }
+        reasons.append("\(sentinel.address): \(text)")
+        if text.contains("INPROG") {
+          reasons = ["\(sentinel.address) reports that a failover is already in progress"]
+          break
+        }
+      } catch {
+        reasons = [
+          "\(sentinel.address) did not reply to SENTINEL FAILOVER: \(error.failure.reason)"
+        ]
+        break
+      }
+    }
+    return .failure(
+      FailoverRefusal(
+        reason: reasons.isEmpty ? "no sentinel is reachable" : reasons.joined(separator: "; ")))
+  }
+
+  /// Reads the sentinels' lists again, because the tracker's copies can be 20 s old. A server that
+  /// does not answer does not block the switchover.
+  private func switchoverObstacle(masterName: String) async -> String? {
+    let status = status
+    for sentinel in status.sentinels where sentinel.isReachable && !sentinel.isStranger {
+      let dialer = Dialer(sentinel: sentinel.address, .operators, configuration, group)
+      let answer = try? await ask(dialer, [["SENTINEL", "REPLICAS", masterName]])
+      let replicas = ReplicaRecord.all(answer?.replies.first?.elements ?? [])
+      if let problem = SwitchoverChecks.roleProblem(at: sentinel.address, replicas: replicas) {
+        return problem
+      }
+    }
+    guard let master = status.view.address else { return nil }
+    return await clockProblem(among: status.replicas.filter(\.isPromotable).map(\.address), master)
+  }
+
+  /// Describes the first replica whose clock differs from the master's.
+  func clockProblem(among replicas: [NodeAddress], _ master: NodeAddress) async -> String? {
+    guard let masterClock = await clock(of: master) else { return nil }
+    for replica in replicas {
+      guard let clock = await clock(of: replica),
+        let problem = SwitchoverChecks.clockProblem(of: replica, clock, master: masterClock)
+      else { continue }
+      return problem
+    }
+    return nil
+  }
+
+  private func clock(of node: NodeAddress) async -> ClockOffset? {
+    let asked = HostClock.wallMilliseconds
+    let answer = try? await ask(Dialer(node: node, .operators, configuration, group), [["TIME"]])
+    guard let time = answer?.replies.first?.elements?.compactMap(\.integerValue), time.count == 2,
+      (0..<1 << 43).contains(time[0]), (0..<1_000_000).contains(time[1])
+    else { return nil }
+    return ClockOffset(
+      server: time[0] * 1000 + time[1] / 1000, asked: asked, answered: HostClock.wallMilliseconds)
+  }
+}
+
+/// Why no sentinel began a failover.
+public struct FailoverRefusal: Error, Sendable {
+  /// The sentinels' replies.
+  public let reason: String
+}

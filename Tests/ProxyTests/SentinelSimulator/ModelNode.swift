@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import ProxyTestKit
+
+@testable import Proxy
+
+/// A Redis of the modelled deployment: role, data and replication history.
+final class ModelNode {
+  let server: FakeMaster
+  private(set) var isAlive = true
+  /// The node that it copies; nil for a master.
+  private(set) var master: Int?
+  /// Whether a partition separates it from the other nodes and the sentinels, but not the host.
+  private(set) var isIsolated = false
+  /// Whether it stays linked to its master without receiving anything.
+  var isLagging = false
+  private var history: String
+  private var formerHistory = ""
+  private var formerEnd = -1
+  private var lives = 0
+  /// Since when it is no master any more.
+  private(set) var demotedMilliseconds: Int64 = .min
+  /// A replica's connection to its master; it has what the master has from then on.
+  private(set) var isLinked = true
+  private var linkedAt: Int64 = .min
+  /// When it last took what its master holds.
+  private var copiedAt: Int64 = .min
+  /// What arrived while it was frozen.
+  private var waiting: [() -> Void] = []
+  /// What it held a moment ago, for replicas that lag.
+  private var past: [(time: Int64, values: [Int: [String: String]], executed: [String])] = []
+
+  init(port: Int, master: Int?) {
+    server = FakeMaster(port: port, runID: "run-\(port)-0")
+    self.master = master
+    history = "history-\(master ?? port)"
+    server.role = master == nil ? "master" : "slave"
+  }
+
+  var port: Int { server.port }
+  var address: NodeAddress { NodeAddress(host: "127.0.0.1", port: port) }
+  var isMaster: Bool { master == nil }
+  var offset: Int { server.store.executed.count }
+  var isResponsive: Bool { isAlive && !server.isFrozen && !isIsolated }
+
+  func identity(replicas: Int) -> NodeIdentity {
+    NodeIdentity(
+      role: server.role, runID: server.runID, offset: UInt64(offset), replicationID: history,
+      secondReplicationID: formerHistory, secondOffset: Int64(formerEnd),
+      master: master.map { NodeAddress(host: "127.0.0.1", port: $0) },
+      isLinkedToMaster: master != nil && isLinked, replicaCount: replicas)
+  }
+
+  // MARK: Replication
+
+  func remember(at now: Int64) {
+    past.append((now, server.store.values, server.store.executed))
+    if past.count > 200 { past.removeFirst(100) }
+  }
+
+  func linkLost() { isLinked = false }
+
+  func link(at time: Int64) {
+    isLinked = true
+    linkedAt = time
+  }
+
+  /// Whether it has copied its master since it was linked: to be linked is not enough.
+  var isInSync: Bool { isLinked && copiedAt >= linkedAt }
+
+  /// Takes what its master held so long ago.
+  func copy(_ other: ModelNode, lagMilliseconds: Int64, at now: Int64) {
+    guard isLinked, !isLagging, now >= linkedAt else { return }
+    copiedAt = now
+    guard lagMilliseconds > 0 else {
+      server.store.values = other.server.store.values
+      server.store.executed = other.server.store.executed
+      history = other.history
+      return
+    }
+    guard let state = other.past.last(where: { $0.time <= now - lagMilliseconds }) else { return }
+    server.store.values = state.values
+    server.store.executed = state.executed
+    history = other.history
+  }
+
+  // MARK: What happens to it
+
+  /// `REPLICAOF NO ONE` by Sentinel, which also ends all connections of clients.
+  func promote() {
+    guard !isMaster else { return }
+    formerHistory = history
+    formerEnd = offset + 1
+    history = "history-\(port)-\(lives)-\(offset)"
+    become(nil)
+  }
+
+  func follow(_ port: Int, at now: Int64) {
+    guard port != self.port, master != port else { return }
+    if isMaster { demotedMilliseconds = now }
+    become(port)
+  }
+
+  private func become(_ master: Int?) {
+    self.master = master
+    isLinked = false
+    server.role = master == nil ? "master" : "slave"
+    past = []
+    for connection in server.readyConnections { connection.end() }
+  }
+
+  func freeze() { server.isFrozen = true }
+
+  func isolate() { isIsolated = true }
+
+  /// Ends a freeze or a partition.
+  func thaw() {
+    (server.isFrozen, isIsolated) = (false, false)
+    let due = waiting
+    waiting = []
+    for run in due { run() }
+  }
+
+  /// A command that arrives while it is frozen is executed as it goes on.
+  func whenResponsive(_ run: @escaping () -> Void) {
+    guard isAlive else { return }
+    if isResponsive { run() } else { waiting.append(run) }
+  }
+
+  func kill() {
+    isAlive = false
+    server.isFrozen = false
+    waiting = []
+    for connection in server.readyConnections { connection.end() }
+  }
+
+  /// Comes back as what its configuration says.
+  func restart() {
+    guard !isAlive else { return }
+    isAlive = true
+    lives += 1
+    server.runID = "run-\(port)-\(lives)"
+    server.scripts = []
+  }
+}
