@@ -186,7 +186,7 @@ extension Doctor {
         "with cluster-node-timeout \(timeout.milliseconds), a failover can take "
           + "\(timeout.waitMillisecondsMin) ms, but requests wait only \(facts.waitMilliseconds) ms",
         "Requests will fail with NOMASTER"
-          + (facts.isHastened ? " if a master freezes or its host fails" : "")
+          + (facts.usesFastFailover ? " if a master freezes or its host fails" : "")
           + ". Lower cluster-node-timeout on every node (\(ServerTimeout.recommendedMilliseconds) "
           + "suits most networks), or raise failover.waitMilliseconds.")
     ]

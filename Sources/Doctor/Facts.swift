@@ -21,7 +21,7 @@ public struct DeploymentFacts: Sendable, Equatable {
     /// known.
     public var missingPermissions: [String]?
     /// What it refuses of the commands that the enabled features need.
-    package var denials: [Denial] = []
+    package var missingPermissions: [MissingPermission] = []
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
     /// sentinels; nil if unknown.
     public var mayPublishAsSentinel: Bool?
@@ -202,7 +202,7 @@ public struct DeploymentFacts: Sendable, Equatable {
   /// Whether a sentinel has a list of the master's replicas now; right after a failover none has.
   public var areReplicasKnown = true
   /// Whether `failover.fastFailover` is on: a master that is certainly dead is replaced early.
-  public var isHastened = false
+  public var usesFastFailover = false
   /// Whether `failover.repointReplicas` is on.
   package var repointsReplicas = false
   /// `failover.hostLossMilliseconds`.

@@ -98,18 +98,18 @@ extension DeploymentFacts {
   package var features: [Feature] {
     Feature.allCases.filter { feature in
       switch feature {
-      case .fastFailover: isHastened
+      case .fastFailover: usesFastFailover
       case .repointing: repointsReplicas
-      case .hostLoss: isHastened && hostLossMilliseconds > 0
+      case .hostLoss: usesFastFailover && hostLossMilliseconds > 0
       case .durability: isDurabilityReplicated
       }
     }
   }
 
   /// What the servers refuse of a feature's commands.
-  package func denials(of feature: Feature) -> [Denial] {
+  package func missingPermissions(of feature: Feature) -> [MissingPermission] {
     let needed = feature.permissions(in: kind)
-    return (sentinels + nodes).flatMap(\.denials).filter { needed.contains($0.permission) }
+    return (sentinels + nodes).flatMap(\.missingPermissions).filter { needed.contains($0.permission) }
   }
 
   /// The lowest number of connected replicas that could replace a master.

@@ -12,28 +12,28 @@ extension Doctor {
       return (facts.sentinels + facts.nodes).compactMap { server -> Finding? in
         // Commands that Holdfast always needs have their own findings.
         let reported = (server.missingPermissions ?? []) + server.absentCommands
-        let denials = server.denials.filter {
+        let missingPermissions = server.missingPermissions.filter {
           needed.contains($0.permission) && !reported.contains($0.permission.name)
         }
-        return denials.isEmpty ? nil : finding(feature, denials, at: server, facts)
+        return missingPermissions.isEmpty ? nil : finding(feature, missingPermissions, at: server, facts)
       }
     }
   }
 
   private static let deniedPause: Check = { facts in
     facts.nodes.compactMap { node in
-      guard let denial = node.denials.first(where: { $0.permission == .replicaPause }) else {
+      guard let missingPermission = node.missingPermissions.first(where: { $0.permission == .replicaPause }) else {
         return nil
       }
       return Finding(
         .advice, "host-loss-denied", node.address,
         "Holdfast cannot run CLIENT PAUSE, so a failover pauses replicated writes a second longer",
-        denial.rule.map { grant([$0], at: node) } ?? "Remove rename-command for CLIENT.")
+        missingPermission.rule.map { grant([$0], at: node) } ?? "Remove rename-command for CLIENT.")
     }
   }
 
   private static func finding(
-    _ feature: Feature, _ denials: [Denial], at server: DeploymentFacts.Server,
+    _ feature: Feature, _ missingPermissions: [MissingPermission], at server: DeploymentFacts.Server,
     _ facts: DeploymentFacts
   ) -> Finding {
     let (code, effect) =
@@ -44,17 +44,17 @@ extension Doctor {
       case .durability: ("durability-denied", "No write can be confirmed.")
       }
     let barrier = Feature.barrier(in: facts.kind)
-    let lacksBarrier = denials.contains { barrier.contains($0.permission) }
+    let lacksBarrier = missingPermissions.contains { barrier.contains($0.permission) }
     let stopsWrites = lacksBarrier && facts.isDurabilityReplicated
     let polling = "Holdfast must keep polling the other servers to renew its write lease."
     var advice = [stopsWrites ? "No write can be confirmed." : lacksBarrier ? polling : effect]
-    if !denials.absentCommands.isEmpty {
-      advice.append("Remove rename-command for \(denials.absentCommands.joined(separator: ", ")).")
+    if !missingPermissions.absentCommands.isEmpty {
+      advice.append("Remove rename-command for \(missingPermissions.absentCommands.joined(separator: ", ")).")
     }
-    if !denials.rules.isEmpty {
-      advice.append(grant(denials.rules, at: server))
+    if !missingPermissions.rules.isEmpty {
+      advice.append(grant(missingPermissions.rules, at: server))
     }
-    let names = denials.map(\.permission.name).withoutDuplicates.joined(separator: ", ")
+    let names = missingPermissions.map(\.permission.name).withoutDuplicates.joined(separator: ", ")
     return Finding(
       stopsWrites ? .critical : .warning, code, server.address,
       "\(feature.key) is set, but Holdfast cannot run \(names)", advice.joined(separator: " "))
@@ -75,7 +75,7 @@ extension Doctor {
 
   private static let fastFailoverOff: Check = { facts in
     // A timeout that outlasts the wait has its own finding, and must be fixed first.
-    guard !facts.isHastened, let timeout = facts.serverTimeout, !facts.doesTimeoutOutlastWait
+    guard !facts.usesFastFailover, let timeout = facts.serverTimeout, !facts.doesTimeoutOutlastWait
     else { return [] }
     let raise = facts.timeoutTooShortForFastFailover.map { _ in " \(setDownAfter(facts))." }
     return [
@@ -104,7 +104,7 @@ extension Doctor {
   }
 
   private static let hostLossOff: Check = { facts in
-    guard facts.isHastened, !facts.features.contains(.hostLoss), let timeout = facts.serverTimeout
+    guard facts.usesFastFailover, !facts.features.contains(.hostLoss), let timeout = facts.serverTimeout
     else { return [] }
     return [
       Finding(

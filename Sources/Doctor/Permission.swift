@@ -39,7 +39,7 @@ package struct Permission: Sendable, Hashable {
 }
 
 /// A server's refusal of a ``Permission``.
-package struct Denial: Sendable, Equatable {
+package struct MissingPermission: Sendable, Equatable {
   package enum Cause: Sendable {
     case command
     case keyOrChannel
@@ -66,8 +66,8 @@ package struct Denial: Sendable, Equatable {
   }
 }
 
-extension [Denial] {
-  /// The rules that lift these denials, each once.
+extension [MissingPermission] {
+  /// The rules that grant these permissions, each once.
   package var rules: [String] { compactMap(\.rule).withoutDuplicates }
   /// Whether their rules may not be enough. Redis checks a command's keys and channels only once
   /// the command itself is allowed.

@@ -353,7 +353,7 @@ extension Doctor {
   }
 
   private static let fastFailoverMargin: Check = { facts in
-    guard facts.isHastened, let value = facts.timeoutTooShortForFastFailover else { return [] }
+    guard facts.usesFastFailover, let value = facts.timeoutTooShortForFastFailover else { return [] }
     return [
       Finding(
         .warning, "fast-failover-ineffective", deployment,

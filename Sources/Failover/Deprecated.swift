@@ -104,3 +104,23 @@ extension TrackerNote {
     }
   }
 }
+
+/// Whether to trigger a failover before Sentinel's `down-after-milliseconds` expires.
+@available(*, deprecated, renamed: "FastFailoverMode")
+public typealias Haste = FastFailoverMode
+
+extension TrackerConfiguration {
+  /// Whether to trigger a failover when the master is provably dead.
+  @available(*, deprecated, renamed: "fastFailover")
+  public var haste: FastFailoverMode {
+    get { fastFailover }
+    set { fastFailover = newValue }
+  }
+
+  /// This host's extra delay before a fast failover.
+  @available(*, deprecated, renamed: "fastFailoverDelayMilliseconds")
+  public var hasteDelayMilliseconds: Int64 {
+    get { fastFailoverDelayMilliseconds }
+    set { fastFailoverDelayMilliseconds = newValue }
+  }
+}

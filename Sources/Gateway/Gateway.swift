@@ -36,11 +36,11 @@ public final class Gateway: Sendable {
     clusterIdentityFile = directory.map { ClusterIdentityFile($0) }
     var workers: [NIOLoopBound<WorkerLoop>] = []
     var reactors: [Reactor] = []
-    for index in 0..<configuration.shards {
+    for index in 0..<configuration.workerCount {
       var reactor: Reactor?
       workers.append(
         await withCheckedContinuation { made in
-          reactor = Reactor.start(named: "shard \(index)") { reactor, poller in
+          reactor = Reactor.start(named: "worker \(index)") { reactor, poller in
             let worker = WorkerLoop(
               loop: reactor, poller: poller, index: index, configuration: configuration,
               shared: shared, report: report)
@@ -53,7 +53,7 @@ public final class Gateway: Sendable {
     self.workers = workers
     self.reactors = reactors
     shared.placement.setWorkers(workers)
-    shared.denials.setWorkers(
+    shared.revocations.setWorkers(
       workers, hasPlainIDs: configuration.proxy.sessions.idStorage == .plain)
     shared.locks.setWorkers(workers)
   }
@@ -69,7 +69,7 @@ public final class Gateway: Sendable {
     } catch {
       switch error {
       case .unusable(let reason):
-        configuration.note(.denialsNotSaved(reason))
+        configuration.note(.revocationsNotSaved(reason))
         return nil
       case .inUse(let pid):
         throw ListenError(
@@ -258,10 +258,10 @@ public final class Gateway: Sendable {
   public var unfinishedHandshakes: Int { shared.relay.handshakes.unfinishedCount }
 
   /// The commands accepted for Redis, as of each worker's last tick. This wakes no worker.
-  package var recentCommandCount: UInt64 { shared.figures.commandCount }
+  package var recentCommandCount: UInt64 { shared.statistics.commandCount }
 
   /// The number of workers.
-  public var shardCount: Int { workers.count }
+  public var workerCount: Int { workers.count }
 
   /// Returns the combined statistics of all workers.
   public func statistics() async throws -> WorkerStatistics {
@@ -298,7 +298,7 @@ public final class Gateway: Sendable {
       try await worker.eventLoop.submit { worker.value.stop() }.get()
     }
     shared.processes.stop()
-    await shared.denials.flush()
+    await shared.revocations.flush()
     await shared.reports.flush()
     await clusterIdentityFile?.flush()
   }

@@ -45,7 +45,7 @@ public struct GatewayConfiguration: Sendable {
   /// Each worker's configuration. Host-wide limits are already divided among the workers.
   public var proxy: ProxyConfiguration
   /// The number of workers, each of which serves a share of the clients.
-  public var shards = 1
+  public var workerCount = 1
   /// The listener for clients that cannot use a Unix-domain socket, or nil to disable TCP.
   public var tcp: TCPListener?
   /// The maximum number of TLS handshakes in progress. Beyond it, the oldest is closed.
@@ -105,7 +105,7 @@ public enum GatewayNote: Sendable, Equatable {
   /// An event from a session command. `leftOut` similar events were suppressed before it.
   case session(SessionNote, leftOut: Int)
   /// An event from a worker.
-  case shard(WorkerNote)
+  case worker(WorkerNote)
   /// An event about the master, as observed by the data connections.
   case links(TrackerNote)
   /// Redis refuses to select a configured database, for the given reason.
@@ -115,7 +115,7 @@ public enum GatewayNote: Sendable, Equatable {
   /// The number of clients that have failed to complete a TLS handshake since startup.
   case handshakesUnfinished(Int)
   /// Pending revocations could not be saved to disk, for the given reason.
-  case denialsNotSaved(String)
+  case revocationsNotSaved(String)
   /// Saving pending revocations works again.
-  case denialsSaved
+  case revocationsSaved
 }

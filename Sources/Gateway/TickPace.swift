@@ -23,7 +23,7 @@ struct TickPace {
   }
 
   /// Moves the next tick earlier, because a new wait may have a short deadline.
-  mutating func hurry(nowMilliseconds now: Int64) {
+  mutating func expedite(nowMilliseconds now: Int64) {
     nextMilliseconds = min(nextMilliseconds, now + Self.restlessMilliseconds)
   }
 

@@ -8,16 +8,16 @@ import Sessions
 
 // Calls between a worker and the control plane or the shared state.
 extension WorkerLoop {
-  func deny(_ denial: PendingDenial, isOwner: Bool) {
-    worker.deny(denial, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
+  func enforce(_ revocation: PendingRevocation, isOwner: Bool) {
+    worker.enforce(revocation, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
   }
 
   /// Hands a pending revocation to the host, and tells the worker when its reply may be sent.
-  func save(_ denial: PendingDenial, in denials: HostDenials, from index: Int) {
+  func save(_ revocation: PendingRevocation, in revocations: HostRevocations, from index: Int) {
     let bound = NIOLoopBound(self, eventLoop: loop)
-    denials.add(denial, from: index) { [loop] in
+    revocations.add(revocation, from: index) { [loop] in
       loop.execute {
-        bound.value.worker.denialSaved(denial, nowMilliseconds: bound.value.nowMilliseconds)
+        bound.value.worker.revocationSaved(revocation, nowMilliseconds: bound.value.nowMilliseconds)
       }
     }
   }
@@ -49,7 +49,7 @@ extension WorkerLoop {
     worker.processGone(key, nowMilliseconds: nowMilliseconds)
   }
 
-  func allow(_ denial: PendingDenial) { worker.allow(denial) }
+  func stopEnforcing(_ revocation: PendingRevocation) { worker.stopEnforcing(revocation) }
 
   func reportsChanged(_ reports: FailoverReports) { worker.host.reports = reports }
 
@@ -88,7 +88,7 @@ extension WorkerLoop {
 
   func drain() {
     worker.drain(
-      handOversMax: configuration.handOversMax / configuration.shards,
+      handOversMax: configuration.handOversMax / configuration.workerCount,
       nowMilliseconds: nowMilliseconds)
   }
 

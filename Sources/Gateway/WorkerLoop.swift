@@ -61,13 +61,13 @@ final class WorkerLoop: ReactorWork {
     self.configuration = configuration
     self.report = report
     worker = Worker(configuration: configuration.proxy)
-    let figures = shared.figures
-    worker.host.acknowledgesDenials = true
+    let statistics = shared.statistics
+    worker.host.acknowledgesRevocations = true
     worker.host.processFacts = { .now }
-    worker.host.nextClientNumber = { figures.nextClient() }
-    worker.host.statistics = { figures.sum($0, of: index) }
+    worker.host.nextClientNumber = { statistics.nextClient() }
+    worker.host.statistics = { statistics.sum($0, of: index) }
     worker.host.holdsLock = { [locks = shared.locks] in !locks.held(by: $0, from: index).isEmpty }
-    worker.host.withGuessLimit = { figures.withGuessLimit($0) }
+    worker.host.withGuessLimit = { statistics.withGuessLimit($0) }
     worker.host.groupsOf = { [unowned self] in connection($0)?.peerGroups() ?? [] }
     woken(eventCount: 0)
   }
@@ -113,12 +113,12 @@ final class WorkerLoop: ReactorWork {
   /// May tick sooner, because ticks move subscribers to the new master and retry its links.
   func masterChanged(_ view: MasterView) {
     worker.masterChanged(view, nowMilliseconds: nowMilliseconds)
-    if worker.isRestless { ticks.hurry(nowMilliseconds: nowMilliseconds) }
+    if worker.isRestless { ticks.expedite(nowMilliseconds: nowMilliseconds) }
   }
 
   func clusterChanged(_ view: ClusterView) {
     worker.clusterChanged(view, nowMilliseconds: nowMilliseconds)
-    if worker.isRestless { ticks.hurry(nowMilliseconds: nowMilliseconds) }
+    if worker.isRestless { ticks.expedite(nowMilliseconds: nowMilliseconds) }
   }
 
   var isGathering: Bool { pace.isGathering(turnMicroseconds) }
@@ -127,7 +127,7 @@ final class WorkerLoop: ReactorWork {
     worker.tick(nowMilliseconds: nowMilliseconds)
     health.check(
       worker, index: index, shared, nowMilliseconds: nowMilliseconds, note: configuration.note)
-    shared.figures.publish(worker.statistics, of: index)
+    shared.statistics.publish(worker.statistics, of: index)
     for link in Array(links.values) { link.expire(nowMilliseconds: nowMilliseconds) }
     closing.removeAll { $0.closeAfterWriting(nowMilliseconds: nowMilliseconds) }
     for acceptor in acceptors where acceptor.isPaused { acceptor.resume() }
@@ -343,8 +343,8 @@ final class WorkerLoop: ReactorWork {
     case .handOver(let id): handOver(id)
     case .setReading(let id, let isReading): connection(id)?.setReading(isReading)
     case .report(let report): self.report(report)
-    case .deny(let denial): save(denial, in: shared.denials, from: index)
-    case .allow(let denial): shared.denials.remove(denial, from: index)
+    case .deny(let revocation): save(revocation, in: shared.revocations, from: index)
+    case .allow(let revocation): shared.revocations.remove(revocation, from: index)
     case .pack(let id, let command, let data): pack(data, of: id, command)
     case .lock(let ask): shared.locks.ask(ask, isInherited: shared.hasEnded(ask.peer), from: index)
     case .console(let ask): askConsole(ask)
@@ -358,13 +358,13 @@ final class WorkerLoop: ReactorWork {
     case .connectionGone(let id): shared.locks.connectionGone(id, from: index)
     case .connectionSettled(let id): shared.locks.connectionSettled(id, from: index)
     case .processSettled(let key): shared.locks.processSettled(key, from: index)
-    case .note(let note): configuration.note(.shard(note))
+    case .note(let note): configuration.note(.worker(note))
     case .sessionNote(let note, let leftOut): configuration.note(.session(note, leftOut: leftOut))
     case .database(let number, let refusal):
       shared.databases.note(number, refusal: refusal, from: index, configuration.note)
-    case .figures(let number, let figures):
+    case .figures(let number, let statistics):
       shared.reports.record(
-        figures, worker: index, failover: number, nowMilliseconds: nowMilliseconds)
+        statistics, worker: index, failover: number, nowMilliseconds: nowMilliseconds)
     }
   }
 

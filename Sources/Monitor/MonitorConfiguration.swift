@@ -83,7 +83,7 @@ public struct MonitorConfiguration: Sendable {
   /// Whether a promoted replica is used before a sentinel reports it.
   public var earlyCutOver: EarlyCutOver
   /// Whether to trigger a failover when the master is provably dead.
-  public var haste: Haste
+  public var fastFailover: FastFailoverMode
   /// What happens to requests while failover is impossible.
   public var whenHopeless: WhenHopeless
   /// Nil unless a master whose host is silent is replaced.
@@ -107,7 +107,7 @@ public struct MonitorConfiguration: Sendable {
     names: NameResolver = NameResolver(),
     timings: Timings = Timings(),
     earlyCutOver: EarlyCutOver = .always,
-    haste: Haste = .never,
+    fastFailover: FastFailoverMode = .never,
     whenHopeless: WhenHopeless = .fail
   ) {
     self.mode = mode
@@ -118,7 +118,7 @@ public struct MonitorConfiguration: Sendable {
     self.names = names
     self.timings = timings
     self.earlyCutOver = earlyCutOver
-    self.haste = haste
+    self.fastFailover = fastFailover
     self.whenHopeless = whenHopeless
   }
 }

@@ -72,10 +72,10 @@ struct MonitorLoop: ControlLoop {
       settings.urgentProbeMilliseconds = Backoff.jittered(timings.urgentPollMilliseconds)
       settings.hopelessAfterMilliseconds = timings.hopelessAfterMilliseconds
       settings.earlyCutOver = configuration.earlyCutOver
-      settings.haste = configuration.haste
+      settings.fastFailover = configuration.fastFailover
       settings.hostLoss = configuration.hostLoss
       settings.whenHopeless = configuration.whenHopeless
-      settings.hasteDelayMilliseconds = Int64.random(in: 0...30)
+      settings.fastFailoverDelayMilliseconds = Int64.random(in: 0...30)
       settings.provisionalMilliseconds = timings.provisionalMilliseconds
       settings.waitMilliseconds = timings.waitMilliseconds
       tracker = MasterTracker(configuration: settings)

@@ -25,7 +25,7 @@ struct NodeWorker: Sendable {
     for await _ in requests {
       do throws(ConnectionError) {
         let replies = try await connection.ask(
-          NodeIdentity.commands(withMaintenance: configuration.haste != .never),
+          NodeIdentity.commands(withMaintenance: configuration.fastFailover != .never),
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
         let identity = try await restart.complete(
           try NodeIdentity(replies: replies), on: &connection,

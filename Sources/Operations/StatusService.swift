@@ -69,7 +69,7 @@ package struct StatusService: Service {
     for report in reports.all where report.timeline.number > announced {
       let now = TopologyMonitor.nowMilliseconds
       guard report.timeline.outcome != .underway, let ended = report.timeline.endedMilliseconds,
-        Self.hasFigures(after: now - ended, waiting: waiting)
+        Self.hasStatistics(after: now - ended, waiting: waiting)
       else { return }
       if !report.hasLostData {
         let counts = try? await daemon.gateway.statistics()
@@ -96,7 +96,7 @@ package struct StatusService: Service {
   /// Whether a failover's statistics are complete. The workers report a moment after it ends, and a
   /// waiting request is counted when it gets its reply. After a few seconds, waits have other
   /// causes.
-  static func hasFigures(after milliseconds: Int64, waiting: Int) -> Bool {
+  static func hasStatistics(after milliseconds: Int64, waiting: Int) -> Bool {
     milliseconds >= (waiting == 0 ? 300 : 3000)
   }
 

@@ -32,14 +32,52 @@ public struct FailoverBook: Sendable {
 }
 
 extension FailoverReports {
+  /// Replaces one worker's statistics for a failover.
+  @available(*, deprecated, renamed: "record(_:worker:failover:nowMilliseconds:)")
+  public mutating func record(
+    _ new: FailoverFigures, shard: Int, failover number: UInt64, nowMilliseconds now: Int64
+  ) -> Bool? {
+    record(new, worker: shard, failover: number, nowMilliseconds: now)
+  }
+
   /// Records statistics as of the failover's end, so that they are never dropped as too late.
   mutating func recordAtEnd(_ figures: FailoverFigures, shard: Int, failover number: UInt64) {
     let end = all.last { $0.timeline.number == number }?.timeline.endedMilliseconds
-    _ = record(figures, shard: shard, failover: number, nowMilliseconds: end ?? 0)
+    _ = record(figures, worker: shard, failover: number, nowMilliseconds: end ?? 0)
   }
 }
 
+extension ProxyConfiguration {
+  /// The maximum number of pending revocations.
+  @available(*, deprecated, renamed: "pendingRevocationsMax")
+  public var denialsMax: Int {
+    get { pendingRevocationsMax }
+    set { pendingRevocationsMax = newValue }
+  }
+
+  /// The command rewrites, if any.
+  @available(*, deprecated, renamed: "rewrites")
+  public var repairs: CommandRewrites? {
+    get { rewrites }
+    set { rewrites = newValue }
+  }
+
+  /// Returns one worker's share of the host's limits.
+  @available(*, deprecated, renamed: "part(ofWorkers:)")
+  public func part(ofShards count: Int) -> ProxyConfiguration { part(ofWorkers: count) }
+}
+
 extension Worker {
+  /// Enforces a revocation from another worker or from the old process.
+  @available(*, deprecated, renamed: "enforce(_:isOwner:nowMilliseconds:)")
+  public func deny(_ revocation: PendingRevocation, isOwner: Bool, nowMilliseconds: Int64) {
+    enforce(revocation, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
+  }
+
+  /// Stops enforcing a revocation.
+  @available(*, deprecated, renamed: "stopEnforcing(_:)")
+  public func allow(_ revocation: PendingRevocation) { stopEnforcing(revocation) }
+
   /// Returns a client's supplementary groups.
   @available(*, deprecated, renamed: "host.groupsOf")
   public var groupsOf: (ClientID) -> [UInt32] {
@@ -70,7 +108,7 @@ extension Worker {
 
   /// Whether session revocations are waiting for a replica's confirmation.
   @available(*, deprecated, message: "Use hasOwnWork, which also covers other background work.")
-  public var isRetryingEnds: Bool { !sessions.backlog.pendingRevocations.isEmpty }
+  public var isRetryingEnds: Bool { !sessions.backlog.revocationRetries.isEmpty }
 
   /// Passes each client's pending replies to `write`, which must accept all of them.
   @available(*, deprecated, message: "Return the number of bytes that are still unsent.")
@@ -92,6 +130,10 @@ extension Worker {
     }
   }
 }
+
+/// Command rewrites that correct drivers' mistakes.
+@available(*, deprecated, renamed: "CommandRewrites")
+public typealias Repairs = CommandRewrites
 
 /// The data path of one event loop.
 @available(*, deprecated, renamed: "Worker")

@@ -9,13 +9,13 @@ public final class Daemon: Sendable {
   public let socketPath: String
   /// The file that its stderr and stdout are appended to.
   public let logFile: String
-  private let folder: Folder
+  private let folder: TemporaryDirectory
   private let launch: @Sendable () throws -> ChildProcess
   private let running: Mutex<ChildProcess>
   private var process: ChildProcess { running.withLock { $0 } }
 
   private init(
-    socketPath: String, logFile: String, folder: Folder,
+    socketPath: String, logFile: String, folder: TemporaryDirectory,
     launch: @escaping @Sendable () throws -> ChildProcess
   ) throws {
     self.socketPath = socketPath
@@ -63,7 +63,7 @@ public final class Daemon: Sendable {
     executable: String? = nil, readyTimeoutMilliseconds: Int = 60_000
   ) async throws -> Daemon {
     let program = try executable ?? find()
-    let folder = try Folder("daemon")
+    let folder = try TemporaryDirectory("daemon")
     do {
       let socketPath = "\(folder.path)/holdfast.sock"
       let logFile = "\(folder.path)/holdfastd.log"

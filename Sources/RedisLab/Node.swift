@@ -47,7 +47,7 @@ public final class Node: Sendable, CustomStringConvertible {
   /// `configuration` without port and folder; the file belongs to the process once it started,
   /// which rewrites it as roles change.
   init(
-    name: String, isSentinel: Bool, place: Place, tls: TLSFiles?, source: String?, folder: Folder,
+    name: String, isSentinel: Bool, place: Place, tls: TLSFiles?, source: String?, folder: TemporaryDirectory,
     server: RedisServer, password: String?, configuration: [String]
   ) throws {
     self.name = name

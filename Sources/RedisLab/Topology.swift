@@ -16,9 +16,9 @@ public final class Topology: Sendable {
   /// The temporary folder with logs, configuration and data.
   public var folder: String { temporary.path }
 
-  private let temporary: Folder
+  private let temporary: TemporaryDirectory
 
-  private init(options: TopologyOptions, folder: Folder) throws {
+  private init(options: TopologyOptions, folder: TemporaryDirectory) throws {
     self.options = options
     temporary = folder
     let server = try RedisServer.find()
@@ -59,7 +59,7 @@ public final class Topology: Sendable {
   /// - Throws: `LabError`, after everything was stopped again.
   public static func start(_ options: TopologyOptions = TopologyOptions()) async throws -> Topology
   {
-    let folder = try Folder("lab")
+    let folder = try TemporaryDirectory("lab")
     let topology: Topology
     do {
       topology = try Topology(options: options, folder: folder)

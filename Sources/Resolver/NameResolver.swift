@@ -39,18 +39,18 @@ public final class NameResolver: Sendable {
 
   /// - Parameters:
   ///   - namesMax: The size of the cache. When it is full, the least useful name is evicted.
-  ///   - patienceMilliseconds: How long to wait for a lookup before using the cached addresses.
+  ///   - timeoutMilliseconds: How long to wait for a lookup before using the cached addresses.
   ///   - lookUp: The blocking function that resolves a name.
   ///   - note: Called once when a name stops resolving, and once when it recovers. Must not block.
   public init(
-    namesMax: Int = 512, patienceMilliseconds: Int64 = 200,
+    namesMax: Int = 512, timeoutMilliseconds: Int64 = 200,
     lookUp: @escaping LookUp = SystemLookUp.addresses(of:),
     note: @escaping @Sendable (ResolverNote) -> Void = { _ in }
   ) {
     self.lookUp = lookUp
     self.note = note
     state = Mutex(
-      State(table: NameTable(namesMax: namesMax, fallbackMilliseconds: patienceMilliseconds)))
+      State(table: NameTable(namesMax: namesMax, fallbackMilliseconds: timeoutMilliseconds)))
   }
 
   deinit { pool.shutdownGracefully { _ in } }

@@ -152,18 +152,18 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   public var sessionHandle: String? { work.target.map { IndexMember.handle(of: $0.member) } }
 
   /// The reply if ``sessionHandle`` has a pending revocation: the same as for a missing session.
-  var denial: SessionReply { SessionOperation.denial(of: command) }
+  var revokedReply: SessionReply { SessionOperation.revokedReply(of: command) }
 
   /// Reports that the session has a pending revocation, and returns the reply. If it returns nil,
   /// the command continues to read the reason from Redis, but never returns the session.
-  public mutating func deny() -> SessionReply? { work.continuesIfRevoked() ? nil : denial }
+  public mutating func markRevoked() -> SessionReply? { work.continuesIfRevoked() ? nil : revokedReply }
 
   /// Whether the command's purpose is to write. It then does not start during a write fence, even
   /// if its first step is a read, and it completes if its client disconnects.
   public var isChange: Bool { command.isWrite && command.kind != .get && command.kind != .sweep }
 
   /// Whether it scans the keyspace. Only a few such commands may run at a time.
-  public var isWalk: Bool { work.isWalk }
+  public var isKeyspaceScan: Bool { work.isKeyspaceScan }
 
   /// Whether it also counts a successful login.
   public var isLogin: Bool { work.isLogin }
@@ -176,7 +176,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
 
   /// The revocations behind a `pending` reply. Enforce them on this host immediately, and run
   /// ``retry(_:_:)`` until it replies `confirmed`.
-  public var pendingDenials: [PendingDenial] { work.pendingDenials }
+  public var pendingRevocations: [PendingRevocation] { work.pendingRevocations }
 
   /// The session that the first step creates, if the caller must add it to `sessions:active` in the
   /// same socket write. ``activating(_:_:)`` batches these for many commands.
@@ -189,16 +189,16 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
 
   /// Repeats a revocation, which a failover may have lost.
   public static func retry(
-    _ denial: PendingDenial, _ context: SessionContext
+    _ revocation: PendingRevocation, _ context: SessionContext
   ) -> SessionOperation {
-    let earlier = denial.epoch.map(context.pendingEpochs.epochs(before:)) ?? []
+    let earlier = revocation.epoch.map(context.pendingEpochs.epochs(before:)) ?? []
     // A retry must see the epochs that Redis really has.
     let context = SessionContext(context.configuration)
-    if let epoch = denial.epoch, epoch.user.isEmpty, !epoch.current.isEmpty {
+    if let epoch = revocation.epoch, epoch.user.isEmpty, !epoch.current.isEmpty {
       return SessionOperation(
         .of(.logoutAll), EverybodyLogout(context, retrying: epoch, after: earlier))
     }
-    return SessionOperation(.of(.logoutAll), RevocationRetry(denial, context, after: earlier))
+    return SessionOperation(.of(.logoutAll), RevocationRetry(revocation, context, after: earlier))
   }
 
   /// Whether a reply of ``retry(_:_:)`` says that a replica has the revocation. Nil if even the
@@ -217,7 +217,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
     }
   }
 
-  static func denial(of command: SessionCommand) -> SessionReply {
+  static func revokedReply(of command: SessionCommand) -> SessionReply {
     switch command.kind {
     case .get, .touch: .value(.null)
     case .destroy: Confirmation.reply(count: 0, isConfirmed: false)

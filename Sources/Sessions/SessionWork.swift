@@ -27,11 +27,11 @@ protocol SessionWork: Sendable {
   var isOutdated: Bool { get }
   /// The session that it currently applies to.
   var target: SessionTarget? { get }
-  var isWalk: Bool { get }
+  var isKeyspaceScan: Bool { get }
   var isLogin: Bool { get }
   var confirmsEarlierRevocations: Bool { get }
   var notes: [SessionNote] { get }
-  var pendingDenials: [PendingDenial] { get }
+  var pendingRevocations: [PendingRevocation] { get }
   var activation: Activation? { get }
   var remainder: (any SessionWork)? { get }
 }
@@ -49,11 +49,11 @@ extension SessionWork {
   mutating func masterChanged() {}
   var isOutdated: Bool { false }
   var target: SessionTarget? { nil }
-  var isWalk: Bool { false }
+  var isKeyspaceScan: Bool { false }
   var isLogin: Bool { false }
   var confirmsEarlierRevocations: Bool { false }
   var notes: [SessionNote] { [] }
-  var pendingDenials: [PendingDenial] { [] }
+  var pendingRevocations: [PendingRevocation] { [] }
   var activation: Activation? { nil }
   var remainder: (any SessionWork)? { nil }
 }

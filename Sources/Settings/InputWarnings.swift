@@ -22,8 +22,8 @@ extension Settings {
       }
     }
     let prefixes: [(String, [[UInt8]])] = [
-      ("locks.prefixes", locks.prefixes), ("repairs.ttlPrefixes", repairs.ttlPrefixes),
-      ("repairs.tombstonePrefixes", repairs.tombstonePrefixes),
+      ("locks.prefixes", locks.prefixes), ("repairs.ttlPrefixes", rewrites.ttlPrefixes),
+      ("repairs.tombstonePrefixes", rewrites.tombstonePrefixes),
       ("access.rules", access.rules.flatMap(\.keys).map { Array($0.utf8) }),
     ]
     for (path, list) in prefixes {

@@ -180,7 +180,7 @@ extension KeyTable {
 
   static let pool: [Field<GatewayConfiguration>] = [
     Field(
-      "shards", \.shards, .integer(1...64), unit: "workers",
+      "shards", \.workerCount, .integer(1...64), unit: "workers",
       "Number of event-loop threads, each with its own connections.",
       details:
         "One worker handles tens of thousands of requests per second. Add more, up to the number "
@@ -248,7 +248,7 @@ extension KeyTable {
         + "them.",
       isAdvanced: true),
     Field(
-      "hasten", \.haste, .choice,
+      "hasten", \.fastFailover, .choice,
       "Send `SENTINEL FAILOVER` as soon as the master refuses connections and the sentinels have "
         + "lost it too. On a cluster, send `CLUSTER FAILOVER FORCE` to the best replica.",
       details:

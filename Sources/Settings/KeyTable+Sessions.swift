@@ -108,7 +108,7 @@ extension KeyTable {
       details: "With Debian's defaults, phpredis itself gives up after 22 ms."),
   ]
 
-  static let repairs: [Field<Repairs>] = [
+  static let rewrites: [Field<CommandRewrites>] = [
     Field(
       "ttlPrefixes", \.ttlPrefixes, .list(of: .prefix),
       "Key prefixes for which a `SET` without an expiry gets one.",

@@ -25,7 +25,7 @@ enum KeyTable {
     section("durability", \.durability, durability),
     section("sessions", \.gateway.proxy.sessions, sessions),
     section("sessions", \.gateway.locks, sessionLocks), section("sessions", \.self, sessionKeys),
-    section("locks", \.locks, locks), section("repairs", \.repairs, repairs),
+    section("locks", \.locks, locks), section("repairs", \.rewrites, rewrites),
     section("limits", \.gateway.proxy, limits),
     section("commands", \.commands, commands),
     section("commands", \.gateway.proxy, openCommands),

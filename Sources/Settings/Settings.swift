@@ -30,7 +30,7 @@ public struct Settings: Sendable {
   /// Which promotions are followed before a sentinel announces them.
   public var earlyCutOver = EarlyCutOver.always
   /// `failover.fastFailover`: whether to trigger a failover when the master is provably dead.
-  public var haste = Haste.never
+  public var fastFailover = FastFailoverMode.never
   /// `failover.hostLossMilliseconds`: how long the master's host may be silent; 0 for no limit.
   package var hostLossMilliseconds: Int64 = 0
   /// `failover.repointReplicas`: whether to repoint the replicas before Sentinel does.
@@ -44,7 +44,7 @@ public struct Settings: Sendable {
   /// Locks that frameworks' drivers take by themselves; without prefixes they are ignored.
   public var locks = DriverLocks()
   /// The `rewrites` section. Without prefixes, no command is rewritten.
-  public var repairs = Repairs()
+  public var rewrites = CommandRewrites()
   /// Which commands are allowed.
   public var commands = Commands()
   /// Access control on the Unix socket.

@@ -31,7 +31,7 @@ extension Reader {
     guard limit > 0 else { return }
     if settings.redis.address != nil {
       complain(about: key, "requires Sentinel or a cluster; with redis.address, set it to 0")
-    } else if settings.haste == .never {
+    } else if settings.fastFailover == .never {
       complain(about: key, "requires failover.fastFailover: true")
     } else if limit < HostLossTiming.recommendedMilliseconds {
       complain(about: key, "must be 0, or at least \(HostLossTiming.recommendedMilliseconds)")

@@ -97,10 +97,10 @@ extension Settings {
       ),
       (["redis.tls.serverName", "redis.tls.verify"], "redis.tls.enabled", redis.tls.enabled),
       (["locks.scope", "locks.holdMilliseconds"], "locks.prefixes", !locks.prefixes.isEmpty),
-      (["repairs.ttlSeconds"], "repairs.ttlPrefixes", !repairs.ttlPrefixes.isEmpty),
+      (["repairs.ttlSeconds"], "repairs.ttlPrefixes", !rewrites.ttlPrefixes.isEmpty),
       (
         ["repairs.tombstoneSeconds"], "repairs.tombstonePrefixes",
-        !repairs.tombstonePrefixes.isEmpty
+        !rewrites.tombstonePrefixes.isEmpty
       ),
     ]
     return rows.filter { !$0.isThere }.flatMap { keys, need, _ in

@@ -40,7 +40,7 @@ package struct Recommendation {
     guard surveyed.kind != .single else { return }
     var facts = surveyed
     facts.waitMilliseconds = Settings().gateway.proxy.waitMilliseconds
-    facts.isHastened = features.contains(.fastFailover)
+    facts.usesFastFailover = features.contains(.fastFailover)
     facts.repointsReplicas = features.contains(.repointing)
     facts.hostLossMilliseconds =
       features.contains(.hostLoss) ? HostLossTiming.recommendedMilliseconds : 0
@@ -61,20 +61,20 @@ package struct Recommendation {
   /// granted. It is left off if it would make writes fail.
   private static func obstacle(to feature: Feature, _ facts: DeploymentFacts) -> String? {
     if feature == .durability, let obstacle = facts.inSyncObstacle { return obstacle }
-    let denials = facts.denials(of: feature)
-    let absent = denials.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
+    let missingPermissions = facts.missingPermissions(of: feature)
+    let absent = missingPermissions.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
     guard absent.isEmpty else {
       return "it needs \(absent.joined(separator: ", ")), which is renamed or disabled"
     }
     let barrier = Feature.barrier(in: facts.kind)
-    guard denials.contains(where: { barrier.contains($0.permission) }) else { return nil }
+    guard missingPermissions.contains(where: { barrier.contains($0.permission) }) else { return nil }
     return "the ACL does not let Holdfast confirm writes. Prepare the servers as shown below, then "
       + "repeat this command with --force"
   }
 
   /// Host loss detection requires fast failover.
   private static func absentTrigger(_ facts: DeploymentFacts) -> [String] {
-    facts.denials(of: .fastFailover).absentCommands
+    facts.missingPermissions(of: .fastFailover).absentCommands
   }
 
   private static func timeoutWarning(_ facts: DeploymentFacts) -> String? {
@@ -84,7 +84,7 @@ package struct Recommendation {
     }
     let tooLong = timeout.warning(
       waitMilliseconds: facts.waitMilliseconds, masterName: facts.masterName)
-    guard tooLong == nil, facts.isHastened else { return tooLong }
+    guard tooLong == nil, facts.usesFastFailover else { return tooLong }
     return facts.timeoutTooShortForFastFailover.map {
       "\(timeout.name) is \($0), which is too short for failover.fastFailover to have an effect. "
         + "Set it to \(ServerTimeout.recommendedMilliseconds)."
@@ -97,7 +97,7 @@ package struct Recommendation {
     if facts.cluster != nil, facts.nodes.allSatisfy({ $0.failure != nil }) {
       warnings.append("No node answers at the address that it announces. \(AddressMap.hint)")
     }
-    let denied = servers.flatMap(\.denials).filter { $0.cause != .absent }.map(\.permission.name)
+    let denied = servers.flatMap(\.missingPermissions).filter { $0.cause != .absent }.map(\.permission.name)
     if !denied.isEmpty {
       warnings.append(
         "Holdfast's ACL user cannot run \(denied.withoutDuplicates.joined(separator: ", ")). "

@@ -29,11 +29,11 @@ struct ServerPreparation {
     result.nodes = facts.nodes.map {
       prepare($0, setsTimeout: setsTimeout && facts.cluster != nil, masterName: nil)
     }
-    let denials = (facts.sentinels + facts.nodes).flatMap(\.denials)
-    if !denials.rules.isEmpty {
+    let missingPermissions = (facts.sentinels + facts.nodes).flatMap(\.missingPermissions)
+    if !missingPermissions.rules.isEmpty {
       commands.append("# On servers with an aclfile, also run ACL SAVE.")
     }
-    if denials.mayHideOthers {
+    if missingPermissions.mayHideOthers {
       commands.append(
         "# Then run holdfast doctor: Redis checks keys only once a command is allowed.")
     }
@@ -51,10 +51,10 @@ struct ServerPreparation {
       changes.append(ServerTimeout.command(masterName: masterName))
       prepared.settings[name] = recommended
     }
-    let rules = server.denials.rules
+    let rules = server.missingPermissions.rules
     if !rules.isEmpty {
       changes.append(["ACL", "SETUSER", server.info["acl-user"] ?? "default"] + rules)
-      prepared.denials.removeAll { $0.cause != .absent }
+      prepared.missingPermissions.removeAll { $0.cause != .absent }
     }
     // `SENTINEL SET` saves the configuration itself.
     if masterName == nil ? !changes.isEmpty : !rules.isEmpty {

@@ -25,7 +25,7 @@ struct WatchdogService: Service {
         gateway.checkLiveness { answered.add() }
         monitor.checkLiveness { answered.add() }
         try? await Task.sleep(for: interval)
-        if answered.count == gateway.shardCount + 1 { Notify.watchdog() }
+        if answered.count == gateway.workerCount + 1 { Notify.watchdog() }
       }
     }
   }

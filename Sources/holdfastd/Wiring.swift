@@ -56,7 +56,7 @@ struct Wiring {
         .init(context: { redis.value }, serverName: settings.redis.tls.serverName)
       },
       timings: timings, earlyCutOver: settings.earlyCutOver,
-      haste: settings.haste, whenHopeless: settings.whenHopeless)
+      fastFailover: settings.fastFailover, whenHopeless: settings.whenHopeless)
     leastPriority = settings.leastPriority
   }
 
@@ -90,16 +90,16 @@ struct Wiring {
         renamesAcrossSlots: settings.cluster.renamesAcrossSlots)
     }
     if !settings.locks.prefixes.isEmpty { proxy.driverLocks = settings.locks }
-    if !settings.repairs.ttlPrefixes.isEmpty || !settings.repairs.tombstonePrefixes.isEmpty {
-      proxy.repairs = settings.repairs
+    if !settings.rewrites.ttlPrefixes.isEmpty || !settings.rewrites.tombstonePrefixes.isEmpty {
+      proxy.rewrites = settings.rewrites
     }
-    if !settings.repairs.tombstonePrefixes.isEmpty {
-      proxy.sessions.erasedMilliseconds = settings.repairs.tombstoneSeconds * 1000
+    if !settings.rewrites.tombstonePrefixes.isEmpty {
+      proxy.sessions.erasedMilliseconds = settings.rewrites.tombstoneSeconds * 1000
     }
     requirePasswords(of: &proxy, settings, secrets)
     proxy.opened = allowed(settings.commands)
     proxy.access = try AccessWiring.policy(settings.access)
-    return proxy.part(ofShards: settings.gateway.shards)
+    return proxy.part(ofWorkers: settings.gateway.workerCount)
   }
 
   private static func durability(_ settings: Settings.Durability) -> Durability {

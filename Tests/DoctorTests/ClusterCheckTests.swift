@@ -29,7 +29,7 @@ struct ClusterCheckTests {
   @Test func aHealthyClusterHasNoFindings() { #expect(findings { _ in } == []) }
 
   @Test func theRecommendedFeaturesAreOffered() {
-    #expect(findings { $0.isHastened = false } == ["crashes-wait deployment"])
+    #expect(findings { $0.usesFastFailover = false } == ["crashes-wait deployment"])
     #expect(findings { $0.hostLossMilliseconds = 0 } == ["host-loss-off deployment"])
     // Each shard has only one replica.
     #expect(findings { $0.isDurabilityReplicated = false } == [])
@@ -95,7 +95,7 @@ struct ClusterCheckTests {
   @Test func theAdvisedRulesIncludeThoseForACluster() {
     var facts = DeploymentFacts.healthy
     facts.cluster = ClusterFacts()
-    facts.isHastened = true
+    facts.usesFastFailover = true
     facts.nodes[0].info["acl-user"] = "holdfast"
     facts.nodes[0].missingPermissions = ["CLUSTER SLOTS"]
     let advice = Doctor.examine(facts).first { $0.code == "acl-too-narrow" }?.advice ?? ""
@@ -110,10 +110,10 @@ struct ClusterCheckTests {
   @Test func settingsAreChecked() {
     let slow = findings { $0.nodes[3].settings["cluster-node-timeout"] = "15000" }
     #expect(slow == ["node-timeout-long deployment", "nodes-differ deployment"])
-    let hasty = findings { facts in
+    let fast = findings { facts in
       for index in 0..<6 { facts.nodes[index].settings["cluster-node-timeout"] = "500" }
     }
-    #expect(hasty == ["node-timeout-short deployment"])
+    #expect(fast == ["node-timeout-short deployment"])
     let strict = findings { $0.nodes[0].settings["cluster-require-full-coverage"] = "yes" }
     #expect(strict == ["full-coverage-required 10.0.1.0:7000"])
     let volatile = findings {

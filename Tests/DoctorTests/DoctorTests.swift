@@ -121,7 +121,7 @@ struct DoctorTests {
       }
     ),
     (
-      "crashes-wait", .advice, { $0.isHastened = false }
+      "crashes-wait", .advice, { $0.usesFastFailover = false }
     ),
     (
       "down-after-tight", .advice,
@@ -170,14 +170,14 @@ struct DoctorTests {
     (
       "repoint-denied", .warning,
       {
-        $0.nodes[1].denials = Feature.repointing.permissions(in: .sentinel).map {
+        $0.nodes[1].missingPermissions = Feature.repointing.permissions(in: .sentinel).map {
           .init($0, .command)
         }
       }
     ),
     (
       "durability-denied", .critical,
-      { $0.nodes[1].denials = Feature.barrier(in: .sentinel).map { .init($0, .command) } }
+      { $0.nodes[1].missingPermissions = Feature.barrier(in: .sentinel).map { .init($0, .command) } }
     ),
     ("host-loss-off", .advice, { $0.hostLossMilliseconds = 0 }),
     (
@@ -371,7 +371,7 @@ struct DoctorTests {
     (
       "down-after-beyond-wait",
       { facts in
-        facts.isHastened = false
+        facts.usesFastFailover = false
         for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "30000" }
       }
     ),

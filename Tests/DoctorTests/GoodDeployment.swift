@@ -16,7 +16,7 @@ extension DeploymentFacts {
     var facts = Self()
     facts.masterName = "main"
     facts.isAuthenticated = true
-    facts.isHastened = true
+    facts.usesFastFailover = true
     facts.repointsReplicas = true
     facts.hostLossMilliseconds = 600
     facts.isDurabilityReplicated = true

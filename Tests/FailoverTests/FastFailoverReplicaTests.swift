@@ -15,7 +15,7 @@ import Testing
     offsets: (UInt64, UInt64), firstReplica: TrackerDriver.Node? = nil,
     records: (Int) -> [ReplicaRecord]
   ) -> Bool {
-    var driver = TrackerDriver { $0.haste = .refused }
+    var driver = TrackerDriver { $0.fastFailover = .refused }
     driver.downAfterMilliseconds = 5000
     driver.nodes[master] = .master(at: 1000)
     for number in 1...3 { driver.poll(number, names: master, replicas: records(number)) }

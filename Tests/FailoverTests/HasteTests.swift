@@ -12,8 +12,8 @@ import Testing
   static let replicas = [ReplicaRecord(address: b)]
 
   /// Serving `a`, with `b` as its one replica that has everything.
-  private static func serving(_ haste: Haste = .refused) -> Driver {
-    var driver = Driver { $0.haste = haste }
+  private static func serving(_ fastFailover: FastFailoverMode = .refused) -> Driver {
+    var driver = Driver { $0.fastFailover = fastFailover }
     driver.downAfterMilliseconds = 5000
     driver.nodes[a] = .master(at: 1000)
     driver.nodes[b] = .replica(at: 1000)

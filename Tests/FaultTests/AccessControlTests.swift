@@ -27,7 +27,7 @@ struct AccessControlTests {
     let line = try userLine(password: "acl-secret")
     let options = TopologyOptions { $0.extraRedis = [line] }
     try await Topology.with(options) { lab in
-      try await withFolder { folder in
+      try await withDirectory { folder in
         let file = try folder.write("password", "acl-secret\n")
         let daemon = try await Daemon.start(
           for: lab, arguments: setting("redis.username=holdfast", "redis.passwordFile=\(file)"))

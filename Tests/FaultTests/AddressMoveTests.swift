@@ -125,7 +125,7 @@ struct AddressMoveTests {
       Void
   ) async throws {
     let port = try Listener.freePort()
-    let host = try Namespace("web", in: TestFolder())
+    let host = try Namespace("web", in: TestDirectory())
     try host.set(["redis.test": address])
     try await withRedis(first, port) { one in
       try await withRedis(second, port) { two in
@@ -142,7 +142,7 @@ struct AddressMoveTests {
   static func withRedis(
     _ host: String, _ port: Int, _ body: @Sendable (LabClient) async throws -> Void
   ) async throws {
-    let (server, folder) = (try RedisServer.find(), try TestFolder())
+    let (server, folder) = (try RedisServer.find(), try TestDirectory())
     let file = try folder.write(
       "redis.conf",
       "bind \(host)\nport \(port)\ndir \(folder.path)\nsave \"\"\nprotected-mode no\n")

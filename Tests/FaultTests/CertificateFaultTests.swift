@@ -10,7 +10,7 @@ struct CertificateFaultTests {
   private static func withServer(
     _ certificate: String, _ body: @Sendable ([String], Certificates) async throws -> Void
   ) async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
       try await certificates.issue("unusual", "DNS:redis_master,IP:10.1.2.3,IP:::2", in: folder)
       try await certificates.issueExpired("expired", in: folder)

@@ -12,7 +12,7 @@ struct Certificates: Sendable {
   ]
   private static let new = ["req", "-x509", "-days", "2"] + newKey
 
-  init(in folder: TestFolder) async throws {
+  init(in folder: TestDirectory) async throws {
     self.folder = folder.path
     for authority in ["ca", "other-ca"] {
       try await Self.openssl(
@@ -26,7 +26,7 @@ struct Certificates: Sendable {
     for (name, alternatives) in subjects { try await issue(name, alternatives, in: folder) }
   }
 
-  func issue(_ name: String, _ alternatives: String, in folder: TestFolder) async throws {
+  func issue(_ name: String, _ alternatives: String, in folder: TestDirectory) async throws {
     try await Self.openssl(
       Self.new + [
         "-CA", "ca.pem", "-CAkey", "ca.key", "-subj", "/CN=\(name)",
@@ -36,7 +36,7 @@ struct Certificates: Sendable {
   }
 
   /// Issues a certificate for 127.0.0.1 that expires in the same second.
-  func issueExpired(_ name: String, in folder: TestFolder) async throws {
+  func issueExpired(_ name: String, in folder: TestDirectory) async throws {
     try await Self.openssl(
       ["req", "-new"] + Self.newKey + [
         "-subj", "/CN=\(name)", "-addext", "subjectAltName=IP:127.0.0.1",
@@ -49,7 +49,7 @@ struct Certificates: Sendable {
       ], folder)
   }
 
-  private static func openssl(_ arguments: [String], _ folder: TestFolder) async throws {
+  private static func openssl(_ arguments: [String], _ folder: TestDirectory) async throws {
     let files = ["-in", "-keyout", "-out", "-CA", "-CAkey"]
     var all: [String] = []
     for argument in arguments {

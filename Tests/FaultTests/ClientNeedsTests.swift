@@ -9,7 +9,7 @@ import Testing
 struct ClientNeedsTests {
   @Test("Over TCP: only with the password, which may change, and across a failover")
   func tcp() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let port = try Listener.freePort()
       let file = try folder.write("secret", "tcp-secret-1\n")
       let settings = setting("tcp.address=127.0.0.1:\(port)", "tcp.passwordFile=\(file)")
@@ -43,7 +43,7 @@ struct ClientNeedsTests {
 
   @Test("A password on the socket itself; administrators need none")
   func socketPassword() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("secret", "socket-secret")
       try await withFixed(arguments: setting("listen.passwordFile=\(file)")) { _, daemon in
         let client = try await daemon.connect()
@@ -65,7 +65,7 @@ struct ClientNeedsTests {
 
   @Test("A listener that cannot be had is said so, and bad settings name the key")
   func refusedListeners() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let taken = try Listener()
       let file = try folder.write("secret", "s")
       for (settings, says) in [
@@ -90,7 +90,7 @@ struct ClientNeedsTests {
 
   @Test(
     "Repairs: a time for SET without one; what is deleted stays deleted, also on the next master")
-  func repairs() async throws {
+  func rewrites() async throws {
     let settings = setting(
       "repairs.ttlPrefixes=sess:", "repairs.ttlSeconds=60", "repairs.tombstonePrefixes=sess:",
       "repairs.tombstoneSeconds=300")

@@ -16,7 +16,7 @@ import Testing
       ("statsu", 64, "Did you mean"), ("--complete config", 0, "check\tValidate"),
     ] as [(String, Int32, String)])
   func helpAndMistakes(line: String, status: Int32, text: String) async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let words = line.split(separator: " ").map(String.init)
       let run = try await runProgram(try Program.find("holdfast"), words, in: folder)
       #expect(run.status == .exited(status) && run.output.contains(text), "\(run)")
@@ -25,7 +25,7 @@ import Testing
 
   @Test func theCompletionScriptDefaultsToTheLoginShell() async throws {
     let run = try await runProgram(
-      try Program.find("holdfast"), ["--generate-completion-script"], in: TestFolder(),
+      try Program.find("holdfast"), ["--generate-completion-script"], in: TestDirectory(),
       environment: ["SHELL": "/usr/bin/zsh"])
     #expect(run.status == .exited(0) && run.output.hasPrefix("#compdef holdfast"))
   }
@@ -47,7 +47,7 @@ import Testing
       _holdfast holdfast "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"
       echo "${COMPREPLY[*]}"
       """
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     try folder.write("marker", "")
     let completion = Project.path("systemd/completions/holdfast.bash")
     let words = ["-c", script, completion, line.replacing("@", with: folder.path)]

@@ -103,7 +103,7 @@ struct ConsoleTests {
 
   @Test("A reload changes what can change at once; a bad file changes nothing")
   func reload() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       try await withFixed { lab, _ in
         @Sendable func write(_ wait: String, _ rest: String = "") throws {
           try folder.write(

@@ -29,7 +29,7 @@ struct CrashSeriesTests {
 
   private func series(of count: Int, hosts: Int, seed: UInt64) async throws {
     try await Topology.with(Self.options) { lab in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       try await Self.withDaemons(hosts, for: lab) { daemons in
         let recorder = try await EventRecorder.start(lab)
         defer { recorder.stop() }

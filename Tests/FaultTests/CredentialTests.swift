@@ -19,7 +19,7 @@ struct CredentialTests {
   @Test("Redis' and the sentinels' own; a change of the file is used by new connections")
   func rotation() async throws {
     try await Topology.with(Self.options()) { lab in
-      try await withFolder { folder in
+      try await withDirectory { folder in
         let redis = try folder.write("redis", "redis-secret-1\n")
         let sentinel = try folder.write("sentinel", "sentinel-secret-1")
         let daemon = try await Daemon.start(
@@ -53,7 +53,7 @@ struct CredentialTests {
   @Test("A wrong one: NOMASTER after the wait, and the log says which, without the password")
   func wrong() async throws {
     try await Topology.with(Self.options()) { lab in
-      try await withFolder { folder in
+      try await withDirectory { folder in
         let redis = try folder.write("redis", "redis-secret-1")
         let sentinel = try folder.write("sentinel", "sentinel-secret-1")
         let wrong = try folder.write("wrong", "redis-secret-wrong")
@@ -89,7 +89,7 @@ struct CredentialTests {
 struct TLSTests {
   @Test("Full verification by address and by name; another authority and a wrong name are refused")
   func verification() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
       let ports = (redis: try Listener.freePort(), sentinel: try Listener.freePort())
       let options = TopologyOptions {

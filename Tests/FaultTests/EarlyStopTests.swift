@@ -8,7 +8,7 @@ import Testing
 struct EarlyStopTests {
   @Test("SIGTERM stops the daemon gracefully as soon as its socket exists")
   func terminateImmediately() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let program = try Daemon.find()
       for round in 1...5 {
         let path = "\(folder.path)/\(round).sock"

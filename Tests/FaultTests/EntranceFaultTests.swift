@@ -75,7 +75,7 @@ struct DatabaseFaultTests {
       #expect(try await client.command("SESSION.CREATE", "data") == Self.outOfRange)
       try await daemon.waitForLog("Redis rejects database 1")
     }
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("secret", "acl-secret")
       let user = "user web on >acl-secret ~* &* +@all -select"
       try await withFixed(
@@ -118,15 +118,15 @@ struct DatabaseFaultTests {
 struct StateTests {
   private struct Kept {
     let lines: [Substring]
-    init(_ folder: TestFolder) {
+    init(_ folder: TestDirectory) {
       lines = folder.read("denials").split(separator: "\n").dropFirst().map { $0 }
     }
   }
 
   @Test("Ends of sessions under load: one writer, the newest list, no ids")
-  func denials() async throws {
+  func revocations() async throws {
     let options = TopologyOptions { $0.replicas = 1 }
-    try await withFolder { folder in
+    try await withDirectory { folder in
       try await Topology.with(options) { lab in
         let daemon = try await Daemon.start(
           for: lab, arguments: setting("sessions.idStorage=plain", "pool.shards=2"),
@@ -180,7 +180,7 @@ struct StateTests {
 
   @Test("One directory is for one daemon; one that cannot be used is said, and sessions are served")
   func directory() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let environment = ["STATE_DIRECTORY": folder.path]
       let arguments = ["--redis", "127.0.0.1:1"]
       let first = try await Daemon.start(arguments: arguments, environment: environment)
@@ -206,7 +206,7 @@ struct StateTests {
 
   @Test("Two daemons on one host, each its own master, end and start independently")
   func twoDaemons() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       try await withFixed { lab, _ in
         @Sendable func start(_ name: String, database: Int) async throws -> Daemon {
           mkdir("\(folder.path)/\(name)", 0o700)
@@ -242,7 +242,7 @@ struct StateTests {
 struct EntranceFaultTests {
   @Test("Guesses of passwords are slow, on one connection and on many, and told")
   func guesses() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let port = try Listener.freePort()
       let file = try folder.write("secret", "tcp-secret")
       let settings = setting("tcp.address=127.0.0.1:\(port)", "tcp.passwordFile=\(file)")
@@ -276,7 +276,7 @@ struct EntranceFaultTests {
 
   @Test("Connections that give no password use up nobody's place")
   func unauthenticated() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let port = try Listener.freePort()
       let file = try folder.write("secret", "tcp-secret")
       let settings = setting(
@@ -326,7 +326,7 @@ struct EntranceFaultTests {
 
   @Test("A renewed certificate is used at once, a broken one is told once")
   func renewedCertificate() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
       let port = try Listener.freePort()
       let secret = try folder.write("secret", "tcp-secret")

@@ -8,7 +8,7 @@ import Testing
 struct FailingRequestFaultTests {
   private static func isHealthy(_ observed: ObservedDaemon) async throws -> Bool {
     let arguments = ["status", "--socket", observed.daemon.socketPath]
-    return try await runProgram(Program.find("holdfast"), arguments, in: TestFolder()).status
+    return try await runProgram(Program.find("holdfast"), arguments, in: TestDirectory()).status
       == .exited(0)
   }
 

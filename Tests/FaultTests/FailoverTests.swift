@@ -29,7 +29,7 @@ struct FailoverTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let history = try await Load.on(daemon) { load in
         try await lab.commandFailover()
         try await daemon.waitUntilServing(insteadOf: old)
@@ -92,7 +92,7 @@ struct FailoverTests {
   @Test("The same to a daemon that has nothing to do, and so wakes seldom")
   func idleDaemonStopped() async throws {
     try await withLab { lab, daemon in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let client = try await daemon.connect()
       for round in 1...3 {
         let old = try await lab.masterAgreed(with: daemon)

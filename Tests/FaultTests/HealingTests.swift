@@ -23,7 +23,7 @@ struct HealingTests {
 
   @Test("Redis refuses the credentials until its user is made")
   func refusedAtRedis() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("password", Self.secret)
       try await Topology.with { lab in
         let daemon = try await Daemon.start(
@@ -47,7 +47,7 @@ struct HealingTests {
 
   @Test("The sentinels refuse the credentials until their user is made")
   func refusedAtSentinels() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("password", Self.secret)
       try await Topology.with { lab in
         let daemon = try await Daemon.start(
@@ -72,7 +72,7 @@ struct HealingTests {
 
   @Test("ACLs are not replicated: the promoted node refuses the credentials, and is named")
   func refusedAtThePromotedNode() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("password", Self.secret)
       try await Topology.with { lab in
         let old = lab.initialMaster
@@ -99,7 +99,7 @@ struct HealingTests {
 
   @Test("A first password: the daemon has it before Redis and the sentinels do")
   func firstPassword() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("password", Self.secret)
       try await Topology.with { lab in
         let daemon = try await Daemon.start(

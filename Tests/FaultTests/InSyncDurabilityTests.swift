@@ -33,7 +33,7 @@ import Testing
   private func series(of count: Int, seed: UInt64) async throws {
     let arguments = Self.inSync + setting("failover.fastFailover=true")
     try await withLab(Self.relayed, arguments: arguments) { lab, daemon in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       var random = SimulationRandom(state: seed)
       let queue = try await JobQueue.run(on: daemon) { queue in
         for number in 0..<count {
@@ -64,7 +64,7 @@ import Testing
   @Test func aHostThatIsCutOffWithTheMasterLosesNoWrite() async throws {
     let arguments = Self.inSync + setting("durability.minReplicas=0")
     try await withLab(Self.relayed, arguments: arguments) { lab, daemon in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let (master, sentinel) = (lab.initialMaster, lab.sentinels[0])
       let queue = try await JobQueue.run(on: daemon) { _ in
         lab.partition([master, sentinel], clients: .side)

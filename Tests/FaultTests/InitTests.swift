@@ -23,7 +23,7 @@ struct InitTests {
   /// Runs `holdfast init`, checks its exit status and output, and returns the output.
   @discardableResult
   private static func run(
-    _ arguments: [String], in folder: TestFolder, status: Int32, _ text: String
+    _ arguments: [String], in folder: TestDirectory, status: Int32, _ text: String
   ) async throws -> String {
     let before = folder.read(file)
     let run = try await runProgram(
@@ -36,7 +36,7 @@ struct InitTests {
 
   /// Starts the daemon with the written file, and checks that a write reaches the master.
   private static func expectWorkingDaemon(
-    _ folder: TestFolder, _ lab: Topology, database: Int = 0
+    _ folder: TestDirectory, _ lab: Topology, database: Int = 0
   ) async throws {
     let daemon = try await Daemon.start(arguments: ["--config", "\(folder.path)/\(file)"])
     try await withDaemon(daemon) { daemon in
@@ -49,7 +49,7 @@ struct InitTests {
   @Test("It discovers the master, explains each mistake, and the daemon starts with the result")
   func sentinels() async throws {
     try await Topology.with(Self.options { $0.masterName = "shop" }) { lab in
-      let folder = try TestFolder()
+      let folder = try TestDirectory()
       let (list, first) = (lab.sentinelList, "\(lab.sentinels[0].endpoint)")
       try await Self.run([list, "--master", "x"], in: folder, status: 1, "They monitor: shop.")
       try await Self.run(
@@ -86,7 +86,7 @@ struct InitTests {
 
   @Test("Passwords and TLS work, and no password is written or printed")
   func passwordsAndTLS() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let files = try await Certificates(in: folder).files
     let options = Self.options {
       $0.password = "redis-hunter2"
@@ -123,7 +123,7 @@ struct InitTests {
   func singleRedis() async throws {
     try await Topology.withSingle { lab in
       for (prefix, suffix, database) in [("", "", 0), ("redis://", "/3", 3)] {
-        let folder = try TestFolder()
+        let folder = try TestDirectory()
         let address = "\(prefix)\(lab.initialMaster.endpoint)\(suffix)"
         try await Self.run([address], in: folder, status: 0, "single Redis without Sentinel")
         try await Self.expectWorkingDaemon(folder, lab, database: database)

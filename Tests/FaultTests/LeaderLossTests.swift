@@ -22,7 +22,7 @@ struct LeaderLossTests {
     try await Self.withLab { lab, daemon in
       let old = lab.initialMaster
       // Else it is demoted long after it was fenced and given up.
-      if isDemotedSoon { try await lab.hastenSentinels() }
+      if isDemotedSoon { try await lab.shortenSentinelTimers() }
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
       let history = try await Load.on(daemon) { load in
@@ -84,7 +84,7 @@ struct LeaderLossTests {
     let arguments = setting("failover.earlyCutOver=never")
     try await Self.withLab(arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
       let history = try await Load.on(daemon) { load in

@@ -9,7 +9,7 @@ import Testing
 struct LifecycleTests {
   @Test("A dead daemon's socket is replaced, a live one's and other files never; mode and group")
   func socketFile() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let path = "\(folder.path)/app.sock"
       let group = try #require(Self.anotherGroup())
       let arguments =
@@ -166,7 +166,7 @@ struct LifecycleTests {
         says: ["redis.passwordFile", "/nonexistent/secret"]),
     ])
   func wrongSettings(row: Wrong) async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let check = row.arguments + ["--check-config"]
       for arguments in [check, row.arguments + ["--listen", "\(folder.path)/app.sock"]] {
         let run = try await runProgram(try Daemon.find(), arguments, in: folder)
@@ -178,7 +178,7 @@ struct LifecycleTests {
 
   @Test("--check-config shows what is in force and where from; --version")
   func checkConfig() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write(
         "holdfastd.yaml", "redis:\n  address: 127.0.0.1:6379\npool:\n  shards: 2\n")
       let daemon = try Daemon.find()
@@ -199,7 +199,7 @@ struct LifecycleTests {
   }
 
   private static func start(
-    _ arguments: [String], _ folder: TestFolder, _ log: String, _ path: String
+    _ arguments: [String], _ folder: TestDirectory, _ log: String, _ path: String
   ) async throws -> ChildProcess {
     let program = try Daemon.find()
     let child = try ChildProcess.start(

@@ -7,13 +7,13 @@ import Testing
 /// A daemon together with everything that it shows to operators.
 struct ObservedDaemon: Sendable {
   let daemon: Daemon
-  let folder: TestFolder
+  let folder: TestDirectory
   private let port: Int
 
   static func with(
     _ arguments: [String], _ body: @Sendable (ObservedDaemon) async throws -> Void
   ) async throws {
-    let (folder, port) = (try TestFolder(), try Listener.freePort())
+    let (folder, port) = (try TestDirectory(), try Listener.freePort())
     let daemon = try await Daemon.start(
       arguments: arguments + setting("metrics.listen=127.0.0.1:\(port)"),
       environment: ["STATE_DIRECTORY": folder.path])
@@ -27,7 +27,7 @@ struct ObservedDaemon: Sendable {
     let script =
       "exec 3<>/dev/tcp/127.0.0.1/\(port); printf 'GET \(path) HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3"
     return try await eventually("the page \(path)", every: 100) { () -> String? in
-      let output = try await runProgram("/bin/bash", ["-c", script], in: TestFolder()).output
+      let output = try await runProgram("/bin/bash", ["-c", script], in: TestDirectory()).output
       return output.hasPrefix("HTTP/") ? output : nil
     }
   }
@@ -35,7 +35,7 @@ struct ObservedDaemon: Sendable {
   /// What `holdfast` prints, on standard output and standard error.
   func tool(_ arguments: String...) async throws -> String {
     try await runProgram(
-      Program.find("holdfast"), arguments + ["--socket", daemon.socketPath], in: TestFolder()
+      Program.find("holdfast"), arguments + ["--socket", daemon.socketPath], in: TestDirectory()
     ).output
   }
 
@@ -51,7 +51,7 @@ struct ObservedDaemon: Sendable {
     for path in ["/", "/metrics", "/ready", "/status.json"] { outputs[path] = try await page(path) }
     for command in ["ping", "status", "report"] { outputs[command] = try await tool(command) }
     outputs["state files"] = try await runProgram(
-      "/bin/bash", ["-c", "cat \(folder.path)/*"], in: TestFolder()
+      "/bin/bash", ["-c", "cat \(folder.path)/*"], in: TestDirectory()
     ).output
     return outputs
   }

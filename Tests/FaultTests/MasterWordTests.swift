@@ -45,7 +45,7 @@ struct MasterWordTests {
 
   @Test("Redis' passwords are not given to apps, which need none")
   func secrets() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("password", "redis-secret")
       try await withFixed(
         { $0.password = "redis-secret" }, arguments: setting("redis.passwordFile=\(file)")
@@ -114,7 +114,7 @@ struct MasterWordTests {
 
   @Test("redis-cli --stat shows what is")
   func stat() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       try await withFixed { _, daemon in
         try await daemon.waitUntilServing()
         let client = try await daemon.connect()

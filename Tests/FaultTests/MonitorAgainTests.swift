@@ -26,7 +26,7 @@ struct MonitorAgainTests {
   func all() async throws {
     try await withLab { lab, daemon in
       let old = lab.initialMaster
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       // Its first generation is to be the first master's.
       try await daemon.waitUntilServing(old)
       try await lab.commandFailover()
@@ -71,7 +71,7 @@ struct MonitorAgainTests {
     "Replaced for good, one or all of them; then the master's host dies: a pause",
     arguments: [1, 3])
   func replaced(count: Int) async throws {
-    let options = TopologyOptions { $0.downAfterMilliseconds = Self.patienceMilliseconds }
+    let options = TopologyOptions { $0.downAfterMilliseconds = Self.timeoutMilliseconds }
     try await withLab(options) { lab, daemon in
       let old = lab.initialMaster
       try await Self.withSpares(count) { spares in
@@ -97,7 +97,7 @@ struct MonitorAgainTests {
     }
   }
 
-  private static let patienceMilliseconds = 3000
+  private static let timeoutMilliseconds = 3000
 
   /// As an operator does it: the new ones first, then each is told to forget the dead. The old ones
   /// live until the daemon has heard of the new ones from them.
@@ -108,7 +108,7 @@ struct MonitorAgainTests {
     let left = lab.sentinels.dropLast(dead.count) + spares
     try await remove(spares)
     try await monitor(
-      lab.initialMaster, by: spares, downAfterMilliseconds: patienceMilliseconds)
+      lab.initialMaster, by: spares, downAfterMilliseconds: timeoutMilliseconds)
     let client = try await daemon.connect()
     let known = "holdfast_sentinels_reachable \(lab.sentinels.count + spares.count)\n"
     try await eventually("the daemon asking the new sentinels too") {

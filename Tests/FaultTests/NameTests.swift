@@ -103,10 +103,10 @@ struct NameTests {
   }
 
   private static func withSentinels(
-    _ body: @Sendable (Topology, NamedSentinels, TestFolder) async throws -> Void
+    _ body: @Sendable (Topology, NamedSentinels, TestDirectory) async throws -> Void
   ) async throws {
     try await Topology.with(options) { lab in
-      try await withFolder { folder in
+      try await withDirectory { folder in
         let replica = lab.nodes[1]
         try await replica.query(["CONFIG", "SET", "replica-announce-ip", "redis-b.test"])
         try await lab.nodes[0].query(["CLIENT", "KILL", "TYPE", "replica"])
@@ -132,7 +132,7 @@ struct NamedSentinels: Sendable {
   private let processes: [ChildProcess]
   private let ports: [Int]
 
-  init(for lab: Topology, in folder: TestFolder) async throws {
+  init(for lab: Topology, in folder: TestDirectory) async throws {
     let server = try RedisServer.find()
     let space = try Namespace("sentinels", in: folder)
     try space.set(["redis-a.test": "127.0.0.1", "redis-b.test": "127.0.0.1"])

@@ -34,7 +34,7 @@ struct Namespace: Sendable {
   private var hosts: String { "\(folder)/\(label).hosts" }
 
   /// In this folder; `resolver` is the only name server: nothing listens on 127.0.0.1, as a rule.
-  init(_ label: String, in folder: TestFolder, resolver: String = "127.0.0.1") throws {
+  init(_ label: String, in folder: TestDirectory, resolver: String = "127.0.0.1") throws {
     self.folder = folder.path
     self.label = label
     try folder.write("\(label).resolv", "nameserver \(resolver)\n")

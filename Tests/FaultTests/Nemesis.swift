@@ -35,7 +35,7 @@ struct Nemesis: Sendable {
     print("nemesis: HOLDFAST_SEED=\(seed), \(isRelayed ? "relays" : "no relays"), \(arguments)")
     let generator = random
     try await withLab(options, arguments: arguments) { lab, steady in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let other = try await Daemon.start(for: lab, arguments: arguments)
       try await withDaemon(other) { shaken in
         try await strike(lab, steady, shaken, generator)

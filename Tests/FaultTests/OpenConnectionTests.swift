@@ -10,7 +10,7 @@ struct OpenConnectionTests {
 
   @Test("After a stall", arguments: ["address", "sentinel", "cluster"], Refusal.allCases)
   func stall(mode: String, refusal: Refusal) async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     try await Self.withMaster(mode, folder) { master, daemon, key in
       let (client, admin) = (try await daemon.connect(), try await Self.connect(master))
       try await Self.refuseConnections(refusal, admin, daemon, client, key, folder)
@@ -24,7 +24,7 @@ struct OpenConnectionTests {
   }
 
   @Test func newDataConnectionsUseTheLastAcceptedToken() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     try await Self.withMaster("address", folder) { master, daemon, key in
       let (client, admin) = (try await daemon.connect(), try await Self.connect(master))
       try await Self.refuseConnections(.rejectedToken, admin, daemon, client, key, folder)
@@ -41,7 +41,7 @@ struct OpenConnectionTests {
 
   @Test("After a long script", arguments: ["address", "sentinel", "cluster"])
   func busyScript(mode: String) async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     try await Self.withMaster(mode, folder) { master, daemon, key in
       let (client, admin) = (try await daemon.connect(), try await Self.connect(master))
       try await Self.refuseConnections(.rejectedToken, admin, daemon, client, key, folder)
@@ -65,7 +65,7 @@ struct OpenConnectionTests {
 
   private static func refuseConnections(
     _ refusal: Refusal, _ admin: LabClient, _ daemon: Daemon, _ client: LabClient, _ key: String,
-    _ folder: TestFolder
+    _ folder: TestDirectory
   ) async throws {
     try #require(try await client.command("INCR", key) == .integer(1))
     switch refusal {
@@ -80,7 +80,7 @@ struct OpenConnectionTests {
 
   /// A master that nothing replaces, a daemon that reads its password from a file, and a key.
   private static func withMaster(
-    _ mode: String, _ folder: TestFolder,
+    _ mode: String, _ folder: TestDirectory,
     _ body: @Sendable (Node, Daemon, _ key: String) async throws -> Void
   ) async throws {
     let arguments = setting("redis.passwordFile=\(try folder.write("token", "token-one"))")

@@ -11,7 +11,7 @@ struct OperatorFaultTests {
     let arguments = setting("failover.waitMilliseconds=30000")
     try await withLab(arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let history = try await Load.on(daemon) { load in
         let target = lab.nodes[1]
         let reply = try await old.query(["FAILOVER", "TO", "127.0.0.1", "\(target.port)"])

@@ -60,7 +60,7 @@ struct OptionalPartTests {
   @Test(
     "Other hosts read the figures with TLS and a password, and no others; nobody takes all places")
   func openMetrics() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
       let port = try Listener.freePort()
       let password = try folder.write("password", "a:b")
@@ -104,7 +104,7 @@ struct OptionalPartTests {
 
   @Test("The socket of metrics.listen is another daemon's: it stays that one's")
   func metricsSocket() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let path = "\(folder.path)/metrics.sock"
       try await withFixed(arguments: setting("metrics.listen=\(path)")) { lab, first in
         try await eventually("the first one's socket") { access(path, F_OK) == 0 }
@@ -125,7 +125,7 @@ struct OptionalPartTests {
   @Test("A port of tcp.address that is taken is an error at the start: an entrance was asked for")
   func tcpPort() async throws {
     let taken = try Listener()
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let password = try folder.write("password", "secret")
       let run = try await runProgram(
         Daemon.find(),
@@ -139,7 +139,7 @@ struct OptionalPartTests {
   }
 
   private func scrape(_ port: Int) async throws -> String {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let script =
       "exec 2>/dev/null 3<>/dev/tcp/127.0.0.1/\(port); "
       + "printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3"

@@ -11,7 +11,7 @@ struct ProcessLimitTests {
 
   /// Starts the daemon through a command such as prlimit(1).
   private static func withWrappedDaemon(
-    under command: String, in folder: TestFolder, arguments: [String] = [],
+    under command: String, in folder: TestDirectory, arguments: [String] = [],
     _ body: @Sendable (Node, Daemon) async throws -> Void
   ) async throws {
     let script = "#!/bin/sh\nexec \(command) \(try Daemon.find()) \"$@\"\n"
@@ -27,7 +27,7 @@ struct ProcessLimitTests {
     "Excess clients are refused, and descriptors remain for Redis and for operators",
     arguments: ["socket", "tcp", "tls"])
   func descriptors(listener: String) async throws {
-    let (folder, port) = (try TestFolder(), try Listener.freePort())
+    let (folder, port) = (try TestDirectory(), try Listener.freePort())
     var arguments = setting(
       "tcp.address=127.0.0.1:\(port)", "tcp.passwordFile=\(try folder.write("secret", "secret"))")
     if listener == "tls" {
@@ -76,7 +76,7 @@ struct ProcessLimitTests {
 
   @Test("Every thread keeps the nice value that the daemon was started with")
   func niceValue() async throws {
-    try await Self.withWrappedDaemon(under: "nice -n 1", in: TestFolder()) { _, daemon in
+    try await Self.withWrappedDaemon(under: "nice -n 1", in: TestDirectory()) { _, daemon in
       try await daemon.waitUntilServing()
       let which = __priority_which_t(PRIO_PROCESS.rawValue)
       let expected = getpriority(which, id_t(daemon.pid))

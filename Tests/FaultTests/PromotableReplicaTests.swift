@@ -47,13 +47,13 @@ struct PromotableReplicaTests {
       let lagging = lab.nodes[2]
       let command = ["failover", "--yes", "--socket", daemon.socketPath]
       try await Self.cutOff(lagging)
-      let refused = try await runProgram(try Program.find("holdfast"), command, in: TestFolder())
+      let refused = try await runProgram(try Program.find("holdfast"), command, in: TestDirectory())
       #expect(refused.status == .exited(1))
       #expect(refused.output.contains("\(lagging.endpoint)"), "\(refused.output)")
       await lagging.kill()
       try await eventually("a failover past the dead replica", within: 90_000) {
         if try await lab.nodes[1].info("replication")["role"] == "master" { return true }
-        _ = try await runProgram(try Program.find("holdfast"), command, in: TestFolder())
+        _ = try await runProgram(try Program.find("holdfast"), command, in: TestDirectory())
         return false
       }
     }

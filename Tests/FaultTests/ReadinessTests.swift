@@ -41,7 +41,7 @@ struct ReadinessTests {
       (["maxclients", "1", "100"], "max number of clients"),
     ])
   func rejectedLater(change: [String], reason: String) async throws {
-    let file = try TestFolder().write("password", "first")
+    let file = try TestDirectory().write("password", "first")
     try await Topology.withSingle({ $0.password = "first" }) { lab in
       let arguments =
         ["--redis", "\(lab.initialMaster.endpoint)"]

@@ -9,7 +9,7 @@ import Testing
 @Suite("The setup that holdfast init writes", .faultTest)
 struct RecommendedSetupTests {
   private struct Operator {
-    let folder: TestFolder
+    let folder: TestDirectory
     let servers: [Node]
     var file: String { "\(folder.path)/holdfastd.yaml" }
 
@@ -61,7 +61,7 @@ struct RecommendedSetupTests {
       ($0.extraRedis, $0.extraSentinel) = ([node], [sentinel])
     }
     try await Topology.with(options) { lab in
-      let user = Operator(folder: try TestFolder(), servers: lab.nodes + lab.sentinels)
+      let user = Operator(folder: try TestDirectory(), servers: lab.nodes + lab.sentinels)
       let password = try user.folder.write("password", "secret")
       // The commands must also cover the two sentinels that are not listed.
       let arguments =
@@ -127,7 +127,7 @@ struct RecommendedSetupTests {
       $0.extraConfiguration = [node]
     }
     try await RedisCluster.with(options) { cluster in
-      let user = Operator(folder: try TestFolder(), servers: cluster.nodes)
+      let user = Operator(folder: try TestDirectory(), servers: cluster.nodes)
       let password = try user.folder.write("password", "CHANGE-ME")
       let nodes = cluster.nodes.prefix(3).map { "\($0.endpoint)" }
       let login = ["--redis-username", "holdfast", "--redis-password-file", password]
@@ -174,7 +174,7 @@ struct RecommendedSetupTests {
   func singleRedis() async throws {
     let options = TopologyOptions { ($0.replicas, $0.sentinels, $0.password) = (0, 0, "secret") }
     try await Topology.with(options) { lab in
-      let user = Operator(folder: try TestFolder(), servers: [])
+      let user = Operator(folder: try TestDirectory(), servers: [])
       let address = "\(lab.initialMaster.endpoint)"
       let password = try user.folder.write("password", "secret")
       for mistake in [[], ["--sentinel-password-file", password]] {

@@ -182,7 +182,7 @@ struct RefusalTests {
 
   @Test("NOAUTH: the password changes at Redis first, in the file later; all wait meanwhile")
   func passwordFirst() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("redis", "secret-1")
       let options = TopologyOptions {
         $0.replicas = 0
@@ -234,7 +234,7 @@ struct RefusalTests {
   /// Redis 7 must be told that the tests may change these; Redis 6 does not know the line.
   private static func protectedSettings() async throws -> [String] {
     let server = try RedisServer.find().executable
-    let version = try await runProgram(server, ["--version"], in: TestFolder()).output
+    let version = try await runProgram(server, ["--version"], in: TestDirectory()).output
     return version.contains("v=6.") ? [] : ["enable-protected-configs yes"]
   }
 

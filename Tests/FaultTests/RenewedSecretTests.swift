@@ -55,7 +55,7 @@ struct RenewedSecretTests {
 
   @Test("A password's file is emptied, then gone: new connections go on with what it held")
   func password() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let file = try folder.write("password", "redis-secret-1")
       let arguments = setting("redis.passwordFile=\(file)")
       try await withFixed({ $0.password = "redis-secret-1" }, arguments: arguments) { lab, daemon in
@@ -105,7 +105,7 @@ struct RenewedSecretTests {
   private static func withTLS(
     _ body: @Sendable (Topology, TLSSentinel, Authority, Daemon) async throws -> Void
   ) async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let authority = Authority(folder: folder)
       try await authority.renew()
       let port = try Listener.freePort()
@@ -133,7 +133,7 @@ struct RenewedSecretTests {
 
 /// A certificate authority with one certificate for servers and one for clients.
 private struct Authority: Sendable {
-  let folder: TestFolder
+  let folder: TestDirectory
 
   /// A new authority and new certificates, in the place of those before.
   func renew() async throws {
@@ -194,7 +194,7 @@ private final class TLSSentinel: Sendable {
   private let log: String
   private let process = Held<ChildProcess?>(nil)
 
-  init(watching master: Int, _ authority: Authority, _ folder: TestFolder) async throws {
+  init(watching master: Int, _ authority: Authority, _ folder: TestDirectory) async throws {
     let port = try Listener.freePort()
     let lines =
       [

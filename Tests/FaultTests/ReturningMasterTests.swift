@@ -101,7 +101,7 @@ struct ReturningMasterTests {
     let options = TopologyOptions { $0.replicas = 1 }
     try await withLab(options) { lab, daemon in
       let (first, second) = (lab.nodes[0], lab.nodes[1])
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let history = try await Load.on(daemon) { load in
         try await lab.commandFailover()
         try await daemon.waitUntilServing(second)

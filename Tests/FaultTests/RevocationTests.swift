@@ -98,13 +98,13 @@ struct RevocationTests {
 struct PendingRevocationTests {
   /// The body freezes the replica, `lab.nodes[1]`, to make revocations pending.
   private func withReplica(
-    _ body: @escaping @Sendable (Topology, Daemon, TestFolder) async throws -> Void
+    _ body: @escaping @Sendable (Topology, Daemon, TestDirectory) async throws -> Void
   ) async throws {
     let options = TopologyOptions {
       $0.replicas = 1
       $0.downAfterMilliseconds = 120_000
     }
-    try await withFolder { folder in
+    try await withDirectory { folder in
       try await Topology.with(options) { lab in
         let daemon = try await Daemon.start(
           for: lab, arguments: setting("pool.shards=2"),

@@ -55,7 +55,7 @@ struct RogueSentinelTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let history = try await Load.on(daemon) { load in
         lab.sentinels[0].freeze()
         try await lab.commandFailover(by: lab.sentinels[1])
@@ -164,7 +164,7 @@ struct RogueSentinelTests {
   func withoutMemory() async throws {
     try await withLab { lab, daemon in
       let old = lab.initialMaster
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       // Its first generation is to be the first master's.
       try await daemon.waitUntilServing(old)
       try await lab.commandFailover()

@@ -7,7 +7,7 @@ import Testing
 struct SavedFileTests {
   @Test("PEM files may have a byte order mark, UTF-16, CR, indentation or no final newline")
   func certificates() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     _ = try await Certificates(in: folder)
     let (leaf, key) = (folder.read("addressed.pem"), folder.read("addressed.key"))
     let chain = String(leaf.dropLast()) + folder.read("ca.pem")
@@ -34,7 +34,7 @@ struct SavedFileTests {
 
   @Test("Both executables read a Windows password file, and the daemon logs input warnings")
   func passwords() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let file = try folder.write("password", "\u{FEFF}secret\r\n")
     let clean = try folder.write("clean", "secret")
     let arguments = setting("listen.passwordFile=\(file)", "locks.prefixes=sess:*")

@@ -22,7 +22,7 @@ struct SecondSwitchoverTests {
       try #require(
         try await first.query(["REPLICAOF", "127.0.0.1", "\(second.port)"]).text == "OK")
       try await daemon.waitUntilServing(second)
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
 
       let client = try await daemon.connect()
       try await eventually("a refusal that names the slow sentinel") {
@@ -35,7 +35,7 @@ struct SecondSwitchoverTests {
       }
 
       let words = ["switchover", "--yes", "--force", "--socket", daemon.socketPath]
-      async let command = runProgram(Program.find("holdfast"), words, in: TestFolder())
+      async let command = runProgram(Program.find("holdfast"), words, in: TestDirectory())
       try await eventually("the command's lag check") {
         try await first.query(["EXISTS", "holdfast:drill"]) == .integer(1)
       }

@@ -14,7 +14,7 @@ struct SecretLeakTests {
     "A server that quotes the arguments of a disabled login command",
     arguments: [("HELLO", "redis"), ("AUTH", "redis"), ("AUTH", "sentinel")])
   func echoedPassword(command: String, peer: String) async throws {
-    let file = try TestFolder().write("password", Self.token)
+    let file = try TestDirectory().write("password", Self.token)
     try await Topology.withSingle({ $0.extraRedis = ["rename-command \(command) \"\""] }) { lab in
       let address = "\(lab.initialMaster.endpoint)"
       let target =

@@ -178,7 +178,7 @@ struct SentinelFaultTests {
   @Test("One address stands for all of them: whoever leads a failover is heard")
   func balancedAddress() async throws {
     try await Topology.with { lab in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let (first, second, third) = (lab.sentinels[0], lab.sentinels[1], lab.sentinels[2])
       let service = try Relay(to: first.endpoint, second.endpoint, third.endpoint)
       defer { service.stop() }

@@ -34,8 +34,8 @@ struct SessionStepTests {
 
   @Test("A rewritten command passes at maxmemory exactly if the original does")
   func rewrites() async throws {
-    let repairs = setting("repairs.tombstonePrefixes=php:", "repairs.ttlPrefixes=php:")
-    try await withFixed(arguments: repairs) { lab, daemon in
+    let rewrites = setting("repairs.tombstonePrefixes=php:", "repairs.ttlPrefixes=php:")
+    try await withFixed(arguments: rewrites) { lab, daemon in
       let client = try await daemon.connect()
       for key in ["php:a", "php:b"] { try await client.command("SET", key, "x") }
       try await lab.initialMaster.query(["CONFIG", "SET", "maxmemory", "1"])

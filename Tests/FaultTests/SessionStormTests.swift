@@ -16,7 +16,7 @@ struct SessionStormTests {
   func storms() async throws {
     let durability = setting("durability.mode=replicated") + setting("durability.replicas=1")
     try await withLab(Self.options, arguments: durability) { lab, first in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       try await withDaemon(try await Daemon.start(for: lab, arguments: durability)) { second in
         let (isOver, storms) = (Flag(), Held<[Storm]>([]))
         let work = Task {

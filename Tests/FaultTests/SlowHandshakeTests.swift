@@ -8,7 +8,7 @@ import Testing
 struct SlowHandshakeTests {
   /// The delay exceeds the timeouts of both the monitor and the workers.
   @Test func isEventuallyUsed() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
       try await certificates.issue("slow", "IP:127.0.0.1", in: folder)
       let port = try Listener.freePort()

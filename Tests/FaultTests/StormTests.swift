@@ -25,7 +25,7 @@ struct StormTests {
 
   private func storm(of count: Int) async throws {
     try await withLab(Self.options) { lab, daemon in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
       let story = Story()

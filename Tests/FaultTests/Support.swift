@@ -119,7 +119,7 @@ extension Topology {
   }
 
   /// Shortens Sentinel's timers for the rest of the test, failovers included.
-  func hastenSentinels() async throws {
+  func shortenSentinelTimers() async throws {
     for sentinel in sentinels { try await sentinel.setTimers(.short) }
   }
 
@@ -134,13 +134,13 @@ extension Topology {
 }
 
 /// Runs the body with a folder of its own.
-func withFolder(_ body: @Sendable (TestFolder) async throws -> Void) async throws {
-  try await body(TestFolder())
+func withDirectory(_ body: @Sendable (TestDirectory) async throws -> Void) async throws {
+  try await body(TestDirectory())
 }
 
 /// The run of a program to its end: how it ended, and all it wrote.
 func runProgram(
-  _ program: String, _ arguments: [String], in folder: TestFolder,
+  _ program: String, _ arguments: [String], in folder: TestDirectory,
   environment: [String: String] = [:]
 ) async throws -> (status: RedisLab.ExitStatus, output: String) {
   let name = "run-\(UInt32.random(in: 0...UInt32.max)).log"

@@ -10,7 +10,7 @@ struct TLSFailoverTests {
   private func withTLS(
     _ body: @Sendable (Topology, Daemon) async throws -> Void
   ) async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
       let options = TopologyOptions { $0.tls = certificates.files }
       try await withLab(options, arguments: certificates.settings, body)

@@ -8,7 +8,7 @@ import Testing
 @Suite("Rotated tokens and disabled commands", .faultTest)
 struct TokenRotationTests {
   /// Replaces the token the way the kubelet updates a mounted secret.
-  private static func mount(_ token: String, in folder: TestFolder) throws {
+  private static func mount(_ token: String, in folder: TestDirectory) throws {
     try #require(mkdir("\(folder.path)/..\(token)", 0o700) == 0)
     try folder.write("..\(token)/token", token)
     try #require(symlink("..\(token)", "\(folder.path)/..data_tmp") == 0)
@@ -19,7 +19,7 @@ struct TokenRotationTests {
     "Open connections authenticate again after a symlink swap, and clients notice nothing",
     arguments: ["", "-client -config"])
   func rotation(deniedCommands: String) async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     try Self.mount("token-one", in: folder)
     try #require(symlink("..data/token", "\(folder.path)/token") == 0)
     let user = "user app on >token-one >token-two ~* &* +@all \(deniedCommands)"
@@ -73,7 +73,7 @@ struct TokenRotationTests {
 
   @Test("A token that Redis rejects is logged, and open connections keep working")
   func rejectedToken() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let file = try folder.write("token", "token-one")
     let arguments = setting("redis.passwordFile=\(file)")
     try await withFixed({ $0.password = "token-one" }, arguments: arguments) { _, daemon in

@@ -10,7 +10,7 @@ struct UntrustedInputTests {
   func manyGroups() async throws {
     try await withFixed(arguments: setting("access.rules=gid=60300 allow=read")) { _, daemon in
       let groups = (60001...60300).map { "\($0)" }.joined(separator: ",")
-      try await withFolder { folder in
+      try await withDirectory { folder in
         let write = try await runProgram(
           "/usr/bin/setpriv",
           ["--groups", groups, "redis-cli", "-s", daemon.socketPath, "SET", "k", "v"], in: folder)
@@ -21,7 +21,7 @@ struct UntrustedInputTests {
 
   @Test("Error messages contain no escape sequences")
   func errorMessages() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let path = "\(folder.path)/\u{1B}[31mmissing"
       let outputs = [
         try await runProgram(Program.find("holdfast"), ["ping", "--socket", path], in: folder),
@@ -35,7 +35,7 @@ struct UntrustedInputTests {
 
   @Test("The status page forbids scripts")
   func contentSecurityPolicy() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let path = "\(folder.path)/web.sock"
       try await withFixed(arguments: setting("metrics.listen=\(path)")) { _, _ in
         try await eventually("the metrics listener") { (try? BlockingClient(.unix(path))) != nil }

@@ -10,7 +10,7 @@ struct UpgradeTests {
     let next = try #require(RedisServer.next)
     try await withLab { lab, daemon in
       let old = lab.initialMaster
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let history = try await Load.on(daemon) { load in
         for replica in lab.nodes.dropFirst() {
           try await replica.upgrade(to: next)

@@ -16,7 +16,7 @@ import Testing
       $0.failoverTimeoutMilliseconds = 4000
     }
     try await withLab(options, arguments: Self.arguments) { lab, daemon in
-      try await lab.hastenSentinels()
+      try await lab.shortenSentinelTimers()
       let master = lab.initialMaster
       let replicas = Set(lab.nodes.filter { $0 !== master }.compactMap(\.source))
       try await expectWritesToContinue(daemon, key: "a") { master.relay?.cutSources = replicas }

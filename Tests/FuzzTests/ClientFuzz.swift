@@ -6,7 +6,7 @@ import RESP
 import TestSupport
 import Sessions
 
-/// Clients that send anything, alone and many at once, to a shard in front of an honest master.
+/// Clients that send anything, alone and many at once, to a worker in front of an honest master.
 /// Nothing may trap, each request has its one answer, in order, and nothing is kept of clients that
 /// are gone.
 final class ClientFuzz {
@@ -114,14 +114,14 @@ final class ClientFuzz {
 
   private func toggleWritable() {
     guard let client = clients.randomElement(using: &random) else { return }
-    host.rig.shard.clientWritable(
+    host.rig.worker.clientWritable(
       client.connection.id, random.chance(60), nowMilliseconds: host.rig.now)
   }
 
   private func endInput() {
     guard let client = clients.randomElement(using: &random), random.chance(30) else { return }
     client.end()
-    host.rig.shard.clientInputEnded(client.connection.id, nowMilliseconds: host.rig.now)
+    host.rig.worker.clientInputEnded(client.connection.id, nowMilliseconds: host.rig.now)
   }
 
   // MARK: The master
@@ -174,7 +174,7 @@ final class ClientFuzz {
   private func conclude() {
     if host.cluster == nil { announce() } else { host.healCluster() }
     for client in clients {
-      host.rig.shard.clientWritable(client.connection.id, true, nowMilliseconds: host.rig.now)
+      host.rig.worker.clientWritable(client.connection.id, true, nowMilliseconds: host.rig.now)
     }
     // Longer than any request may wait, in steps that grow.
     for step in [20, 100, 500, 2000, 10_000] as [Int64] {
@@ -186,7 +186,7 @@ final class ClientFuzz {
     }
     if let late = clients.first(where: { !$0.isOwedNothing && !$0.connection.isClosed }) {
       problems.append(
-        "client \(late.connection.id) hangs (\(late.state)): \(host.rig.shard.leftovers)")
+        "client \(late.connection.id) hangs (\(late.state)): \(host.rig.worker.leftovers)")
     }
     for client in clients { client.conclude() }
     for client in clients { host.rig.leave(client.connection) }

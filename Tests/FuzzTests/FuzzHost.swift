@@ -6,7 +6,7 @@ import RESP
 import Sessions
 import TestSupport
 
-/// A shard with the host's queue of locks and a console beside it, wired as the daemon wires them.
+/// A worker with the host's queue of locks and a console beside it, wired as the daemon wires them.
 final class FuzzHost {
   let rig: Rig
   private(set) var cluster: FakeCluster?
@@ -39,7 +39,7 @@ final class FuzzHost {
     rig.onAction = { [unowned self] action in due.append(action) }
   }
 
-  var shard: Worker { rig.shard }
+  var worker: Worker { rig.worker }
 
   var coverage: Coverage {
     var coverage = rig.coverage
@@ -51,13 +51,13 @@ final class FuzzHost {
   // MARK: The control plane
 
   func masterChanged(_ view: MasterView) {
-    rig.shard.masterChanged(view, nowMilliseconds: rig.now)
+    rig.worker.masterChanged(view, nowMilliseconds: rig.now)
     let isVerified = view.allowsLocks
     locks.masterVerified(isVerified, nowMilliseconds: rig.now, random: &random)
     work()
   }
 
-  /// Gives the worker three shards. Each of their masters is set up by `prepare`.
+  /// Gives the worker three workers. Each of their masters is set up by `prepare`.
   func formCluster(_ prepare: @escaping (FakeMaster) -> Void) {
     cluster = FakeCluster(rig, prepare: prepare)
     healCluster()
@@ -96,7 +96,7 @@ final class FuzzHost {
     let key = UInt64.random(in: 1...processCount, using: &random)
     locks.ownerGone(.process(key), nowMilliseconds: rig.now, random: &random)
     settling.insert(key)
-    rig.shard.processGone(key, nowMilliseconds: rig.now)
+    rig.worker.processGone(key, nowMilliseconds: rig.now)
     work()
   }
 
@@ -111,7 +111,7 @@ final class FuzzHost {
   func pump() {
     for _ in 0..<1000 {
       rig.pump()
-      guard !due.isEmpty || rig.shard.hasWork else { return }
+      guard !due.isEmpty || rig.worker.hasWork else { return }
       work()
     }
     problems.append("the host never comes to rest")
@@ -119,8 +119,8 @@ final class FuzzHost {
 
   func tick(_ milliseconds: Int64) {
     rig.now += milliseconds
-    rig.shard.nowMicroseconds = rig.now &* 1000
-    rig.shard.tick(nowMilliseconds: rig.now)
+    rig.worker.nowMicroseconds = rig.now &* 1000
+    rig.worker.tick(nowMilliseconds: rig.now)
     if let deadline = locks.nextDeadlineMilliseconds, deadline <= rig.now {
       locks.expire(nowMilliseconds: rig.now, random: &random)
     }
@@ -190,12 +190,12 @@ final class FuzzHost {
     for action in actions {
       switch action {
       case .call(let ticket, let call):
-        rig.shard.run(call, ticket: ticket, nowMilliseconds: rig.now)
-      case .freed(let name): rig.shard.driverFreed(name, nowMilliseconds: rig.now)
+        rig.worker.run(call, ticket: ticket, nowMilliseconds: rig.now)
+      case .freed(let name): rig.worker.driverFreed(name, nowMilliseconds: rig.now)
       case .answer(let connection, let position, let reply):
-        rig.shard.answerAsk(Self.client(connection), position, reply, nowMilliseconds: rig.now)
+        rig.worker.answerAsk(Self.client(connection), position, reply, nowMilliseconds: rig.now)
       case .leave(let connection, let position, let reply, let left):
-        rig.shard.leaveAsk(
+        rig.worker.leaveAsk(
           Self.client(connection), position, reply, leftMilliseconds: left,
           nowMilliseconds: rig.now)
       }
@@ -203,29 +203,29 @@ final class FuzzHost {
     return !actions.isEmpty || !due.isEmpty
   }
 
-  /// The console knows what the shard tells it.
+  /// The console knows what the worker tells it.
   private func answerConsole(_ ask: HostAsk) {
     let words = ask.arguments.map { String(decoding: $0, as: UTF8.self).uppercased() }
     var reply = SessionReply.value(.simple("OK"))
     switch words.first {
     case "CLIENT":
-      let lines = rig.shard.clientLines(ClientFilter(words.last ?? ""))
+      let lines = rig.worker.clientLines(ClientFilter(words.last ?? ""))
       reply = .value(.verbatim("txt", Array(lines.utf8)))
     case "HOLDFAST.WATCH":
-      rig.shard.setWatching(ask.client, words.count == 1)
-    case "HOLDFAST.CLIENTS": reply = .value(.integer(Int64(rig.shard.connections.count)))
-    case "HOLDFAST.STATUS": reply = .value(.integer(Int64(rig.shard.upstreams.count)))
+      rig.worker.setWatching(ask.client, words.count == 1)
+    case "HOLDFAST.CLIENTS": reply = .value(.integer(Int64(rig.worker.connections.count)))
+    case "HOLDFAST.STATUS": reply = .value(.integer(Int64(rig.worker.upstreams.count)))
     case "HOLDFAST.METRICS", "HOLDFAST.TOP": reply = figures()
     default: break
     }
-    rig.shard.answerAsk(ask.client, ask.position, reply, nowMilliseconds: rig.now)
+    rig.worker.answerAsk(ask.client, ask.position, reply, nowMilliseconds: rig.now)
   }
 
   private func figures() -> SessionReply {
-    var traffic = rig.shard.traffic
-    traffic += rig.shard.traffic
-    var statistics = rig.shard.statistics
-    statistics += rig.shard.statistics
+    var traffic = rig.worker.traffic
+    traffic += rig.worker.traffic
+    var statistics = rig.worker.statistics
+    statistics += rig.worker.statistics
     let sums = traffic.classes.map {
       RESPValue.integer(
         Int64(clamping: $0.sumMicroseconds) &+ Int64(clamping: $0.cumulative.last ?? 0))
@@ -247,7 +247,7 @@ final class FuzzHost {
 
   /// All that is left where all clients are gone and time has passed.
   var leftovers: [String] {
-    problems + rig.shard.leftovers + miscounts
+    problems + rig.worker.leftovers + miscounts
       + locks.views(nowMilliseconds: rig.now).filter { $0.waiters > 0 }.map {
         "\($0.waiters) wait for lock \($0.handle)"
       }
@@ -255,9 +255,9 @@ final class FuzzHost {
 
   /// Asked at any time: what is counted is there, and no number is below zero.
   var miscounts: [String] {
-    let statistics = rig.shard.statistics
+    let statistics = rig.worker.statistics
     let isBelowZero = statistics.clients < 0 || statistics.waiting < 0
-    return rig.shard.miscounts + (isBelowZero ? ["a figure below zero"] : []) + rig.complaints
+    return rig.worker.miscounts + (isBelowZero ? ["a figure below zero"] : []) + rig.complaints
   }
 }
 
@@ -277,7 +277,7 @@ extension ProxyConfiguration {
     durability =
       random.chance(20)
       ? .replicated(random.chance(50) ? .all : .count(1), timeoutMilliseconds: 50) : .async
-    denialsMax = random.pick([2, 10_000])
+    pendingRevocationsMax = random.pick([2, 10_000])
     keysMax = random.pick([1, 10_000])
     areKeyspaceEventsOpen = random.chance(50)
     idleClientMilliseconds = random.pick([0, 0, 5000])
@@ -288,18 +288,18 @@ extension ProxyConfiguration {
       driverLocks?.waitMilliseconds = random.pick([0, 100, 2000])
     }
     if random.chance(50) {
-      var repairs = Repairs()
-      repairs.ttlPrefixes = [Array("sess:".utf8)]
-      repairs.ttlSeconds = 100
-      repairs.tombstonePrefixes = [Array("sess:".utf8)]
-      repairs.tombstoneSeconds = 60
-      self.repairs = repairs
+      var rewrites = CommandRewrites()
+      rewrites.ttlPrefixes = [Array("sess:".utf8)]
+      rewrites.ttlSeconds = 100
+      rewrites.tombstonePrefixes = [Array("sess:".utf8)]
+      rewrites.tombstoneSeconds = 60
+      self.rewrites = rewrites
     }
     sessions.idStorage = random.chance(50) ? .hashed : .plain
     sessions.database = Int64(random.pick([0, 1]))
     sessions.compressionBytesMin = random.pick([10, 1024])
     sessions.confirmationMilliseconds = random.pick([10, 100])
-    guard isCluster else { return countsCrossSlot = sessions.database == 1 && repairs != nil }
+    guard isCluster else { return countsCrossSlot = sessions.database == 1 && rewrites != nil }
     let crossesSlots = sessions.idStorage == .plain
     cluster = ClusterOptions(
       foldsDatabases: random.chance(50), splitsTransactions: crossesSlots,

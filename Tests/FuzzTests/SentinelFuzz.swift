@@ -10,7 +10,7 @@ import Testing
 @testable import Monitor
 
 /// Sentinels and nodes that answer nonsense to the control plane: every field of every answer,
-/// every event. Nothing may trap, and what is told to shards and people is told in order.
+/// every event. Nothing may trap, and what is told to workers and people is told in order.
 final class SentinelFuzz {
   private var said: SentinelNonsense
   private var tracker: any Tracker
@@ -82,7 +82,7 @@ final class SentinelFuzz {
         if probes.count > 1000 { problems.append("1000 probes are wanted") }
       case .publish(let view):
         rig.now = max(rig.now, now)
-        rig.shard.masterChanged(view, nowMilliseconds: rig.now)
+        rig.worker.masterChanged(view, nowMilliseconds: rig.now)
         rig.pump()
       case .timeline(let timeline):
         coverage.count("failover report")
@@ -166,7 +166,7 @@ final class SentinelFuzz {
     if status.sentinelsReachable < 0 || status.sentinelsKnown < status.sentinelsReachable {
       problems.append("\(status.sentinelsReachable) of \(status.sentinelsKnown) reachable")
     }
-    rig.shard.host.reports = reports
+    rig.worker.host.reports = reports
     let client = rig.connect()
     var replies = rig.send(client, "HOLDFAST.FAILOVERS", "HOLDFAST.FAILOVERS 2", "INFO")
     // `INFO` waits a second for a connection to the master.

@@ -28,7 +28,7 @@ struct ClusterIdentityFileTests {
   }
 
   @Test func theLatestIdentityIsKept() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let file = ClusterIdentityFile(try StateDirectory(folder.path))
     #expect(try file.load() == nil)
     file.save(ClusterIdentity(nodes: [Self.identity.nodes[0]], names: [])) { _ in }
@@ -40,7 +40,7 @@ struct ClusterIdentityFileTests {
   }
 
   @Test func aDamagedOrNewerFileIsRejectedAsAWhole() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let file = ClusterIdentityFile(try StateDirectory(folder.path))
     var texts: [String] = (0..<Self.text.count - 1).map { String(Self.text.prefix($0)) }
     for (old, new) in [("cluster 1", "cluster 2"), ("master", "node"), ("aa ", " "), (":7000", "")]

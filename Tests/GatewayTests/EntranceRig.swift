@@ -26,7 +26,7 @@ final class EntranceRig: Sendable {
   }
 
   private init(_ change: (inout GatewayConfiguration) -> Void) async throws {
-    folder = try TestFolder().path
+    folder = try TestDirectory().path
     let notes = Notes()
     self.notes = notes
     loops = MultiThreadedEventLoopGroup(numberOfThreads: 1)

@@ -314,13 +314,13 @@ import Testing
   }
 }
 
-/// What shards share.
+/// What workers share.
 @Suite struct HostFigureTests {
   @Test func aRefusedDatabaseIsOneLineForTheHost() {
     let databases = RefusedDatabases()
     var notes: [GatewayNote] = []
-    func note(_ reason: String?, _ shard: Int) {
-      databases.note(3, refusal: reason, from: shard) { notes.append($0) }
+    func note(_ reason: String?, _ worker: Int) {
+      databases.note(3, refusal: reason, from: worker) { notes.append($0) }
     }
     note(nil, 0)
     note("ERR a", 0)
@@ -336,7 +336,7 @@ import Testing
   }
 
   @Test func oneShardSpeaksForAll() async throws {
-    try await EntranceRig.with({ $0.shards = 4 }) { rig in
+    try await EntranceRig.with({ $0.workerCount = 4 }) { rig in
       let path = try rig.openSocket()
       let clients = try (0..<12).map { _ in try PlainClient(path: path) }
       var ids: Set<String> = []

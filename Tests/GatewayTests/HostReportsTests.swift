@@ -19,7 +19,7 @@ import Testing
   }
 
   @Test func whatIsOverSurvivesARestart() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let began = Int64(time(nil)) * 1000
     func life(_ body: (HostReports) async -> Void) async throws {
       let reports = HostReports(try StateDirectory(folder.path))

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Gateway
 
-/// When a shard lets requests gather.
+/// When a worker lets requests gather.
 @Suite struct RequestPaceTests {
   private typealias Turns = [(at: Int64, requests: Int)]
 

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Gateway
 
-/// How long a shard sleeps.
+/// How long a worker sleeps.
 struct TickPaceTests {
-  /// The pause after ticks of an idle shard, the last of which is this one.
+  /// The pause after ticks of an idle worker, the last of which is this one.
   private static func pause(
     after ticks: Int, isRestless: Bool = false, mayRest: Bool = true, checkIdle: Int64 = 5000
   ) -> Int64 {
@@ -38,7 +38,7 @@ struct TickPaceTests {
   @Test func aHurryBringsTheNextTickForward() {
     var pace = TickPace()
     pace.ticked(isRestless: false, mayRest: false, checkIdleMilliseconds: 5000, nowMilliseconds: 0)
-    for now: Int64 in [10, 25] { pace.hurry(nowMilliseconds: now) }
+    for now: Int64 in [10, 25] { pace.expedite(nowMilliseconds: now) }
     #expect(pace.nextMilliseconds == 30)
   }
 
@@ -54,7 +54,7 @@ struct TickPaceTests {
   }
 }
 
-/// A process is gone for good once every shard has told so.
+/// A process is gone for good once every worker has told so.
 struct SettlingProcessesTests {
   @Test func theLastShardSettlesIt() {
     var settling = SettlingProcesses()

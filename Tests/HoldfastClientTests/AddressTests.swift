@@ -39,7 +39,7 @@ import Testing
   }
 
   @Test func connectsOverTLS() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let (certificate, key) = ("\(folder.path)/certificate.pem", "\(folder.path)/key.pem")
     let openssl = try ChildProcess.start(
       "/usr/bin/openssl",

@@ -150,17 +150,17 @@ struct DaemonTests {
   func hungOnce() async throws {
     try await withClient { client, daemon in
       let id = try await client.create([1]).id
-      let hasty = newClient(of: daemon) { $0.replyTimeout = .seconds(3) }
-      #expect(try await hasty.get(id) != nil)
+      let fast = newClient(of: daemon) { $0.replyTimeout = .seconds(3) }
+      #expect(try await fast.get(id) != nil)
       let first = try await connections(daemon)
       let before = try await connections(daemon)
       daemon.signal(SIGSTOP)
       await #expect(throws: HoldfastError.connectionLost(mayHaveRun: true)) {
-        try await hasty.get(id)
+        try await fast.get(id)
       }
       daemon.signal(SIGCONT)
       #expect(try await connections(daemon) - before == before - first, "but for the test's own")
-      await hasty.close()
+      await fast.close()
     }
   }
 

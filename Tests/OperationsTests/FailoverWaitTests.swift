@@ -53,9 +53,9 @@ struct FailoverWaitTests {
     reports.record(timeline)
     var figures = FailoverFigures()
     figures.addWait(8_000)
-    _ = reports.record(figures, shard: 0, failover: 1, nowMilliseconds: 8_100)
+    _ = reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 8_100)
     figures.overloaded += 1
-    _ = reports.record(figures, shard: 0, failover: 1, nowMilliseconds: 9_000)
+    _ = reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 9_000)
     #expect(reports.all.first?.figures.longestMilliseconds == 8_000)
     #expect(reports.all.first?.figures.overloaded == 0)
   }

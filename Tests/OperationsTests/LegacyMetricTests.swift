@@ -26,7 +26,7 @@ struct LegacyMetricTests {
     addFailover(1)
     var figures = FailoverFigures()
     figures.possiblyLost.add("SET a")
-    _ = snapshot.failovers.record(figures, shard: 0, failover: 1, nowMilliseconds: 0)
+    _ = snapshot.failovers.record(figures, worker: 0, failover: 1, nowMilliseconds: 0)
     #expect(series("holdfast_possibly_lost_writes", in: snapshot) == [" 1"])
     #expect(snapshot.metrics.contains("# TYPE holdfast_possibly_lost_writes gauge\n"))
     for number in 1...FailoverReports.reportsMax { addFailover(UInt64(number + 1)) }

@@ -17,21 +17,21 @@ struct PermissionTrialTests {
       ([noDryRun, .error("NOPERM this user has no permissions to run 'replicaof'")], .command),
       ([noDryRun, .error("NOPERM No permissions to access a key")], .keyOrChannel),
       ([noDryRun, .error("ERR unknown command 'REPLICAOF'")], .absent),
-    ] as [([RESPValue], Denial.Cause?)])
-  func theTrialIsSentOnlyWithoutADryRun(replies: [RESPValue], cause: Denial.Cause?) async {
+    ] as [([RESPValue], MissingPermission.Cause?)])
+  func theTrialIsSentOnlyWithoutADryRun(replies: [RESPValue], cause: MissingPermission.Cause?) async {
     var (remaining, sent) = (replies[...], [String]())
-    let denials = await PermissionTrials.denials(of: Self.permissions, user: "u") { commands in
+    let missingPermissions = await PermissionTrials.missingPermissions(of: Self.permissions, user: "u") { commands in
       sent += commands.compactMap(\.first)
       return remaining.popFirst().map { [$0] } ?? []
     }
-    #expect(denials.first?.cause == cause)
+    #expect(missingPermissions.first?.cause == cause)
     #expect(sent == Array(["ACL", "REPLICAOF"].prefix(replies.count)))
   }
 
   @Test func anUnansweredTrialThrows() async {
     struct Timeout: Error {}
     await #expect(throws: Timeout.self) {
-      try await PermissionTrials.denials(of: Self.permissions, user: "u") { _ in throw Timeout() }
+      try await PermissionTrials.missingPermissions(of: Self.permissions, user: "u") { _ in throw Timeout() }
     }
   }
 }

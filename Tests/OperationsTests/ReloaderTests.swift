@@ -14,7 +14,7 @@ import Testing
 struct ReloaderTests {
   /// A reloader of one file, and the settings that it has put to work.
   private struct Rig {
-    let folder: TestFolder
+    let folder: TestDirectory
     let live: LiveSettings
     let events = EventLog(Journal(leastPriority: .debug, capacity: 100) { _ in })
     let troubles = Troubles()
@@ -25,7 +25,7 @@ struct ReloaderTests {
     }
 
     init(_ yaml: String) throws {
-      folder = try TestFolder()
+      folder = try TestDirectory()
       live = try LiveSettings(
         file: try folder.write("f.yaml", Self.master + yaml), environment: [:], flags: [])
     }
@@ -51,7 +51,7 @@ struct ReloaderTests {
     #expect(answer?["changed"]?.elements?.compactMap(\.text) == ["failover.waitMilliseconds"])
     #expect(answer?["needs-restart"]?.elements?.compactMap(\.text) == ["pool.shards"])
     #expect(rig.applied.waits.withLock { $0 } == [7])
-    #expect(rig.live.current.gateway.shards == 2)
+    #expect(rig.live.current.gateway.workerCount == 2)
     #expect(rig.lastEvent == .configurationReloaded)
     let event = rig.events.entries(since: 0, count: 1).last?.event
     #expect(event?.message.hasSuffix("requested by uid 7") == true)
@@ -148,7 +148,7 @@ struct ReloaderTests {
   }
 
   @Test func aFileThatCannotBeUsedIsRefusedAndTheOldOneKept() async throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let path = try folder.write("certificate", "first")
     let kept = try KeptFiles(key: "redis.tls", files: [path], lookEvery: .zero) {
       let text = folder.read("certificate")

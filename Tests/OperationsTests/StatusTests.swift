@@ -123,7 +123,7 @@ struct StatusTests {
   func aFailoverIsToldOnceThoseWhoWaitedAreCounted(
     milliseconds: Int64, waiting: Int, isTold: Bool
   ) {
-    #expect(StatusService.hasFigures(after: milliseconds, waiting: waiting) == isTold)
+    #expect(StatusService.hasStatistics(after: milliseconds, waiting: waiting) == isTold)
   }
 
   @Test func theLineOfTheServiceManager() {

@@ -14,7 +14,7 @@ struct OlderDaemonTests {
   private func failure(
     replies: [String], _ body: (DaemonConnection) throws -> Void
   ) throws -> String {
-    let path = try TestFolder().path + "/s"
+    let path = try TestDirectory().path + "/s"
     let listener = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0)
     defer { close(listener) }
     var address = sockaddr_un()

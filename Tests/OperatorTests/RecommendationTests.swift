@@ -28,8 +28,8 @@ struct RecommendationTests {
     return Recommendation(facts, request: request, usesTLS: false)
   }
 
-  private func denial(_ name: String, _ cause: Denial.Cause) throws -> Denial {
-    Denial(
+  private func missingPermission(_ name: String, _ cause: MissingPermission.Cause) throws -> MissingPermission {
+    MissingPermission(
       try #require(Feature.allCases.permissions(in: .sentinel).first { $0.name == name }), cause)
   }
 
@@ -48,8 +48,8 @@ struct RecommendationTests {
       request: request, target: try Target(request),
       features: recommend(declining: declined).features)
     let settings = try Settings.load(
-      file: TestFolder().write("f.yaml", text.yaml), environment: [:], flags: [])
-    #expect((settings.haste == .never) == declined.contains(.fastFailover))
+      file: TestDirectory().write("f.yaml", text.yaml), environment: [:], flags: [])
+    #expect((settings.fastFailover == .never) == declined.contains(.fastFailover))
     #expect(settings.repointsReplicas != declined.contains(.repointing))
     #expect(
       settings.hostLossMilliseconds
@@ -59,22 +59,22 @@ struct RecommendationTests {
 
   @Test func aFeatureThatWouldStopWritesStaysOff() throws {
     #expect(recommend { $0.nodes[2].failure = "refused" }.features == Feature.allCases.dropLast())
-    let channel = try denial("PUBLISH", .keyOrChannel)
-    let result = recommend { $0.nodes[1].denials = [channel] }
+    let channel = try missingPermission("PUBLISH", .keyOrChannel)
+    let result = recommend { $0.nodes[1].missingPermissions = [channel] }
     #expect(result.features == [.fastFailover, .repointing])
     #expect(result.serverCommands.first?.hasSuffix("SETUSER default '&holdfast:barrier'") == true)
   }
 
   @Test(arguments: [("EXISTS", true), ("REPLICAOF", false)])
   func aGrantForACommandWithAKeyAsksForASecondCheck(name: String, hasKey: Bool) throws {
-    let denied = try denial(name, .command)
-    let commands = recommend { $0.nodes[0].denials = [denied] }.serverCommands
+    let denied = try missingPermission(name, .command)
+    let commands = recommend { $0.nodes[0].missingPermissions = [denied] }.serverCommands
     #expect(commands.contains { $0.contains("holdfast doctor") } == hasKey)
   }
 
   @Test func aRenamedCommandTurnsItsFeaturesOff() throws {
-    let (replicaOf, exists) = (try denial("REPLICAOF", .absent), try denial("EXISTS", .absent))
-    let result = recommend { $0.nodes[0].denials = [replicaOf, exists] }
+    let (replicaOf, exists) = (try missingPermission("REPLICAOF", .absent), try missingPermission("EXISTS", .absent))
+    let result = recommend { $0.nodes[0].missingPermissions = [replicaOf, exists] }
     #expect(result.features == [.durability] && result.serverCommands.isEmpty)
   }
 

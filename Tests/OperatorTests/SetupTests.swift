@@ -60,7 +60,7 @@ struct SetupTests {
 
   @Test(arguments: ["main", "null", "no", "0123", "a#b", "a:", "*x", "[x]", "'q'", "\"q\\", "{é}"])
   func valuesSurviveQuoting(name: String) throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     var request = SetupRequest(addresses: ["[::1]:1", "b:2"])
     request.master = name
     request.redis = .init(username: name, passwordFile: try folder.write("a: \(name) #", "secret"))
@@ -73,7 +73,7 @@ struct SetupTests {
   }
 
   @Test func theAddressMapOfTheReplacedFileIsKept() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     var request = SetupRequest(addresses: ["a:1", "b:2"])
     request.master = "main"
     request.addressMap = try AddressMap(
@@ -96,7 +96,7 @@ struct SetupTests {
 
   @Test(arguments: [configuration, "misspelled: 1\n", "{ not YAML", "log:\n  level: info\n"])
   func aConfigurationIsNotReplacedWithoutForce(text: String) throws {
-    let path = try TestFolder().write("f.yaml", text)
+    let path = try TestDirectory().write("f.yaml", text)
     let error = try #require(throws: SetupError.self) {
       try ConfigurationFile(path, mayReplace: false)
     }
@@ -104,7 +104,7 @@ struct SetupTests {
   }
 
   @Test func thePackagedExampleIsReplaced() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let example = try Project.text("config/holdfastd.yaml")
     let file = try ConfigurationFile(try folder.write("f.yaml", example), mayReplace: false)
     _ = try file.write("new") { _ in nil }
@@ -112,7 +112,7 @@ struct SetupTests {
   }
 
   @Test func replacingKeepsOwnerModeLinkAndEveryBackup() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let path = try folder.write("f.yaml", Self.configuration, mode: 0o640)
     let (user, group) = geteuid() == 0 ? (uid_t(60001), gid_t(60002)) : (geteuid(), getegid())
     try #require(chown(path, user, group) == 0 && symlink(path, "\(folder.path)/link") == 0)
@@ -130,7 +130,7 @@ struct SetupTests {
   }
 
   @Test func aRejectedTextLeavesNothingBehind() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let file = try ConfigurationFile(folder.write("f.yaml", Self.configuration), mayReplace: true)
     var temporary = ""
     #expect(throws: SetupError.self) {
@@ -144,7 +144,7 @@ struct SetupTests {
   }
 
   @Test func aFileThatAppearsMeanwhileIsKept() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let file = try ConfigurationFile("\(folder.path)/f.yaml", mayReplace: false)
     #expect(throws: SetupError.self) {
       try file.write("new") { _ in
@@ -157,7 +157,7 @@ struct SetupTests {
 
   @Test(arguments: [("", "not a regular file"), ("/missing/f.yaml", "Create the directory")])
   func anUnusableOutputIsExplained(suffix: String, text: String) throws {
-    let path = try TestFolder().path + suffix
+    let path = try TestDirectory().path + suffix
     let error = try #require(throws: SetupError.self) {
       try ConfigurationFile(path, mayReplace: true)
     }

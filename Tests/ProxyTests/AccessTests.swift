@@ -33,7 +33,7 @@ struct AccessTests {
     #expect(reply.hasPrefix("-DENIED") != isAllowed, "\(reply)")
     if !isAllowed {
       #expect(reply.contains("\"uid=33\" in access.rules"))
-      #expect(rig.shard.statistics.denied == 1 && rig.shardNotes.count == 1)
+      #expect(rig.worker.statistics.denied == 1 && rig.workerNotes.count == 1)
     }
     #expect(rig.send(rig.connect(Self.other), "SET a 1").first == "+OK", "no rule names it")
   }
@@ -61,9 +61,9 @@ struct AccessTests {
     let root = Peer(pid: 3, uid: 0, gid: 0)
     let wrong = rig.send(rig.connect(root), "SESSION.LOGOUTALL * EXCEPT x").first
     #expect(wrong?.hasPrefix("-ERR") == true)
-    #expect(!rig.shardNotes.contains(.everybodyLoggedOut(uid: 0, pid: 3)), "nobody was")
+    #expect(!rig.workerNotes.contains(.everybodyLoggedOut(uid: 0, pid: 3)), "nobody was")
     #expect(rig.send(rig.connect(root), "SESSION.LOGOUTALL *").first?.hasPrefix("-DENIED") != true)
-    #expect(rig.shardNotes.last == .everybodyLoggedOut(uid: 0, pid: 3))
+    #expect(rig.workerNotes.last == .everybodyLoggedOut(uid: 0, pid: 3))
   }
 
   @Test func keysMustHaveAPrefix() {
@@ -157,13 +157,13 @@ struct AccessTests {
     ("SESSION.LIST u", false), ("PUBLISH c m", true), ("STRALGO LCS KEYS app:a other:b", false),
   ]) func aNameLiftsNothingElse(command: String, isAllowed: Bool) {
     let rig = Self.narrow()
-    var configuration = rig.shard.configuration
+    var configuration = rig.worker.configuration
     configuration.access?.rules[0].kinds = []
     configuration.access?.rules[0].commands = [
       "GET", "DBSIZE", "SCAN", "EVAL", "MOVE", "SORT", "FLUSHALL", "SESSION.ATTACH", "PUBLISH",
       "STRALGO",
     ]
-    rig.shard.reconfigure(configuration)
+    rig.worker.reconfigure(configuration)
     let reply = rig.send(rig.connect(Self.bound), command).first ?? ""
     #expect(reply.hasPrefix("-DENIED") != isAllowed, "\(reply)")
   }
@@ -186,9 +186,9 @@ struct AccessTests {
     ("MONITOR", false), ("JSON.GET a", true),
   ]) func databasesAlone(command: String, isAllowed: Bool) {
     let rig = Self.narrow()
-    var configuration = rig.shard.configuration
+    var configuration = rig.worker.configuration
     configuration.access?.rules[0].keyPrefixes = []
-    rig.shard.reconfigure(configuration)
+    rig.worker.reconfigure(configuration)
     let reply = rig.send(rig.connect(Self.bound), command).first ?? ""
     #expect(reply.hasPrefix("-DENIED") != isAllowed, "\(reply)")
   }
@@ -240,9 +240,9 @@ struct AccessTests {
     let client = rig.connect(Self.other)
     let long = "SET a " + String(repeating: "x", count: 5000)
     #expect(rig.send(client, long) == ["+OK"])
-    var configuration = rig.shard.configuration
+    var configuration = rig.worker.configuration
     configuration.requestLimits.bulkBytesMax = 1024
-    rig.shard.reconfigure(configuration)
+    rig.worker.reconfigure(configuration)
     #expect(rig.send(client, long).first?.hasPrefix("-") == true)
   }
 
@@ -250,16 +250,16 @@ struct AccessTests {
     let rig = Self.rig { $0.kinds = [.read] }
     let client = rig.connect(Self.bound)
     #expect(rig.send(client, "SET a 1").first?.hasPrefix("-DENIED") == true)
-    var configuration = rig.shard.configuration
+    var configuration = rig.worker.configuration
     configuration.access?.rules = []
     configuration.inFlightPerClientMax = 7
-    rig.shard.reconfigure(configuration)
+    rig.worker.reconfigure(configuration)
     #expect(rig.send(client, "SET a 1") == ["+OK"])
-    #expect(rig.shard.clients[client.id]?.admission.requestsMax == 7)
+    #expect(rig.worker.clients[client.id]?.admission.requestsMax == 7)
     configuration.access?.rules = [AccessPolicy.Rule(text: "gid=9")]
     configuration.access?.rules[0].gids = [9]
-    rig.shard.host.groupsOf = { _ in [9] }
-    rig.shard.reconfigure(configuration)
+    rig.worker.host.groupsOf = { _ in [9] }
+    rig.worker.reconfigure(configuration)
     #expect(rig.send(client, "GET a").first?.contains("\"gid=9\"") == true)
   }
 
@@ -275,17 +275,17 @@ struct AccessTests {
     let rig = Self.rig { $0.kinds = [.read] }
     let client = rig.connect(Self.bound)
     for _ in 0..<5 { _ = rig.send(client, "SET a 1") }
-    #expect(rig.shardNotes.count == 1 && rig.shard.statistics.denied == 5)
+    #expect(rig.workerNotes.count == 1 && rig.worker.statistics.denied == 5)
     rig.advance(10_000)
     _ = rig.send(client, "SET a 1")
-    #expect(rig.shardNotes.count == 2)
+    #expect(rig.workerNotes.count == 2)
   }
 
   @Test(arguments: ["HOLDFAST.FAILOVERS", "HOLDFAST.STATUS", "HOLDFAST.LOCKS", "HOLDFAST.RELOAD"])
   func administrationIsForAdministrators(command: String) {
     let rig = Self.rig { _ in }
     #expect(rig.send(rig.connect(Self.other), command).first?.hasPrefix("-DENIED") == true)
-    rig.shard.host.groupsOf = { _ in [7, 50] }
+    rig.worker.host.groupsOf = { _ in [7, 50] }
     let isAsked = command != "HOLDFAST.FAILOVERS"
     #expect(rig.send(rig.connect(Self.other), command).isEmpty == isAsked, "by its group")
     #expect(rig.send(rig.connect(Peer(pid: 3, uid: 0, gid: 0)), command).isEmpty == isAsked)
@@ -307,15 +307,15 @@ struct AccessTests {
     let client = rig.connect()
     _ = rig.send(client, "HELLO 3")
     _ = client.replies()
-    rig.shard.setWatching(client.id, true)
-    rig.shard.pushEvent(.push([.text("holdfast.event"), .integer(1)]), nowMilliseconds: rig.now)
+    rig.worker.setWatching(client.id, true)
+    rig.worker.pushEvent(.push([.text("holdfast.event"), .integer(1)]), nowMilliseconds: rig.now)
     rig.pump()
     #expect(
       String(decoding: client.received, as: UTF8.self).contains(">2\r\n$14\r\nholdfast.event\r\n:1")
     )
-    rig.shard.setWatching(client.id, false)
+    rig.worker.setWatching(client.id, false)
     client.received = []
-    rig.shard.pushEvent(.push([.integer(2)]), nowMilliseconds: rig.now)
+    rig.worker.pushEvent(.push([.integer(2)]), nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.received.isEmpty)
   }

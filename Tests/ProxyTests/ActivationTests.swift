@@ -26,7 +26,7 @@ import Testing
     let clients = (0..<count).map { _ in rig.connect() }
     for client in clients {
       Rig.bytes(["SESSION.CREATE visitor"]).withUnsafeBytes {
-        rig.shard.clientReceived(client.id, $0, nowMilliseconds: rig.now)
+        rig.worker.clientReceived(client.id, $0, nowMilliseconds: rig.now)
       }
     }
     return clients
@@ -48,8 +48,8 @@ import Testing
     rig.pump()
     #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
     #expect(Self.counted(at: master) == [1] + calls)
-    #expect(rig.shard.statistics.clients == clients + 1)
-    #expect(rig.shard.statistics.commands == clients + 1)
+    #expect(rig.worker.statistics.clients == clients + 1)
+    #expect(rig.worker.statistics.commands == clients + 1)
     rig.expectNothingHeld()
   }
 
@@ -63,7 +63,7 @@ import Testing
     rig.advance(500)
     #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
     #expect(Self.counted(at: next).contains(3))
-    #expect(rig.shard.statistics.resent == 3, "what the apps sent")
+    #expect(rig.worker.statistics.resent == 3, "what the apps sent")
     rig.expectNothingHeld()
   }
 
@@ -96,6 +96,6 @@ import Testing
     rig.advance(500)
     #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
     #expect(Self.counted(at: master).sorted() == [1, 1, 3])
-    #expect(rig.shard.statistics.noMaster == 0)
+    #expect(rig.worker.statistics.noMaster == 0)
   }
 }

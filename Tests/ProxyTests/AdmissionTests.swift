@@ -42,7 +42,7 @@ import Testing
       ])
     #expect(check.isClosed && !admin.isClosed)
     #expect(clients.allSatisfy { rig.send($0, "PING") == ["+PONG"] })
-    #expect(rig.shard.statistics.refusedClients == 2)
+    #expect(rig.worker.statistics.refusedClients == 2)
   }
 
   /// An app that runs as root uses up nothing of what operators need.

@@ -11,7 +11,7 @@ import Testing
   private let master = FakeMaster()
 
   private func counts(_ rig: Rig, _ kind: TrafficClass) -> [UInt64] {
-    let statistics = rig.shard.traffic.classes[Int(kind.rawValue)]
+    let statistics = rig.worker.traffic.classes[Int(kind.rawValue)]
     return [statistics.count, statistics.errors, statistics.recent.totalCount]
   }
 
@@ -41,7 +41,7 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     #expect(rig.send(client, "MSET a 1 b 22") == ["+OK"])
-    let (id, connection) = (try #require(rig.shard.sharedLink), try #require(rig.shared(master)))
+    let (id, connection) = (try #require(rig.worker.sharedLink), try #require(rig.shared(master)))
     for limit in 1...30 {
       rig.push(client, "GET a", "GET b", "GET c", "GET a")
       rig.endTurn()
@@ -51,7 +51,7 @@ import Testing
       rig.endTurn()
       #expect(client.replies() == ["1", "22", "nil", "1"])
     }
-    let reads = rig.shard.traffic.classes[Int(TrafficClass.read.rawValue)]
+    let reads = rig.worker.traffic.classes[Int(TrafficClass.read.rawValue)]
     #expect(reads.sumMicroseconds == 30 * 4 * 1000)
     rig.expectNothingHeld()
   }

@@ -43,11 +43,11 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.send(client, "PING")
-    #expect(rig.shard.isBetweenRequests(client.id))
+    #expect(rig.worker.isBetweenRequests(client.id))
     master.isFrozen = true
     rig.push(client, "BRPOP q 0")
     rig.pump()
-    #expect(!rig.shard.isBetweenRequests(client.id))
+    #expect(!rig.worker.isBetweenRequests(client.id))
   }
 
   @Test func goOnAtTheNewMasterForTheTimeThatIsLeft() {
@@ -69,7 +69,7 @@ import Testing
     rig.send(other, "RPUSH q x", "RPUSH r y")
     #expect(timed.replies() == ["[q x]"] && endless.replies() == ["[r y]"])
     rig.expectNothingHeld()
-    #expect(rig.shard.statistics.uncertain == 0 && rig.shard.statistics.closedBlocked == 0)
+    #expect(rig.worker.statistics.uncertain == 0 && rig.worker.statistics.closedBlocked == 0)
   }
 
   @Test func goOnWhereTheyWereOnceTheFailoverIsGivenUp() {
@@ -158,7 +158,7 @@ import Testing
     #expect(client.isClosed == isClosed)
     let replies = client.replies().map { $0.hasPrefix("-") ? String($0.prefix(10)) : $0 }
     #expect(replies == (isClosed ? ["+OK"] : ["+OK", "-UNCERTAIN"]))
-    #expect(rig.shard.statistics.closedBlocked == (isClosed ? 1 : 0))
+    #expect(rig.worker.statistics.closedBlocked == (isClosed ? 1 : 0))
     rig.expectNothingHeld()
   }
 
@@ -239,7 +239,7 @@ import Testing
     let client = rig.connect()
     rig.push(client, "BLPOP q 0")
     rig.advance(100)
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     rig.serve(next)
     rig.advance(100)
     #expect(pops(next).isEmpty && client.isClosed)
@@ -251,7 +251,7 @@ import Testing
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
     let count = countQuestions()
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     rig.advance(300)
     #expect(count() == 2 && client.isClosed)
     rig.expectNothingHeld()
@@ -262,7 +262,7 @@ import Testing
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
     rig.push(rig.connect(), "RPUSH q a")
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.replies() == ["[q a]"])
     #expect(client.isClosed)
@@ -278,11 +278,11 @@ import Testing
     #expect(rig.send(waiting, "SET a 1", "WAIT 9 600000") == ["+OK"])
     rig.send(quiet, "PING")
     rig.advance(100)
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.pump()
     #expect(popping.isClosed && popping.replies().isEmpty, "nothing was taken, and nothing said")
     #expect(waiting.isClosed && waiting.replies() == [":0"], "as things stand")
-    #expect(rig.shard.isDrained)
+    #expect(rig.worker.isDrained)
     #expect(old.store.values[0]?["q"] == nil)
   }
 
@@ -292,22 +292,22 @@ import Testing
     old.isHoldingReplies = true
     rig.push(rig.connect(), "RPUSH q x")
     rig.pump()
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     old.isHoldingReplies = false
     rig.pump()
     rig.advance(300)
     #expect(client.replies() == ["[q x]"] && client.isClosed)
-    #expect(rig.shard.isDrained)
+    #expect(rig.worker.isDrained)
   }
 
   @Test func thoseThatWaitForTheirTurnAgainEndWithTheDaemon() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
     rig.fence()
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.isClosed && client.replies().isEmpty)
-    #expect(rig.shard.isDrained)
+    #expect(rig.worker.isDrained)
   }
 
   @Test func aWaitThatBeganLongAgoHasItsTimeAgainAndIsToldWithoutIt() {
@@ -331,7 +331,7 @@ import Testing
     #expect(client.replies().isEmpty && !client.isClosed)
     rig.send(rig.connect(), "RPUSH q x")
     #expect(client.replies() == ["[q x]"])
-    #expect(rig.shard.statistics.longestWaitMilliseconds <= 2_000)
+    #expect(rig.worker.statistics.longestWaitMilliseconds <= 2_000)
     rig.expectNothingHeld()
   }
 
@@ -349,7 +349,7 @@ import Testing
     #expect(app.replies().first?.hasPrefix("-UNCERTAIN") == true && !app.isClosed)
     #expect(worker.isClosed == isClosed)
     #expect(!worker.replies().contains { $0.hasPrefix("-") } == isClosed)
-    #expect(rig.shard.statistics.closedBlocked == (isClosed ? 1 : 0))
+    #expect(rig.worker.statistics.closedBlocked == (isClosed ? 1 : 0))
     rig.expectNothingHeld()
   }
 

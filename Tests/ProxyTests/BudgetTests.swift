@@ -19,7 +19,7 @@ import Testing
   @Test func aClientIsSmall() throws {
     let rig = Rig.serving()
     let id = rig.connect().id
-    let client = try #require(rig.shard.clients[id])
+    let client = try #require(rig.worker.clients[id])
     // Swift's module of glibc lacks this function.
     let allocatedBytes = unsafeBitCast(
       try #require(dlsym(nil, "malloc_usable_size")),
@@ -40,15 +40,15 @@ import Testing
       rig.push(client, "GET big")
       rig.pump()
     }
-    #expect(rig.shard.statistics.unreadBytes <= 1_000_000)
+    #expect(rig.worker.statistics.unreadBytes <= 1_000_000)
     #expect(greedy.contains { $0.wasAborted }, "all together hold too much")
     #expect(rig.send(honest, "GET a") == ["nil"])
     let held = greedy.first { !$0.isClosed }
-    #expect(rig.shard.statistics.unreadBytes > 0)
+    #expect(rig.worker.statistics.unreadBytes > 0)
     for client in greedy where !client.isClosed {
-      rig.shard.clientTook(client.id, unsentBytes: 0, nowMilliseconds: rig.now)
+      rig.worker.clientTook(client.id, unsentBytes: 0, nowMilliseconds: rig.now)
     }
-    #expect(held != nil && rig.shard.statistics.unreadBytes == 0)
+    #expect(held != nil && rig.worker.statistics.unreadBytes == 0)
   }
 
   @Test func aReplyThatIsTooLargeIsNotCollected() {
@@ -63,7 +63,7 @@ import Testing
         connection.run()
         // As it comes from a socket.
         if !connection.outbox.isEmpty { rig.deliver(id, connection, limit: 60_000) }
-        most = max(most, rig.shard.context.budget.upstreamBytes)
+        most = max(most, rig.worker.context.budget.upstreamBytes)
       }
     }
     #expect(most < 200_000, "\(most)")
@@ -79,12 +79,12 @@ import Testing
     let typing = rig.connect()
     rig.push(typing, Array("*2\r\n$3\r\nGE".utf8))
     rig.advance(29_000)
-    #expect(!slow.isClosed && rig.shard.context.budget.inputBytes > 100_000)
+    #expect(!slow.isClosed && rig.worker.context.budget.inputBytes > 100_000)
     rig.advance(2_000)
     #expect(slow.isClosed)
     #expect(slow.replies().first?.hasPrefix("-ERR the request was not received") == true)
     #expect(!typing.isClosed, "it holds next to nothing")
-    #expect(rig.shard.context.budget.inputBytes < 100)
+    #expect(rig.worker.context.budget.inputBytes < 100)
   }
 
   @Test func oneThatGoesOnHasTimeForEach() {
@@ -126,7 +126,7 @@ import Testing
     master.isFrozen = true
     for client in clients { rig.push(client, "SET a \(Self.large)") }
     rig.pump()
-    #expect(rig.shard.context.budget.commandBytes <= 500_000)
+    #expect(rig.worker.context.budget.commandBytes <= 500_000)
     #expect(clients.filter { !$0.replies().isEmpty }.count == 3)
   }
 
@@ -134,7 +134,7 @@ import Testing
     let rig = Rig.serving()
     let greedy = rig.connect()
     rig.push(greedy, Rig.bytes([String](repeating: "COMMAND", count: 500)))
-    #expect(rig.shard.hasNextTurn)
+    #expect(rig.worker.hasNextTurn)
     let other = rig.connect()
     rig.push(other, "PING")
     rig.endTurn()
@@ -196,7 +196,7 @@ import Testing
       rig.push(client, Rig.bytes((0..<100).map { "SET k\(number)-\($0) 1" }))
     }
     rig.pump()
-    #expect(rig.shard.context.budget.commands == 10_000)
+    #expect(rig.worker.context.budget.commands == 10_000)
     let took = threadCPUTime { rig.cut(master) }
     master.isHoldingReplies = false
     rig.advance(500)

@@ -12,7 +12,7 @@ import Testing
     rig.serve(master)
     let client = rig.connect()
     for command in commands { rig.send(client, command) }
-    return rig.shard.statistics.crossSlot.map { use, count in
+    return rig.worker.statistics.crossSlot.map { use, count in
       "\(count) \(use.command) \(use.keys) \(use.remedy.rawValue)"
     }.sorted()
   }

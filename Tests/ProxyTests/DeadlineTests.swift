@@ -64,7 +64,7 @@ import Testing
       #expect(rig.send(subscriber, "UNSUBSCRIBE x") == ["[unsubscribe x :0]"])
       rig.advance(2_000)
     }
-    #expect(rig.shard.statistics.longestWaitMilliseconds <= 500)
+    #expect(rig.worker.statistics.longestWaitMilliseconds <= 500)
     rig.expectNothingHeld()
   }
 
@@ -92,9 +92,9 @@ import Testing
     rig.push(client, command)
     rig.advance(milliseconds + 400)
     #expect(client.replies().isEmpty)
-    #expect(rig.shard.clients[client.id]?.lease != nil)
+    #expect(rig.worker.clients[client.id]?.lease != nil)
     rig.advance(300)
-    #expect(rig.shard.clients[client.id]?.lease == nil)
+    #expect(rig.worker.clients[client.id]?.lease == nil)
     master.isFrozen = false
     rig.advance(100)
     // A pop may have taken what nobody will ever see.
@@ -204,7 +204,7 @@ import Testing
     let client = rig.connect()
     rig.send(client, "SET a 1", "CLIENT REPLY OFF", "KEYS *", "WATCH a", "UNWATCH")
     rig.advance(100)
-    #expect(rig.shard.clients[client.id]?.lease == nil, "nothing is watched any more")
+    #expect(rig.worker.clients[client.id]?.lease == nil, "nothing is watched any more")
     #expect(rig.send(client, "CLIENT REPLY ON", "GET a") == ["+OK", "1"])
     rig.expectNothingHeld()
   }
@@ -219,21 +219,21 @@ import Testing
     let value = String(repeating: "x", count: 1_000)
     let readers = (0..<3).map { _ in rig.connect() }
     rig.send(readers[0], "SET a \(value)")
-    for client in readers { rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now) }
+    for client in readers { rig.worker.clientWritable(client.id, false, nowMilliseconds: rig.now) }
     // Each within its own limit: the one that holds most must go.
     for (client, count) in zip(readers, [3, 2, 6]) {
-      rig.shard.clientWritable(client.id, true, nowMilliseconds: rig.now)
+      rig.worker.clientWritable(client.id, true, nowMilliseconds: rig.now)
       rig.push(client, Rig.bytes(Array(repeating: "GET a", count: count)))
-      rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
+      rig.worker.clientWritable(client.id, false, nowMilliseconds: rig.now)
       rig.pump()
     }
     #expect(readers.map(\.wasAborted) == [false, false, true])
     for client in readers where !client.isClosed {
-      rig.shard.clientWritable(client.id, true, nowMilliseconds: rig.now)
+      rig.worker.clientWritable(client.id, true, nowMilliseconds: rig.now)
     }
     rig.pump()
     #expect(readers[0].replies().count == 3 && readers[1].replies().count == 2)
-    #expect(rig.shard.context.budget.outputBytes == 0)
+    #expect(rig.worker.context.budget.outputBytes == 0)
   }
 }
 

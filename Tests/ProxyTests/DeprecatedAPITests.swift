@@ -16,15 +16,15 @@ struct DeprecatedProxyAPITests {
       rig.push(client, "GET \(key)")
       var link: LinkID?
       var sent: [UInt8] = []
-      rig.shard.takeLinkOutput { (link, sent) = ($0, sent + $1) }
+      rig.worker.takeLinkOutput { (link, sent) = ($0, sent + $1) }
       #expect(sent == Rig.bytes(["GET \(key)"]))
       let id = try #require(link)
       Array("$1\r\n\(key)\r\n".utf8).withUnsafeBytes {
-        rig.shard.linkReceived(id, $0, nowMilliseconds: rig.now)
+        rig.worker.linkReceived(id, $0, nowMilliseconds: rig.now)
       }
-      rig.shard.takeClientOutput { client.received.append(contentsOf: $1) }
+      rig.worker.takeClientOutput { client.received.append(contentsOf: $1) }
       #expect(client.replies() == [key])
-      #expect(rig.shard.statistics.unreadBytes == 0)
+      #expect(rig.worker.statistics.unreadBytes == 0)
     }
   }
 
@@ -32,14 +32,14 @@ struct DeprecatedProxyAPITests {
   @Test func hostCallbacksAreSetOnTheShard() {
     let rig = Rig.serving()
     let client = rig.connect()
-    rig.shard.groupsOf = { _ in [42] }
-    rig.shard.processFacts = {
+    rig.worker.groupsOf = { _ in [42] }
+    rig.worker.processFacts = {
       var facts = ProcessFacts()
       facts.id = 4711
       return facts
     }
-    #expect(rig.shard.host.groupsOf(client.id) == [42] && rig.shard.groupsOf(client.id) == [42])
-    #expect(rig.shard.host.processFacts().id == 4711 && rig.shard.processFacts().id == 4711)
+    #expect(rig.worker.host.groupsOf(client.id) == [42] && rig.worker.groupsOf(client.id) == [42])
+    #expect(rig.worker.host.processFacts().id == 4711 && rig.worker.processFacts().id == 4711)
   }
 
   @available(*, deprecated)
@@ -58,30 +58,30 @@ struct DeprecatedProxyAPITests {
     #expect(book.reports.map(\.figures.resent) == [4])
 
     let rig = Rig.serving()
-    rig.shard.reports = book.reports
-    #expect(rig.shard.reports == book.reports)
-    #expect(rig.shard.host.reports.values() == book.reports.map(\.value))
-    rig.shard.reports = []
-    #expect(rig.shard.host.reports.values().isEmpty)
+    rig.worker.reports = book.reports
+    #expect(rig.worker.reports == book.reports)
+    #expect(rig.worker.host.reports.values() == book.reports.map(\.value))
+    rig.worker.reports = []
+    #expect(rig.worker.host.reports.values().isEmpty)
   }
 
   @available(*, deprecated)
   @Test(arguments: [0, 2]) func unconfirmedRevocationsAreRetried(replicas: Int) {
     let rig = Rig.serving(NativeCommands.master([.integer(1)], replicas: replicas))
-    #expect(!rig.shard.isRetryingEnds)
+    #expect(!rig.worker.isRetryingEnds)
     rig.push(rig.connect(), "SESSION.DESTROY \(NativeCommands.id)")
     rig.advance(500)
-    #expect(rig.shard.isRetryingEnds == (replicas == 0))
+    #expect(rig.worker.isRetryingEnds == (replicas == 0))
   }
 
   @available(*, deprecated)
   @Test func trafficCanBeReset() {
     let rig = Rig.serving()
-    let initial = rig.shard.traffic
-    func requests() -> UInt64 { rig.shard.traffic.classes.reduce(0) { $0 + $1.count } }
+    let initial = rig.worker.traffic
+    func requests() -> UInt64 { rig.worker.traffic.classes.reduce(0) { $0 + $1.count } }
     rig.send(rig.connect(), "GET a")
     #expect(requests() == 1)
-    rig.shard.traffic = initial
+    rig.worker.traffic = initial
     #expect(requests() == 0)
   }
 

@@ -11,11 +11,11 @@ import Testing
     let rig = Rig.serving(FakeMaster())
     let page = rig.connect()
     rig.send(page, "SELECT 1")
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.advance(80)
     #expect(!page.isClosed && rig.send(page, "GET a") == ["nil"])
     rig.advance(20)
-    #expect(page.isClosed && rig.shard.isDrained)
+    #expect(page.isClosed && rig.worker.isDrained)
   }
 
   /// Its page goes on, and connects to the next daemon.
@@ -23,9 +23,9 @@ import Testing
     let rig = Rig.serving()
     let client = try rig.connectLockHolder()
     rig.advance(1_000)
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.advance(100)
-    #expect(client.isClosed && rig.shard.isDrained)
+    #expect(client.isClosed && rig.worker.isDrained)
     #expect(rig.endings == [.connectionGone(client.id)] && rig.unread.isEmpty)
   }
 
@@ -35,10 +35,10 @@ import Testing
     _ = rig.send(client, "PING")
     rig.advance(100)
     let half = Array("*2\r\n$3\r\nGET".utf8)
-    half.withUnsafeBytes { rig.shard.clientReceived(client.id, $0, nowMilliseconds: rig.now) }
-    rig.shard.drain(nowMilliseconds: rig.now)
+    half.withUnsafeBytes { rig.worker.clientReceived(client.id, $0, nowMilliseconds: rig.now) }
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.pump()
-    #expect(client.isClosed && rig.shard.isDrained)
+    #expect(client.isClosed && rig.worker.isDrained)
   }
 
   @Test func whoWaitsForAMasterIsToldAtTheEndOfADrain() {
@@ -49,10 +49,10 @@ import Testing
       rig.push(client, line)
       return client
     }
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.advance(1_000)
     #expect(clients.allSatisfy { $0.replies().isEmpty })
-    rig.shard.endDrain(nowMilliseconds: rig.now)
+    rig.worker.endDrain(nowMilliseconds: rig.now)
     rig.pump()
     for client in clients {
       let reply = client.replies().first ?? ""
@@ -70,15 +70,15 @@ import Testing
     master.isHoldingReplies = true
     rig.push(busy, "SET a 1")
     rig.pump()
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.pump()
-    #expect(rig.shard.isRestless)
+    #expect(rig.worker.isRestless)
     master.isHoldingReplies = false
     rig.pump()
     #expect(busy.replies() == ["+OK"] && !busy.isClosed)
     #expect(rig.send(busy, "GET a") == ["1"])
     rig.advance(20)
-    #expect(busy.isClosed && rig.shard.isDrained)
+    #expect(busy.isClosed && rig.worker.isDrained)
   }
 
   @Test func drainAnswersWhatIsInFlight() {
@@ -90,9 +90,9 @@ import Testing
     master.isHoldingReplies = true
     rig.push(busy, "SET a 1", "GET a")
     rig.pump()
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.pump()
-    #expect(idle.isClosed && !busy.isClosed && !rig.shard.isDrained)
+    #expect(idle.isClosed && !busy.isClosed && !rig.worker.isDrained)
     // Its request is on the way: it is served first.
     let late = rig.connect()
     #expect(rig.send(late, "PING") == ["+PONG"])
@@ -105,7 +105,7 @@ import Testing
     rig.pump()
     rig.advance(100)
     #expect(busy.replies() == ["+OK", "1"])
-    #expect(busy.isClosed && rig.shard.isDrained)
+    #expect(busy.isClosed && rig.worker.isDrained)
   }
 
   @Test(arguments: ["WATCH a", "MULTI"])
@@ -115,7 +115,7 @@ import Testing
     let forgetful = rig.connect()
     rig.send(client, line)
     rig.send(forgetful, line)
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.advance(500)
     #expect(!client.isClosed && rig.send(client, "GET a").count == 1)
     #expect(rig.send(client, line == "MULTI" ? "EXEC" : "UNWATCH").count == 1)
@@ -123,19 +123,19 @@ import Testing
     #expect(client.isClosed)
     #expect(!forgetful.isClosed)
     rig.advance(600)
-    #expect(forgetful.isClosed && rig.shard.isDrained, "nobody waits for ever")
+    #expect(forgetful.isClosed && rig.worker.isDrained, "nobody waits for ever")
   }
 
   @Test func nobodyWaitsForAClientThatDoesNotReadWhenTheDaemonEnds() {
     let rig = Rig.serving(FakeMaster())
     let client = rig.connect()
     rig.send(client, "SET a 1")
-    rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
+    rig.worker.clientWritable(client.id, false, nowMilliseconds: rig.now)
     rig.push(client, "GET a", "GET a")
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.pump()
-    #expect(!rig.shard.isDrained, "it may only be slow")
+    #expect(!rig.worker.isDrained, "it may only be slow")
     rig.advance(1_200)
-    #expect(rig.shard.isDrained)
+    #expect(rig.worker.isDrained)
   }
 }

@@ -81,7 +81,7 @@ import Testing
     #expect(asked == 0, "those behind the first do not ask")
     for index in 0..<3 {
       rig.send(clients[index], "DEL S:a_LOCK")
-      rig.shard.driverFreed(name, nowMilliseconds: rig.now)
+      rig.worker.driverFreed(name, nowMilliseconds: rig.now)
       rig.advance(40)
       #expect(clients[index + 1].replies() == ["+OK"], "number \(index + 1)")
     }

@@ -68,7 +68,7 @@ import Testing
 
   @Test func aChangedPasswordCountsAtOnce() {
     let rig = guarded()
-    rig.shard.context.configuration.password = { _ in "other" }
+    rig.worker.context.configuration.password = { _ in "other" }
     let client = rig.connect(nil, .tcp)
     rig.send(client, "AUTH s3cret", "AUTH other")
     rig.advance(100)

@@ -9,7 +9,7 @@ import Testing
 /// Health follows the errors that apps receive.
 @Suite struct FailingRequestTests {
   private static func failing(_ rig: Rig) -> [RecentRequests.Failing] {
-    rig.shard.statistics.recent.failing(atMilliseconds: rig.now)
+    rig.worker.statistics.recent.failing(atMilliseconds: rig.now)
   }
 
   /// A master that answers every command on the key `bad` with `error`.
@@ -57,7 +57,7 @@ import Testing
     #expect(found.failedCount == 1 && found.totalCount == 1)
     #expect(found.nodes == ["127.0.0.1:\(master.port)"])
     rig.leave(client)
-    #expect(rig.shard.statistics.completed == 300 && rig.shard.statistics.failedTotal == 1)
+    #expect(rig.worker.statistics.completed == 300 && rig.worker.statistics.failedTotal == 1)
   }
 
   @Test func aRareFailureIsCountedButNotReported() {
@@ -65,7 +65,7 @@ import Testing
     let client = rig.connect()
     Self.repeating("SET k v", 300, client, rig)
     rig.send(client, "SET bad v")
-    #expect(rig.shard.statistics.failed == [.outOfMemory: 1])
+    #expect(rig.worker.statistics.failed == [.outOfMemory: 1])
     #expect(Self.failing(rig).isEmpty)
     rig.advance(6000)
     #expect(Self.failing(rig).isEmpty, "nor once the successful writes are old")
@@ -79,7 +79,7 @@ import Testing
     let end = rig.now + milliseconds
     rig.advance(20)
     rig.send(client, next)
-    let recent = rig.shard.statistics.recent
+    let recent = rig.worker.statistics.recent
     #expect(recent.failing(atMilliseconds: end - 1).count == 1)
     #expect(recent.failing(atMilliseconds: end).isEmpty)
   }
@@ -94,11 +94,11 @@ import Testing
     let client = rig.connect()
     rig.push(client, "LPOP q")
     rig.advance(500)
-    #expect(rig.shard.statistics.unreplicated == 1 && Self.failing(rig).isEmpty)
+    #expect(rig.worker.statistics.unreplicated == 1 && Self.failing(rig).isEmpty)
     rig.push(client, "SET k v")
     rig.advance(500)
     #expect(Self.failing(rig).map(\.cause) == [.unreplicated])
-    #expect(rig.shard.statistics.completed == 1 && rig.shard.statistics.failedTotal == 1)
+    #expect(rig.worker.statistics.completed == 1 && rig.worker.statistics.failedTotal == 1)
   }
 
   @Test func aRejectionThatIsRetriedIsNoFailure() {
@@ -108,13 +108,13 @@ import Testing
     rig.send(client, "SET bad v")
     master.fault = nil
     rig.advance(300)
-    #expect(client.replies() == ["+OK"] && rig.shard.statistics.failedTotal == 0)
+    #expect(client.replies() == ["+OK"] && rig.worker.statistics.failedTotal == 0)
   }
 
   @Test func theDaemonsOwnRequestsDoNotCount() {
     let rig = Rig.serving(Self.master(answering: Self.outOfMemory))
     rig.send(rig.connect(nil, .inside), "SET bad v", "GET k")
-    #expect(rig.shard.statistics.failedTotal == 0 && rig.shard.statistics.completed == 0)
+    #expect(rig.worker.statistics.failedTotal == 0 && rig.worker.statistics.completed == 0)
   }
 
   @Test func aFailoverEndsTheFailuresThatItCaused() {
@@ -129,7 +129,7 @@ import Testing
     rig.advance(100)
     #expect(Self.failing(rig).map(\.cause) == [.uncertain])
     rig.serve(FakeMaster(port: master.port + 1, runID: "next"))
-    #expect(Self.failing(rig).isEmpty && rig.shard.statistics.failed == [.uncertain: 1])
+    #expect(Self.failing(rig).isEmpty && rig.worker.statistics.failed == [.uncertain: 1])
   }
 
   @Test func oneFailingShardIsNamedAlthoughItsShareIsTiny() throws {
@@ -149,7 +149,7 @@ import Testing
     let found = try #require(Self.failing(rig).first)
     #expect(found.failedCount == 3 && found.totalCount == 603)
     #expect(found.nodes == ["127.0.0.1:\(cluster.masters[shard].port)"])
-    #expect(rig.shard.statistics.completed == 600)
+    #expect(rig.worker.statistics.completed == 600)
   }
 
   @Test(arguments: [false, true]) func rejectedAppsAreReportedIfItRecurs(needsPassword: Bool) {
@@ -163,7 +163,7 @@ import Testing
       rig.advance(1000)
       _ = rig.connect(nil, .tcp)
     }
-    #expect(rig.shard.statistics.refusedClients == 3)
+    #expect(rig.worker.statistics.refusedClients == 3)
     #expect(Self.failing(rig).map(\.cause) == (needsPassword ? [] : [.tooManyClients]))
   }
 

@@ -20,7 +20,7 @@ import Testing
     #expect(rig.send(client, command, "GET b").isEmpty, "what follows waits too")
     #expect(!master.log.contains(command))
     #expect(rig.send(reader, "GET b") == ["nil"])
-    #expect(rig.shard.statistics.waiting == 1)
+    #expect(rig.worker.statistics.waiting == 1)
     rig.liftFence()
     #expect(client.replies().count == 2)
     rig.expectNothingHeld()
@@ -100,7 +100,7 @@ import Testing
     let client = connectAnswered(rig, master, "SET a 1") {
       if !isUsed { rig.announce(.waiting(reason: "no answer")) }
       rig.now += 3000
-      rig.shard.stoodStill(nowMilliseconds: rig.now)
+      rig.worker.stoodStill(nowMilliseconds: rig.now)
     }
     #expect(client.replies().isEmpty)
     rig.announce(.waiting(reason: "it is asked"))
@@ -124,7 +124,7 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.now += 3000
-    rig.shard.stoodStill(nowMilliseconds: rig.now)
+    rig.worker.stoodStill(nowMilliseconds: rig.now)
     rig.send(client, "SET a 1")
     rig.announce(
       .serving(isProvisional: false), replicaCount: 1, heardMilliseconds: rig.now - 3000)
@@ -143,7 +143,7 @@ import Testing
     rig.send(writer, "GET a")
     rig.push(writer, "SET a 1")
     rig.now += 300
-    rig.shard.wasQuiet(nowMilliseconds: rig.now)
+    rig.worker.wasQuiet(nowMilliseconds: rig.now)
     rig.pump()
     #expect(writer.replies() == [])
     rig.announce(.serving(isProvisional: false))
@@ -159,7 +159,7 @@ import Testing
     let (writer, reader) = (rig.connect(), rig.connect())
     rig.send(writer, "PING")
     rig.now += 300
-    rig.shard.wasQuiet(nowMilliseconds: rig.now)
+    rig.worker.wasQuiet(nowMilliseconds: rig.now)
     #expect(rig.send(reader, "GET a") == ["nil"])
     #expect(rig.send(writer, "SET a 1") == [], "its reply waits")
     #expect(master.store.executed == ["GET a", "SET a 1"])

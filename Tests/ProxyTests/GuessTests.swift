@@ -31,8 +31,8 @@ import Testing
     }
     #expect(answered == [100, 300, 700, 1500, 3100, 5100, 7100, 9100], "\(answered)")
     #expect(client.isClosed)
-    #expect(rig.shard.statistics.wrongPasswords == 8)
-    let notes = rig.shardNotes.filter { if case .passwordRefused = $0 { true } else { false } }
+    #expect(rig.worker.statistics.wrongPasswords == 8)
+    let notes = rig.workerNotes.filter { if case .passwordRefused = $0 { true } else { false } }
     #expect(notes == [.passwordRefused(entrance: .tcp, pid: 0, total: 1)], "not a line each")
     rig.expectNothingHeld()
   }
@@ -54,7 +54,7 @@ import Testing
     let rig = rig()
     let client = rig.connect(nil, .tcp)
     rig.push(client, "AUTH wrong")
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     rig.advance(200)
     #expect(client.replies() == [Self.wrong] && client.isClosed)
   }
@@ -113,7 +113,7 @@ import Testing
   @Test func shardsShareTheLimit() {
     var limit = GuessLimit()
     let rigs = [rig(), rig()]
-    for rig in rigs { rig.shard.host.withGuessLimit = { $0(&limit) } }
+    for rig in rigs { rig.worker.host.withGuessLimit = { $0(&limit) } }
     let clients = rigs.flatMap { rig in
       (0..<30).map { number in
         let client = rig.connect(nil, .tcp)
@@ -141,7 +141,7 @@ import Testing
     let client = rig.connect(nil, .tcp)
     rig.send(client, "AUTH next")
     rig.advance(100)
-    rig.shard.context.configuration.password = { _ in "next" }
+    rig.worker.context.configuration.password = { _ in "next" }
     #expect(rig.send(client, "AUTH next") == [Self.wrong, "+OK"])
   }
 
@@ -170,7 +170,7 @@ import Testing
     let next = rig.connect(nil, .tcp)
     rig.advance(1_000)
     #expect(next.replies().isEmpty && client.replies().isEmpty)
-    #expect(!rig.shard.isRestless)
+    #expect(!rig.worker.isRestless)
     rig.expectNothingHeld()
   }
 

@@ -10,7 +10,7 @@ import Testing
 /// When the daemon restarts, the next one takes clients over, and they notice nothing.
 @Suite struct HandOverTests {
   private static func drain(_ rig: Rig, max: Int = 10) {
-    rig.shard.drain(handOversMax: max, nowMilliseconds: rig.now)
+    rig.worker.drain(handOversMax: max, nowMilliseconds: rig.now)
     rig.pump()
   }
 
@@ -20,7 +20,7 @@ import Testing
     rig.send(client, "HELLO 3 SETNAME web:1", "CLIENT SETINFO LIB-NAME redis-py", "SELECT 2")
     Self.drain(rig)
     let state = try #require(rig.handedOver.first?.state)
-    #expect(rig.shard.isDrained && !client.isClosed)
+    #expect(rig.worker.isDrained && !client.isClosed)
 
     let next = Rig.serving()
     let same = next.connect()
@@ -45,7 +45,7 @@ import Testing
     master.isHoldingReplies = false
     rig.advance(100)
     #expect(client.replies() == ["+OK", "1"])
-    #expect(rig.handedOver.map(\.id) == [client.id] && rig.shard.isDrained)
+    #expect(rig.handedOver.map(\.id) == [client.id] && rig.worker.isDrained)
   }
 
   /// Redis has refused it for now, or its master is gone.
@@ -61,7 +61,7 @@ import Testing
     Self.drain(rig)
     rig.advance(300)
     #expect(rig.handedOver.first?.state.input == Rig.bytes(["GET a", "GET b"]))
-    #expect(rig.shard.isDrained)
+    #expect(rig.worker.isDrained)
     rig.expectNothingHeld()
   }
 
@@ -87,11 +87,11 @@ import Testing
     Self.drain(rig)
     rig.advance(300)
     rig.push(client, "SET b 1")
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     master.isHoldingReplies = false
     rig.advance(100)
     #expect(client.replies() == [":1"])
-    #expect(rig.handedOver.first?.state.input == Rig.bytes(["SET b 1"]) && rig.shard.isDrained)
+    #expect(rig.handedOver.first?.state.input == Rig.bytes(["SET b 1"]) && rig.worker.isDrained)
   }
 
   /// Their connections carry what the next daemon cannot know.
@@ -106,7 +106,7 @@ import Testing
     for line in lines { rig.send(client, line) }
     Self.drain(rig)
     rig.advance(2_000)
-    #expect(rig.handedOver.isEmpty && client.isClosed && rig.shard.isDrained)
+    #expect(rig.handedOver.isEmpty && client.isClosed && rig.worker.isDrained)
   }
 
   @Test func aTransactionIsFinishedFirst() {
@@ -128,7 +128,7 @@ import Testing
     Self.drain(rig, max: 3)
     rig.advance(1_000)
     #expect(rig.handedOver.count == 3 && clients.count { $0.isClosed } == 2)
-    #expect(rig.shard.isDrained)
+    #expect(rig.worker.isDrained)
   }
 
   @Test func networkClientsConnectAgain() {
@@ -198,7 +198,7 @@ import Testing
     rig.advance(10_000)
     Self.drain(rig)
     rig.advance(100)
-    #expect(rig.shard.isDrained && !worker.isClosed && !half.isClosed)
+    #expect(rig.worker.isDrained && !worker.isClosed && !half.isClosed)
 
     let master = FakeMaster()
     let next = Rig.serving(master)
@@ -229,7 +229,7 @@ import Testing
     Self.drain(rig)
     rig.advance(300)
     let state = try #require(rig.handedOver.first?.state)
-    #expect(rig.shard.isDrained && client.replies().isEmpty)
+    #expect(rig.worker.isDrained && client.replies().isEmpty)
 
     let next = Rig()
     next.now = rig.now
@@ -248,13 +248,13 @@ import Testing
     let lock = "SESSION.LOCK \(NativeCommands.id) WAIT"
     rig.send(client, "\(lock) 5000")
     let ask = try #require(rig.asks.first)
-    rig.shard.drain(handOversMax: 1, nowMilliseconds: rig.now)
-    rig.shard.leaveAsk(
+    rig.worker.drain(handOversMax: 1, nowMilliseconds: rig.now)
+    rig.worker.leaveAsk(
       client.id, ask.position, .error("LOCKBUSY it is held"), leftMilliseconds: 300,
       nowMilliseconds: rig.now)
     rig.advance(100)
     #expect(rig.handedOver.first?.state.input == Rig.bytes(["\(lock) 300"]))
-    #expect(rig.shard.isDrained && client.replies().isEmpty)
+    #expect(rig.worker.isDrained && client.replies().isEmpty)
   }
 
   @Test func anotherVersionsStateIsNotUnderstood() {

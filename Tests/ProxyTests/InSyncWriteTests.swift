@@ -34,12 +34,12 @@ import Testing
           isDown: down.contains($0), isEmpty: false, isFormerMaster: false, isUnreachable: false,
           isLinked: true, offset: 0)
       }
-      var view = rig.shard.view
+      var view = rig.worker.view
       view.roster = ReplicaRoster(
         lists: [.init(members: members, unidentifiedCount: 0)], isFormerMasterJoining: false,
         evidence: evidence)
       view.availableReplicaCount = ports.count - down.count
-      rig.shard.masterChanged(view, nowMilliseconds: rig.now)
+      rig.worker.masterChanged(view, nowMilliseconds: rig.now)
     }
 
     /// Lets time pass, and returns each reply, shortening errors to their codes.
@@ -87,23 +87,23 @@ import Testing
     let shard = Shard(replicas: [1, 2])
     shard.acknowledging = [1]
     #expect(shard.send("SET a 1", for: 200).isEmpty)
-    #expect(shard.rig.shard.statistics.waiting == 0)
+    #expect(shard.rig.worker.statistics.waiting == 0)
     #expect(shard.run(for: 1800).isEmpty)
-    #expect(shard.rig.shard.statistics.waiting == 1)
+    #expect(shard.rig.worker.statistics.waiting == 1)
     shard.report(down: [2])
     #expect(shard.run(for: 200) == ["+OK"])
-    #expect(shard.rig.shard.statistics.waiting == 0)
+    #expect(shard.rig.worker.statistics.waiting == 0)
   }
 
   @Test func onlyALateConfirmationCountsAsAWait() {
     let shard = Shard(replicas: [1, 2])
     #expect(shard.send("SET a 1", for: 200) == ["+OK"])
-    #expect(shard.rig.shard.statistics.longestWaitMilliseconds <= 100)
+    #expect(shard.rig.worker.statistics.longestWaitMilliseconds <= 100)
     shard.acknowledging = [1]
     #expect(shard.send("SET b 1", for: 700).isEmpty)
     shard.acknowledging = [1, 2]
     #expect(shard.run(for: 200) == ["+OK"])
-    #expect(shard.rig.shard.statistics.longestWaitMilliseconds >= 680)
+    #expect(shard.rig.worker.statistics.longestWaitMilliseconds >= 680)
   }
 
   @Test func aTransactionThatRedisHasRejectedDoesNotWaitAgainAtExec() {
@@ -175,9 +175,9 @@ import Testing
     shard.acknowledging = []
     shard.report(down: [1])
     #expect(shard.send("SET a 1", for: 200).isEmpty)
-    var configuration = shard.rig.shard.configuration
+    var configuration = shard.rig.worker.configuration
     configuration.durability = .async
-    shard.rig.shard.reconfigure(configuration)
+    shard.rig.worker.reconfigure(configuration)
     #expect(shard.run(for: 40) == ["+OK"])
   }
 

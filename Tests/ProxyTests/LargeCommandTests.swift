@@ -20,7 +20,7 @@ import Testing
     for start in stride(from: 0, to: last, by: 64 << 10) {
       rig.push(client, Array(bytes[start..<min(last, start + 64 << 10)]))
     }
-    let place = rig.shard.clients[client.id]?.input.withUnsafeBytes(\.baseAddress)
+    let place = rig.worker.clients[client.id]?.input.withUnsafeBytes(\.baseAddress)
     rig.push(client, Array(bytes[last...]))
     return place
   }
@@ -30,7 +30,7 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     let place = try #require(pushLarge(rig, client, then: "GET a"))
-    let link = try #require(rig.shard.clients[client.id]?.link)
+    let link = try #require(rig.worker.clients[client.id]?.link)
     #expect(link.queue.firstEntryBytes(\.baseAddress) == place)
     rig.pump()
     #expect(client.replies() == ["+OK", "nil"])
@@ -45,7 +45,7 @@ import Testing
     rig.push(client, Array("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$\(announced)\r\n".utf8))
     let piece = [UInt8](repeating: 0, count: 64 << 10)
     for _ in 0..<48 { rig.push(client, piece) }
-    let capacity = try #require(rig.shard.clients[client.id]?.input.capacity)
+    let capacity = try #require(rig.worker.clients[client.id]?.input.capacity)
     #expect(capacity <= min(2 * announced, 12 << 20))
     if announced <= 12 << 20 { #expect(capacity > announced, "the rest needs no copy") }
   }
@@ -64,7 +64,7 @@ import Testing
     let rig = Rig.serving { $0.linksPerGroup = 2 }
     let clients = (0..<3).map { _ in rig.connect() }
     for client in clients { rig.send(client, "GET a") }
-    func link(_ client: FakeClient) -> Link? { rig.shard.clients[client.id]?.link }
+    func link(_ client: FakeClient) -> Link? { rig.worker.clients[client.id]?.link }
     let (greedy, modest) = (clients[0], clients[2])
     #expect(link(greedy) === link(modest))
     pushLarge(rig, greedy)

@@ -38,7 +38,7 @@ import Testing
 
   private func tick(_ rig: Rig, after milliseconds: Int64) {
     rig.now += milliseconds
-    rig.shard.tick(nowMilliseconds: rig.now)
+    rig.worker.tick(nowMilliseconds: rig.now)
     deliverInPieces(rig)
   }
 
@@ -55,7 +55,7 @@ import Testing
     tick(rig, after: 550)
     #expect(readCount == before + 2)
     for reader in readers { #expect(reader.replies().map { $0.prefix(7) } == ["-TOOBIG", "nil"]) }
-    #expect(rig.shardNotes.contains(.clientSlowed(limit: "limits.largeReadBytesPerSecond", pid: 0)))
+    #expect(rig.workerNotes.contains(.clientSlowed(limit: "limits.largeReadBytesPerSecond", pid: 0)))
     rig.expectNothingHeld()
   }
 
@@ -104,7 +104,7 @@ import Testing
     let rig = rig()
     let reader = rig.connect()
     rig.send(reader, "GET big")
-    rig.shard.drain(nowMilliseconds: rig.now)
+    rig.worker.drain(nowMilliseconds: rig.now)
     rig.advance(300)
     #expect(reader.replies() == ["-" + ErrorReply.largeRead])
   }
@@ -123,7 +123,7 @@ import Testing
       rig.pump()
     }
     #expect(rig.send(reader, "LRANGE big 0 -1").map { $0.prefix(7) } == ["-TOOBIG"])
-    #expect(rig.shard.context.waiting.count(.throttle) == 1)
+    #expect(rig.worker.context.waiting.count(.throttle) == 1)
   }
 
   @Test func aReadWhoseReplyHasShrunkIsFreeAgain() {
@@ -132,7 +132,7 @@ import Testing
     #expect(rig.send(reader, "SET big small", "GET big") == ["+OK"])
     rig.advance(520)
     #expect(rig.send(reader, "GET big", "GET big") == ["small", "small", "small"])
-    #expect(rig.shard.context.budget.largeReads.isEmpty)
+    #expect(rig.worker.context.budget.largeReads.isEmpty)
   }
 
   @Test func theSettingSwitchesItOff() {

@@ -254,7 +254,7 @@ private func words(_ replies: [String]) -> [String] {
       rig.advance(100)
     }
     rig.expectNothingHeld()
-    #expect(rig.shard.statistics.linksReady == 2)
+    #expect(rig.worker.statistics.linksReady == 2)
   }
 }
 
@@ -277,7 +277,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(late.replies().isEmpty)
     rig.advance(500)
     #expect(words(late.replies()) == ["-OVERLOADED"])
-    #expect(rig.shard.statistics.overloaded == 1)
+    #expect(rig.worker.statistics.overloaded == 1)
     #expect(rig.send(waiter, "GET a", "EXEC") == ["+QUEUED", "[1]"])
     rig.expectNothingHeld()
   }

@@ -19,7 +19,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     rig.push(client, Rig.bytes((0..<2_000).map { "ECHO.NOT \($0)" }))
     rig.endTurn()
-    #expect(rig.shard.context.budget.commands == 10)
+    #expect(rig.worker.context.budget.commands == 10)
     #expect(!client.isReading, "the rest stays with the kernel")
     master.isFrozen = false
     rig.pump()
@@ -37,7 +37,7 @@ private func words(_ replies: [String]) -> [String] {
     let value = String(repeating: "v", count: 300)
     rig.push(client, Rig.bytes((0..<20).map { "SET k\($0) \(value)" }))
     rig.endTurn()
-    #expect(rig.shard.context.budget.commandBytes <= 1_000)
+    #expect(rig.worker.context.budget.commandBytes <= 1_000)
     master.isFrozen = false
     rig.pump()
     #expect(client.replies() == [String](repeating: "+OK", count: 20))
@@ -61,7 +61,7 @@ private func words(_ replies: [String]) -> [String] {
         master.isFrozen = false
         rig.pump()
       }
-      return rig.shard.context.budget.commands
+      return rig.worker.context.budget.commands
     }
     #expect(inFlight() == 1_000, "alone it may")
 
@@ -82,7 +82,7 @@ private func words(_ replies: [String]) -> [String] {
     let rig = Rig.serving(master) { $0.linksPerGroup = 2 }
     let clients = (0..<3).map { _ in rig.connect() }
     for client in clients { #expect(rig.send(client, "GET a") == ["nil"]) }
-    func link(_ client: FakeClient) -> Link? { rig.shard.clients[client.id]?.link }
+    func link(_ client: FakeClient) -> Link? { rig.worker.clients[client.id]?.link }
     let (greedy, modest) = (clients[0], clients[2])
     #expect(link(greedy) === link(modest))
     master.isFrozen = true
@@ -115,7 +115,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     rig.push(client, Rig.bytes(["GET a"] + (0..<100).map { "ECHO \($0)" }))
     rig.endTurn()
-    #expect(rig.shard.clients[client.id]?.order.outstanding == 10)
+    #expect(rig.worker.clients[client.id]?.order.outstanding == 10)
     master.isFrozen = false
     rig.pump()
     #expect(client.replies() == ["nil"] + (0..<100).map { "\($0)" })
@@ -143,7 +143,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     for client in clients { rig.push(client, "SET a 1", "INCR a") }
     rig.endTurn()
-    #expect(rig.shard.context.budget.commands == 3)
+    #expect(rig.worker.context.budget.commands == 3)
     master.isFrozen = false
     rig.pump()
     let replies = clients.map { words($0.replies()) }
@@ -151,7 +151,7 @@ private func words(_ replies: [String]) -> [String] {
       replies == [
         ["+OK", ":2"], ["+OK", "-OVERLOADED"], ["-OVERLOADED", "-OVERLOADED"],
       ])
-    #expect(rig.shard.statistics.overloaded == 3)
+    #expect(rig.worker.statistics.overloaded == 3)
     #expect(rig.send(clients[2], "GET a") == ["1"])
     rig.expectNothingHeld()
   }
@@ -177,7 +177,7 @@ private func words(_ replies: [String]) -> [String] {
     let other = rig.connect()
     rig.send(client, "SET a \(String(repeating: "v", count: 1_000))")
     rig.push(client, Rig.bytes([String](repeating: "GET a", count: 100)))
-    rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
+    rig.worker.clientWritable(client.id, false, nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.wasAborted)
     #expect(rig.send(other, "GET b") == ["nil"])
@@ -187,10 +187,10 @@ private func words(_ replies: [String]) -> [String] {
   @Test func slowReaderIsHeldBackNotCutOff() {
     let rig = Rig.serving()
     let client = rig.connect()
-    rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
+    rig.worker.clientWritable(client.id, false, nowMilliseconds: rig.now)
     #expect(rig.send(client, "SET a 1", "GET a").isEmpty)
-    #expect(rig.shard.context.budget.commands == 0, "nothing is taken")
-    rig.shard.clientWritable(client.id, true, nowMilliseconds: rig.now)
+    #expect(rig.worker.context.budget.commands == 0, "nothing is taken")
+    rig.worker.clientWritable(client.id, true, nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.replies() == ["+OK", "1"])
   }
@@ -201,7 +201,7 @@ private func words(_ replies: [String]) -> [String] {
     let rig = Rig.serving(master) { $0.inFlightPerClientMax = 100 }
     let client = rig.connect()
     rig.send(rig.connect(), "SET big \(String(repeating: "x", count: 200_000))")
-    rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
+    rig.worker.clientWritable(client.id, false, nowMilliseconds: rig.now)
     master.isHoldingReplies = true
     rig.push(client, Rig.bytes([String](repeating: "GET big", count: 200)))
     rig.pump()
@@ -321,7 +321,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.leave(holder)
     rig.pump()
     #expect(third.replies() == ["+OK"])
-    #expect(rig.shard.statistics.waiting == 0)
+    #expect(rig.worker.statistics.waiting == 0)
     rig.expectNothingHeld()
   }
 
@@ -329,14 +329,14 @@ private func words(_ replies: [String]) -> [String] {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.push(client, Array("*2\r\n$3\r\nGET\r\n$100\r\nabc".utf8))
-    #expect(rig.shard.context.budget.inputBytes > 0)
+    #expect(rig.worker.context.budget.inputBytes > 0)
     rig.leave(client)
-    #expect(rig.shard.context.budget.inputBytes == 0)
+    #expect(rig.worker.context.budget.inputBytes == 0)
     #expect(rig.send(rig.connect(), "PING") == ["+PONG"])
     // Late events of a client that is gone.
     rig.push(client, "GET a")
-    rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
-    rig.shard.clientClosed(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientWritable(client.id, false, nowMilliseconds: rig.now)
+    rig.worker.clientClosed(client.id, nowMilliseconds: rig.now)
     rig.pump()
     rig.expectNothingHeld()
   }
@@ -347,12 +347,12 @@ private func words(_ replies: [String]) -> [String] {
     rig.push(subscriber, "PSUBSCRIBE a* b*", "SUBSCRIBE c")
     rig.push(popper, "BLPOP queue 0")
     rig.advance(2_000)
-    let lines = rig.shard.clientLines(ClientFilter("")).split(separator: "\n").map(String.init)
+    let lines = rig.worker.clientLines(ClientFilter("")).split(separator: "\n").map(String.init)
     #expect(lines.count == 3)
     #expect(lines[0].contains("idle=2 flags=PU db=0 sub=1 psub=2 ssub=0"), "\(lines[0])")
     #expect(lines[1].contains("flags=bU"), "\(lines[1])")
     #expect(lines[2].contains("flags=U"), "\(lines[2])")
     rig.send(asker, "PING")
-    #expect(rig.shard.clientLines(ClientFilter("")).contains("idle=0 flags=U"))
+    #expect(rig.worker.clientLines(ClientFilter("")).contains("idle=0 flags=U"))
   }
 }

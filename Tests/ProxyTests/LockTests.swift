@@ -29,18 +29,18 @@ extension Rig {
     let rig = Rig.serving(FakeMaster())
     let client = rig.connect()
     rig.push(client, "HOLDFAST.LOCKS", "PING")
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     rig.pump()
     let ask = try #require(rig.asks.first)
-    rig.shard.answerAsk(client.id, ask.position, .value(.integer(0)), nowMilliseconds: rig.now)
+    rig.worker.answerAsk(client.id, ask.position, .value(.integer(0)), nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.replies() == [":0", "+PONG"] && client.isClosed)
 
     let other = rig.connect()
     rig.push(other, "HOLDFAST.LOCKS")
-    rig.shard.clientInputEnded(other.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(other.id, nowMilliseconds: rig.now)
     rig.pump()
-    rig.shard.answerAsk(
+    rig.worker.answerAsk(
       other.id, try #require(rig.asks.last).position, .value(.integer(0)), nowMilliseconds: rig.now)
     rig.pump()
     #expect(other.replies() == [":0"] && other.isClosed)
@@ -61,7 +61,7 @@ extension Rig {
     let ask = try #require(rig.asks.first)
     #expect(ask.arguments.count == 2 && ask.client == client.id)
     #expect(!master.log.contains("GET a"), "what follows waits for the lock")
-    rig.shard.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: rig.now)
+    rig.worker.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.replies() == [":3", "1"])
     rig.expectNothingHeld()
@@ -94,10 +94,10 @@ extension Rig {
       rig.push(client, lock)
       rig.pump()
       let position = try #require(rig.asks.last).position
-      rig.shard.answerAsk(client.id, position, .error(answer), nowMilliseconds: rig.now)
+      rig.worker.answerAsk(client.id, position, .error(answer), nowMilliseconds: rig.now)
       rig.pump()
     }
-    #expect(rig.shard.statistics.noMaster == 1)
+    #expect(rig.worker.statistics.noMaster == 1)
     rig.expectNothingHeld()
   }
 
@@ -107,11 +107,11 @@ extension Rig {
     let call = RedisCall(
       .script(Script("test", "return 1"), keys: [[1]], arguments: []), replay: .guarded,
       isWrite: true)
-    rig.shard.run(call, ticket: 5, nowMilliseconds: rig.now)
+    rig.worker.run(call, ticket: 5, nowMilliseconds: rig.now)
     rig.pump()
     #expect(rig.callAnswers.map(\.0) == [5] && rig.callAnswers[0].1 == "[OK :7]")
     old.isFrozen = true
-    rig.shard.run(call, ticket: 6, nowMilliseconds: rig.now)
+    rig.worker.run(call, ticket: 6, nowMilliseconds: rig.now)
     rig.pump()
     rig.serve(NativeCommands.master([.integer(8)]))
     #expect(rig.callAnswers.last?.0 == 6 && rig.callAnswers.last?.1 == "[OK :8]")
@@ -120,7 +120,7 @@ extension Rig {
 
   @Test func callsEndInTimeWithoutAMaster() {
     let rig = Rig { $0.waitMilliseconds = 500 }
-    rig.shard.run(
+    rig.worker.run(
       RedisCall(.command([Array("GET".utf8), [1]]), replay: .read, isWrite: false), ticket: 1,
       nowMilliseconds: rig.now)
     rig.advance(700)
@@ -137,7 +137,7 @@ extension Rig {
       let call = RedisCall(
         .script(Script("test", "return 1"), keys: [[1]], arguments: []), replay: .guarded,
         isWrite: true)
-      rig.shard.run(call, ticket: 5, nowMilliseconds: rig.now)
+      rig.worker.run(call, ticket: 5, nowMilliseconds: rig.now)
       rig.advance(500)
       #expect(rig.callAnswers.first?.1.hasPrefix(answer) == true)
       rig.expectNothingHeld()
@@ -148,7 +148,7 @@ extension Rig {
   @Test func callsThatWaitTogetherEndTogether() {
     let rig = Rig { $0.waitMilliseconds = 500 }
     for ticket in UInt64(1)...4 {
-      rig.shard.run(
+      rig.worker.run(
         RedisCall(.command([Array("GET".utf8), [1]]), replay: .read, isWrite: false),
         ticket: ticket, nowMilliseconds: rig.now)
       rig.advance(100)
@@ -168,7 +168,7 @@ extension Rig {
     master.isHoldingReplies = true
     rig.push(client, "SET a 1")
     rig.pump()
-    rig.shard.processGone(9, nowMilliseconds: rig.now)
+    rig.worker.processGone(9, nowMilliseconds: rig.now)
     rig.pump()
     #expect(rig.endings.isEmpty, "its connection is still open")
     rig.leave(client)
@@ -182,7 +182,7 @@ extension Rig {
   @Test func aProcessWhoseSocketLivesOnElsewhereIsWaitedForBriefly() {
     let rig = Rig.serving(NativeCommands.master())
     _ = rig.connect(Peer(pid: 1, uid: 2, gid: 3, processKey: 9))
-    rig.shard.processGone(9, nowMilliseconds: rig.now)
+    rig.worker.processGone(9, nowMilliseconds: rig.now)
     rig.advance(500)
     #expect(rig.endings.isEmpty)
     rig.advance(600)
@@ -197,7 +197,7 @@ extension Rig {
     let client = rig.connect(Peer(pid: 2, uid: 2, gid: 3, processKey: 9))
     rig.push(client, lock)
     rig.pump()
-    rig.shard.processGone(9, nowMilliseconds: rig.now)
+    rig.worker.processGone(9, nowMilliseconds: rig.now)
     rig.leave(client)
     rig.pump()
     #expect(
@@ -214,7 +214,7 @@ extension Rig {
       let client = rig.connect()
       rig.send(client, "PING", lock)
       if isAnswered {
-        rig.shard.answerAsk(
+        rig.worker.answerAsk(
           client.id, try #require(rig.asks.last).position, .value(.integer(1)),
           nowMilliseconds: rig.now)
         rig.pump()
@@ -236,7 +236,7 @@ extension Rig {
     rig.leave(client)
     rig.pump()
     #expect(rig.endings == [.connectionGone(client.id), .connectionSettled(client.id)])
-    rig.shard.answerAsk(client.id, 0, .value(.null), nowMilliseconds: rig.now)
+    rig.worker.answerAsk(client.id, 0, .value(.null), nowMilliseconds: rig.now)
     rig.expectNothingHeld()
   }
 }

@@ -16,12 +16,12 @@ private func words(_ replies: [String]) -> [String] {
     let rig = Rig()
     let client = rig.connect()
     #expect(rig.send(client, "SET a 1", "PING", "GET a").isEmpty)
-    #expect(rig.shard.statistics.waiting == 1)
+    #expect(rig.worker.statistics.waiting == 1)
     rig.advance(5_000)
     #expect(client.replies().isEmpty)
     rig.serve(FakeMaster())
     #expect(client.replies() == ["+OK", "+PONG", "1"])
-    #expect(rig.shard.statistics.longestWaitMilliseconds == 5_000)
+    #expect(rig.worker.statistics.longestWaitMilliseconds == 5_000)
     rig.expectNothingHeld()
   }
 
@@ -33,7 +33,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(client.replies().isEmpty)
     rig.advance(20)
     #expect(words(client.replies()) == ["-NOMASTER", "-NOMASTER", "+PONG"])
-    #expect(rig.shard.statistics.noMaster == 2)
+    #expect(rig.worker.statistics.noMaster == 2)
     #expect(rig.send(client, "GET a").isEmpty, "the next one waits anew")
     rig.advance(1_000)
     #expect(words(client.replies()) == ["-NOMASTER"])
@@ -77,13 +77,13 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.connectCount <= 2 * 20, "\(rig.connectCount) attempts in 10 s")
     rig.isRefusing = false
     rig.advance(1_100)
-    #expect(rig.shard.statistics.linksReady == 5)
+    #expect(rig.worker.statistics.linksReady == 5)
   }
 
   @Test(arguments: [true, false]) func aNewMasterGetsItsSparesOneByOne(isOldOneLost: Bool) {
     let old = FakeMaster()
     let rig = Rig.serving(old) { $0.sparesMax = 4 }
-    #expect(rig.shard.statistics.linksReady == 1 + 4)
+    #expect(rig.worker.statistics.linksReady == 1 + 4)
     if isOldOneLost {
       rig.isRefusing = true
       rig.cut(old)
@@ -92,7 +92,7 @@ private func words(_ replies: [String]) -> [String] {
     }
     rig.serve(FakeMaster(port: 6380, runID: "run-b"))
     for spares in [1, 2, 3, 4, 4] {
-      #expect(rig.shard.statistics.linksReady == 1 + spares)
+      #expect(rig.worker.statistics.linksReady == 1 + spares)
       rig.advance(LinkPool.growthMilliseconds)
     }
   }
@@ -101,9 +101,9 @@ private func words(_ replies: [String]) -> [String] {
     let rig = Rig.serving()
     rig.fence()
     #expect(rig.send(rig.connect(), "SET a 1").isEmpty)
-    #expect(rig.shard.awaitsMaster && !rig.shard.isRestless)
+    #expect(rig.worker.awaitsMaster && !rig.worker.isRestless)
     rig.liftFence()
-    #expect(!rig.shard.awaitsMaster)
+    #expect(!rig.worker.awaitsMaster)
   }
 
   @Test func silentHandshakeIsGivenUp() {
@@ -163,8 +163,8 @@ private func words(_ replies: [String]) -> [String] {
     ])
     #expect(replies == ["+OK", "-UNCERTAIN", "+PONG", "+OK", "-UNCERTAIN", "e", ":1"])
     #expect(!master.store.executed.contains("INCR b"))
-    #expect(rig.shard.statistics.uncertain == 2)
-    #expect(rig.shard.statistics.resent == 3)
+    #expect(rig.worker.statistics.uncertain == 2)
+    #expect(rig.worker.statistics.resent == 3)
     rig.expectNothingHeld()
   }
 
@@ -351,9 +351,9 @@ private func words(_ replies: [String]) -> [String] {
     #expect(client.replies() == ["old"])
     // The connection that was given up speaks after all.
     Array("$6\r\nforged\r\n".utf8).withUnsafeBytes {
-      rig.shard.linkReceived(id, $0, nowMilliseconds: rig.now)
+      rig.worker.linkReceived(id, $0, nowMilliseconds: rig.now)
     }
-    rig.shard.linkClosed(id, event: .closed, nowMilliseconds: rig.now)
+    rig.worker.linkClosed(id, event: .closed, nowMilliseconds: rig.now)
     rig.pump()
     #expect(connection.isAbandoned)
     #expect(client.replies().isEmpty)

@@ -46,7 +46,7 @@ struct InfoTests {
       $0.port = 6390
       $0.hostClientsMax = 500
     }
-    rig.shard.host.statistics = { own in
+    rig.worker.host.statistics = { own in
       var other = WorkerStatistics()
       (other.clients, other.blocked, other.connections, other.commands) = (10, 2, 20, 1000)
       (other.answeredHere, other.refusedConnections, other.resent) = (100, 4, 6)

@@ -34,7 +34,7 @@ import Testing
     #expect(rig.send(client, "UNSUBSCRIBE x").last == "\(push)[unsubscribe x :1]")
     #expect(!client.isClosed)
     rig.advance(100)
-    #expect(rig.shardNotes == [.subscribersMoved(count: 1)])
+    #expect(rig.workerNotes == [.subscribersMoved(count: 1)])
     rig.expectNothingHeld()
   }
 
@@ -184,7 +184,7 @@ import Testing
     rig.advance(200)
     #expect(client.isClosed)
     #expect(
-      rig.shard.context.waiting.isEmpty && !rig.upstream.waiters.hasOthersThanForMaster
+      rig.worker.context.waiting.isEmpty && !rig.upstream.waiters.hasOthersThanForMaster
         && rig.upstream.waiters.count(.master) == 0)
     rig.expectNothingHeld()
   }
@@ -224,7 +224,7 @@ import Testing
     rig.leave(client)
     rig.advance(200)
     #expect(
-      rig.shard.context.waiting.isEmpty && !rig.upstream.waiters.hasOthersThanForMaster
+      rig.worker.context.waiting.isEmpty && !rig.upstream.waiters.hasOthersThanForMaster
         && rig.upstream.waiters.count(.master) == 0)
     #expect(rig.upstream.pool.spares.count == 1)
   }

@@ -21,11 +21,11 @@ extension NativeCommands {
     rig.pump()
     #expect(!master.log.contains { $0.hasPrefix("EVALSHA") }, "its first step is a read")
     rig.leave(client)
-    #expect(rig.shard.statistics.clients == 1)
+    #expect(rig.worker.statistics.clients == 1)
     master.isHoldingReplies = false
     rig.advance(500)
     #expect(master.store.executed.contains { $0.hasPrefix("EVALSHA") })
-    #expect(!rig.shard.hasOwnWork)
+    #expect(!rig.worker.hasOwnWork)
     rig.expectNothingHeld()
   }
 
@@ -35,17 +35,17 @@ extension NativeCommands {
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.send(client, "SESSION.TOUCH \(Self.id)")
-    try #require(rig.shard.clients[client.id]).hasLocks = true
+    try #require(rig.worker.clients[client.id]).hasLocks = true
     let usual = master.scriptAnswer
     master.scriptAnswer = { _ in Array("*1\r\n$4\r\nWAIT\r\n".utf8) }
     rig.push(client, "SESSION.SET \(Self.id) x")
     rig.pump()
     rig.leave(client)
     rig.advance(300)
-    #expect(!rig.shard.locks.exits.isEmpty)
+    #expect(!rig.worker.locks.exits.isEmpty)
     master.scriptAnswer = usual
     rig.advance(300)
-    #expect(rig.shard.locks.exits.isEmpty)
+    #expect(rig.worker.locks.exits.isEmpty)
     rig.expectNothingHeld()
   }
 
@@ -77,9 +77,9 @@ extension NativeCommands {
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.send(client, "SESSION.TOUCH \(Self.id)")
-    var configuration = rig.shard.configuration
+    var configuration = rig.worker.configuration
     configuration.sessions.database = 2
-    rig.shard.reconfigure(configuration)
+    rig.worker.reconfigure(configuration)
     var databases: Set<Int> = []
     master.fault = { line, connection in
       if line.hasPrefix("EVALSHA") { databases.insert(connection.database) }

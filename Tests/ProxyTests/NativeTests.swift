@@ -228,7 +228,7 @@ import Testing
     rig.pump()
     // The first one's data come again, while the second one's are still being compressed.
     for (id, command, data) in twice {
-      rig.shard.packed(id, command: command, StoredData(packing: data), nowMilliseconds: rig.now)
+      rig.worker.packed(id, command: command, StoredData(packing: data), nowMilliseconds: rig.now)
     }
     rig.pump()
     #expect(client.replies() == [":2"])
@@ -288,7 +288,7 @@ import Testing
   @Test(arguments: ["", " LOGIN"]) func createCountsALoginOnlyIfAsked(option: String) {
     let rig = Rig.serving(Self.master([.array([.text("OK"), .integer(1), .integer(0)])]))
     rig.send(rig.connect(), "SESSION.CREATE x USER u" + option)
-    #expect(rig.shard.traffic.logins.good == (option.isEmpty ? 0 : 1))
+    #expect(rig.worker.traffic.logins.good == (option.isEmpty ? 0 : 1))
   }
 
   @Test func aLoginThatWaitsIsCountedOnce() {
@@ -303,7 +303,7 @@ import Testing
     #expect(client.replies().isEmpty)
     rig.liftFence()
     #expect(client.replies().count == 1)
-    #expect(rig.shard.traffic.logins.good == 1)
+    #expect(rig.worker.traffic.logins.good == 1)
     rig.expectNothingHeld()
   }
 
@@ -397,21 +397,21 @@ import Testing
     rig.advance(3_000)
     #expect(client.replies() == ["[:1 pending]"])
     #expect(rig.denied.count == 1)
-    #expect(rig.shard.hasOwnWork, "the next tick must not be far away")
+    #expect(rig.worker.hasOwnWork, "the next tick must not be far away")
     master.replicaCount = 1
     master.isHoldingWaits = false
     rig.advance(10_000)
-    #expect(rig.denied.isEmpty && !rig.shard.hasOwnWork)
+    #expect(rig.denied.isEmpty && !rig.worker.hasOwnWork)
     #expect(rig.send(client, "SESSION.TOUCH \(Self.id)") == [":1"], "Redis itself is asked again")
-    #expect(rig.shard.isDrained == false)
+    #expect(rig.worker.isDrained == false)
     rig.leave(client)
-    #expect(rig.shard.isDrained, "the daemon's own commands keep nobody from stopping")
+    #expect(rig.worker.isDrained, "the daemon's own commands keep nobody from stopping")
   }
 
   /// A replica that is away must not cost Redis a command for each of them, again and again.
   @Test func manyPendingEndsAreOneQuestion() throws {
     let master = Self.master([.integer(1)], replicas: 0)
-    let rig = Rig.serving(master) { $0.denialsMax = 60 }
+    let rig = Rig.serving(master) { $0.pendingRevocationsMax = 60 }
     let client = rig.connect()
     for number in 0..<80 {
       rig.push(client, "SESSION.DESTROY \(String(repeating: "a", count: 62))\(10 + number)")
@@ -425,7 +425,7 @@ import Testing
     master.replicaCount = 1
     master.isHoldingWaits = false
     rig.advance(15_000)
-    #expect(rig.denied.isEmpty && !rig.shard.hasOwnWork)
+    #expect(rig.denied.isEmpty && !rig.worker.hasOwnWork)
 
     // Another master may know of none of them.
     master.replicaCount = 0
@@ -438,18 +438,18 @@ import Testing
     rig.serve(next)
     rig.advance(1_000)
     #expect(next.log.count { $0.hasPrefix("EVALSHA") } >= 20)
-    #expect(rig.denied.isEmpty && !rig.shard.hasOwnWork)
+    #expect(rig.denied.isEmpty && !rig.worker.hasOwnWork)
   }
 
   @Test func anotherShardsDenialHolds() throws {
     let rig = Rig.serving(Self.master())
     let client = rig.connect()
     let stored = try #require(rig.storedMember(of: Self.id))
-    let denial = PendingDenial(members: [stored])
-    rig.shard.deny(denial, isOwner: false, nowMilliseconds: rig.now)
+    let revocation = PendingRevocation(members: [stored])
+    rig.worker.enforce(revocation, isOwner: false, nowMilliseconds: rig.now)
     #expect(rig.send(client, "SESSION.TOUCH \(Self.id)") == ["nil"])
     #expect(rig.send(client, "SESSION.SET \(Self.id) x").first?.hasPrefix("-NOSESSION") == true)
-    rig.shard.allow(denial)
+    rig.worker.stopEnforcing(revocation)
     #expect(rig.send(client, "SESSION.TOUCH \(Self.id)") == [":7"])
   }
 

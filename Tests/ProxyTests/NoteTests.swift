@@ -44,7 +44,7 @@ struct NoteTests {
       let replies = rig.send(client, get, get, get, get)
       #expect(replies.allSatisfy { $0.hasPrefix("-BINDMISMATCH") == isEnforced }, "\(replies)")
     }
-    #expect(rig.notes.count == 1 && rig.shard.statistics.bindingMismatches == 200)
+    #expect(rig.notes.count == 1 && rig.worker.statistics.bindingMismatches == 200)
     rig.advance(10_000)
     rig.send(client, get)
     #expect(rig.notes.count == 2 && rig.notesLeftOut == 199)
@@ -75,9 +75,9 @@ struct NoteTests {
       rig.advance(40)
     }
     for _ in 0..<50 { fillAndEmpty() }
-    #expect(rig.shardNotes == [.poolExhausted(leased: 1), .poolRecovered])
+    #expect(rig.workerNotes == [.poolExhausted(leased: 1), .poolRecovered])
     rig.advance(10_000)
     fillAndEmpty()
-    #expect(rig.shardNotes.count == 4, "and again later")
+    #expect(rig.workerNotes.count == 4, "and again later")
   }
 }

@@ -17,21 +17,21 @@ import Testing
     }
     let client = rig.connect()
     rig.send(client, "PING")
-    #expect(rig.shard.statistics.oldestSentMilliseconds == nil)
+    #expect(rig.worker.statistics.oldestSentMilliseconds == nil)
     master.isFrozen = true
     let start = rig.now
     rig.push(client, "GET a")
     rig.advance(1_000)
-    #expect(rig.shard.statistics.oldestSentMilliseconds == start)
-    #expect(rig.shard.statistics.firstDeadlineMilliseconds == nil)
+    #expect(rig.worker.statistics.oldestSentMilliseconds == start)
+    #expect(rig.worker.statistics.firstDeadlineMilliseconds == nil)
     rig.announce(.waiting(reason: "it is silent"))
     rig.advance(1_000)
-    #expect(rig.shard.statistics.waiting == 1)
-    let deadline = try #require(rig.shard.statistics.firstDeadlineMilliseconds)
+    #expect(rig.worker.statistics.waiting == 1)
+    let deadline = try #require(rig.worker.statistics.firstDeadlineMilliseconds)
     #expect(abs(deadline - start - 3_000) <= 100)
     rig.advance(1_100)
     #expect(client.replies().map { $0.prefix(9) } == ["-NOMASTER"])
-    #expect(rig.shard.statistics.firstDeadlineMilliseconds == nil)
+    #expect(rig.worker.statistics.firstDeadlineMilliseconds == nil)
   }
 
   @Test func ofAScriptsOwnErrorOnlyTheKnownWordsAreTold() {
@@ -41,7 +41,7 @@ import Testing
     let error = "OOM command not allowed for session 3f6c0a"
     master.fault = { line, _ in line.hasPrefix("EVAL") ? .error(error) : nil }
     #expect(rig.send(client, "EVAL x 0") == ["-\(error)"])
-    #expect(rig.shardNotes == [.masterRefuses("OOM command not allowed")])
+    #expect(rig.workerNotes == [.masterRefuses("OOM command not allowed")])
   }
 
   @Test func thatRedisRefusesNothingAnyMoreIsToldAfterAMinute() {
@@ -51,11 +51,11 @@ import Testing
     master.fault = { line, _ in line.hasPrefix("SET") ? .error("OOM command not allowed") : nil }
     rig.send(client, "SET a 1")
     rig.advance(50_000)
-    #expect(rig.shardNotes == [.masterRefuses("OOM command not allowed")])
+    #expect(rig.workerNotes == [.masterRefuses("OOM command not allowed")])
     rig.advance(20_000)
-    #expect(rig.shardNotes == [.masterRefuses("OOM command not allowed"), .masterAccepts])
+    #expect(rig.workerNotes == [.masterRefuses("OOM command not allowed"), .masterAccepts])
     rig.advance(70_000)
-    #expect(rig.shardNotes.count == 2)
+    #expect(rig.workerNotes.count == 2)
   }
 
   @Test(arguments: [
@@ -68,22 +68,22 @@ import Testing
     let rig = Rig.serving(master) { $0.waitMilliseconds = 500 }
     let client = rig.connect()
     rig.send(client, "GET a")
-    let waited = rig.shard.statistics.waits[.master].count
+    let waited = rig.worker.statistics.waits[.master].count
     master.fault = { line, _ in line.hasPrefix("SET") ? .error(error) : nil }
     for _ in 0..<3 {
       rig.push(client, "SET a 1")
       rig.advance(700)
     }
     #expect(client.replies() == [String](repeating: "-\(error)", count: 3))
-    #expect(rig.shard.statistics.trouble?.text == (isTold ? error : nil))
-    #expect(rig.shard.statistics.trouble.map { $0.count >= 3 } ?? !isTold)
-    #expect(rig.shardNotes == (isTold ? [.masterRefuses(error)] : []), "once, when it begins")
+    #expect(rig.worker.statistics.trouble?.text == (isTold ? error : nil))
+    #expect(rig.worker.statistics.trouble.map { $0.count >= 3 } ?? !isTold)
+    #expect(rig.workerNotes == (isTold ? [.masterRefuses(error)] : []), "once, when it begins")
     let waits = isTold && !error.hasPrefix("OOM") ? 3 : 0
     #expect(
-      rig.shard.statistics.waits[.master].count - waited == waits,
+      rig.worker.statistics.waits[.master].count - waited == waits,
       "each has waited once, however often tried"
     )
     rig.serve(FakeMaster(port: 6380, runID: "run-b"))
-    #expect(rig.shard.statistics.trouble == nil, "it is the old master's")
+    #expect(rig.worker.statistics.trouble == nil, "it is the old master's")
   }
 }

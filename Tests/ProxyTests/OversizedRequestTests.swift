@@ -9,7 +9,7 @@ import Testing
 /// Every refusal of an oversized request names its limit and is logged.
 struct OversizedRequestTests {
   private func loggedLimits(_ rig: Rig) -> [String] {
-    rig.shardNotes.compactMap { note in
+    rig.workerNotes.compactMap { note in
       if case .clientRefused(let limit, _) = note { limit } else { nil }
     }
   }

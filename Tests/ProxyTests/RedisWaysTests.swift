@@ -15,7 +15,7 @@ import Testing
     master.isHoldingReplies = true
     for _ in 0..<2_000 { rig.push(client, "INCR n") }
     rig.pump()
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     rig.pump()
     #expect(!client.isClosed)
     master.isHoldingReplies = false
@@ -33,7 +33,7 @@ import Testing
     rig.push(half, Array("*2\r\n$3\r\nGET\r\n".utf8))
     rig.send(subscribed, "SUBSCRIBE a")
     for client in [idle, half, subscribed] {
-      rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+      rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
       rig.pump()
       #expect(client.isClosed)
     }
@@ -45,7 +45,7 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     rig.pump()
     #expect(client.isClosed)
     rig.send(rig.connect(), "RPUSH q x")
@@ -57,7 +57,7 @@ import Testing
     let rig = Rig { $0.waitMilliseconds = 1_000 }
     let client = rig.connect()
     rig.push(client, "GET a", "GET b")
-    rig.shard.clientInputEnded(client.id, nowMilliseconds: rig.now)
+    rig.worker.clientInputEnded(client.id, nowMilliseconds: rig.now)
     rig.pump()
     #expect(!client.isClosed)
     rig.advance(1_200)
@@ -102,13 +102,13 @@ import Testing
     rig.fence()
     rig.liftFence()
     rig.advance(200)
-    let set = try #require(rig.shard.table.find(named: "SET"))
-    let multi = try #require(rig.shard.table.find(named: "MULTI"))
-    let pop = try #require(rig.shard.table.find(named: "BLPOP"))
+    let set = try #require(rig.worker.table.find(named: "SET"))
+    let multi = try #require(rig.worker.table.find(named: "MULTI"))
+    let pop = try #require(rig.worker.table.find(named: "BLPOP"))
     for index in [set, multi, pop] {
-      #expect(rig.shard.traffic.commands[Int(index.rawValue)] == 1)
+      #expect(rig.worker.traffic.commands[Int(index.rawValue)] == 1)
     }
-    #expect(rig.shard.clients[client.id]?.commandCount == 6)
-    #expect(rig.shard.clients[waiting.id]?.commandCount == 1)
+    #expect(rig.worker.clients[client.id]?.commandCount == 6)
+    #expect(rig.worker.clients[waiting.id]?.commandCount == 1)
   }
 }

@@ -121,7 +121,7 @@ extension [String] {
   @Test(arguments: ["MULTI", "WATCH n", "SELECT 5"])
   func rejectionIsNotLostInAHandOver(command: String) {
     reject(command)
-    rig.shard.drain(handOversMax: 10, nowMilliseconds: rig.now)
+    rig.worker.drain(handOversMax: 10, nowMilliseconds: rig.now)
     rig.advance(2_000)
     #expect(rig.handedOver.isEmpty && client.isClosed)
   }

@@ -7,14 +7,14 @@ import Testing
 @testable import Proxy
 
 /// What drivers get wrong and is made good. What the scripts do in Redis is tested on a real one.
-@Suite struct RepairTests {
+@Suite struct CommandRewriteTests {
   private static func configure(_ configuration: inout ProxyConfiguration) {
-    var repairs = Repairs()
-    repairs.ttlPrefixes = [Array("sess:".utf8)]
-    repairs.ttlSeconds = 60
-    repairs.tombstonePrefixes = [Array("php:".utf8)]
-    repairs.tombstoneSeconds = 5
-    configuration.repairs = repairs
+    var rewrites = CommandRewrites()
+    rewrites.ttlPrefixes = [Array("sess:".utf8)]
+    rewrites.ttlSeconds = 60
+    rewrites.tombstonePrefixes = [Array("php:".utf8)]
+    rewrites.tombstoneSeconds = 5
+    configuration.rewrites = rewrites
   }
 
   private static func script(_ source: [UInt8]) -> String {
@@ -28,16 +28,16 @@ import Testing
     ("SET sess:a 1 KEEPTTL", nil), ("SET sess:a 1 NX", nil), ("SET sess:a 1 XX", nil),
     ("SET sess:a 1 GET", nil), ("SET sess:a 1 NONSENSE", nil),
     ("SET other 1", nil), ("SETEX sess:a 5 1", nil), ("DEL sess:a", nil), ("GET php:a", nil),
-    ("SET php:a 1", "EVAL \(script(Repairs.write)) 2 php:a holdfast:deleted:php:a OK SET 1"),
+    ("SET php:a 1", "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a OK SET 1"),
     (
-      "SETEX php:a 5 1", "EVAL \(script(Repairs.write)) 2 php:a holdfast:deleted:php:a OK SETEX 5 1"
+      "SETEX php:a 5 1", "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a OK SETEX 5 1"
     ),
-    ("HSET php:a f 1", "EVAL \(script(Repairs.write)) 2 php:a holdfast:deleted:php:a 0 HSET f 1"),
+    ("HSET php:a f 1", "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a 0 HSET f 1"),
     ("SET php:a 1 NX", nil), ("HSET php:a", nil),
-    ("DEL php:a", "EVAL \(script(Repairs.deletion)) 2 php:a holdfast:deleted:php:a DEL 1 5000"),
+    ("DEL php:a", "EVAL \(script(CommandRewrites.deletion)) 2 php:a holdfast:deleted:php:a DEL 1 5000"),
     (
       "unlink x php:a",
-      "EVAL \(script(Repairs.deletion)) 3 x php:a holdfast:deleted:php:a UNLINK 2 5000"
+      "EVAL \(script(CommandRewrites.deletion)) 3 x php:a holdfast:deleted:php:a UNLINK 2 5000"
     ),
     ("DEL x", nil), ("DEL", nil),
   ]

@@ -113,7 +113,7 @@ private let bob = ClientID(slot: 1, serial: 1)
   func anExpiryBeforeOtherWrites(_ lines: String, _ expected: Verdict) {
     let reader = CommandReader()
     let commands = (["EXPIRE k 9"] + lines.split(separator: "; ").map(String.init)).map {
-      reader.facts(Rig.bytes([$0]), of: alice, wasSent: true, isRepairing: false, call: nil)
+      reader.facts(Rig.bytes([$0]), of: alice, wasSent: true, hasRewrites: false, call: nil)
     }
     #expect(Replay.verdicts(commands, policy: .standard).first == expected)
   }

@@ -42,10 +42,10 @@ import Testing
     var reports = FailoverReports()
     var figures = FailoverFigures()
     for wait in 1...100 { figures.addWait(Int64(wait)) }
-    #expect(reports.record(figures, shard: 0, failover: 1, nowMilliseconds: 0) == false)
+    #expect(reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 0) == false)
     reports.record(timeline(1))
     for _ in 1...2 {
-      #expect(reports.record(figures, shard: 1, failover: 1, nowMilliseconds: 0) == false)
+      #expect(reports.record(figures, worker: 1, failover: 1, nowMilliseconds: 0) == false)
     }
     let report = reports.all[0]
     #expect(report.figures.waited == 200, "a shard's later figures replace its earlier ones")
@@ -97,7 +97,7 @@ import Testing
   @Test func onlyTheLastAreKept() {
     var reports = FailoverReports()
     for number in 1...40 { reports.record(timeline(UInt64(number))) }
-    #expect(reports.record(FailoverFigures(), shard: 0, failover: 1, nowMilliseconds: 0) == nil)
+    #expect(reports.record(FailoverFigures(), worker: 0, failover: 1, nowMilliseconds: 0) == nil)
     #expect(reports.all.map(\.timeline.number) == Array(9...40))
     #expect(reports.failoverCount == 40 && reports.outageCount == 0)
   }
@@ -117,8 +117,8 @@ import Testing
     let expected: [Int] = [1] + Array(26...41)
     #expect(kept == expected)
     #expect(reports.failoverCount == 1 && reports.outageCount == 40)
-    #expect(reports.record(FailoverFigures(), shard: 0, failover: 25, nowMilliseconds: 0) == nil)
-    #expect(reports.record(FailoverFigures(), shard: 0, failover: 42, nowMilliseconds: 0) == false)
+    #expect(reports.record(FailoverFigures(), worker: 0, failover: 25, nowMilliseconds: 0) == nil)
+    #expect(reports.record(FailoverFigures(), worker: 0, failover: 42, nowMilliseconds: 0) == false)
   }
 
   @Test func oneThatWasGivenUpIsNoChangeOfTheMaster() {
@@ -136,7 +136,7 @@ import Testing
     var reports = FailoverReports()
     var figures = FailoverFigures()
     figures.possiblyLost.add("SET a*")
-    _ = reports.record(figures, shard: 0, failover: 1, nowMilliseconds: 0)
+    _ = reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 0)
     for number: UInt64 in 1...40 { reports.record(timeline(number)) }
     #expect(reports.all.allSatisfy { $0.figures.possiblyLost.count == 0 })
     #expect(reports.possiblyLostCount == 1)
@@ -151,9 +151,9 @@ import Testing
     reports.record(over)
     var figures = FailoverFigures()
     figures.noMaster = 1
-    #expect(reports.record(figures, shard: 0, failover: 1, nowMilliseconds: 3_000) == true)
+    #expect(reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 3_000) == true)
     figures.noMaster = 500
-    #expect(reports.record(figures, shard: 0, failover: 1, nowMilliseconds: 62_000) == nil)
+    #expect(reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 62_000) == nil)
     #expect(reports.all[0].figures.noMaster == 1)
   }
 
@@ -232,7 +232,7 @@ import Testing
     rig.failovers.record(timeline(1))
     #expect(rig.failovers.all[0].figures.waited == 1)
     #expect(rig.failovers.all[0].figures.longestMilliseconds == 400)
-    rig.shard.host.reports = rig.failovers
+    rig.worker.host.reports = rig.failovers
     let reply = rig.send(client, "HOLDFAST.FAILOVERS")
     #expect(reply.count == 1 && reply[0].contains("wait-max-ms :400"))
     #expect(rig.send(client, "HOLDFAST.FAILOVERS 0") == ["[]"])
@@ -271,6 +271,6 @@ import Testing
     rig.failovers.record(timeline(1))
     #expect(rig.failovers.all[0].figures.waited == 1)
     #expect(rig.failovers.all[0].figures.longestMilliseconds == 1700)
-    #expect(rig.shard.statistics.longestWaitMilliseconds == 1700)
+    #expect(rig.worker.statistics.longestWaitMilliseconds == 1700)
   }
 }

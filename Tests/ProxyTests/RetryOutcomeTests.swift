@@ -135,15 +135,15 @@ import Testing
     let commands = pipeline.split(separator: "; ").map {
       CommandReader().facts(
         Rig.bytes([String($0)]), of: ClientID(slot: 0, serial: 1), wasSent: true,
-        isRepairing: false, call: nil)
+        hasRewrites: false, call: nil)
     }
     #expect(Replay.verdicts(commands, policy: .standard).allSatisfy { $0 == .resend })
   }
 
   @Test func repeatedWritesOfAKeyWithATombstoneAreRetried() {
-    var repairs = Repairs()
-    repairs.tombstonePrefixes = [Array("k".utf8)]
-    let rig = Rig.serving(master) { $0.repairs = repairs }
+    var rewrites = CommandRewrites()
+    rewrites.tombstonePrefixes = [Array("k".utf8)]
+    let rig = Rig.serving(master) { $0.rewrites = rewrites }
     let client = rig.connect()
     rig.push(client, "SETEX k 9 a", "SETEX k 9 b", "DEL k")
     rig.endTurn()

@@ -14,15 +14,15 @@ import Testing
 
   /// The client may use neither the rewrites' scripts nor their tombstone keys.
   init() {
-    var repairs = Repairs()
-    repairs.ttlPrefixes = [Array("web:".utf8)]
-    repairs.tombstonePrefixes = repairs.ttlPrefixes
+    var rewrites = CommandRewrites()
+    rewrites.ttlPrefixes = [Array("web:".utf8)]
+    rewrites.tombstonePrefixes = rewrites.ttlPrefixes
     var rule = AccessPolicy.Rule(text: "uid=33")
     rule.uids = [33]
     rule.kinds = [.read, .write]
     rule.keyPrefixes = [Array("web:".utf8), Array("other".utf8)]
     rig = Rig.serving(master) {
-      $0.repairs = repairs
+      $0.rewrites = rewrites
       $0.access = AccessPolicy()
       $0.access?.rules = [rule]
     }

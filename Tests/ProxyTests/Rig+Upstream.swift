@@ -4,5 +4,5 @@ import ProxyTestKit
 @testable import Proxy
 
 extension Rig {
-  var upstream: Upstream { shard.router[.primary] }
+  var upstream: Upstream { worker.router[.primary] }
 }

@@ -45,7 +45,7 @@ import Testing
     let (first, second) = (rig.connect(), rig.connect())
     rig.send(first, "SCRIPT LOAD \(Self.source)")
     master.scripts = []
-    let (link, connection) = (try #require(rig.shard.sharedLink), try #require(rig.shared(master)))
+    let (link, connection) = (try #require(rig.worker.sharedLink), try #require(rig.shared(master)))
     rig.push(first, "EVALSHA \(Self.digest) 0")
     rig.endTurn()
     connection.run()

@@ -41,11 +41,11 @@ import Testing
     rig.push(counter, "INCR n")
     rig.endTurn()
     let connection = try #require(rig.shared(master))
-    let id = try #require(rig.shard.sharedLink)
+    let id = try #require(rig.worker.sharedLink)
     connection.run()
     while !connection.outbox.isEmpty {
       rig.deliver(id, connection, limit: 60_000)
-      #expect(rig.shard.context.budget.upstreamBytes <= limit + 60_000)
+      #expect(rig.worker.context.budget.upstreamBytes <= limit + 60_000)
     }
     rig.pump()
     #expect(greedy.received.starts(with: "\(code) ".utf8))

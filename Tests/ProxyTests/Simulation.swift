@@ -108,7 +108,7 @@ final class Simulation {
 
   private func pass(_ milliseconds: Int64) {
     rig.now += milliseconds
-    rig.shard.tick(nowMilliseconds: rig.now)
+    rig.worker.tick(nowMilliseconds: rig.now)
   }
 
   /// With its unread bytes, or leaving them for later.
@@ -187,16 +187,16 @@ final class Simulation {
   // MARK: Checks
 
   private func checkLimits() {
-    for client in rig.shard.clients.all {
+    for client in rig.worker.clients.all {
       // One more: the daemon's own command to end a predecessor.
       if client.order.outstanding > Self.inFlightPerClientMax + 1 {
         problems.append("\(client.order.outstanding) in flight for one client")
       }
     }
-    let inFlight = max(rig.shard.context.budget.commands, rig.shard.context.budget.inFlightCount)
+    let inFlight = max(rig.worker.context.budget.commands, rig.worker.context.budget.inFlightCount)
     if inFlight > Self.inFlightMax { problems.append("\(inFlight) in flight in total") }
-    if rig.shard.context.budget.commands < 0 || rig.shard.context.budget.commandBytes < 0
-      || rig.shard.context.budget.inputBytes < 0
+    if rig.worker.context.budget.commands < 0 || rig.worker.context.budget.commandBytes < 0
+      || rig.worker.context.budget.inputBytes < 0
     {
       problems.append("a count below zero")
     }
@@ -248,18 +248,18 @@ final class Simulation {
       problems += client.problems.map { "client \(client.number): \($0)" }
     }
     problems += rig.complaints
-    let shard = rig.shard
+    let worker = rig.worker
     let held = (
-      shard.context.budget.commands, shard.context.budget.commandBytes,
-      shard.context.budget.inputBytes
+      worker.context.budget.commands, worker.context.budget.commandBytes,
+      worker.context.budget.inputBytes
     )
     if held != (0, 0, 0) { problems.append("held at the end: \(held)") }
-    for client in shard.clients.all
+    for client in worker.clients.all
     where client.deferred.count != 0 || client.usage.inFlightBytes != 0 || !client.order.isSettled {
       problems.append(
         "a client holds \(client.deferred.count), \(client.usage.inFlightBytes) bytes")
     }
-    if shard.links.all.contains(where: { !$0.deferred.isEmpty }) {
+    if worker.links.all.contains(where: { !$0.deferred.isEmpty }) {
       problems.append("commands wait to be sent again")
     }
   }

@@ -125,7 +125,7 @@ import Testing
     #expect(!rig.reports.contains { if case .notMaster = $0 { true } else { false } })
     let next = rig.connect()
     #expect(rig.send(next, "MULTI", "GET a", "EXEC") == ["+OK", "+QUEUED", "[nil]"])
-    #expect(rig.shard.statistics.linksReady == 2)
+    #expect(rig.worker.statistics.linksReady == 2)
   }
 
   /// Once such a command ended the daemon, and with it every client of the host.
@@ -197,7 +197,7 @@ import Testing
     let rig = Rig.serving(master) { $0.outputBytesPerClientMax = 1_000 }
     let client = rig.connect()
     rig.send(client, "SUBSCRIBE x")
-    rig.shard.clientWritable(client.id, false, nowMilliseconds: rig.now)
+    rig.worker.clientWritable(client.id, false, nowMilliseconds: rig.now)
     for _ in 0..<100 { master.publish("x", String(repeating: "m", count: 50)) }
     rig.pump()
     #expect(client.wasAborted)

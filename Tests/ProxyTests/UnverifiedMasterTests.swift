@@ -46,8 +46,8 @@ import Testing
   @Test(arguments: [true, false]) func aHoldEndsWithUncertain(isShutdown: Bool) {
     #expect(answerLate("SET a 1") == [])
     if isShutdown {
-      rig.shard.drain(nowMilliseconds: rig.now)
-      rig.shard.endDrain(nowMilliseconds: rig.now)
+      rig.worker.drain(nowMilliseconds: rig.now)
+      rig.worker.endDrain(nowMilliseconds: rig.now)
       rig.pump()
     } else {
       rig.advance(15_500, step: 500)

@@ -21,7 +21,7 @@ import Testing
     let view = MasterView(
       generation: 1, address: NodeAddress(host: "127.0.0.1", port: second.port),
       runID: second.runID, state: .serving(isProvisional: false), fence: nil, replicaCount: 2)
-    rig.shard.masterChanged(view, at: UpstreamID(1), nowMilliseconds: rig.now)
+    rig.worker.masterChanged(view, at: UpstreamID(1), nowMilliseconds: rig.now)
     rig.pump()
     affected = rig.connect()
     other = rig.connect(Peer(pid: 1, uid: 1, gid: 1))
@@ -35,7 +35,7 @@ import Testing
   @Test func aFailoverDoesNotDelayTheOtherUpstream() throws {
     #expect(rig.send(affected, "SET a 0") == ["+OK"])
     expectOtherIsServed("before")
-    let connection = try #require(rig.shard.clients[other.id]?.link?.id)
+    let connection = try #require(rig.worker.clients[other.id]?.link?.id)
 
     first.isFrozen = true
     #expect(rig.send(affected, "SET a 1") == [])
@@ -50,7 +50,7 @@ import Testing
     rig.cut(first)
     rig.advance(1_000)
     expectOtherIsServed("waiting")
-    #expect(affected.replies() == [] && rig.shard.statistics.waiting == 1)
+    #expect(affected.replies() == [] && rig.worker.statistics.waiting == 1)
 
     let promoted = FakeMaster(port: 7002)
     rig.serve(promoted)
@@ -59,12 +59,12 @@ import Testing
 
     #expect(promoted.log.filter { $0.hasPrefix("SET") } == ["SET a 1", "SET a 2"])
     #expect(!second.log.contains { $0.hasPrefix("SET a") })
-    #expect(rig.shard.isCurrent(connection), "the other upstream keeps its shared connection")
+    #expect(rig.worker.isCurrent(connection), "the other upstream keeps its shared connection")
     #expect(rig.upstream.meter.failover.resent == 1)
-    let untouched = rig.shard.router[UpstreamID(1)].meter.counts
+    let untouched = rig.worker.router[UpstreamID(1)].meter.counts
     #expect(untouched.resent == 0 && untouched.longestWaitMilliseconds == 0)
     rig.expectNothingHeld()
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 
   @Test func anImpossibleFailoverFailsOnlyItsOwnClients() {

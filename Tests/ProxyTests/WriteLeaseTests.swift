@@ -56,9 +56,9 @@ import Testing
     func heal() { (acknowledging, hasMajority) = ([1, 2], true) }
 
     func publish(_ change: (inout MasterView) -> Void) {
-      var view = rig.shard.view
+      var view = rig.worker.view
       change(&view)
-      rig.shard.masterChanged(view, nowMilliseconds: rig.now)
+      rig.worker.masterChanged(view, nowMilliseconds: rig.now)
     }
 
     /// Lets time pass, and returns each reply, shortening errors to their codes.
@@ -99,7 +99,7 @@ import Testing
     let before = shard.roundCount
     #expect(shard.write(count: 100) == 100)
     #expect((9...10).contains(shard.roundCount - before) && shard.requestCount == 0)
-    #expect(shard.rig.shard.statistics.longestWaitMilliseconds == 0)
+    #expect(shard.rig.worker.statistics.longestWaitMilliseconds == 0)
   }
 
   @Test func readsNeitherNeedNorRenewIt() {

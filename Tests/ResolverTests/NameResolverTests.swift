@@ -69,7 +69,7 @@ struct NameResolverTests {
   private static func make(
     _ dns: FakeDNS, note: @escaping @Sendable (ResolverNote) -> Void = { _ in }
   ) -> NameResolver {
-    NameResolver(patienceMilliseconds: 20, lookUp: { dns.lookUp($0) }, note: note)
+    NameResolver(timeoutMilliseconds: 20, lookUp: { dns.lookUp($0) }, note: note)
   }
 
   private static func ask(

@@ -50,8 +50,8 @@ import Testing
   @Test func anUnconfirmedLogoutIsToldAgainInPages() async throws {
     try await withSessions { _, runner in
       let keys = try attach(runner, (0..<250).map { "key\($0)" })
-      let denial = PendingDenial(members: keys.map { bytes("k1:") + $0 })
-      try runner.run(.retry(denial, SessionContext(runner.configuration)))
+      let revocation = PendingRevocation(members: keys.map { bytes("k1:") + $0 })
+      try runner.run(.retry(revocation, SessionContext(runner.configuration)))
       #expect(runner.calls.allSatisfy { $0.leadCount < Fragment.pageEntries })
       #expect(try runner.client.command([bytes("EXISTS")] + keys) == .integer(0))
     }

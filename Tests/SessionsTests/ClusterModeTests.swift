@@ -114,10 +114,10 @@ import Testing
       let nodes: [String] = [Self.stable, Self.node("a", "myself,master", slots)]
       Self.answerNodes(nodes, on: runner)
       #expect(try runner.run("LOGOUTALL", "*")["state"] == .text("pending"))
-      let denial = try #require(runner.last?.pendingDenials.first)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
       #expect(try rig.connect().run([bytes("GET"), id]).word == "nil")
 
-      let retry = SessionOperation.retry(denial, SessionContext(rig.configuration))
+      let retry = SessionOperation.retry(revocation, SessionContext(rig.configuration))
       Self.answerNodes(nodes, on: runner)
       #expect(try runner.run(retry).word == "ERR")
       Self.answerNodes([Self.stable], on: runner)

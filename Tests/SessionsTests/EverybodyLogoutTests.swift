@@ -82,8 +82,8 @@ import Testing
         runner.isConfirming = false
         #expect(try runner.run("LOGOUTALL", "*")["state"] == .text("pending"))
         runner.isConfirming = true
-        let denial = try #require(runner.last?.pendingDenials.first)
-        #expect(denial.isRetryable)
+        let revocation = try #require(runner.last?.pendingRevocations.first)
+        #expect(revocation.isRetryable)
         _ = try runner.redis(bytes("RESTORE"), session, bytes(600_000), backup, bytes("REPLACE"))
         if case .bulk(let former) = epoch {
           _ = try runner.redis(
@@ -93,13 +93,13 @@ import Testing
         }
         let other = try rig.connect()
         #expect(try other.run([bytes("GET"), id]).word == (round == 0 ? "answer" : "nil"))
-        let retry = SessionOperation.retry(denial, SessionContext(rig.configuration))
+        let retry = SessionOperation.retry(revocation, SessionContext(rig.configuration))
         #expect(SessionOperation.isConfirmed(try runner.run(retry)) == true)
         #expect(try rig.connect().run([bytes("GET"), id]).word == "nil")
       }
       // A later one must not be undone by the retry of an earlier one.
       let current = try runner.redis(bytes("GET"), runner.keys.globalEpoch)
-      let late = PendingDenial(
+      let late = PendingRevocation(
         members: [], epoch: .init(user: [], former: [], current: bytes("0123456789abcdef")))
       _ = try runner.run(SessionOperation.retry(late, SessionContext(rig.configuration)))
       #expect(try runner.redis(bytes("GET"), runner.keys.globalEpoch) == current)

@@ -148,7 +148,7 @@ import Testing
         (["SESSION.REGENERATE"] + command.dropFirst()).map { bytes($0) },
         SessionContext(runner.configuration), random: &runner.random)
       guard case .operation(var operation) = parsed else { throw LabError.failed("refused") }
-      #expect(operation.deny() == nil)
+      #expect(operation.markRevoked() == nil)
       #expect(try runner.run(operation).word == (isRepeat ? "answer" : "NOSESSION"))
     }
   }

@@ -90,9 +90,9 @@ import Testing
       runner.isConfirming = false
       try runner.run("LOGOUTALL", user)
       runner.isConfirming = true
-      let denial = try #require(runner.last?.pendingDenials.first)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
       var pending = PendingEpochs()
-      pending.add(try #require(denial.epoch))
+      pending.add(try #require(revocation.epoch))
       let context = SessionContext(runner.configuration, pendingEpochs: pending)
 
       // The new master has none of the logout.
@@ -110,11 +110,11 @@ import Testing
       // Another host knows nothing of the logout until the retry, which revokes its import.
       let other = try rig.connect()
       let imported = text(try Self.adopt(other).id)
-      try runner.run(.retry(denial, context))
+      try runner.run(.retry(revocation, context))
       #expect(try other.run("GET", imported).word == "nil")
       #expect(try Self.adopt(other).word == "NOKEY")
       let login = text(try other.create("b", "USER", "u"))
-      try runner.run(.retry(denial, context))
+      try runner.run(.retry(revocation, context))
       #expect(try other.run("GET", login).word == "answer")
     }
   }
@@ -127,9 +127,9 @@ import Testing
       _ = try runner.client.command(["CONFIG", "SET", "maxmemory", "1"])
       runner.isConfirming = false
       try runner.run("LOGOUTALL", user)
-      let denial = try #require(runner.last?.pendingDenials.first)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
       #expect(try runner.redis(bytes("DEL"), Self.marker(user, runner)) == .integer(1))
-      try runner.run(.retry(denial, SessionContext(runner.configuration)))
+      try runner.run(.retry(revocation, SessionContext(runner.configuration)))
       #expect(try runner.redis(bytes("EXISTS"), Self.marker(user, runner)) == .integer(1))
     }
   }

@@ -190,7 +190,7 @@ import Testing
         let handle = command == "KILL" ? [IndexMember.handle(of: bytes("k1:") + victim)] : []
         host.isConfirming = false
         try host.run(([command, "u"] + handle).map { bytes($0) })
-        let saved = try #require(host.last?.pendingDenials.first).withoutIDs
+        let saved = try #require(host.last?.pendingRevocations.first).withoutIDs
         for (name, value) in backup {
           _ = try host.redis(bytes("RESTORE"), name, bytes(600_000), value, bytes("REPLACE"))
         }

@@ -15,18 +15,18 @@ import Testing
       let original = try #require(try runner.redis(bytes("GET"), key).bulk)
       runner.isConfirming = false
       var pending = PendingEpochs()
-      let denials = try (0..<2).map { _ in
+      let revocations = try (0..<2).map { _ in
         try runner.run("LOGOUTALL", user)
-        let denial = try #require(runner.last?.pendingDenials.first)
-        pending.add(try #require(denial.epoch))
-        return denial
+        let revocation = try #require(runner.last?.pendingRevocations.first)
+        pending.add(try #require(revocation.epoch))
+        return revocation
       }
       runner.isConfirming = true
       let latest = try runner.redis(bytes("GET"), key)
       _ = try runner.redis(bytes("SET"), key, original, bytes("KEEPTTL"))
       let context = SessionContext(runner.configuration, pendingEpochs: pending)
       let outcomes = try [1, 0, 1].map {
-        SessionOperation.isConfirmed(try runner.run(.retry(denials[$0], context)))
+        SessionOperation.isConfirmed(try runner.run(.retry(revocations[$0], context)))
       }
       #expect(outcomes == [nil, true, true])
       #expect(try runner.redis(bytes("GET"), key) == latest)
@@ -44,18 +44,18 @@ import Testing
       let dumps = try keys.map { try #require(try runner.redis(bytes("DUMP"), $0).bulk) }
       runner.isConfirming = false
       try runner.run(logout)
-      let denial = try #require(runner.last?.pendingDenials.first)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
       runner.isConfirming = true
       for (key, dump) in zip(keys, dumps) {
         _ = try runner.redis(bytes("RESTORE"), key, bytes(600_000), dump, bytes("REPLACE"))
       }
-      runner.pendingEpochs.add(try #require(denial.epoch))
+      runner.pendingEpochs.add(try #require(revocation.epoch))
       switch command {
       case "STATS": #expect(try runner.run("STATS", "USER", "u")["sessions"] == .integer(1))
       case "LOGOUTALL": try runner.run(logout)
       default: try runner.run("CREATE", "b", "USER", "u", "LIMIT", "1", "REJECT")
       }
-      _ = try runner.run(.retry(denial, SessionContext(runner.configuration)))
+      _ = try runner.run(.retry(revocation, SessionContext(runner.configuration)))
       runner.pendingEpochs = PendingEpochs()
       #expect(try runner.run([bytes("GET"), id])["data"] == .text("a"))
     }
@@ -68,10 +68,10 @@ import Testing
       _ = try runner.client.command(["ACL", "SETUSER", "noscan"] + rules)
       _ = try runner.client.command(["AUTH", "noscan", "any"])
       try runner.run("LOGOUTALL", "*")
-      let denial = try #require(runner.last?.pendingDenials.first)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
       let outcomes = try (0..<4).map { _ in
         SessionOperation.isConfirmed(
-          try runner.run(.retry(denial, SessionContext(runner.configuration))))
+          try runner.run(.retry(revocation, SessionContext(runner.configuration))))
       }
       _ = try runner.client.command(["AUTH", "default", "any"])
       #expect(outcomes == [nil, nil, nil, true])
@@ -99,19 +99,19 @@ import Testing
       }
       runner.isConfirming = false
       try runner.run("LOGOUTALL", "u", "EXCEPT", text(first))
-      let denial = try #require(runner.last?.pendingDenials.first)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
       (runner.isConfirming, runner.beforeCall) = (true, nil)
       for (key, dump) in zip(keys, dumps) {
         _ = try runner.redis(bytes("RESTORE"), key, bytes(600_000), dump, bytes("REPLACE"))
       }
-      runner.pendingEpochs.add(try #require(denial.epoch))
+      runner.pendingEpochs.add(try #require(revocation.epoch))
       let login = try runner.create("b", "USER", "u")
       let (spared, revoked) = sparesTheLogin ? (login, first) : (first, login)
       #expect(try runner.run("LOGOUTALL", "u", "EXCEPT", text(spared))["count"] == .integer(1))
       for _ in 0..<2 {
         #expect(try runner.run("GET", text(spared)).word == "answer")
         #expect(try runner.run("GET", text(revoked)).word == "nil")
-        try runner.run(.retry(denial, SessionContext(runner.configuration)))
+        try runner.run(.retry(revocation, SessionContext(runner.configuration)))
         runner.pendingEpochs = PendingEpochs()
       }
     }
@@ -127,8 +127,8 @@ import Testing
         runner.hasNoMaster = arguments[0] == bytes("SCAN")
       }
       try runner.run("LOGOUTALL", "*")
-      let denial = try #require(runner.last?.pendingDenials.first)
-      let retry = SessionOperation.retry(denial, SessionContext(runner.configuration))
+      let revocation = try #require(runner.last?.pendingRevocations.first)
+      let retry = SessionOperation.retry(revocation, SessionContext(runner.configuration))
       for _ in 0..<4 {
         runner.hasNoMaster = false
         #expect(SessionOperation.isConfirmed(try runner.run(retry)) == nil)
@@ -148,7 +148,7 @@ import Testing
       runner.isConfirming = false
       for user in ["unknown", "attached", "native", "*"] {
         try runner.run("LOGOUTALL", user)
-        #expect(runner.last?.pendingDenials.map(\.carriesOnlyMarker) == [user == "unknown"])
+        #expect(runner.last?.pendingRevocations.map(\.carriesOnlyMarker) == [user == "unknown"])
       }
     }
   }

@@ -226,17 +226,17 @@ import Testing
       let old = try runner.create("1")
       let reply = try runner.run([bytes("REGENERATE"), old])
       #expect(reply["state"] == .text("pending"))
-      let denial = try #require(runner.last?.pendingDenials.first)
-      #expect(denial.delayMilliseconds == 5000)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
+      #expect(revocation.delayMilliseconds == 5000)
       #expect(
-        denial.handles == [IndexMember.handle(of: IndexMember.session(try runner.stored(old)))])
+        revocation.handles == [IndexMember.handle(of: IndexMember.session(try runner.stored(old)))])
       let new = try reply.id
       // A login's old id is denied at once, whatever grace was asked for.
       let login = try runner.run(
         [bytes("REGENERATE"), new, bytes("USER"), bytes("u"), bytes("GRACE"), bytes("9000")])
-      #expect(runner.last?.pendingDenials.first?.delayMilliseconds == 0)
+      #expect(runner.last?.pendingRevocations.first?.delayMilliseconds == 0)
       #expect(try runner.run([bytes("DESTROY"), login.id])["state"] == .text("pending"))
-      #expect(runner.last?.pendingDenials.first?.handles == [login["handle"].text ?? ""])
+      #expect(runner.last?.pendingRevocations.first?.handles == [login["handle"].text ?? ""])
     }
   }
   @Test func denialsAreAnsweredAsIfThereWereNoSession() throws {
@@ -258,7 +258,7 @@ import Testing
         return
       }
       #expect(operation.sessionHandle == handle)
-      #expect(operation.denial.word == word)
+      #expect(operation.revocation.word == word)
       var dumped = "\(operation)"
       dump(operation, to: &dumped)
       #expect(!dumped.contains(text(id.text)) && !dumped.contains("sha"))

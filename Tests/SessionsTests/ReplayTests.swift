@@ -40,7 +40,7 @@ import Testing
       try runner.run([bytes("REGENERATE"), id, bytes("GRACE"), bytes("0")])
       let commit = try runner.call(of: "commit")
       let winner = try #require(runner.last)
-      #expect(winner.pendingDenials.isEmpty)
+      #expect(winner.pendingRevocations.isEmpty)
       try runner.run([bytes("REGENERATE"), id])
       #expect(try again(commit, runner) == .array([.text("OK")]))
     }

@@ -237,8 +237,8 @@ import Testing
       let id = try runner.create("a", "USER", "u")
       runner.isConfirming = false
       try runner.run("LOGOUTALL", "u", "EXCEPT", text(id))
-      let denial = try #require(runner.last?.pendingDenials.first)
-      try runner.run(.retry(denial, SessionContext(runner.configuration)))
+      let revocation = try #require(runner.last?.pendingRevocations.first)
+      try runner.run(.retry(revocation, SessionContext(runner.configuration)))
       let own = try runner.redis(bytes("HGET"), runner.sessionKey(id), bytes("epoch"))
       #expect(try own == runner.redis(bytes("GET"), runner.keys.epoch(ofUser: bytes("u"))))
     }
@@ -318,7 +318,7 @@ import Testing
       let lives = try Self.lives(other, text(made.id))
       #expect(lives || reply.word != "NOMASTER")
       if words[0] == "REGENERATE", !lives {
-        #expect(reply["state"] == .text("pending") && own.last?.pendingDenials.count == 1)
+        #expect(reply["state"] == .text("pending") && own.last?.pendingRevocations.count == 1)
         if let remainder = own.last?.remainder { try other.run(remainder) }
         #expect(try other.run("LIST", "v").rows.map { $0["handle"] } == [reply["handle"]])
       }

@@ -103,7 +103,7 @@ import Testing
       let killed = try runner.run("KILL", "u", handle)
       #expect(killed["count"] == .integer(1))
       #expect(killed["state"] == .text("pending"))
-      #expect(runner.last?.pendingDenials.first?.handles == [handle])
+      #expect(runner.last?.pendingRevocations.first?.handles == [handle])
       #expect(try runner.run("KILL", "u", handle)["count"] == .integer(0))
       #expect(try runner.run([bytes("GET"), first]).word == "nil")
       #expect(try runner.run([bytes("SET"), first, bytes("x")]).word == "NOSESSION")
@@ -218,14 +218,14 @@ import Testing
       }
       runner.isConfirming = false
       #expect(try runner.run("LOGOUTALL", "u")["state"] == .text("pending"))
-      let denial = try #require(runner.last?.pendingDenials.first)
-      #expect(denial.handles.count == 2)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
+      #expect(revocation.handles.count == 2)
       for (key, dump) in zip(keys, saved) {
         _ = try runner.redis(bytes("RESTORE"), key, bytes("60000"), dump, bytes("REPLACE"))
       }
       #expect(try runner.run([bytes("GET"), ids[0]]).word == "answer")
       let later = try runner.create("later", "USER", "v")
-      let retry = SessionOperation.retry(denial, SessionContext(rig.configuration))
+      let retry = SessionOperation.retry(revocation, SessionContext(rig.configuration))
       runner.isConfirming = true
       #expect(try runner.run(retry)["state"] == .text("confirmed"))
       for id in ids { #expect(try runner.run([bytes("GET"), id]).word == "nil") }
@@ -248,12 +248,12 @@ import Testing
       }
       runner.isConfirming = false
       try runner.run([bytes("LOGOUTALL"), bytes("u"), bytes("EXCEPT"), ids[0]])
-      let denial = try #require(runner.last?.pendingDenials.first)
+      let revocation = try #require(runner.last?.pendingRevocations.first)
       // As on a master that has not heard of it.
       _ = try runner.redis(bytes("SET"), epoch, former, bytes("KEEPTTL"))
       _ = try runner.redis(bytes("HSET"), try runner.sessionKey(ids[0]), bytes("epoch"), former)
       runner.isConfirming = true
-      try runner.run(SessionOperation.retry(denial, SessionContext(rig.configuration)))
+      try runner.run(SessionOperation.retry(revocation, SessionContext(rig.configuration)))
       #expect(try runner.run([bytes("GET"), ids[0]]).word == "answer")
       #expect(try runner.run([bytes("GET"), ids[1]]).word == "nil")
       #expect(try runner.redis(bytes("GET"), epoch) != .bulk(former))

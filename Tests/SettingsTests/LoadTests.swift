@@ -28,7 +28,7 @@ struct LoadTests {
     #expect(settings.sentinel.addresses.map(\.description).last == "[fd00::1]:26379")
     #expect(settings.sentinel.master == "mymaster")
     #expect(settings.listen.path == "/tmp/x.sock")
-    #expect(settings.gateway.shards == 1)
+    #expect(settings.gateway.workerCount == 1)
   }
 
   @Test func flagsBeforeEnvironmentBeforeFileBeforeDefaults() throws {
@@ -37,25 +37,25 @@ struct LoadTests {
       file,
       environment: ["HOLDFAST_POOL_LINKS_PER_SHARD": "7", "HOLDFAST_POOL_SPARES_PER_SHARD": "8"],
       flags: [("pool.sparesPerShard", "9"), ("pool.sparesPerShard", "10")])
-    #expect(settings.gateway.shards == 2)
+    #expect(settings.gateway.workerCount == 2)
     #expect(settings.gateway.proxy.linksPerGroup == 7)
     #expect(settings.gateway.proxy.sparesMax == 10)
     #expect(settings.gateway.proxy.leasesMax == 64)
   }
 
   @Test func theDefaultFileIsReadIfItExists() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let path = try folder.write("default.yaml", minimum)
     let reader = try Settings.resolve(file: nil, environment: [:], flags: [], defaultFile: path)
     #expect(reader.settings.sentinel.master == "mymaster")
   }
 
   @Test func anotherFileReplacesTheDefaultOne() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let other = try folder.write("default.yaml", "pool: {shards: 3}\n")
     let path = try folder.write("f.yaml", minimum)
     let reader = try Settings.resolve(file: path, environment: [:], flags: [], defaultFile: other)
-    #expect(reader.settings.gateway.shards == 1)
+    #expect(reader.settings.gateway.workerCount == 1)
   }
 
   @Test(
@@ -80,7 +80,7 @@ struct LoadTests {
   }
 
   @Test func keysOfSessionsAreReadFromTheirFiles() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let key = try folder.write("key", String(repeating: "0a", count: 32) + "\n")
     let bad = try folder.write("bad", "0a\n")
     func sessions(_ list: String) throws -> EncryptionKeys {
@@ -150,7 +150,7 @@ struct LoadTests {
   }
 
   @Test func credentialsStandInForFilesNotNamed() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let own = try folder.write("own", "x")
     for name in ["redis-password", "sentinel-password", "tls-ca", "tls-cert", "tls-key"] {
       try folder.write(name, "secret\n")
@@ -167,7 +167,7 @@ struct LoadTests {
   }
 
   @Test func anEmptyCredentialIsAProblemOfItsOwn() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let path = try folder.write("redis-password", "\n")
     #expect(
       try problems(minimum, environment: ["CREDENTIALS_DIRECTORY": folder.path]) == [
@@ -176,7 +176,7 @@ struct LoadTests {
   }
 
   @Test func explainNamesValueAndSourceOfEveryKey() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let path = try folder.write("f.yaml", minimum)
     let text = try Settings.explain(
       file: path, environment: ["HOLDFAST_REPLAY": "strict"], flags: [("listen.path", "/x/y")])
@@ -196,7 +196,7 @@ struct LoadTests {
 
 struct FileSetTests {
   @Test func aChangeOfAnyFileIsAnotherState() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let (first, second) = (try folder.write("a", "1"), try folder.write("b", "2"))
     let files = FileSet([first, second])
     var states = [files.state]
@@ -221,12 +221,12 @@ struct SecretFileTests {
     ("a", "a"), ("a\n", "a"), ("a\r\n", "a"), ("a\n\n", "a\n"), (" a ", " a "),
   ])
   func oneLineEndIsTrimmed(text: String, secret: String) throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     #expect(try SecretFile(try folder.write("s", text)).read() == secret)
   }
 
   @Test func aChangedFileIsReadAnew() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let file = SecretFile(try folder.write("s", "first"))
     #expect(try file.read() == "first")
     // Replaced as careful editors and deployments do: another inode.
@@ -247,13 +247,13 @@ struct SecretFileTests {
       ([0x68, 0xff, 0x75], "File is not UTF-8 text"),
     ] as [([UInt8], String)])
   func errorsNameTheFileAndNeverTheContent(bytes: [UInt8], reason: String) throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let file = SecretFile(try folder.write("s", bytes: bytes))
     #expect(throws: SecretFileError(path: file.path, reason: reason)) { try file.read() }
   }
 
   @Test func aHugeFileIsRefused() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let bytes = [UInt8](repeating: 0x68, count: 65_537)
     let file = SecretFile(try folder.write("s", bytes: bytes))
     #expect(throws: SecretFileError(path: file.path, reason: "File is larger than 65536 bytes")) {

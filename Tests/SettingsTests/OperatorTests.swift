@@ -35,7 +35,7 @@ struct OperatorSettingsTests {
 
   @Test func whatIsSeldomMeantIsWarnedOf() throws {
     #expect(Settings().warnings.isEmpty)
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let open = try folder.write("open", "secret", mode: 0o644)
     let closed = try folder.write("closed", "secret\n", mode: 0o640)
     let lines = try folder.write("lines", "first\nsecond\n")
@@ -124,13 +124,13 @@ struct OperatorSettingsTests {
     old.sentinel.master = "main"
     var new = old
     new.gateway.proxy.waitMilliseconds = 1
-    new.gateway.shards = 3
+    new.gateway.workerCount = 3
     new.sentinel.master = "other"
     let change = old.difference(to: new)
     #expect(change.live == ["failover.waitMilliseconds"])
     #expect(change.restart == ["sentinel.master", "pool.shards"])
     #expect(change.effective.gateway.proxy.waitMilliseconds == 1)
-    #expect(change.effective.gateway.shards == old.gateway.shards)
+    #expect(change.effective.gateway.workerCount == old.gateway.workerCount)
     #expect(old.difference(to: old).live.isEmpty)
   }
 }

@@ -26,7 +26,7 @@ struct OrdinaryInputTests {
   }
 
   @Test func settingsAndSecretsAreReadInEveryEncoding() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let yaml = Self.fixed + "# für\nlog:\n  level: debug\n"
     for bytes in Self.encodings(yaml) {
       let path = try folder.write("f.yaml", bytes: bytes)
@@ -38,7 +38,7 @@ struct OrdinaryInputTests {
   }
 
   @Test func blanksAroundAnEncryptionKeyAreIgnored() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let digits = String(repeating: "0a", count: 32)
     func keys(_ bytes: [UInt8]) throws -> EncryptionKeys {
       let path = try folder.write("key", bytes: bytes)
@@ -55,7 +55,7 @@ struct OrdinaryInputTests {
     ("hunter\u{200B}2", "invisible"), ("\"hunter2\"", "quotes"),
   ])
   func aSuspiciousPasswordIsKeptWithAWarning(password: String, cause: String) throws {
-    let path = try TestFolder().write("p", password + "\n")
+    let path = try TestDirectory().write("p", password + "\n")
     #expect(try SecretFile(path).read() == password)
     let warnings = try load(minimum + "redis: {passwordFile: \(path)}").warnings
     #expect(warnings.count == 1)
@@ -156,7 +156,7 @@ struct OrdinaryInputTests {
   }
 
   @Test func aLatin1CommentIsLocated() throws {
-    let path = try TestFolder().write("f.yaml", bytes: Array((Self.fixed + "# f").utf8) + [0xFC])
+    let path = try TestDirectory().write("f.yaml", bytes: Array((Self.fixed + "# f").utf8) + [0xFC])
     let error = #expect(throws: SettingsError.self) {
       try Settings.load(file: path, environment: [:], flags: [])
     }

@@ -93,7 +93,7 @@ struct RenamedKeyTests {
   }
 
   @Test(arguments: pairs) func programsStillFindTheOlderName(old: Name, new: Name) throws {
-    let path = try TestFolder().write("f.yaml", minimum + new.yaml)
+    let path = try TestDirectory().write("f.yaml", minimum + new.yaml)
     let settings = try Settings.load(file: path, environment: [:], flags: [])
     #expect(settings.lines.first { $0.key == old.path }?.value == old.value)
     let change = try load(minimum).difference(to: settings)
@@ -107,7 +107,7 @@ struct RenamedKeyTests {
 
   @Test(arguments: ["pool.shards", "pool.workers"])
   func aSavedListingCanBeEditedUnderOneName(name: String) throws {
-    let path = try TestFolder().write("f.yaml", minimum)
+    let path = try TestDirectory().write("f.yaml", minimum)
     let listing = try Settings.explain(file: path, environment: [:], flags: [])
     let settings = try load(listing.replacing("\n\(name): 1 ", with: "\n\(name): 3 "))
     #expect(settings.lines.first { $0.key == "pool.shards" }?.value == "3")

@@ -17,7 +17,7 @@ func load(
   _ yaml: String, environment: [String: String] = [:],
   flags: [(key: String, value: String)] = []
 ) throws -> Settings {
-  let folder = try TestFolder()
+  let folder = try TestDirectory()
   let path = try folder.write("f.yaml", yaml)
   return try Settings.load(file: path, environment: environment, flags: flags)
 }
@@ -27,7 +27,7 @@ func problems(
   _ yaml: String, environment: [String: String] = [:],
   flags: [(key: String, value: String)] = []
 ) throws -> [String] {
-  let folder = try TestFolder()
+  let folder = try TestDirectory()
   let path = try folder.write("f.yaml", yaml)
   do {
     _ = try Settings.load(file: path, environment: environment, flags: flags)

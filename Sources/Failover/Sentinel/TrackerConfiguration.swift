@@ -23,7 +23,7 @@ public enum EarlyCutOver: String, Sendable, CaseIterable {
 }
 
 /// Whether to trigger a failover before Sentinel's `down-after-milliseconds` expires.
-public enum Haste: String, Sendable, CaseIterable {
+public enum FastFailoverMode: String, Sendable, CaseIterable {
   /// Leave failure detection to Sentinel.
   case never
   /// When the master's host refuses connections, which proves that the process is gone.
@@ -75,9 +75,9 @@ public struct TrackerConfiguration: Sendable {
   /// The default of ``provisionalMilliseconds``.
   public static let usualProvisionalMilliseconds: Int64 = 1200
   /// Whether to trigger a failover when the master is provably dead.
-  public var haste = Haste.never
+  public var fastFailover = FastFailoverMode.never
   /// This host's extra delay before a fast failover, because all hosts see the same crash.
-  public var hasteDelayMilliseconds: Int64 = 0
+  public var fastFailoverDelayMilliseconds: Int64 = 0
   /// Nil unless a master whose host is silent is replaced.
   package var hostLoss: HostLossTiming?
   /// How long requests wait for a master.

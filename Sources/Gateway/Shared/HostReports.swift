@@ -55,12 +55,12 @@ final class HostReports: Sendable {
   }
 
   func record(
-    _ figures: FailoverFigures, worker: Int, failover number: UInt64, nowMilliseconds: Int64
+    _ statistics: FailoverFigures, worker: Int, failover number: UInt64, nowMilliseconds: Int64
   ) {
     state.withLockedValue { state in
       guard
         let isOver = state.reports.record(
-          figures, shard: worker, failover: number, nowMilliseconds: nowMilliseconds)
+          statistics, worker: worker, failover: number, nowMilliseconds: nowMilliseconds)
       else { return }
       state.hasNews = true
       if isOver { state.mustSave = true }

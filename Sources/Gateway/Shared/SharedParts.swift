@@ -7,7 +7,7 @@ struct SharedParts: Sendable {
   /// Shared so that each failover or outage has one report, which covers every worker's requests.
   let reports: HostReports
   /// Shared so that a revoked session is refused by every worker, even after a restart.
-  let denials: HostDenials
+  let revocations: HostRevocations
   /// Shared so that a lock has only one holder, no matter which workers serve its clients.
   let locks: HostLocks
   /// Shared because a process can have connections on several workers, but exits only once.
@@ -24,7 +24,7 @@ struct SharedParts: Sendable {
   let passwordRejections = HostCondition()
   /// Shared so that clients see a single daemon in `INFO`, in client IDs and in the limit on wrong
   /// passwords.
-  let figures: HostFigures
+  let statistics: HostStatistics
   /// Shared because the open file limit applies to the whole process.
   let descriptors: DescriptorReserve
 
@@ -36,7 +36,7 @@ struct SharedParts: Sendable {
     let locks = HostLocks(configuration.locks, sessions: configuration.proxy.sessions)
     locks.requireReplicas(configuration.proxy.replicasNeededToWrite)
     reports = HostReports(directory)
-    denials = HostDenials(directory, countMax: configuration.proxy.denialsMax, note: note)
+    revocations = HostRevocations(directory, countMax: configuration.proxy.pendingRevocationsMax, note: note)
     self.locks = locks
     descriptors = DescriptorReserve(configuration)
     processes = ProcessWatch(countMax: configuration.processesMax, reserve: descriptors) {
@@ -48,8 +48,8 @@ struct SharedParts: Sendable {
         note(.handshakesUnfinished($0))
       }, handshakeLimit: .milliseconds(configuration.handshakeMilliseconds),
       linger: .milliseconds(configuration.lingerMilliseconds))
-    placement = Placement(workerCount: configuration.shards)
-    figures = HostFigures(workerCount: configuration.shards)
+    placement = Placement(workerCount: configuration.workerCount)
+    statistics = HostStatistics(workerCount: configuration.workerCount)
   }
 
   /// Whether the process that opened a connection was being watched and has exited.

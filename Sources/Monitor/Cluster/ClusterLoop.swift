@@ -52,7 +52,7 @@ struct ClusterLoop: ControlLoop {
     // Hosts that saw the same failover must not poll in lockstep.
     settings.tickMilliseconds = Backoff.jittered(Self.stableTickMilliseconds)
     settings.rotationOffset = .random(in: 0 ... .max)
-    settings.isFastFailoverEnabled = configuration.haste == .refused
+    settings.isFastFailoverEnabled = configuration.fastFailover == .refused
     settings.hostLoss = configuration.hostLoss
     settings.whenImpossible = configuration.whenHopeless
     settings.maintenanceSlot = HashSlot(key: MasterTracker.maintenanceKey.utf8).index

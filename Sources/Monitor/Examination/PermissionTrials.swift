@@ -7,45 +7,45 @@ package enum PermissionTrials {
   /// Asks `ACL DRYRUN`. If the server lacks or denies that, sends the harmless trials themselves.
   ///
   /// - Parameter ask: Sends commands as `user`.
-  package static func denials<Failure>(
+  package static func missingPermissions<Failure>(
     of permissions: [Permission], user: String,
     ask: ([[String]]) async throws(Failure) -> [RESPValue]
-  ) async throws(Failure) -> [Denial] {
+  ) async throws(Failure) -> [MissingPermission] {
     guard !permissions.isEmpty else { return [] }
-    var denials: [Denial] = []
+    var missingPermissions: [MissingPermission] = []
     var unanswered: [Permission] = []
     let dryRuns = try await ask(permissions.map { ["ACL", "DRYRUN", user] + $0.trial })
     for (permission, reply) in zip(permissions, dryRuns) {
       if case .error(let text) = reply {
         if text.hasPrefix("ERR Command '") {
-          denials.append(Denial(permission, .absent))
+          missingPermissions.append(MissingPermission(permission, .absent))
         } else {
           unanswered.append(permission)
         }
       } else if let reason = reply.text, reason != "OK" {
-        denials.append(Denial(permission, cause(reason)))
+        missingPermissions.append(MissingPermission(permission, cause(reason)))
       }
     }
-    guard !unanswered.isEmpty else { return denials }
+    guard !unanswered.isEmpty else { return missingPermissions }
     for (permission, reply) in zip(unanswered, try await ask(unanswered.map(\.trial))) {
       guard case .error(let text) = reply else { continue }
-      if text.hasPrefix("NOPERM") { denials.append(Denial(permission, cause(text))) }
-      if text.hasPrefix("ERR unknown command") { denials.append(Denial(permission, .absent)) }
+      if text.hasPrefix("NOPERM") { missingPermissions.append(MissingPermission(permission, cause(text))) }
+      if text.hasPrefix("ERR unknown command") { missingPermissions.append(MissingPermission(permission, .absent)) }
     }
-    return denials
+    return missingPermissions
   }
 
   /// All versions say "permissions to run" of a command, and "to access" of a key or channel.
-  private static func cause(_ reason: String) -> Denial.Cause {
+  private static func cause(_ reason: String) -> MissingPermission.Cause {
     reason.contains("permissions to access") ? .keyOrChannel : .command
   }
 }
 
 extension TopologyMonitor {
-  func denials(
+  func missingPermissions(
     of permissions: [Permission], user: String, _ dialer: Dialer
-  ) async throws(ConnectionError) -> [Denial] {
-    try await PermissionTrials.denials(of: permissions, user: user) {
+  ) async throws(ConnectionError) -> [MissingPermission] {
+    try await PermissionTrials.missingPermissions(of: permissions, user: user) {
       (commands) async throws(ConnectionError) in try await ask(dialer, commands).replies
     }
   }

@@ -265,7 +265,7 @@ struct AddressFollower {
   ) async throws(ConnectionError) -> (identity: NodeIdentity, uptimeSeconds: Int64) {
     do throws(ConnectionError) {
       let replies = try await connection.ask(
-        NodeIdentity.commands(withMaintenance: configuration.haste != .never),
+        NodeIdentity.commands(withMaintenance: configuration.fastFailover != .never),
         timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
       let uptime = replies.first?.infoField("uptime_in_seconds").flatMap { Int64($0) }
       return (try NodeIdentity(replies: replies), uptime ?? 0)

@@ -41,7 +41,7 @@ extension Console {
     facts.refusedDatabases = daemon.refusedDatabases.map {
       .init($0.number, reason: $0.reason)
     }
-    let sessions = facts.outage == nil ? await sessionFigures() : [:]
+    let sessions = facts.outage == nil ? await sessionStatistics() : [:]
     facts.largestUserSessions = sessions["largest_user"]?.integerValue ?? 0
     facts.keyLayout = sessions["layout"]?.text
     if facts.cluster != nil, facts.outage == nil {
@@ -78,7 +78,7 @@ extension Console {
   }
 
   /// The reply to `SESSION.STATS ACTIVE`, or nothing if there is no master.
-  private func sessionFigures() async -> [String: RESPValue] {
+  private func sessionStatistics() async -> [String: RESPValue] {
     guard case .serving = daemon.monitor.status.view.state else { return [:] }
     return (try? await daemon.gateway.ask(["SESSION.STATS", "ACTIVE"]))?.dictionary ?? [:]
   }

@@ -16,7 +16,7 @@ extension DeploymentFacts {
     waitMilliseconds = settings.gateway.proxy.waitMilliseconds
     perUserMax = settings.gateway.proxy.sessions.perUserMax
     drainMilliseconds = settings.drainMilliseconds
-    isHastened = settings.haste != .never
+    usesFastFailover = settings.fastFailover != .never
     repointsReplicas = settings.repointsReplicas
     hostLossMilliseconds = settings.hostLossMilliseconds
     isDurabilityReplicated = settings.durability.mode == .replicated

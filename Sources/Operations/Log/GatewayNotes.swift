@@ -21,7 +21,7 @@ extension JournalEvent {
           + (isEnforced ? "request rejected" : "request allowed because the binding is report-only")
           + more,
         fields: [("HOLDFAST_SESSION", handle), ("HOLDFAST_ADDRESS", address ?? "")])
-    case .shard(let note): self.init(note)
+    case .worker(let note): self.init(note)
     case .links(let note): self.init(note)
     case .handshakesUnfinished(let count):
       self.init(
@@ -38,11 +38,11 @@ extension JournalEvent {
         .databaseBack,
         "Redis accepts database \(number) again",
         fields: [("HOLDFAST_DATABASE", "\(number)")])
-    case .denialsNotSaved(let reason):
+    case .revocationsNotSaved(let reason):
       self.init(
         .denialsNotSaved,
         "cannot save unreplicated session revocations to the state directory: \(reason)")
-    case .denialsSaved:
+    case .revocationsSaved:
       self.init(
         .denialsSaved,
         "unreplicated session revocations are being saved to the state directory again")

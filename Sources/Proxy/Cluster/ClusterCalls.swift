@@ -70,7 +70,7 @@ final class ClusterCalls: WorkerComponent {
   /// A retry does not wait for a shard that is down. Few retries run at a time, so waiting would
   /// delay those for other shards. A scan does wait, because starting over would cost more.
   private func refusal(of planned: Planned, in run: SessionRun) -> [UInt8]? {
-    guard case .end = run.purpose, !run.isWalk, planned.fallback == nil,
+    guard case .end = run.purpose, !run.isKeyspaceScan, planned.fallback == nil,
       let shard = cluster.map.shard(of: planned.target), !cluster.upstream(shard).view.isServing
     else { return nil }
     return .error(ErrorReply.noMaster(cluster.upstream(shard).waitReason))
@@ -103,7 +103,7 @@ final class ClusterCalls: WorkerComponent {
       }
       return (parts, .values(partOfKey: Array(names.indices)))
     case .usedShards:
-      let shards = run.isWalk ? cluster.map.owners.map(\.shard) : run.shards.keys.sorted()
+      let shards = run.isKeyspaceScan ? cluster.map.owners.map(\.shard) : run.shards.keys.sorted()
       let parts = shards.map { plan(call, at: .shard($0), of: run, keys) }
       if !parts.isEmpty { return (parts, .text) }
     case .scan(let cursor, let options):
@@ -147,7 +147,7 @@ final class ClusterCalls: WorkerComponent {
     case .globalEpochRead:
       planned.readsGlobalEpoch = true
       // A scan revokes sessions by the epoch, so it needs the real one.
-      if !run.isWalk, !call.needsCurrentEpoch { planned.fallback = globalEpoch }
+      if !run.isKeyspaceScan, !call.needsCurrentEpoch { planned.fallback = globalEpoch }
       // The regular refresh still asks, because only one connection may be stuck.
       if isEpochShardSilent, run.operation != nil { planned.reply = planned.fallback }
       if planned.reply == nil { epochRequestMilliseconds = now }
@@ -212,7 +212,7 @@ final class ClusterCalls: WorkerComponent {
       }
     }
     // A key in a half-open slot may be alive on the importing master, where no command finds it.
-    let coversAllSlots = run.confirmsAllShards || run.isWalk
+    let coversAllSlots = run.confirmsAllShards || run.isKeyspaceScan
     if coversAllSlots, !cluster.map.view.halfOpenSlots.isEmpty { run.usedHalfOpenSlot = true }
     let isUnconfirmable = run.isOutdated || run.usedHalfOpenSlot
     let shards = isUnconfirmable ? [] : run.shards.sorted { $0.key < $1.key }

@@ -28,7 +28,7 @@ extension ProxyConfiguration {
     adapted.database = 0
     adapted.sessions.database = 0
     adapted.sessions.isCluster = true
-    adapted.repairs?.isCluster = true
+    adapted.rewrites?.isCluster = true
     return adapted
   }
 }

@@ -110,7 +110,7 @@ struct CommandReader {
   ///
   /// - Parameter call: Finds the call of a client's session command by position.
   func unanswered(
-    _ queue: InFlightQueue, isRepairing: Bool, call: (ClientID, UInt64) -> RedisCall?
+    _ queue: InFlightQueue, hasRewrites: Bool, call: (ClientID, UInt64) -> RedisCall?
   ) -> [LostCommand] {
     var lost: [LostCommand] = []
     var offset = queue.firstOffset
@@ -128,7 +128,7 @@ struct CommandReader {
           sentMicroseconds: entry.sentMicroseconds)
         let facts = facts(
           arguments, of: due.client, wasSent: offset + start + frame.count <= queue.sentOffset,
-          isRepairing: isRepairing,
+          hasRewrites: hasRewrites,
           call: due.kind == .sessionCall ? call(due.client, due.position) : nil)
         lost.append(LostCommand(due: due, bytes: Array(frame), facts: facts))
       }
@@ -158,20 +158,20 @@ struct CommandReader {
   // MARK: Retry facts
 
   /// - Parameters:
-  ///   - isRepairing: Whether ``Repairs`` are enabled, so that some scripts are the daemon's own.
+  ///   - hasRewrites: Whether ``CommandRewrites`` are enabled, so that some scripts are the daemon's own.
   ///   - call: The call, if the command belongs to a session command.
   func facts(
-    _ command: [UInt8], of client: ClientID, wasSent: Bool, isRepairing: Bool, call: RedisCall?
+    _ command: [UInt8], of client: ClientID, wasSent: Bool, hasRewrites: Bool, call: RedisCall?
   ) -> Unanswered {
     withArguments(command) {
-      facts($0, of: client, wasSent: wasSent, isRepairing: isRepairing, call: call)
+      facts($0, of: client, wasSent: wasSent, hasRewrites: hasRewrites, call: call)
     }
   }
 
   /// The facts of a command on a cluster, where a script must declare all the keys that it uses.
   func factsWithinSlot(_ command: [UInt8], of client: ClientID) -> Unanswered {
     withArguments(command) { arguments in
-      var facts = facts(arguments, of: client, wasSent: true, isRepairing: false, call: nil)
+      var facts = facts(arguments, of: client, wasSent: true, hasRewrites: false, call: nil)
       guard facts.keys == .any, let index = table.find(arguments) else { return facts }
       var declared = KeyHashes.none
       table.forEachKey(of: index, arguments: arguments) { declared.insert(Self.hash($0)) }
@@ -181,7 +181,7 @@ struct CommandReader {
   }
 
   private func facts(
-    _ arguments: RequestArguments, of client: ClientID, wasSent: Bool, isRepairing: Bool,
+    _ arguments: RequestArguments, of client: ClientID, wasSent: Bool, hasRewrites: Bool,
     call: RedisCall?
   ) -> Unanswered {
     if let call { return facts(of: call, arguments, client, wasSent) }
@@ -191,20 +191,20 @@ struct CommandReader {
     if let index {
       table.forEachKey(of: index, arguments: arguments) { keys.insert(Self.hash($0)) }
     }
-    let isRepaired =
-      isRepairing && arguments.matches(0, "EVAL")
-      && arguments.argument(1).map(Repairs.isSettling) ?? false
-    if facts?.namesItsKeys != true && !isRepaired || keys == .none { keys = .any }
+    let isRewritten =
+      hasRewrites && arguments.matches(0, "EVAL")
+      && arguments.argument(1).map(CommandRewrites.isSettling) ?? false
+    if facts?.namesItsKeys != true && !isRewritten || keys == .none { keys = .any }
     let replay =
-      isRepaired
+      isRewritten
       ? .settling : index.map { table.replayClass(of: $0, arguments: arguments) } ?? .once
     return Unanswered(
       client: client, replay: replay, isWrite: facts?.isWrite ?? true, wasSent: wasSent,
       keys: keys,
       sources: replay == .read
         ? keys : index.map { sources(of: $0, arguments) } ?? .none,
-      effect: isRepaired
-        ? WriteEffect(ofRepaired: arguments)
+      effect: isRewritten
+        ? WriteEffect(ofRewritten: arguments)
         : index.map { WriteEffect(of: $0, replay, in: table) } ?? .other)
   }
 

@@ -23,9 +23,9 @@ enum WriteEffect: Hashable {
     }
   }
 
-  /// The effect of a script that ``Repairs`` sends instead of a write.
-  init(ofRepaired call: RequestArguments) {
-    if call.argument(1)?.elementsEqual(Repairs.deletion) == true {
+  /// The effect of a script that ``CommandRewrites`` sends instead of a write.
+  init(ofRewritten call: RequestArguments) {
+    if call.argument(1)?.elementsEqual(CommandRewrites.deletion) == true {
       self = .replace
     } else if call.matches(6, "HSET") || call.matches(6, "HMSET") {
       self = .add("HSET")

@@ -57,24 +57,24 @@ struct InfoCommands: WorkerComponent {
 
   /// `text` is the master's reply, if there is one.
   private func replyInfo(_ client: Client, _ request: InfoRequest, _ text: InfoText?) {
-    let (version, figures) = (client.version, inspector.hostStatistics)
+    let (version, statistics) = (client.version, inspector.hostStatistics)
     context.reply(client) {
-      $0.writeVerbatim(infoText(of: request, text, figures, client.upstream), version)
+      $0.writeVerbatim(infoText(of: request, text, statistics, client.upstream), version)
     }
   }
 
   private func infoText(
-    of request: InfoRequest, _ text: InfoText?, _ figures: WorkerStatistics, _ upstream: Upstream
+    of request: InfoRequest, _ text: InfoText?, _ statistics: WorkerStatistics, _ upstream: Upstream
   ) -> [UInt8] {
     var out: [UInt8] = []
     if let text {
-      text.write(to: &out) { self.fieldValue($0, figures) }
+      text.write(to: &out) { self.fieldValue($0, statistics) }
     } else {
-      for section in ownSections(figures, upstream) where request.includes(section.name) {
+      for section in ownSections(statistics, upstream) where request.includes(section.name) {
         writeSection(section, to: &out)
       }
     }
-    let own = Section(name: "Holdfast", lines: holdfastLines(figures, upstream))
+    let own = Section(name: "Holdfast", lines: holdfastLines(statistics, upstream))
     if request.includes(own.name) { writeSection(own, to: &out) }
     return out
   }
@@ -90,24 +90,24 @@ struct InfoCommands: WorkerComponent {
     for (name, value) in section.lines { out += "\(name):\(value)\r\n".utf8 }
   }
 
-  private func fieldValue(_ field: InfoText.Field, _ figures: WorkerStatistics) -> String {
+  private func fieldValue(_ field: InfoText.Field, _ statistics: WorkerStatistics) -> String {
     switch field {
     case .mode, .serverMode: "standalone"
     case .port: "\(configuration.port)"
-    case .clients: "\(figures.clients)"
+    case .clients: "\(statistics.clients)"
     case .clientsMax: "\(configuration.hostClientsMax)"
-    case .blocked: "\(figures.blocked)"
-    case .connections: "\(figures.connections)"
-    case .commands: "\(figures.commands.addingClamped(figures.answeredHere))"
-    case .rejected: "\(figures.refusedConnections)"
+    case .blocked: "\(statistics.blocked)"
+    case .connections: "\(statistics.connections)"
+    case .commands: "\(statistics.commands.addingClamped(statistics.answeredHere))"
+    case .rejected: "\(statistics.refusedConnections)"
     case .role: "master"
     case .cluster: "0"
     }
   }
 
-  private func ownSections(_ figures: WorkerStatistics, _ upstream: Upstream) -> [Section] {
+  private func ownSections(_ statistics: WorkerStatistics, _ upstream: Upstream) -> [Section] {
     func lines(_ fields: InfoText.Field...) -> [(String, Any)] {
-      fields.map { ($0.rawValue, fieldValue($0, figures)) }
+      fields.map { ($0.rawValue, fieldValue($0, statistics)) }
     }
     let version = upstream.primed.version.map { [("redis_version", $0 as Any)] } ?? []
     return [
@@ -121,16 +121,16 @@ struct InfoCommands: WorkerComponent {
     ]
   }
 
-  private func holdfastLines(_ figures: WorkerStatistics, _ upstream: Upstream) -> [(String, Any)] {
+  private func holdfastLines(_ statistics: WorkerStatistics, _ upstream: Upstream) -> [(String, Any)] {
     let process = upstream.answers.processFacts(at: now, context.host.processFacts)
     return [
       ("holdfast_version", configuration.version),
-      ("holdfast_state", inspector.isUsable(figures) ? "serving" : "waiting"),
+      ("holdfast_state", inspector.isUsable(statistics) ? "serving" : "waiting"),
       ("holdfast_generation", upstream.view.generation),
       ("holdfast_master", upstream.view.address.map { "\($0)" } ?? ""),
-      ("holdfast_clients", figures.clients), ("holdfast_commands", figures.commands),
-      ("holdfast_resent", figures.resent), ("holdfast_uncertain", figures.uncertain),
-      ("holdfast_nomaster", figures.noMaster), ("holdfast_overloaded", figures.overloaded),
+      ("holdfast_clients", statistics.clients), ("holdfast_commands", statistics.commands),
+      ("holdfast_resent", statistics.resent), ("holdfast_uncertain", statistics.uncertain),
+      ("holdfast_nomaster", statistics.noMaster), ("holdfast_overloaded", statistics.overloaded),
       ("holdfast_process_id", process.id), ("holdfast_uptime_in_seconds", process.uptimeSeconds),
       ("holdfast_used_memory_rss", process.residentBytes),
       ("holdfast_used_cpu_sys", process.systemSeconds),

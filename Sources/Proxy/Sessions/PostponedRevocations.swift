@@ -5,14 +5,14 @@ import Sessions
 
 /// `SESSION.KILL` and `SESSION.LOGOUTALL` commands that used a half-open slot.
 ///
-/// ``PendingRevocations`` repeats only what a command has found. These commands may have missed
+/// ``RevocationRetries`` repeats only what a command has found. These commands may have missed
 /// keys, so they run again from the start once a repair has made those keys visible.
 struct PostponedRevocations {
   struct Command {
     let kind: SessionCommand.Kind
     let frame: [UInt8]
     /// The entry that preserves the command across a restart.
-    let record: PendingDenial
+    let record: PendingRevocation
     /// The old process left it, so it may run before this one has detected the half-open slots.
     fileprivate(set) var isRestored = false
     /// The ``repairCount`` when it last began.
@@ -34,7 +34,7 @@ struct PostponedRevocations {
   private var byteCount = 0
   /// How many times a slot has ceased to be half open.
   private var repairCount: UInt64 = 0
-  private var dropped: [PendingDenial] = []
+  private var dropped: [PendingRevocation] = []
 
   /// Whether any command no longer waits for a repair.
   var hasWork: Bool { !scheduled.isEmpty }
@@ -42,7 +42,7 @@ struct PostponedRevocations {
   /// - Parameter arguments: A command that has been parsed successfully.
   func command(_ kind: SessionCommand.Kind, _ arguments: RequestArguments) -> Command {
     let user = Array(arguments[1])
-    var record = PendingDenial(members: [])
+    var record = PendingRevocation(members: [])
     record.postponed =
       kind == .kill ? .kill(user: user, handle: Array(arguments[2])) : .logoutAll(user: user)
     return Command(
@@ -50,7 +50,7 @@ struct PostponedRevocations {
   }
 
   /// Schedules a command that the old process saved. Its slot may have been repaired since.
-  mutating func restore(_ record: PendingDenial) {
+  mutating func restore(_ record: PendingRevocation) {
     let (kind, arguments): (SessionCommand.Kind, [[UInt8]])
     switch record.postponed {
     case .kill(let user, let handle): (kind, arguments) = (.kill, [user, handle])
@@ -96,7 +96,7 @@ struct PostponedRevocations {
   mutating func drop(_ command: Command) { dropped.append(command.record) }
 
   /// Returns the records that the host no longer needs to save.
-  mutating func takeDropped() -> [PendingDenial] {
+  mutating func takeDropped() -> [PendingRevocation] {
     defer { dropped = [] }
     return dropped
   }

@@ -9,11 +9,11 @@ struct SessionBacklog {
   private(set) var waiters: [(ClientID, UInt64)] = []
   /// Compressed data of clients' next commands, each with its command's number.
   private var packed: [ClientID: (command: UInt64, data: StoredData)] = [:]
-  private var denials: RevokedSessions
+  private var revokedSessions: RevokedSessions
   private var pendingEpochs = PendingEpochs()
   private var sessions: SessionConfiguration
   /// Retries revocations until a replica has them.
-  var pendingRevocations = PendingRevocations()
+  var revocationRetries = RevocationRetries()
   var postponedRevocations = PostponedRevocations()
   /// Cleanup that clients' commands have left. At most 64 are queued; later commands clean up the
   /// rest lazily.
@@ -38,7 +38,7 @@ struct SessionBacklog {
   init(_ configuration: ProxyConfiguration) {
     sessions = configuration.sessions
     context = SessionContext(configuration.sessions)
-    denials = RevokedSessions(countMax: configuration.denialsMax)
+    revokedSessions = RevokedSessions(countMax: configuration.pendingRevocationsMax)
   }
 
   mutating func reconfigure(_ configuration: SessionConfiguration) {
@@ -51,7 +51,7 @@ struct SessionBacklog {
   /// A new master may have different versions of the cached sessions.
   mutating func masterChanged(at now: Int64) {
     hints = SessionHints()
-    pendingRevocations.masterChanged(at: now)
+    revocationRetries.masterChanged(at: now)
   }
 
   // MARK: Waiting
@@ -110,26 +110,26 @@ struct SessionBacklog {
 
   // MARK: Revocations
 
-  var hasDenials: Bool { !denials.isEmpty }
+  var hasRevokedSessions: Bool { !revokedSessions.isEmpty }
 
-  func isDenied(_ handle: String, at now: Int64) -> Bool { denials.has(handle, at: now) }
+  func isRevoked(_ handle: String, at now: Int64) -> Bool { revokedSessions.has(handle, at: now) }
 
-  mutating func deny(_ denial: PendingDenial, at now: Int64) {
-    denials.add(denial.handles, since: now + denial.delayMilliseconds)
-    guard let epoch = denial.epoch else { return }
+  mutating func enforce(_ revocation: PendingRevocation, at now: Int64) {
+    revokedSessions.add(revocation.handles, since: now + revocation.delayMilliseconds)
+    guard let epoch = revocation.epoch else { return }
     pendingEpochs.add(epoch)
     reconfigure(sessions)
   }
 
-  mutating func allow(_ denial: PendingDenial) {
-    denials.remove(denial.handles)
-    guard let epoch = denial.epoch else { return }
+  mutating func stopEnforcing(_ revocation: PendingRevocation) {
+    revokedSessions.remove(revocation.handles)
+    guard let epoch = revocation.epoch else { return }
     pendingEpochs.remove(epoch)
     reconfigure(sessions)
   }
 
   var hasOwnWork: Bool {
-    !pendingRevocations.isEmpty || postponedRevocations.hasWork || !cleanups.isEmpty
+    !revocationRetries.isEmpty || postponedRevocations.hasWork || !cleanups.isEmpty
       || !absent.isEmpty
   }
 

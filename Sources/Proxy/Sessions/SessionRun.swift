@@ -6,7 +6,7 @@ final class SessionRun {
   enum Purpose {
     case client(isSilent: Bool)
     /// A retry of a revocation that a client has already seen acknowledged.
-    case end(PendingRevocations.Attempt)
+    case end(RevocationRetries.Attempt)
     /// Background cleanup after a client's command.
     case cleanup
     /// One call of the lock queue, which gets the reply with this ticket.
@@ -53,7 +53,7 @@ final class SessionRun {
   /// The master that was sent its latest write. A command that has begun to write finishes there.
   var writtenMaster: (upstream: UpstreamID, generation: UInt64)?
   /// The reply, while it waits for the host to save this revocation.
-  var unsaved: (denial: PendingDenial, answer: SessionReply)?
+  var unsaved: (revocation: PendingRevocation, answer: SessionReply)?
   /// In a cluster: the shards that have answered its calls, each with its master's generation.
   var shards: [Int: UInt64] = [:]
   /// In a cluster: one of those shards has had a failover since it answered.
@@ -84,7 +84,7 @@ final class SessionRun {
   var isOutdated: Bool { origin.operation?.isOutdated ?? false }
 
   /// Whether it scans all keys.
-  var isWalk: Bool { operation?.isWalk ?? false }
+  var isKeyspaceScan: Bool { operation?.isKeyspaceScan ?? false }
 
   /// Whether its next call is unsent, so that the client's later commands must wait.
   var isHeldBack: Bool {

@@ -70,7 +70,7 @@ extension SessionRunner {
     // not limit them if clients keep disconnecting while their commands run.
     let isRevocation =
       operation.command.isRevocation && backlog.absent.count < configuration.clientsMax
-    if operation.isWalk, !isRevocation, let result = limitScans(client) { return result }
+    if operation.isKeyspaceScan, !isRevocation, let result = limitScans(client) { return result }
     let step = operation.start(
       nowMilliseconds: now, isFenced: upstream.isFenced, hints: backlog.hints)
     var keptBytes = 0
@@ -99,7 +99,7 @@ extension SessionRunner {
       queueActivation(activation, of: client)
     }
     // These depend on what they find. The other revocations are repeated as pending ones.
-    let isSearch = clusterCalls != nil && (kind == .kill || kind == .logoutAll && !operation.isWalk)
+    let isSearch = clusterCalls != nil && (kind == .kill || kind == .logoutAll && !operation.isKeyspaceScan)
     begin(
       client, operation, step, .client(isSilent: context.consumeReplyMode(client)), scope,
       keeping: keptBytes, on: link,
@@ -130,7 +130,7 @@ extension SessionRunner {
   private func limitScans(_ client: Client) -> Disposition? {
     guard client.order.isSettled else { return .wait(.settle) }
     let scans = clients.all.reduce(0) { count, client in
-      count + client.sessionRuns.all.count(where: \.isWalk)
+      count + client.sessionRuns.all.count(where: \.isKeyspaceScan)
     }
     guard scans >= Self.scansMax else { return nil }
     guard !client.isFailingFast else { return context.refuseOverload(client) }

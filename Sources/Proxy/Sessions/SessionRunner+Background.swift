@@ -12,8 +12,8 @@ extension SessionRunner {
     while client.sessionRuns.count < 16 {
       var operation: SessionOperation
       let purpose: SessionRun.Purpose
-      if let attempt = backlog.pendingRevocations.take(at: now) {
-        operation = .retry(attempt.denial, backlog.context)
+      if let attempt = backlog.revocationRetries.take(at: now) {
+        operation = .retry(attempt.revocation, backlog.context)
         purpose = .end(attempt)
       } else if client.sessionRuns.count >= 8 {
         // Other work can wait for minutes, so half of the capacity is reserved for these retries.

@@ -32,13 +32,13 @@ extension SessionRunner {
 
   /// Applies the pending revocations again, because keys that they missed are visible now.
   func halfOpenSlotClosed() {
-    backlog.pendingRevocations.masterChanged(at: now)
+    backlog.revocationRetries.masterChanged(at: now)
     backlog.postponedRevocations.slotRepaired()
   }
 
   /// Keeps a revocation that has ended, if it may have missed keys in a half-open slot. Returns its
   /// record if the host has to save it.
-  func finishRevocation(_ run: SessionRun, _ answer: SessionReply) -> PendingDenial? {
+  func finishRevocation(_ run: SessionRun, _ answer: SessionReply) -> PendingRevocation? {
     // A run whose reply waits for the state file finishes twice.
     guard let command = run.revocation.take() else { return nil }
     defer { forgetDroppedRevocations() }
@@ -54,7 +54,7 @@ extension SessionRunner {
     if run.usedHalfOpenSlot, !hasFailed {
       backlog.postponedRevocations.add(command)
     } else if hasFailed || command.isRestored {
-      let hasRevoked = !operation.pendingDenials.isEmpty
+      let hasRevoked = !operation.pendingRevocations.isEmpty
       backlog.postponedRevocations.retry(command, countsAsFailure: hasRevoked, at: now)
     } else {
       backlog.postponedRevocations.drop(command)
@@ -84,7 +84,7 @@ extension SessionRunner {
   /// Restarts scans after slots have moved, because keys may have moved behind their cursors.
   func restartScans() {
     for client in clients.all {
-      for run in client.sessionRuns.all where run.isWalk { run.operation?.masterChanged() }
+      for run in client.sessionRuns.all where run.isKeyspaceScan { run.operation?.masterChanged() }
     }
   }
 }

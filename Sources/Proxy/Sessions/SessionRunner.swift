@@ -65,7 +65,7 @@ final class SessionRunner: WorkerComponent {
       }
       run.appliedGeneration = route(client).view.generation
       awaitReplica(client, position, timeoutMilliseconds: timeout)
-    case .pause where context.drain.isActive && run.isWalk: endScan(client, position, run)
+    case .pause where context.drain.isActive && run.isKeyspaceScan: endScan(client, position, run)
     case .pause(let milliseconds):
       run.call = nil
       run.wait = .time(now + milliseconds)
@@ -79,10 +79,10 @@ final class SessionRunner: WorkerComponent {
   ) {
     let upstream = route(client)
     // The handle is a hash, so it is computed only while there are revoked sessions.
-    if backlog.hasDenials, let operation = run.operation, let handle = operation.sessionHandle,
-      backlog.isDenied(handle, at: now), let denial = run.operation?.deny()
+    if backlog.hasRevokedSessions, let operation = run.operation, let handle = operation.sessionHandle,
+      backlog.isRevoked(handle, at: now), let reply = run.operation?.markRevoked()
     {
-      return finishRun(client, position, run, denial)
+      return finishRun(client, position, run, reply)
     }
     if let clusterCalls, client.lane == nil {
       guard !run.isOutdated else { return advance(client, position, .null) }
@@ -236,8 +236,8 @@ final class SessionRunner: WorkerComponent {
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
-      if context.host.acknowledgesDenials, let denial = operation.pendingDenials.last ?? postponed {
-        run.unsaved = (denial, answer)
+      if context.host.acknowledgesRevocations, let revocation = operation.pendingRevocations.last ?? postponed {
+        run.unsaved = (revocation, answer)
         run.wait = .time(now + Self.saveTimeoutMilliseconds)
         return backlog.wait(client, position)
       }
@@ -251,12 +251,12 @@ final class SessionRunner: WorkerComponent {
     case .end(let attempt):
       let isConfirmed = SessionOperation.isConfirmed(answer)
       if isConfirmed == true {
-        let denials = backlog.pendingRevocations.confirmed(attempt, isSharded: clusterCalls != nil)
-        for denial in denials { endDenial(denial) }
+        let revocations = backlog.revocationRetries.confirmed(attempt, isSharded: clusterCalls != nil)
+        for revocation in revocations { stopRetrying(revocation) }
       } else {
-        let oldest = backlog.pendingRevocations.failed(
-          attempt, isWritten: isConfirmed != nil, countMax: configuration.denialsMax, at: now)
-        if let oldest { endDenial(oldest) }
+        let oldest = backlog.revocationRetries.failed(
+          attempt, isWritten: isConfirmed != nil, countMax: configuration.pendingRevocationsMax, at: now)
+        if let oldest { stopRetrying(oldest) }
       }
     case .asked(let isSilent):
       if case .error(let text) = answer, ErrorWord(of: text) == .noMaster {
@@ -274,10 +274,10 @@ final class SessionRunner: WorkerComponent {
     context.meter.answered(session: operation.command.kind, answer)
     if let hint = operation.learned { backlog.learn(hint) }
     for note in operation.notes { log(note) }
-    for denial in operation.pendingDenials {
-      backlog.deny(denial, at: now)
-      ensureReplicated(denial, isApplied: isApplied)
-      context.outbox.append(.deny(denial))
+    for revocation in operation.pendingRevocations {
+      backlog.enforce(revocation, at: now)
+      ensureReplicated(revocation, isApplied: isApplied)
+      context.outbox.append(.deny(revocation))
     }
     if let remainder = operation.remainder { backlog.queueCleanup(remainder) }
   }
@@ -322,7 +322,7 @@ final class SessionRunner: WorkerComponent {
   func endScans() {
     for (id, position) in backlog.waiters {
       guard let client = clients[id], let run = client.sessionRuns[position] else { continue }
-      if case .time = run.wait, run.isWalk { endScan(client, position, run) }
+      if case .time = run.wait, run.isKeyspaceScan { endScan(client, position, run) }
     }
   }
 
@@ -332,40 +332,40 @@ final class SessionRunner: WorkerComponent {
   }
 
   /// Retries a revocation until a replica has it. If too many are pending, the oldest is dropped.
-  private func ensureReplicated(_ denial: PendingDenial, isApplied: Bool = false) {
-    let oldest = backlog.pendingRevocations.add(
-      denial, isApplied: isApplied, countMax: configuration.denialsMax, at: now)
-    if let oldest { endDenial(oldest) }
+  private func ensureReplicated(_ revocation: PendingRevocation, isApplied: Bool = false) {
+    let oldest = backlog.revocationRetries.add(
+      revocation, isApplied: isApplied, countMax: configuration.pendingRevocationsMax, at: now)
+    if let oldest { stopRetrying(oldest) }
   }
 
   /// A disk that hangs must not block logouts: after this time the reply is sent anyway.
   private static let saveTimeoutMilliseconds: Int64 = 5_000
 
   /// Sends the replies that waited for the host to save this revocation.
-  func releaseReplies(awaiting denial: PendingDenial) {
+  func releaseReplies(awaiting revocation: PendingRevocation) {
     for (id, position) in backlog.waiters {
       guard let client = clients[id], let run = client.sessionRuns[position],
-        let unsaved = run.unsaved, unsaved.denial == denial
+        let unsaved = run.unsaved, unsaved.revocation == revocation
       else { continue }
       finishRun(client, position, run, unsaved.answer)
     }
   }
 
-  private func endDenial(_ denial: PendingDenial) {
-    backlog.allow(denial)
-    context.outbox.append(.allow(denial))
+  private func stopRetrying(_ revocation: PendingRevocation) {
+    backlog.stopEnforcing(revocation)
+    context.outbox.append(.allow(revocation))
   }
 
   func applyConfiguration() { backlog.reconfigure(configuration.sessions) }
 
-  func enforce(_ denial: PendingDenial, isOwner: Bool) {
-    backlog.deny(denial, at: now)
+  func enforce(_ revocation: PendingRevocation, isOwner: Bool) {
+    backlog.enforce(revocation, at: now)
     guard isOwner else { return }
-    ensureReplicated(denial)
-    backlog.postponedRevocations.restore(denial)
+    ensureReplicated(revocation)
+    backlog.postponedRevocations.restore(revocation)
   }
 
-  func stopEnforcing(_ denial: PendingDenial) { backlog.allow(denial) }
+  func stopEnforcing(_ revocation: PendingRevocation) { backlog.stopEnforcing(revocation) }
 
   func queueActivation(_ activation: Activation, of client: Client) {
     backlog.queueActivation(activation, linkChoice: client.linkChoice % configuration.linksPerGroup)

@@ -248,17 +248,17 @@ public struct FailoverReports: Sendable {
   ///
   /// - Returns: Whether that failover is over, or nil if nothing was recorded.
   public mutating func record(
-    _ new: FailoverFigures, shard: Int, failover number: UInt64, nowMilliseconds now: Int64
+    _ new: FailoverFigures, worker: Int, failover number: UInt64, nowMilliseconds now: Int64
   ) -> Bool? {
     guard number >= all.first?.timeline.number ?? 0 else { return nil }
     let index = all.lastIndex { $0.timeline.number == number }
     guard index != nil || number >= firstAwaitedNumber else { return nil }
     let ended = index.flatMap { all[$0].timeline.endedMilliseconds }
     // A wait is counted when it ends, which can be much later if the new master has no replica yet.
-    let longest: Int64 = figures[number]?[shard]?.longestMilliseconds ?? 0
+    let longest: Int64 = figures[number]?[worker]?.longestMilliseconds ?? 0
     let began: Int64 = new.longestMilliseconds > longest ? now - new.longestMilliseconds : now
     if let ended, began - ended > Self.aftermathMilliseconds { return nil }
-    figures[number, default: [:]][shard] = new
+    figures[number, default: [:]][worker] = new
     if let index { all[index].figures = sum(number) }
     return ended != nil
   }

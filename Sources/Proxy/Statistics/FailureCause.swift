@@ -56,12 +56,12 @@ package enum FailureCause: String, CaseIterable, Sendable {
   }
 
   /// Client libraries and exporters try these commands, and continue if the ACL denies them.
-  private static func isAboutOptionalCommand(_ denial: Substring) -> Bool {
+  private static func isAboutOptionalCommand(_ error: Substring) -> Bool {
     [
       "acl", "client", "cluster", "command", "config", "info", "latency", "memory", "module",
       "slowlog",
     ]
-    .contains { denial.contains("run the '\($0)'") || denial.contains("run the '\($0)|") }
+    .contains { error.contains("run the '\($0)'") || error.contains("run the '\($0)|") }
   }
 
   /// Whether reads never fail for this reason.

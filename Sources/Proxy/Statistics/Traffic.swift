@@ -124,7 +124,7 @@ public struct Traffic: Sendable {
 
   mutating func untake(_ index: CommandIndex?) {
     let place = index.map { Int($0.rawValue) } ?? commands.count - 1
-    // ``Repairs`` may have sent another command instead, which was never counted.
+    // ``CommandRewrites`` may have sent another command instead, which was never counted.
     if commands[place] > 0 { commands[place] -= 1 }
   }
 

@@ -151,15 +151,15 @@ extension Upstream {
     } ?? false
   }
 
-  /// Calls `body` with the command as it is sent to Redis (``Repairs``).
+  /// Calls `body` with the command as it is sent to Redis (``CommandRewrites``).
   func withRewrites<Result>(
     _ index: CommandIndex, _ arguments: RequestArguments, _ frame: UnsafeRawBufferPointer,
     _ body: (UnsafeRawBufferPointer) -> Result
   ) -> Result {
-    guard let repairs = configuration.repairs,
-      let repaired = repairs.repaired(table[index].name, arguments)
+    guard let rewrites = configuration.rewrites,
+      let rewritten = rewrites.rewritten(table[index].name, arguments)
     else { return body(frame) }
-    return repaired.withUnsafeBytes(body)
+    return rewritten.withUnsafeBytes(body)
   }
 
   /// Queues a command that takes a position in its client's order.

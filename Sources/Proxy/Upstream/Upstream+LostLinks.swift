@@ -204,7 +204,7 @@ extension Upstream {
 
   /// Every command without a reply, with the facts that decide whether it is retried.
   func lostCommands(_ queue: InFlightQueue) -> [LostCommand] {
-    reader.unanswered(queue, isRepairing: configuration.repairs != nil) {
+    reader.unanswered(queue, hasRewrites: configuration.rewrites != nil) {
       clients[$0]?.sessionRuns[$1]?.call
     }
   }
@@ -213,7 +213,7 @@ extension Upstream {
     -> Unanswered
   {
     reader.facts(
-      command, of: client, wasSent: true, isRepairing: configuration.repairs != nil,
+      command, of: client, wasSent: true, hasRewrites: configuration.rewrites != nil,
       call: kind == .sessionCall ? clients[client]?.sessionRuns[position]?.call : nil)
   }
 }

@@ -29,9 +29,9 @@ public enum Action: Equatable, Sendable {
   /// Tell the control plane what a link saw.
   case report(LinkReport)
   /// Enforce this revocation in all other workers too, and across a restart.
-  case deny(PendingDenial)
+  case deny(PendingRevocation)
   /// Stop enforcing this revocation, because the master and a replica have it.
-  case allow(PendingDenial)
+  case allow(PendingRevocation)
   /// Compress the data of a client's next command, outside of the worker's thread; answer with
   /// ``Worker/packed(_:command:_:nowMilliseconds:)``.
   case pack(ClientID, command: UInt64, [UInt8])

@@ -38,9 +38,9 @@ public struct HostServices {
   public var processFacts: () -> ProcessFacts = { ProcessFacts() }
   /// The last failovers and outages, for `HOLDFAST.FAILOVERS`.
   public var reports = FailoverReports()
-  /// Whether the host calls `denialSaved` after each ``Action/deny(_:)``. If so, the reply to a
+  /// Whether the host calls `revocationSaved` after each ``Action/deny(_:)``. If so, the reply to a
   /// pending revocation waits for that call.
-  package var acknowledgesDenials = false
+  package var acknowledgesRevocations = false
 
   /// The services of a host with one worker.
   public init() {

@@ -5,7 +5,7 @@ import Sessions
 import Wording
 
 /// A worker's limits, timeouts and retry policy. Totals apply to one worker; see
-/// ``part(ofShards:)``.
+/// ``part(ofWorkers:)``.
 public struct ProxyConfiguration: Sendable {
   /// Whether commands that are only idempotent in effect are retried after a lost connection.
   public enum ReplayPolicy: String, Sendable, CaseIterable {
@@ -95,7 +95,7 @@ public struct ProxyConfiguration: Sendable {
   /// The locks that frameworks' drivers take themselves; nil disables tracking them.
   public var driverLocks: DriverLocks?
   /// How many unconfirmed revocations are enforced. Beyond this limit the oldest are dropped.
-  public var denialsMax = 10_000
+  public var pendingRevocationsMax = 10_000
   /// The listeners that require a password.
   public var guarded: Set<Entrance> = []
   /// Returns a listener's password. It is called for each check, so that a change applies
@@ -104,7 +104,7 @@ public struct ProxyConfiguration: Sendable {
   /// Whether apps may set `notify-keyspace-events`, which each new master is then told.
   public var areKeyspaceEventsOpen = false
   /// The command rewrites, if any.
-  public var repairs: Repairs?
+  public var rewrites: CommandRewrites?
   /// The access rules; nil allows everything.
   public var access: AccessPolicy?
   /// Nil unless the upstreams are the shards of a cluster. It cannot change while a worker runs.
@@ -130,8 +130,8 @@ public struct ProxyConfiguration: Sendable {
   }
 
   /// Returns one worker's share of these host-wide limits.
-  public func part(ofShards shards: Int) -> ProxyConfiguration {
-    func part(_ limit: Int) -> Int { max(1, (limit + shards - 1) / shards) }
+  public func part(ofWorkers workerCount: Int) -> ProxyConfiguration {
+    func part(_ limit: Int) -> Int { max(1, (limit + workerCount - 1) / workerCount) }
     var configuration = self
     configuration.hostClientsMax = clientsMax
     configuration.clientsMax = part(clientsMax)

@@ -77,7 +77,7 @@ extension Worker {
   @inline(__always) func openLink(of client: Client, isWrite: Bool) -> Link? {
     let upstream = route(client)
     if isWrite {
-      guard !upstream.isFenced, configuration.driverLocks == nil, configuration.repairs == nil
+      guard !upstream.isFenced, configuration.driverLocks == nil, configuration.rewrites == nil
       else { return nil }
       upstream.noteWrite(client)
     } else if !context.budget.largeReads.isEmpty {

@@ -86,20 +86,20 @@ extension Worker {
   /// Enforces a revocation from another worker or from before a restart.
   ///
   /// - Parameter isOwner: Whether this worker retries it until a replica confirms it.
-  public func deny(_ denial: PendingDenial, isOwner: Bool, nowMilliseconds: Int64) {
+  public func enforce(_ revocation: PendingRevocation, isOwner: Bool, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
-    sessions.enforce(denial, isOwner: isOwner)
+    sessions.enforce(revocation, isOwner: isOwner)
   }
 
   /// The host has saved a revocation from ``Action/deny(_:)``, and every worker enforces it.
-  package func denialSaved(_ denial: PendingDenial, nowMilliseconds: Int64) {
+  package func revocationSaved(_ revocation: PendingRevocation, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
-    sessions.releaseReplies(awaiting: denial)
+    sessions.releaseReplies(awaiting: revocation)
     runResumeQueue()
   }
 
   /// Stops enforcing a revocation, because a replica has confirmed it.
-  public func allow(_ denial: PendingDenial) { sessions.stopEnforcing(denial) }
+  public func stopEnforcing(_ revocation: PendingRevocation) { sessions.stopEnforcing(revocation) }
 
   /// A lock was freed: the first driver that waits for it asks again immediately.
   public func driverFreed(_ name: LockName, nowMilliseconds: Int64) {

@@ -163,7 +163,7 @@ extension Worker {
       return context.answerUnknownOwn(client, arguments)
     }
     if let rule = client.admission.rule {
-      // A denial must not be attributed to the transaction that is just ending.
+      // A `DENIED` error must not be attributed to the transaction that is just ending.
       if client.pinned.isEnding { return .wait(.settle) }
       if let refusal = access.accessRefusal(client, rule, index, arguments) {
         return context.reject(client, .denied, refusal)

@@ -234,11 +234,11 @@ extension WorkerContext {
 
   /// Returns a command as its client sent it. Access rules must not see the rewritten form.
   private func withoutRewrites(_ command: [UInt8]) -> [UInt8] {
-    guard let repairs = configuration.repairs,
-      let original = reader.withArguments(command, repairs.original(of:)),
+    guard let rewrites = configuration.rewrites,
+      let original = reader.withArguments(command, rewrites.original(of:)),
       let name = reader.name(of: original),
       // An app may have sent the same script itself, with other arguments.
-      reader.withArguments(original, { repairs.repaired(name, $0) }) == command
+      reader.withArguments(original, { rewrites.rewritten(name, $0) }) == command
     else { return command }
     return original
   }

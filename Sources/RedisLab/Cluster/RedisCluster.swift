@@ -37,12 +37,12 @@ package final class RedisCluster: Sendable {
   }
 
   let options: Options
-  private let folder: Folder
+  private let folder: TemporaryDirectory
   private let state = Mutex<[Member]>([])
 
   private init(options: Options) throws {
     self.options = options
-    folder = try Folder("cluster")
+    folder = try TemporaryDirectory("cluster")
   }
 
   /// Forms a cluster whose masters own equal ranges of slots, runs the body, and stops all nodes.

@@ -18,7 +18,7 @@ struct SessionDestroy: Procedure {
   private var followed: SessionTarget
   private let nonce: [UInt8]
   private var count: Int64 = 0
-  private(set) var pendingDenials: [PendingDenial] = []
+  private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(_ target: SessionTarget, _ context: SessionContext, nonce: [UInt8]) {
     flow = Flow(context)
@@ -60,8 +60,8 @@ struct SessionDestroy: Procedure {
 
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
     if !isConfirmed {
-      pendingDenials = [
-        PendingDenial(members: [followed.member], hasPlainIDs: context.storesPlainIDs)
+      pendingRevocations = [
+        PendingRevocation(members: [followed.member], hasPlainIDs: context.storesPlainIDs)
       ]
     }
     return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))

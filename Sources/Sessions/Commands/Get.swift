@@ -59,7 +59,7 @@ struct SessionGet: Procedure {
   private let options: Options
   private var isFenced = false
   /// This host has a pending revocation of the session, which overrides what the master has.
-  private var isDenied = false
+  private var isRevoked = false
   private var stage = Stage.script
   /// Not a payload of ``Stage``, which would copy it for each reply on the hot path.
   private var plain: PlainRead?
@@ -82,8 +82,8 @@ struct SessionGet: Procedure {
   }
 
   mutating func continuesIfRevoked() -> Bool {
-    isDenied = options.wantsReason
-    return isDenied
+    isRevoked = options.wantsReason
+    return isRevoked
   }
 
   mutating func start(isFenced: Bool, nowMilliseconds now: Int64) -> SessionStep {
@@ -145,7 +145,7 @@ struct SessionGet: Procedure {
   }
 
   private mutating func found(_ record: SessionRecord, _ ttl: Int64, _ now: Int64) -> SessionReply {
-    if isDenied { return options.missing(.denied) }
+    if isRevoked { return options.missing(.denied) }
     hint = plain?.hint(
       followed.stored, record, ttlMilliseconds: ttl, nowMilliseconds: now, known: known,
       flow.epochs.global)
@@ -177,7 +177,7 @@ struct SessionGet: Procedure {
   }
 
   private mutating func scriptAnswered(_ answer: ScriptAnswer) -> SessionStep {
-    if isDenied, answer.word == .ok { return .reply(options.missing(.denied)) }
+    if isRevoked, answer.word == .ok { return .reply(options.missing(.denied)) }
     notes += answer.bindingNotes(of: followed, from: options.address)
     switch answer.word {
     case .ok:
@@ -186,7 +186,7 @@ struct SessionGet: Procedure {
       let reason = answer[0].text.flatMap(EndReason.init) ?? .unknown
       return .reply(options.missing(reason, ageMilliseconds: answer.integer(1)))
     case .moved:
-      if !isDenied, followed.follow(answer) { return begin() }
+      if !isRevoked, followed.follow(answer) { return begin() }
       return followed.limitError ?? .reply(options.missing(.regenerated))
     case .mismatch: return .reply(.bindingMismatch(hasAddress: options.address != nil))
     case .conflict, .lockLost, .limit, .taken, .more, .epoch, .wait: return .unexpected

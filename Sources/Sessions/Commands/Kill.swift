@@ -26,7 +26,7 @@ struct SessionKill: Procedure {
   /// The session was found live. After a failover, ``Flow/revokeAgain`` revokes it again.
   private var isFound = false
   private var hasTriedStrandedIndex = false
-  private(set) var pendingDenials: [PendingDenial] = []
+  private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(_ context: SessionContext, user: [UInt8], nonce: [UInt8], handle: [UInt8]) {
     flow = Flow(context)
@@ -119,9 +119,9 @@ struct SessionKill: Procedure {
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
     let revoked = flow.revoked.all
     if !isConfirmed, !revoked.isEmpty {
-      var denial = PendingDenial(members: revoked, hasPlainIDs: context.storesPlainIDs)
-      denial.user = user
-      pendingDenials = [denial]
+      var revocation = PendingRevocation(members: revoked, hasPlainIDs: context.storesPlainIDs)
+      revocation.user = user
+      pendingRevocations = [revocation]
     }
     return .reply(Confirmation.reply(count: Int64(revoked.count), isConfirmed: isConfirmed))
   }

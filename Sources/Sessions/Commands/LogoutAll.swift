@@ -47,8 +47,8 @@ struct UserLogout: Procedure {
   /// How many of those sessions were live.
   private var liveLeft: Int64 = 0
   /// Nil until the epoch has changed.
-  private var denial: PendingDenial?
-  private(set) var pendingDenials: [PendingDenial] = []
+  private var revocation: PendingRevocation?
+  private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
     _ context: SessionContext, user: [UInt8], nonce: [UInt8], except: SessionTarget?,
@@ -123,10 +123,10 @@ struct UserLogout: Procedure {
 
   private mutating func changedEpoch(_ answer: ScriptAnswer) -> SessionStep {
     let (former, current) = (answer.bytes(0) ?? [], answer.bytes(1) ?? [])
-    let epoch = PendingDenial.Epoch(
+    let epoch = PendingRevocation.Epoch(
       user: user, former: former, current: current, spared: except?.stored ?? [])
     // Even without a former epoch, the logout marker must survive a failover.
-    denial = PendingDenial(members: [], epoch: epoch, hasPlainIDs: context.storesPlainIDs)
+    revocation = PendingRevocation(members: [], epoch: epoch, hasPlainIDs: context.storesPlainIDs)
     let page = IndexEntry.all(in: answer[2]).filter { $0.member != except?.member }
     left = max(0, (answer.integer(3) ?? 0) - Int64(page.count))
     let revocation = Revocation(
@@ -179,8 +179,8 @@ struct UserLogout: Procedure {
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
-    guard denial != nil else { return nil }
-    deny()
+    guard revocation != nil else { return nil }
+    markPending()
     return word == .noMaster ? Confirmation.interrupted : nil
   }
 
@@ -195,16 +195,16 @@ struct UserLogout: Procedure {
     checkEviction { work, hasEvicted in
       work.confirmRevocation { work, isReplicated in
         let isConfirmed = isReplicated && !work.mayHaveLostDeletions
-        if !isConfirmed { work.deny() }
+        if !isConfirmed { work.markPending() }
         let count = work.liveLeft.addingClamped(Int64(work.flow.revoked.all.count))
         return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed && !hasEvicted))
       }
     }
   }
 
-  private mutating func deny() {
-    denial?.members = flow.revoked.all
-    if let denial, denial.isRetryable { pendingDenials = [denial] }
+  private mutating func markPending() {
+    revocation?.members = flow.revoked.all
+    if let revocation, revocation.isRetryable { pendingRevocations = [revocation] }
   }
 }
 

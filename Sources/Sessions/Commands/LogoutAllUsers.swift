@@ -26,10 +26,10 @@ struct EverybodyLogout: ScanningProcedure {
   private var revoked: Int64 = 0
   private var detached: Int64 = 0
   /// Nil until the epoch has changed.
-  private var denial: PendingDenial?
+  private var revocation: PendingRevocation?
   private var isReplicated = false
   /// The epoch change to repeat, if this is the retry of a pending logout.
-  private var retried: PendingDenial.Epoch?
+  private var retried: PendingRevocation.Epoch?
   private var earlierEpochs: Set<[UInt8]> = []
   /// A retry is scanning, so an error from Redis counts toward ``failedScansMax``.
   private var countsFailure = false
@@ -37,7 +37,7 @@ struct EverybodyLogout: ScanningProcedure {
   private var placement: SlotPlacement?
 
   /// Also covers a command that ends early, such as at shutdown: the retry finishes its scan.
-  var pendingDenials: [PendingDenial] { isReplicated ? [] : denial.map { [$0] } ?? [] }
+  var pendingRevocations: [PendingRevocation] { isReplicated ? [] : revocation.map { [$0] } ?? [] }
 
   /// Written after the scan. A master that has this key has all of the scan's deletions.
   ///
@@ -64,7 +64,7 @@ struct EverybodyLogout: ScanningProcedure {
     scan = Self.scan(context)
   }
 
-  init(_ context: SessionContext, retrying epoch: PendingDenial.Epoch, after earlier: Set<[UInt8]>)
+  init(_ context: SessionContext, retrying epoch: PendingRevocation.Epoch, after earlier: Set<[UInt8]>)
   {
     self.init(context, nonce: epoch.current)
     retried = epoch
@@ -102,15 +102,15 @@ struct EverybodyLogout: ScanningProcedure {
       ],
       [nonce, Self.onceMilliseconds, context.events.allUsers])
     return run(call) { work, answer in
-      let epoch = PendingDenial.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)
-      work.denial = PendingDenial(members: [], epoch: epoch)
+      let epoch = PendingRevocation.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)
+      work.revocation = PendingRevocation(members: [], epoch: epoch)
       return work.send([.command("UNLINK", [work.keys.active], .background)]) { work, _ in
         work.scanAfterEpochSpreads()
       }
     }
   }
 
-  private mutating func retry(_ epoch: PendingDenial.Epoch) -> SessionStep {
+  private mutating func retry(_ epoch: PendingRevocation.Epoch) -> SessionStep {
     let call = RedisCall(
       UserScript.logoutAgain, [keys.globalEpoch],
       [epoch.former, epoch.current, bytes(SessionKeys.lifetimeMillisecondsMax)])
@@ -204,7 +204,7 @@ struct EverybodyLogout: ScanningProcedure {
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
     // The daemon's own errors, such as those of a failover, have a code and do not count.
     guard countsFailure, word == nil else {
-      return denial != nil && word == .noMaster ? Confirmation.interrupted : nil
+      return revocation != nil && word == .noMaster ? Confirmation.interrupted : nil
     }
     countsFailure = false
     let counting = RedisCall(

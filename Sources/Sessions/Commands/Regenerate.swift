@@ -91,7 +91,7 @@ struct SessionRegenerate: Procedure {
   /// A concurrent regeneration won, and its id is the reply.
   private var isFollowing = false
   private var isIndexed = false
-  private(set) var pendingDenials: [PendingDenial] = []
+  private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
     _ target: SessionTarget, _ context: SessionContext, new: SessionTarget, _ request: Request,
@@ -370,8 +370,8 @@ struct SessionRegenerate: Procedure {
 
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
     if !isConfirmed, hasWon {
-      pendingDenials = [
-        PendingDenial(
+      pendingRevocations = [
+        PendingRevocation(
           members: [followed.member], delayMilliseconds: copy?.graceMilliseconds ?? 0,
           hasPlainIDs: context.storesPlainIDs)
       ]

@@ -5,15 +5,15 @@ import RESP
 /// host applies the change to every epoch that it reads.
 package struct PendingEpochs: Sendable {
   /// By user and old epoch. The global epoch has an empty user.
-  private var changes: [[[UInt8]]: PendingDenial.Epoch] = [:]
+  private var changes: [[[UInt8]]: PendingRevocation.Epoch] = [:]
   /// Logouts of users who had no epoch. They change no epoch, but they do refuse imports.
-  private var withoutEpoch: Set<PendingDenial.Epoch> = []
+  private var withoutEpoch: Set<PendingRevocation.Epoch> = []
 
   package init() {}
 
   var isEmpty: Bool { changes.isEmpty }
 
-  package mutating func add(_ change: PendingDenial.Epoch) {
+  package mutating func add(_ change: PendingRevocation.Epoch) {
     guard !change.current.isEmpty else { return }
     if change.user.isEmpty || !change.former.isEmpty {
       changes[[change.user, change.former]] = change
@@ -22,7 +22,7 @@ package struct PendingEpochs: Sendable {
     }
   }
 
-  package mutating func remove(_ change: PendingDenial.Epoch) {
+  package mutating func remove(_ change: PendingRevocation.Epoch) {
     let key = [change.user, change.former]
     if changes[key]?.current == change.current { changes[key] = nil }
     withoutEpoch.remove(change)
@@ -35,7 +35,7 @@ package struct PendingEpochs: Sendable {
   }
 
   /// Returns the pending logout that Redis lacks if it has these epochs.
-  func unappliedLogout(_ epochs: Epochs) -> PendingDenial.Epoch? {
+  func unappliedLogout(_ epochs: Epochs) -> PendingRevocation.Epoch? {
     guard let user = epochs.user, let stored = epochs.storedOfUser else { return nil }
     return changes[[user, stored]]
   }
@@ -56,7 +56,7 @@ package struct PendingEpochs: Sendable {
   }
 
   /// The epochs that pending changes replaced before `change`.
-  func epochs(before change: PendingDenial.Epoch) -> Set<[UInt8]> {
+  func epochs(before change: PendingRevocation.Epoch) -> Set<[UInt8]> {
     var found: Set<[UInt8]> = []
     var epoch = change.former
     while let earlier = changes.values.first(where: {
@@ -90,7 +90,7 @@ package struct PendingEpochs: Sendable {
 extension Procedure {
   /// Writes a pending logout's marker again. This precedes the epoch change, so an import either
   /// sees the marker or creates its session in the epoch that is about to be replaced.
-  mutating func restoreMarker(of logout: PendingDenial.Epoch, then next: @escaping Next)
+  mutating func restoreMarker(of logout: PendingRevocation.Epoch, then next: @escaping Next)
     -> SessionStep
   {
     let user = logout.user
@@ -104,7 +104,7 @@ extension Procedure {
   }
 
   /// Repeats the epoch change of a user's pending logout if Redis still has the former epoch.
-  mutating func repeatLogout(_ logout: PendingDenial.Epoch, then next: @escaping Next)
+  mutating func repeatLogout(_ logout: PendingRevocation.Epoch, then next: @escaping Next)
     -> SessionStep
   {
     guard !logout.spared.isEmpty else { return replaceEpoch(logout, then: next) }
@@ -120,7 +120,7 @@ extension Procedure {
     }
   }
 
-  private mutating func replaceEpoch(_ logout: PendingDenial.Epoch, then next: @escaping Next)
+  private mutating func replaceEpoch(_ logout: PendingRevocation.Epoch, then next: @escaping Next)
     -> SessionStep
   {
     let call = RedisCall(
@@ -132,7 +132,7 @@ extension Procedure {
     }
   }
 
-  private func event(for logout: PendingDenial.Epoch) -> [UInt8] {
+  private func event(for logout: PendingRevocation.Epoch) -> [UInt8] {
     let spared = logout.spared.isEmpty ? [] : IndexMember.session(logout.spared)
     return context.events.user(logout.user, sparing: spared)
   }

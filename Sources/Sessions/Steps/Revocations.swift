@@ -69,17 +69,17 @@ extension Procedure {
 /// Repeats a revocation on a master that may lack it. See ``SessionOperation/retry(_:_:)``.
 struct RevocationRetry: Procedure {
   var flow: Flow<Self>
-  private let denial: PendingDenial
+  private let revocation: PendingRevocation
   private let earlierEpochs: Set<[UInt8]>
 
-  init(_ denial: PendingDenial, _ context: SessionContext, after earlierEpochs: Set<[UInt8]>) {
+  init(_ revocation: PendingRevocation, _ context: SessionContext, after earlierEpochs: Set<[UInt8]>) {
     self.earlierEpochs = earlierEpochs
     flow = Flow(context)
-    self.denial = denial
+    self.revocation = revocation
   }
 
   mutating func begin() -> SessionStep {
-    guard let epoch = denial.epoch, !epoch.current.isEmpty else { return revokeMembers(from: 0) }
+    guard let epoch = revocation.epoch, !epoch.current.isEmpty else { return revokeMembers(from: 0) }
     return restoreMarker(of: epoch) { work in
       guard !epoch.former.isEmpty else { return work.revokeMembers(from: 0) }
       let key = work.keys.epoch(ofUser: epoch.user)
@@ -91,7 +91,7 @@ struct RevocationRetry: Procedure {
 
   /// Works a page at a time, because a logout may have revoked many keys.
   private mutating func revokeMembers(from position: Int) -> SessionStep {
-    let page = denial.members.dropFirst(position).prefix(Fragment.pageEntries)
+    let page = revocation.members.dropFirst(position).prefix(Fragment.pageEntries)
     guard !page.isEmpty else { return revokeByHandle() }
     let revocation = Revocation(user: [], index: nil, reason: .denied, nonce: bytes(0))
     return end(page.map { IndexEntry(member: $0) }, revocation) { work, _ in
@@ -102,17 +102,17 @@ struct RevocationRetry: Procedure {
   /// The state file has only handles for entries that contain a session id, so after a restart the
   /// entries are looked up in the user's indexes.
   private mutating func revokeByHandle() -> SessionStep {
-    let user = denial.epoch?.user ?? denial.user
-    guard !user.isEmpty, !denial.handlesAlone.isEmpty else { return finish() }
+    let user = revocation.epoch?.user ?? revocation.user
+    guard !user.isEmpty, !revocation.handlesAlone.isEmpty else { return finish() }
     let indexes = [
       keys.attached(toUser: user), keys.index(ofUser: user), keys.legacyIndex(ofUser: user),
     ]
     // A new epoch has already revoked the native sessions.
-    let hasNewEpoch = denial.epoch.map { !$0.former.isEmpty } ?? false
+    let hasNewEpoch = revocation.epoch.map { !$0.former.isEmpty } ?? false
     let scans = indexes.compactMap { $0 }.map {
       IndexScan($0, includesSessions: !hasNewEpoch)
     }
-    return revoke(Set(denial.handlesAlone), of: user, in: scans[...])
+    return revoke(Set(revocation.handlesAlone), of: user, in: scans[...])
   }
 
   private mutating func revoke(
@@ -127,7 +127,7 @@ struct RevocationRetry: Procedure {
   }
 
   private mutating func finish() -> SessionStep {
-    let count = Int64(denial.members.count)
+    let count = Int64(revocation.members.count)
     return confirmRevocation { .reply(Confirmation.reply(count: count, isConfirmed: $1)) }
   }
 }

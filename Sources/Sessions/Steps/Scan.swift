@@ -121,7 +121,7 @@ protocol ScanningProcedure: Procedure {
 }
 
 extension ScanningProcedure {
-  var isWalk: Bool { true }
+  var isKeyspaceScan: Bool { true }
   var isEnough: Bool { false }
 
   mutating func begin() -> SessionStep { beginScan() }

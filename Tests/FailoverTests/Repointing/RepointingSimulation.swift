@@ -37,7 +37,7 @@ final class RepointingSimulation {
   init(nodes: Int = 3, hosts count: Int = 1, earlyCutOver: EarlyCutOver = .always) {
     redis = SimulatedRedis(count: nodes)
     var configuration = TrackerConfiguration(masterName: "sessions", seeds: TrackerDriver.sentinels)
-    (configuration.haste, configuration.earlyCutOver) = (.refused, earlyCutOver)
+    (configuration.fastFailover, configuration.earlyCutOver) = (.refused, earlyCutOver)
     hosts = Array(repeating: MasterTracker(configuration: configuration), count: count)
     for sentinel in sentinels { broadcast(.subscribed(sentinel.address)) }
     run(for: 500)

@@ -36,7 +36,7 @@ struct ClusterDiscoveryTests {
   }
 
   private static func identityIsRemembered(_ rig: ClusterRig) async throws {
-    let (folder, keys) = (try TestFolder(), try rig.keys("identity"))
+    let (folder, keys) = (try TestDirectory(), try rig.keys("identity"))
     let closed = "127.0.0.1:\(try Listener.freePort())"
     func run(seeds: String, _ body: @Sendable (Daemon) async throws -> Void) async throws {
       let daemon = try await Daemon.start(
@@ -59,7 +59,7 @@ struct ClusterDiscoveryTests {
       let refusal = try await daemon.connect().command("HOLDFAST.CLUSTER", "ACCEPT", "unknown")
       #expect(refusal.errorWord == "ERR")
       let accept = ["cluster", "accept", "--yes", "--socket", daemon.socketPath]
-      let output = try await runProgram(Program.find("holdfast"), accept, in: TestFolder()).output
+      let output = try await runProgram(Program.find("holdfast"), accept, in: TestDirectory()).output
       #expect(output.contains("Accepted.") && output.contains(String(repeating: "a", count: 40)))
       try await write(keys, through: daemon)
       try await eventually("the saved seed") {

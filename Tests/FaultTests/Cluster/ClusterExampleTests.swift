@@ -50,7 +50,7 @@ struct ClusterExampleTests {
     var options = RedisCluster.Options.slowToFailOver
     options.password = "lab-secret"
     options.extraConfiguration = try [Self.userDirective()]
-    try await withFolder { [options] folder in
+    try await withDirectory { [options] folder in
       let file = try folder.write("password", "CHANGE-ME\n")
       let arguments = setting(
         "redis.username=holdfast", "redis.passwordFile=\(file)", "failover.fastFailover=true")

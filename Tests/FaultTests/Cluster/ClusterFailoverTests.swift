@@ -106,7 +106,7 @@ struct ClusterFailoverTests {
     try await rig.underLoad("planned", slot: shard.slot()) { progress in
       let slot = try shard.slot().index
       let words = ["switchover", "--yes", "--slot", "\(slot)", "--socket", rig.daemon.socketPath]
-      let run = try await runProgram(try Program.find("holdfast"), words, in: TestFolder())
+      let run = try await runProgram(try Program.find("holdfast"), words, in: TestDirectory())
       try #require(run.status == .exited(0) && run.output.contains("Shard"), "\(run)")
       try await progress()
       try await rig.cluster.waitUntilConverged()

@@ -11,7 +11,7 @@ struct ClusterOverlapTests {
   @Test("Logouts in a half-open slot take effect after its repair", arguments: Restart.allCases)
   func halfOpenSlot(restart: Restart) async throws {
     let arguments = setting("sessions.idStorage=plain", "sessions.confirmationMilliseconds=300")
-    let environment = ["STATE_DIRECTORY": try TestFolder().path]
+    let environment = ["STATE_DIRECTORY": try TestDirectory().path]
     try await ClusterRig.with(arguments: arguments, environment: environment) { rig in
       let (app, source, target) = (try await rig.connect(), rig.shards[0], rig.shards[2].master)
       // Ann's session, Bob's attached key and Eve's index and epoch are hidden.

@@ -127,7 +127,7 @@ struct ClusterReshardingTests {
     try await eventually("holdfast status reporting the wait", every: 500) {
       let run = try await runProgram(
         try Program.find("holdfast"), ["status", "--brief", "--socket", rig.daemon.socketPath],
-        in: TestFolder())
+        in: TestDirectory())
       return run.status == .exited(1) && "\(run)".contains("requests have waited")
     }
     try await slot.migration.finish()
@@ -172,7 +172,7 @@ struct ClusterReshardingTests {
       let arguments = ["switchover", "--yes", "--force", "--master", master]
       let run = try await runProgram(
         try Program.find("holdfast"), arguments + ["--socket", rig.daemon.socketPath],
-        in: TestFolder())
+        in: TestDirectory())
       #expect(run.status == .exited(1) && "\(run)".contains("finish the migration first"), "\(run)")
     }
     try await rig.connect().expect("GET \(slot.moved)", .text("0"))

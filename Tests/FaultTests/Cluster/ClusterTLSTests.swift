@@ -9,7 +9,7 @@ import Testing
 struct ClusterTLSTests {
   @Test("Redirects, locks in a migrating slot and fast failover work")
   func redirectsAndFailover() async throws {
-    try await withFolder { folder in
+    try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
       let path = certificates.folder
       var options = RedisCluster.Options.slowToFailOver

@@ -58,7 +58,7 @@ final class FaultInjector: Sendable {
       let shard = servers.cluster == nil ? [] : ["--master", "\(master.endpoint)"]
       let arguments = ["switchover", "--yes", "--socket", daemon.socketPath] + shard
       try await asOperator {
-        _ = try? await runProgram(Program.find("holdfast"), arguments, in: TestFolder())
+        _ = try? await runProgram(Program.find("holdfast"), arguments, in: TestDirectory())
       }
     case .openSlot:
       try await asOperator {

@@ -71,7 +71,7 @@ final class ScenarioApps: Sendable {
   }
 
   private func sampleStatus() async throws {
-    let (program, folder) = (try Program.find("holdfast"), try TestFolder())
+    let (program, folder) = (try Program.find("holdfast"), try TestDirectory())
     while !isStopping.isSet {
       let (status, output) = try await runProgram(
         program, ["status", "--brief", "--socket", daemon.socketPath], in: folder)

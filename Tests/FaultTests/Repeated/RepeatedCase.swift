@@ -120,7 +120,7 @@ struct RepeatedCase {
     let commands = [command, other].map { words in
       var bytes: [UInt8] = []
       bytes.writeCommand(words)
-      return reader.facts(bytes, of: client, wasSent: true, isRepairing: false, call: nil)
+      return reader.facts(bytes, of: client, wasSent: true, hasRewrites: false, call: nil)
     }
     return isPipeline && Replay.verdicts(commands, policy: .standard) == [.resend, .resend]
   }

@@ -59,7 +59,7 @@ struct RetriedPipelineTests {
         var bytes: [UInt8] = []
         bytes.writeCommand(words)
         return reader.facts(
-          bytes, of: ClientID(slot: 0, serial: 1), wasSent: index >= rejected, isRepairing: false,
+          bytes, of: ClientID(slot: 0, serial: 1), wasSent: index >= rejected, hasRewrites: false,
           call: nil)
       }
       let verdicts = Replay.verdicts(facts, policy: .standard)

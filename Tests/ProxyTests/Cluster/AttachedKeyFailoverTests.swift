@@ -85,7 +85,7 @@ import Testing
       case .reply(let reply):
         return Outcome(
           isConfirmed: SessionOperation.isConfirmed(reply), keys: store.keys,
-          pendingMembers: operation.pendingDenials.first?.members ?? [])
+          pendingMembers: operation.pendingRevocations.first?.members ?? [])
       }
     }
     return Outcome()

@@ -40,7 +40,7 @@ import Testing
   @Test func aFailedSlotDoesNotHideWhatAnotherHasExecuted() {
     cluster.masters[2].fault = { command, _ in command == "EXEC" ? .dropAfter : nil }
     #expect(execute("INCR {b}", "INCR {a}") == "[:1 -\(ErrorReply.uncertain)]")
-    #expect(rig.shard.statistics.failedTotal == 1)
+    #expect(rig.worker.statistics.failedTotal == 1)
   }
 
   @Test func nothingRunsWhileOneOfTheShardsIsLost() {

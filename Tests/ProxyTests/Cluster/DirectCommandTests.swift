@@ -12,7 +12,7 @@ import Testing
   private var rig: Rig { cluster.rig }
 
   private var counts: [Int] {
-    let states = rig.shard.clients.all.compactMap(\.cluster)
+    let states = rig.worker.clients.all.compactMap(\.cluster)
     return [states.reduce(0) { $0 + $1.directCount }, states.reduce(0) { $0 + $1.pendingCount }]
   }
 
@@ -29,7 +29,7 @@ import Testing
     #expect(counts == [1, 0])
     #expect(rig.send(client) == ["3"])
     rig.expectNothingHeld()
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 
   @Test func aRedirectInTheMiddleOfAPipelineRepeatsOnlyItsCommand() {
@@ -48,7 +48,7 @@ import Testing
   @Test func theTestSwitchDisablesTheFastPath() {
     let general = FakeCluster { $0.usesFastPaths = false }
     general.rig.push(general.rig.connect(), "GET {a}", "INCR {b}")
-    let states = general.rig.shard.clients.all.compactMap(\.cluster)
+    let states = general.rig.worker.clients.all.compactMap(\.cluster)
     #expect(states.map(\.directCount) == [0] && states.map(\.pendingCount) == [2])
   }
 
@@ -73,7 +73,7 @@ import Testing
     cluster.masters[2].isHoldingReplies = false
     rig.pump()
     rig.expectNothingHeld()
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 
   @Test func theQueueKeepsItsBytesWhileItIsNeverEmpty() throws {

@@ -57,9 +57,9 @@ extension FakeCluster {
     #expect(rig.send(client, "UNSUBSCRIBE \(channel)") == ["\(mark)[unsubscribe \(channel) :1]"])
     expectEvents(for: client, from: [])
     rig.advance(20)
-    #expect(rig.shard.clients.count == 1, "the listeners end with the subscription")
+    #expect(rig.worker.clients.count == 1, "the listeners end with the subscription")
     rig.expectNothingHeld()
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 
   @Test func aPatternThatAlsoMatchesOtherChannelsGetsTheirMessagesOnce() {
@@ -69,9 +69,9 @@ extension FakeCluster {
     #expect(client.replies() == ["[pmessage * news 0]"])
     cluster.emit(channel)
     #expect(client.replies().count == 3)
-    #expect(rig.shard.statistics.clients == 1)
+    #expect(rig.worker.statistics.clients == 1)
     rig.leave(client)
-    #expect(rig.shard.clients.count == 0)
+    #expect(rig.worker.clients.count == 0)
   }
 
   @Test func listenersFollowFailoversOutagesAndNewShards() {
@@ -130,7 +130,7 @@ extension FakeCluster {
     let names: [String] = (0...KeyspaceSubscriber.namesMax).map { "__keyspace@0__:\($0)" }
     let command = "SUBSCRIBE " + names.joined(separator: " ")
     #expect(rig.send(rig.connect(), command) == ["-\(ErrorReply.tooManyKeyspaceSubscriptions)"])
-    #expect(rig.shard.clients.count == 1)
+    #expect(rig.worker.clients.count == 1)
   }
 
   @Test func theEventFlagsReachNewMastersAndNewShards() {

@@ -10,18 +10,18 @@ import Testing
     let cluster = FakeCluster()
     let (rig, client) = (cluster.rig, cluster.rig.connect())
     rig.send(client, "SET {a} 1", "SET {b} 1", "SET {c} 1")
-    #expect(rig.shard.cluster?.laneCount == 3)
+    #expect(rig.worker.cluster?.laneCount == 3)
     for _ in 0..<11 {
       rig.advance(1_000, step: 100)
       rig.send(client, "GET {b}")
     }
-    #expect(rig.shard.cluster?.laneCount == 1)
+    #expect(rig.worker.cluster?.laneCount == 1)
     cluster.masters[2].replicaCount = 1
     rig.push(client, "WAIT 2 100")
     rig.advance(300)
     #expect(client.replies() == [":1"], "the released lane's write still counts")
     #expect(rig.send(client, "GET {a}") == ["1"])
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 
   /// The command's deadline and the check for unused lanes fall in the same tick.
@@ -43,7 +43,7 @@ import Testing
     cluster.isDown = true
     let replies = clients.flatMap { cluster.rig.send($0, "INCR {a}") }
     #expect(replies == Array(repeating: "-\(ErrorReply.overloaded)", count: 2))
-    #expect(cluster.rig.shard.statistics.inFlight == 3)
+    #expect(cluster.rig.worker.statistics.inFlight == 3)
     cluster.isDown = false
     cluster.rig.advance(100)
     #expect(cluster.value(of: "{a}") == "3")

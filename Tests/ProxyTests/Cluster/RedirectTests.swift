@@ -98,7 +98,7 @@ import Testing
     rig.advance(20)
     let values = try #require(client.values().first?.elements)
     #expect(values == [.text("x"), .text("y")] + Array(repeating: .null, count: 2_000))
-    #expect(try #require(rig.shard.cluster).examinedPartCount <= 5 * keys.count)
+    #expect(try #require(rig.worker.cluster).examinedPartCount <= 5 * keys.count)
     rig.expectNothingHeld()
   }
 
@@ -226,7 +226,7 @@ import Testing
     cluster.masters[2].store.values[0, default: [:]]["{a}x"] = "old"
     #expect(rig.send(consumer, "BLPOP {a}x 0") == ["[{a}x old]"])
     rig.expectNothingHeld()
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 
   /// The importing node answers `TRYAGAIN` if one of several keys is missing.
@@ -316,6 +316,6 @@ import Testing
     #expect(
       cluster.redirectCounts["MOVED", default: 0] + cluster.redirectCounts["ASK", default: 0] > 0)
     rig.expectNothingHeld()
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 }

@@ -19,10 +19,10 @@ import Testing
     cluster.masters[0].isHoldingReplies = false
     #expect(rig.send(client) == ["+OK", "+OK", "+PONG", ":1", "1"])
     #expect(cluster.redirectCounts == [:])
-    #expect(rig.shard.statistics.clients == 1)
+    #expect(rig.worker.statistics.clients == 1)
     rig.leave(client)
-    #expect(rig.shard.clients.count == 0, "the lanes go with their client")
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.clients.count == 0, "the lanes go with their client")
+    #expect(rig.worker.miscounts == [])
   }
 
   @Test func multiKeyCommandsAreSplitBySlot() {
@@ -159,20 +159,20 @@ import Testing
     let log = cluster.masters.flatMap(\.log)
     #expect(log.contains { $0.contains(" 1 holdfast:barrier:{") })
     #expect(!log.contains { $0.hasPrefix("PUBLISH") } && cluster.redirectCounts == [:])
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 
   @Test func aTombstoneIsInItsKeysSlot() {
     let cluster = FakeCluster {
-      $0.repairs = Repairs()
-      $0.repairs?.tombstonePrefixes = [Array("s:".utf8)]
+      $0.rewrites = CommandRewrites()
+      $0.rewrites?.tombstonePrefixes = [Array("s:".utf8)]
     }
     let client = cluster.rig.connect()
-    let repairs = cluster.rig.shard.configuration.repairs
+    let rewrites = cluster.rig.worker.configuration.rewrites
     for master in cluster.masters { master.fault = nil }
     #expect(cluster.rig.send(client, "SETEX s:1 10 a") == ["+OK"])
     let slots = CommandReader().withArguments(.command(["DEL", "s:1"])) { arguments in
-      repairs?.repaired("DEL", arguments).map { script in
+      rewrites?.repaired("DEL", arguments).map { script in
         CommandReader().withArguments(script) { [HashSlot(key: $0[3]), HashSlot(key: $0[4])] }
       }
     }
@@ -207,14 +207,14 @@ import Testing
     let commands = (0..<500).map { "SET {b}\($0) 1" }
     rig.push(affected, Rig.bytes(commands))
     #expect(rig.send(other, "INCR {a}", "PUBLISH a b", "MGET {a} {c}") == [":1", ":0", "[1 nil]"])
-    #expect(rig.shard.statistics.inFlight == 2, "the 500 unread commands use none of the budget")
+    #expect(rig.worker.statistics.inFlight == 2, "the 500 unread commands use none of the budget")
     cluster.promote(0)
     cluster.publish()
     let replies = affected.replies()
     #expect(replies.prefix(2) == ["+OK", "-\(ErrorReply.uncertain)"])
     #expect(Array(replies.dropFirst(2)) == commands.map { _ in "+OK" })
     rig.expectNothingHeld()
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
   }
 
   @Test func aWaitingCommandFollowsItsSlotAwayFromADeadShard() {

@@ -14,11 +14,11 @@ import Testing
     cluster.isDown = true
     rig.send(client, "INCR {a}")
     rig.advance(1_000)
-    #expect(rig.shard.statistics.waiting == 1)
+    #expect(rig.worker.statistics.waiting == 1)
     cluster.isDown = false
     rig.advance(20)
     #expect(client.replies() == [":1"])
-    let statistics = rig.shard.statistics
+    let statistics = rig.worker.statistics
     #expect(statistics.waiting == 0)
     #expect(statistics.commands == 1)
     #expect(statistics.longestWaitMilliseconds == 1_020)
@@ -29,7 +29,7 @@ import Testing
     for shard in [1, 2] { cluster.masters[shard].isFrozen = true }
     rig.send(client, "MGET {a} {c}")
     for shard in [1, 2] { cluster.kill(shard) }
-    #expect(rig.shard.statistics.waiting == 1)
-    #expect(rig.shard.connections.map(\.isWaiting) == [true])
+    #expect(rig.worker.statistics.waiting == 1)
+    #expect(rig.worker.connections.map(\.isWaiting) == [true])
   }
 }

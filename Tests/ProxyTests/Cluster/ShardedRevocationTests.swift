@@ -116,8 +116,8 @@ import Testing
     let ids: [String] = (0..<200).map { "revoked-\($0)" }.filter { cluster.owner(of: $0) == dead }
     #expect(ids.count > 32)
     for id in ids + [live] {
-      let denial = PendingDenial(members: [Array("s:\(id)".utf8)], hasPlainIDs: true)
-      rig.shard.sessions.enforce(denial, isOwner: true)
+      let revocation = PendingRevocation(members: [Array("s:\(id)".utf8)], hasPlainIDs: true)
+      rig.worker.sessions.enforce(revocation, isOwner: true)
     }
     rig.advance(2_000)
     #expect(onLiveShard() == 1)
@@ -129,9 +129,9 @@ import Testing
     let client = rig.connect()
     #expect(rig.send(client, "SESSION.DESTROY \(id)") == [])
     rig.leave(client)
-    let byteCount = rig.shard.context.budget.commandBytes
+    let byteCount = rig.worker.context.budget.commandBytes
     #expect(byteCount > 0)
-    #expect(rig.shard.miscounts == [])
+    #expect(rig.worker.miscounts == [])
     rig.advance(20_000)
     rig.expectNothingHeld()
   }

@@ -35,9 +35,9 @@ import Testing
   }
 
   @Test func onlyAProbeConfirmsRevocationsOnOtherShards() throws {
-    var pending = PendingRevocations()
-    let applied = PendingDenial(members: [Array("s:a".utf8)])
-    let retried = PendingDenial(members: [Array("s:b".utf8)])
+    var pending = RevocationRetries()
+    let applied = PendingRevocation(members: [Array("s:a".utf8)])
+    let retried = PendingRevocation(members: [Array("s:b".utf8)])
     _ = pending.add(applied, isApplied: true, countMax: 10, at: 0)
     _ = pending.add(retried, countMax: 10, at: 0)
     for expected in [retried, applied] {

@@ -45,7 +45,7 @@ final class ScenarioSimulation {
       scenario.mode == .cluster
       ? SimulatedShards(scenario, configure) : SimulatedSentinels(scenario, configure)
     isSending = false
-    advance(within: 5000) { deployment.isSettled && !rig.shard.awaitsMaster }
+    advance(within: 5000) { deployment.isSettled && !rig.worker.awaitsMaster }
     advance(within: 300) { false }
     isSending = true
     connections = run.traffic.apps.map { _ in rig.connect() }
@@ -61,7 +61,7 @@ final class ScenarioSimulation {
       run.data[key] = deployment.value(of: key)?.split(separator: ",").compactMap { Int($0) }
     }
     run.unmovedKeys = (deployment as? SimulatedShards)?.unmovedKeys ?? []
-    problems += rig.complaints + rig.shard.miscounts
+    problems += rig.complaints + rig.worker.miscounts
   }
 
   private func runRound(_ faults: [Scenario.Fault]) {
@@ -152,8 +152,8 @@ extension ProxyConfiguration {
     }
     guard settings.rewrites != .none else { return }
     let prefixes = [Array(AppCommand.rewrittenPrefix.utf8)]
-    repairs = Repairs()
-    repairs?.ttlPrefixes = settings.rewrites == .expiry ? prefixes : []
-    repairs?.tombstonePrefixes = settings.rewrites == .tombstones ? prefixes : []
+    rewrites = CommandRewrites()
+    rewrites?.ttlPrefixes = settings.rewrites == .expiry ? prefixes : []
+    rewrites?.tombstonePrefixes = settings.rewrites == .tombstones ? prefixes : []
   }
 }

@@ -40,8 +40,8 @@ final class SimulatedClusterHost {
       handle(.tick)
     }
     if model.now >= nextWorkerTick {
-      nextWorkerTick = model.now + (rig.shard.isRestless ? 20 : 100)
-      rig.shard.tick(nowMilliseconds: model.now)
+      nextWorkerTick = model.now + (rig.worker.isRestless ? 20 : 100)
+      rig.worker.tick(nowMilliseconds: model.now)
     }
     rig.endTurn()
     for (id, connection) in rig.sortedConnections where rig.connections[id] === connection {
@@ -74,7 +74,7 @@ final class SimulatedClusterHost {
       case .probe(let address, let probe):
         let answer = model.answer(probe, at: address) ?? .failed(address, .refused)
         send(answer, after: answer == .failed(address, .timedOut) ? 500 : 2)
-      case .publish(let view): rig.shard.clusterChanged(view, nowMilliseconds: model.now)
+      case .publish(let view): rig.worker.clusterChanged(view, nowMilliseconds: model.now)
       case .forceFailover(let request):
         guard model.force(request) else { continue }
         fastFailoverCount += 1

@@ -17,7 +17,7 @@ final class SimulatedSentinels: SimulatedDeployment {
     let settings = scenario.settings
     model = ModelDeployment(
       seed: scenario.seed, lagMilliseconds: 0, replicaCount: settings.replicas,
-      haste: settings.usesFastFailover ? .refused : .never, configure)
+      fastFailover: settings.usesFastFailover ? .refused : .never, configure)
     model.stepMillisecondsMin = 8
     servers = model.nodes.map {
       SimulatedRedis($0.server, minReplicas: settings.minReplicasToWrite)

@@ -49,13 +49,13 @@ final class ModelDeployment {
 
   init(
     seed: UInt64, lagMilliseconds: Int64, replicaCount: Int = 2,
-    earlyCutOver: EarlyCutOver = .always, haste: Haste = .never,
+    earlyCutOver: EarlyCutOver = .always, fastFailover: FastFailoverMode = .never,
     _ change: (inout ProxyConfiguration) -> Void
   ) {
     random = SimulationRandom(state: seed)
     self.lagMilliseconds = lagMilliseconds
     // Where Sentinel is not waited for, it is as patient as people have it.
-    downAfterMilliseconds = haste == .never ? 1000 : 5000
+    downAfterMilliseconds = fastFailover == .never ? 1000 : 5000
     nodes = (7001...7001 + replicaCount).map {
       ModelNode(port: $0, master: $0 == 7001 ? nil : 7001)
     }
@@ -65,8 +65,8 @@ final class ModelDeployment {
       masterName: "sessions",
       seeds: (1...3).map { NodeAddress(host: "sentinel-\($0)", port: 26_379) })
     configuration.earlyCutOver = earlyCutOver
-    configuration.haste = haste
-    configuration.hostLoss = rig.shard.configuration.hostLoss
+    configuration.fastFailover = fastFailover
+    configuration.hostLoss = rig.worker.configuration.hostLoss
     tracker = MasterTracker(configuration: configuration)
     sentinels = (1...3).map { ModelSentinel(number: $0, master: 7001, deployment: self) }
     for node in nodes { rig.masters[node.port] = node.server }
@@ -115,8 +115,8 @@ final class ModelDeployment {
       feed(.tick)
     }
     if now >= nextShardTick {
-      nextShardTick = now + (rig.shard.isRestless ? 20 : 100)
-      rig.shard.tick(nowMilliseconds: now)
+      nextShardTick = now + (rig.worker.isRestless ? 20 : 100)
+      rig.worker.tick(nowMilliseconds: now)
     }
   }
 
@@ -160,7 +160,7 @@ final class ModelDeployment {
   }
 
   private func publish(_ view: MasterView) {
-    if view.generation != rig.shard.view.generation, let port = view.address?.port,
+    if view.generation != rig.worker.view.generation, let port = view.address?.port,
       let node = nodes.first(where: { $0.port == port }),
       node.server.role != "master", node.demotedMilliseconds < now - 300
     {
@@ -171,7 +171,7 @@ final class ModelDeployment {
     )
     var told = view
     if isFenceHidden { told.fence = nil }
-    rig.shard.masterChanged(told, nowMilliseconds: now)
+    rig.worker.masterChanged(told, nowMilliseconds: now)
   }
 
   private func probe(_ address: NodeAddress) {

@@ -36,7 +36,7 @@ final class SentinelSimulation {
     earlyCutOver = seed % 4 == 0 ? .never : .always
     deployment = ModelDeployment(
       seed: seed, lagMilliseconds: isCrashing ? 0 : Int64(seed % 60),
-      earlyCutOver: earlyCutOver, haste: seed % 5 < 2 ? .refused : .never
+      earlyCutOver: earlyCutOver, fastFailover: seed % 5 < 2 ? .refused : .never
     ) {
       $0.linksPerGroup = 1 + Int(seed % 2)
       $0.sparesMax = 2
@@ -218,7 +218,7 @@ final class SentinelSimulation {
   // MARK: Checks
 
   private func checkLimits() {
-    let shard = deployment.rig.shard
+    let shard = deployment.rig.worker
     if shard.context.budget.commands > 151 || shard.context.budget.commands < 0
       || shard.context.budget.commandBytes < 0
     {
@@ -264,7 +264,7 @@ final class SentinelSimulation {
     for client in clients where !client.isOwedNothing {
       deployment.complain("client \(client.number): \(client.awaited.count) never answered")
     }
-    guard let master = deployment.master, deployment.rig.shard.view.address == master.address else {
+    guard let master = deployment.master, deployment.rig.worker.view.address == master.address else {
       let words = deployment.sentinels.map { "\($0.named) by \($0.configEpoch)" }
       let status = deployment.tracker.status
       return deployment.complain(
@@ -325,7 +325,7 @@ final class SentinelSimulation {
 
   /// Sentinel waits for 5 s, the requests for half of one.
   @Test(arguments: TestRun.seeds(1...6)) func aDeadMasterIsReplacedAtOnce(seed: UInt64) {
-    let deployment = ModelDeployment(seed: seed, lagMilliseconds: 0, haste: .refused) { _ in }
+    let deployment = ModelDeployment(seed: seed, lagMilliseconds: 0, fastFailover: .refused) { _ in }
     while deployment.now < 13_000 { deployment.step() }
     deployment.master?.kill()
     let killed = deployment.now

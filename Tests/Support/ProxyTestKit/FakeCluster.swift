@@ -71,7 +71,7 @@ package final class FakeCluster {
     for shard in switchedOver { shards[shard].isFormerMasterResponsive = true }
     var view = ClusterView(shards: shards, slots: slots)
     view.halfOpenSlots = halfOpenSlots
-    rig.shard.clusterChanged(view, nowMilliseconds: rig.now)
+    rig.worker.clusterChanged(view, nowMilliseconds: rig.now)
   }
 
   package func owner(of key: String) -> Int { slots[HashSlot(key: key.utf8).index] ?? 0 }

@@ -4,10 +4,10 @@ import Proxy
 import TestSupport
 
 extension Rig {
-  /// What the shard has been through so far, by its own statistics.
+  /// What the worker has been through so far, by its own statistics.
   package var coverage: Coverage {
     var coverage = Coverage()
-    let statistics = shard.statistics
+    let statistics = worker.statistics
     coverage.count("command forwarded", times: statistics.commands)
     coverage.count("command answered locally", times: statistics.answeredHere)
     coverage.count("command refused", times: statistics.refusedCommands)

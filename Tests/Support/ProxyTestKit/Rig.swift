@@ -5,23 +5,23 @@ import RESP
 import Sessions
 import Testing
 
-/// The I/O layer of a shard, in memory and with a clock that stands still unless it is moved.
+/// The I/O layer of a worker, in memory and with a clock that stands still unless it is moved.
 package final class Rig {
-  package let shard: Worker
-  package var now: Int64 = 10_000 { didSet { shard.nowMicroseconds = now * 1000 } }
+  package let worker: Worker
+  package var now: Int64 = 10_000 { didSet { worker.nowMicroseconds = now * 1000 } }
   package var masters: [Int: FakeMaster] = [:]
   package var connections: [LinkID: FakeConnection] = [:] { didSet { sortedCache = nil } }
   /// Every turn walks the connections, and sorting them is slow in a debug build.
   private var sortedCache: [(LinkID, FakeConnection)]?
   package var clients: [ClientID: FakeClient] = [:]
   package var reports: [LinkEvent] = []
-  /// What other shards would be told to deny.
-  package var denied: [PendingDenial] = []
+  /// What other workers would be told to deny.
+  package var denied: [PendingRevocation] = []
   package var notes: [SessionNote] = []
   package var notesLeftOut = 0
   /// What the queue of locks would be asked and told.
   package var asks: [HostAsk] = []
-  package var shardNotes: [WorkerNote] = []
+  package var workerNotes: [WorkerNote] = []
   /// Databases that Redis refuses, and no longer.
   package var databaseNews: [(number: Int, refusal: String?)] = []
   package var callAnswers: [(UInt64, String)] = []
@@ -58,17 +58,17 @@ package final class Rig {
   private var generation: UInt64 = 0
   /// The generations to which a connection was ready.
   private(set) var readyGenerations: Set<UInt64> = []
-  /// All that the shard has said and asked for, in order, for tests that compare two runs; nil: not
+  /// All that the worker has said and asked for, in order, for tests that compare two runs; nil: not
   /// kept.
   package var transcript: [String]?
   /// All bytes for each client, in the order of their connections. Not recorded if nil.
   package var replyLog: [[UInt8]]?
   private var digest = TranscriptDigest()
 
-  /// Nothing but the events decides what such a shard does.
+  /// Nothing but the events decides what such a worker does.
   package func makeDeterministic(seed: UInt64) {
-    shard.host.random = RandomSource(SimulationRandom(state: seed))
-    shard.host.wallClockMicroseconds = { [unowned self] in now * 1000 }
+    worker.host.random = RandomSource(SimulationRandom(state: seed))
+    worker.host.wallClockMicroseconds = { [unowned self] in now * 1000 }
   }
 
   package init(
@@ -78,12 +78,12 @@ package final class Rig {
     configuration.linksPerGroup = 1
     configuration.sparesMax = 1
     change(&configuration)
-    shard = Worker(configuration: configuration, routing: routing)
-    shard.host.random = RandomSource(SimulationRandom(state: 1))
-    shard.nowMicroseconds = now * 1000
+    worker = Worker(configuration: configuration, routing: routing)
+    worker.host.random = RandomSource(SimulationRandom(state: 1))
+    worker.nowMicroseconds = now * 1000
   }
 
-  /// A rig whose shard has a verified master and ready links.
+  /// A rig whose worker has a verified master and ready links.
   package static func serving(
     _ master: FakeMaster = FakeMaster(), _ change: (inout ProxyConfiguration) -> Void = { _ in }
   ) -> Rig {
@@ -107,10 +107,10 @@ package final class Rig {
     replicaCount: Int = 2, areReplicasAwaited: Bool = false, heardMilliseconds: Int64? = nil
   ) {
     let address = master.map { NodeAddress(host: "127.0.0.1", port: $0.port) }
-    shard.masterChanged(
+    worker.masterChanged(
       MasterView(
-        generation: generation, address: address ?? shard.view.address,
-        runID: master?.runID ?? shard.view.runID, state: state, fence: fence,
+        generation: generation, address: address ?? worker.view.address,
+        runID: master?.runID ?? worker.view.runID, state: state, fence: fence,
         replicaCount: replicaCount, areReplicasAwaited: areReplicasAwaited,
         failoverNumber: failoverNumber, heardMilliseconds: heardMilliseconds ?? now),
       nowMilliseconds: now)
@@ -136,7 +136,7 @@ package final class Rig {
 
   package func connect(_ peer: Peer? = nil, _ entrance: Entrance = .socket) -> FakeClient {
     let client = FakeClient(
-      id: shard.clientConnected(peer: peer, entrance: entrance, nowMilliseconds: now))
+      id: worker.clientConnected(peer: peer, entrance: entrance, nowMilliseconds: now))
     clients[client.id] = client
     client.logIndex = replyLog?.count ?? 0
     replyLog?.append([])
@@ -154,7 +154,7 @@ package final class Rig {
   package func push(_ client: FakeClient, _ lines: String...) { push(client, Rig.bytes(lines)) }
 
   package func push(_ client: FakeClient, _ bytes: [UInt8]) {
-    bytes.withUnsafeBytes { shard.clientReceived(client.id, $0, nowMilliseconds: now) }
+    bytes.withUnsafeBytes { worker.clientReceived(client.id, $0, nowMilliseconds: now) }
   }
 
   package static func bytes(_ lines: [String]) -> [UInt8] {
@@ -167,7 +167,7 @@ package final class Rig {
 
   package func leave(_ client: FakeClient, hasUnread: Bool = false) {
     guard clients.removeValue(forKey: client.id) != nil else { return }
-    shard.clientClosed(client.id, hasUnread: hasUnread, nowMilliseconds: now)
+    worker.clientClosed(client.id, hasUnread: hasUnread, nowMilliseconds: now)
   }
 
   // MARK: Links
@@ -176,7 +176,7 @@ package final class Rig {
   package func drop(_ connection: FakeConnection, event: LinkEvent = .closed) {
     guard let id = connections.first(where: { $0.value === connection })?.key else { return }
     connections[id] = nil
-    shard.linkClosed(id, event: event, nowMilliseconds: now)
+    worker.linkClosed(id, event: event, nowMilliseconds: now)
   }
 
   /// All connections to a master are reset; what they had sent is lost with them.
@@ -191,23 +191,23 @@ package final class Rig {
     connectCount += 1
     if !usedLinkIDs.insert(id).inserted { complain("a link id is used for two connections") }
     guard !isRefusing, isReachable(address.port), let master = masters[address.port] else {
-      return shard.linkClosed(id, event: .connectFailed, nowMilliseconds: now)
+      return worker.linkClosed(id, event: .connectFailed, nowMilliseconds: now)
     }
     connections[id] = master.accept()
-    shard.linkConnected(id, credentials: credentials, nowMilliseconds: now)
+    worker.linkConnected(id, credentials: credentials, nowMilliseconds: now)
   }
 
   /// The shared link's connection, in a rig that has one.
   package func shared(_ master: FakeMaster) -> FakeConnection? {
-    shard.sharedLink.flatMap { connections[$0] }
+    worker.sharedLink.flatMap { connections[$0] }
   }
 
   // MARK: Turns
 
   /// One turn of the event loop.
   package func endTurn() {
-    if shard.hasNextTurn { shard.takeNextTurn(nowMilliseconds: now) }
-    shard.takeClientOutput { id, bytes in
+    if worker.hasNextTurn { worker.takeNextTurn(nowMilliseconds: now) }
+    worker.takeClientOutput { id, bytes in
       transcript?.append("client \(id.slot): \(String(decoding: bytes, as: UTF8.self))")
       digest?.add(bytes, to: Int(id.slot))
       guard let client = clients[id] else { return 0 }
@@ -216,15 +216,15 @@ package final class Rig {
       if !client.isTaking { client.unsentBytes += bytes.count }
       return client.unsentBytes
     }
-    shard.takeLinkOutput { id, bytes in
+    worker.takeLinkOutput { id, bytes in
       transcript?.append("link \(id.slot): \(String(decoding: bytes, as: UTF8.self))")
       digest?.add(bytes, to: -1 - id.slot)
-      if shard.generation(of: id) != shard.view.generation { staleSends += 1 }
+      if worker.generation(of: id) != worker.view.generation { staleSends += 1 }
       connections[id]?.inbox.append(contentsOf: bytes)
       return bytes.count
     }
-    shard.takeActions { carryOut($0) }
-    shard.takeClusterReports { report in
+    worker.takeActions { carryOut($0) }
+    worker.takeClusterReports { report in
       if case .link(_, let link) = report { noteGeneration(of: link) }
       onClusterReport?(report)
     }
@@ -247,24 +247,24 @@ package final class Rig {
       client.isClosed = true
       if case .abortClient = action { client.wasAborted = true }
       leave(client)
-    case .endInput(let id), .takeLeave(let id): shard.clientInputEnded(id, nowMilliseconds: now)
+    case .endInput(let id), .takeLeave(let id): worker.clientInputEnded(id, nowMilliseconds: now)
     case .handOver(let id):
       if let client = clients[id], client.unsentBytes == 0,
-        let state = shard.handOver(id, hasUnreadInput: client.hasUnreadInput)
+        let state = worker.handOver(id, hasUnreadInput: client.hasUnreadInput)
       {
         handedOver.append((id, state))
       }
     case .setReading(let id, let isReading): clients[id]?.isReading = isReading
-    case .deny(let denial): denied.append(denial)
-    case .allow(let denial): denied.removeAll { $0 == denial }
+    case .deny(let revocation): denied.append(revocation)
+    case .allow(let revocation): denied.removeAll { $0 == revocation }
     case .pack(let id, let command, let data):
       if isPackingHeld {
         heldPacks.append((id, command, data))
       } else {
-        shard.packed(id, command: command, StoredData(packing: data), nowMilliseconds: now)
+        worker.packed(id, command: command, StoredData(packing: data), nowMilliseconds: now)
       }
     case .lock(let ask), .console(let ask): asks.append(ask)
-    case .note(let note): shardNotes.append(note)
+    case .note(let note): workerNotes.append(note)
     case .database(let number, let refusal): databaseNews.append((number, refusal))
     case .driverLock, .handedOverLock, .driverFreed: endings.append(action)
     case .callAnswered(let ticket, let reply): callAnswers.append((ticket, FakeClient.text(reply)))
@@ -278,7 +278,7 @@ package final class Rig {
       noteGeneration(of: report)
       onReport?(report)
     case .figures(let number, let figures):
-      _ = failovers.record(figures, shard: 0, failover: number, nowMilliseconds: now)
+      _ = failovers.record(figures, worker: 0, failover: number, nowMilliseconds: now)
     }
   }
 
@@ -287,7 +287,7 @@ package final class Rig {
     let held = heldPacks
     heldPacks = []
     for (id, command, data) in held {
-      shard.packed(id, command: command, StoredData(packing: data), nowMilliseconds: now)
+      worker.packed(id, command: command, StoredData(packing: data), nowMilliseconds: now)
     }
   }
 
@@ -295,7 +295,7 @@ package final class Rig {
   package func deliver(_ id: LinkID, _ connection: FakeConnection, limit: Int = .max) {
     let bytes = Array(connection.outbox.prefix(limit))
     connection.outbox.removeFirst(bytes.count)
-    bytes.withUnsafeBytes { shard.linkReceived(id, $0, nowMilliseconds: now) }
+    bytes.withUnsafeBytes { worker.linkReceived(id, $0, nowMilliseconds: now) }
   }
 
   package var sortedConnections: [(LinkID, FakeConnection)] {
@@ -328,7 +328,7 @@ package final class Rig {
           hasMoved = true
         }
       }
-      if !hasMoved && !shard.hasWork && !shard.hasNextTurn { return }
+      if !hasMoved && !worker.hasWork && !worker.hasNextTurn { return }
     }
     let last = masters.values.flatMap { $0.log.suffix(12) }.map { $0.prefix(80) }
     complain("the shard never comes to rest: \(last.joined(separator: "; "))")
@@ -339,12 +339,12 @@ package final class Rig {
     Issue.record("\(text)")
   }
 
-  /// Time passes in steps of the shard's own clock.
+  /// Time passes in steps of the worker's own clock.
   package func advance(_ milliseconds: Int64, step: Int64 = 20) {
     let end = now + milliseconds
     while now < end {
       now = min(end, now + step)
-      shard.tick(nowMilliseconds: now)
+      worker.tick(nowMilliseconds: now)
       pump()
     }
   }
@@ -353,6 +353,6 @@ package final class Rig {
   package func expectNothingHeld(
     _ comment: Comment = "", sourceLocation: SourceLocation = #_sourceLocation
   ) {
-    #expect(shard.leftovers == [], comment, sourceLocation: sourceLocation)
+    #expect(worker.leftovers == [], comment, sourceLocation: sourceLocation)
   }
 }

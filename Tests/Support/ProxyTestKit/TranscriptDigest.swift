@@ -46,7 +46,7 @@ struct TranscriptDigest {
     }
   }
 
-  private static func describe(_ pending: PendingDenial) -> String {
+  private static func describe(_ pending: PendingRevocation) -> String {
     let epoch = pending.epoch.map { [$0.user, $0.former, $0.current, $0.spared] } ?? []
     return "\(pending.handles) \(pending.user) \(epoch) \(pending.delayMilliseconds)"
   }

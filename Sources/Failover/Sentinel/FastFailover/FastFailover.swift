@@ -61,7 +61,7 @@ struct FastFailover {
   }
 
   mutating func probed(_ address: NodeAddress, _ result: NodeRecord.Result, _ input: TrackerInput) {
-    guard input.configuration.haste == .refused, let generation = input.generation,
+    guard input.configuration.fastFailover == .refused, let generation = input.generation,
       generation.address == address
     else { return }
     guard result == .failed(.refused) else { return state = .idle(last: lastRefusals) }
@@ -106,7 +106,7 @@ struct FastFailover {
     guard refusals.count >= Self.refusalsMin,
       now - refusals.lastAt <= Self.refusalAgeMillisecondsMax,
       refusals.lastAt - refusals.since
-        >= Self.refusedMilliseconds + input.configuration.hasteDelayMilliseconds
+        >= Self.refusedMilliseconds + input.configuration.fastFailoverDelayMilliseconds
     else { return false }
     if let reason = conditions(generation, .refusals, since: refusals.since, now).whyUnsafe(input) {
       state = .refusing(refusals, readySince: nil)

@@ -14,14 +14,14 @@ extension ErrorHandler {
       link.isShared || clients[entry.client]?.pinned.transaction == Pinned.Transaction.none,
       let command = reader.first(of: link)
     else { return false }
-    return reader.isScript(command) && !isRepairScriptFirst(link)
+    return reader.isScript(command) && !isRewrittenScriptFirst(link)
   }
 
-  /// Whether the reply that is due answers a script of ``Repairs``.
-  func isRepairScriptFirst(_ link: Link) -> Bool {
-    guard configuration.repairs != nil, let command = reader.first(of: link) else { return false }
+  /// Whether the reply that is due answers a script of ``CommandRewrites``.
+  func isRewrittenScriptFirst(_ link: Link) -> Bool {
+    guard configuration.rewrites != nil, let command = reader.first(of: link) else { return false }
     return reader.withArguments(command) {
-      $0.matches(0, "EVAL") && $0.argument(1).map(Repairs.isSettling) == true
+      $0.matches(0, "EVAL") && $0.argument(1).map(CommandRewrites.isSettling) == true
     }
   }
 

@@ -25,7 +25,7 @@ struct ErrorHandler: UpstreamComponent {
       return false
     }
     let isAppScript = isAppScriptFirst(link)
-    let isScript = isAppScript || entry.kind == .sessionCall || isRepairScriptFirst(link)
+    let isScript = isAppScript || entry.kind == .sessionCall || isRewrittenScriptFirst(link)
     let rejection = ServerReply.rejection(reply, isScript: isScript)
     // The router skips such a master.
     if rejection == .noReplicas, clients[entry.client]?.lane?.key.purpose == .slotlessMaster {

@@ -3,7 +3,7 @@ import Failover
 import Proxy
 import RESP
 
-/// A shard between clients that all send the same command and a master that answers from a can.
+/// A worker between clients that all send the same command and a master that answers from a can.
 ///
 /// One turn is a turn of the event loop: every client sends, the commands leave, the replies come
 /// and leave.
@@ -12,7 +12,7 @@ final class ProxyRig {
   /// What one read from a socket brings at most.
   private static let readBytes = 64 << 10
 
-  private let shard: Worker
+  private let worker: Worker
   private var clients: [ClientID] = []
   private let sent: [UInt8]
   /// What one command has on its way to the master.
@@ -33,14 +33,14 @@ final class ProxyRig {
     replyBytes = reply.count
     replies = Sample.repeated(reply, count * pipeline)
     expectedBytes = count * pipeline * (answerBytes ?? reply.count)
-    shard = Worker(configuration: ProxyConfiguration())
-    shard.masterChanged(
+    worker = Worker(configuration: ProxyConfiguration())
+    worker.masterChanged(
       MasterView(
         generation: 1, address: NodeAddress(host: "127.0.0.1", port: 6379), runID: Self.runID,
         state: .serving(isProvisional: false)), nowMilliseconds: now)
     try connectLinks()
     for _ in 0..<count {
-      clients.append(shard.clientConnected(peer: nil, nowMilliseconds: now))
+      clients.append(worker.clientConnected(peer: nil, nowMilliseconds: now))
     }
     for reply in [first ?? reply, reply] { try sendOne(request, answeredBy: reply) }
   }
@@ -48,9 +48,9 @@ final class ProxyRig {
   /// One command, so that what it needs is connected, and shows what becomes of it.
   private func sendOne(_ request: [UInt8], answeredBy reply: [UInt8]) throws {
     guard let client = clients.first else { return }
-    request.withUnsafeBytes { shard.clientReceived(client, $0, nowMilliseconds: now) }
+    request.withUnsafeBytes { worker.clientReceived(client, $0, nowMilliseconds: now) }
     var sent: [(link: LinkID, bytes: [UInt8])] = []
-    shard.takeLinkOutput {
+    worker.takeLinkOutput {
       sent.append(($0, Array($1)))
       return $1.count
     }
@@ -61,46 +61,46 @@ final class ProxyRig {
       throw BenchmarkError(description: "the first command did not leave")
     }
     commandBytes = bytes.count
-    reply.withUnsafeBytes { shard.linkReceived(link, $0, nowMilliseconds: now) }
-    shard.takeClientOutput { _, _ in 0 }
+    reply.withUnsafeBytes { worker.linkReceived(link, $0, nowMilliseconds: now) }
+    worker.takeClientOutput { _, _ in 0 }
   }
 
-  /// Every client's commands, through the shard and back.
+  /// Every client's commands, through the worker and back.
   func turn() throws {
     sent.withUnsafeBytes { bytes in
-      for client in clients { shard.clientReceived(client, bytes, nowMilliseconds: now) }
+      for client in clients { worker.clientReceived(client, bytes, nowMilliseconds: now) }
     }
-    shard.takeLinkOutput { link, bytes in
+    worker.takeLinkOutput { link, bytes in
       self.due.append((link, bytes.count / self.commandBytes))
       return bytes.count
     }
     for (link, count) in due { answer(link, count) }
     due.removeAll(keepingCapacity: true)
     var outputBytes = 0
-    shard.takeClientOutput {
+    worker.takeClientOutput {
       outputBytes += $1.count
       return 0
     }
-    shard.takeActions { _ in }
+    worker.takeActions { _ in }
     guard outputBytes == expectedBytes else {
       throw BenchmarkError(
         description: "clients got \(outputBytes) bytes of replies instead of \(expectedBytes)")
     }
   }
 
-  /// Every client's commands are under way when all links are lost: how long that holds the shard
+  /// Every client's commands are under way when all links are lost: how long that holds the worker
   /// up.
   func loseLinks() throws -> (commands: Int, duration: Duration) {
     sent.withUnsafeBytes { bytes in
-      for client in clients { shard.clientReceived(client, bytes, nowMilliseconds: now) }
+      for client in clients { worker.clientReceived(client, bytes, nowMilliseconds: now) }
     }
     var lost: [(link: LinkID, count: Int)] = []
-    shard.takeLinkOutput { link, bytes in
+    worker.takeLinkOutput { link, bytes in
       lost.append((link, bytes.count / self.commandBytes))
       return bytes.count
     }
     let began = ContinuousClock.now
-    for (link, _) in lost { shard.linkClosed(link, event: .closed, nowMilliseconds: now) }
+    for (link, _) in lost { worker.linkClosed(link, event: .closed, nowMilliseconds: now) }
     return (lost.reduce(0) { $0 + $1.count }, began.duration(to: .now))
   }
 
@@ -111,7 +111,7 @@ final class ProxyRig {
       let end = count * replyBytes
       while offset < end {
         let next = min(end, offset + Self.readBytes)
-        shard.linkReceived(
+        worker.linkReceived(
           link, UnsafeRawBufferPointer(rebasing: bytes[offset..<next]), nowMilliseconds: now)
         offset = next
       }
@@ -120,14 +120,14 @@ final class ProxyRig {
 
   // MARK: Coming up
 
-  /// Connects whatever the shard wants connected. `sent`: what leaves then that is no greeting.
+  /// Connects whatever the worker wants connected. `sent`: what leaves then that is no greeting.
   private func connectLinks(_ sent: (LinkID, [UInt8]) -> Void = { _, _ in }) throws {
     for _ in 0..<4 {
       var wanted: [LinkID] = []
-      shard.takeActions { if case .connect(let link, _) = $0 { wanted.append(link) } }
-      for link in wanted { shard.linkConnected(link, credentials: nil, nowMilliseconds: now) }
+      worker.takeActions { if case .connect(let link, _) = $0 { wanted.append(link) } }
+      for link in wanted { worker.linkConnected(link, credentials: nil, nowMilliseconds: now) }
       var output: [(link: LinkID, bytes: [UInt8])] = []
-      shard.takeLinkOutput {
+      worker.takeLinkOutput {
         output.append(($0, Array($1)))
         return $1.count
       }
@@ -137,10 +137,10 @@ final class ProxyRig {
           sent(link, bytes)
           continue
         }
-        answers.withUnsafeBytes { shard.linkReceived(link, $0, nowMilliseconds: now) }
+        answers.withUnsafeBytes { worker.linkReceived(link, $0, nowMilliseconds: now) }
       }
     }
-    guard shard.statistics.linksReady > 0 else {
+    guard worker.statistics.linksReady > 0 else {
       throw BenchmarkError(description: "the shard did not accept the canned master")
     }
   }

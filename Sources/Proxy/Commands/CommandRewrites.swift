@@ -5,7 +5,7 @@ import Sessions
 /// Command rewrites that correct drivers' mistakes, for keys with the given prefixes.
 ///
 /// A rewritten command becomes a `SET` with a TTL, or an `EVAL` of one of two scripts.
-public struct Repairs: Sendable, Equatable {
+public struct CommandRewrites: Sendable, Equatable {
   /// Prefixes of keys whose plain `SET` gets a TTL, so that a session cannot live forever.
   public var ttlPrefixes: [[UInt8]] = []
   /// The TTL for ``ttlPrefixes``.
@@ -56,7 +56,7 @@ public struct Repairs: Sendable, Equatable {
   }
 
   /// Returns the rewritten command, or nil if it needs no rewrite.
-  func repaired(_ name: String, _ arguments: RequestArguments) -> [UInt8]? {
+  func rewritten(_ name: String, _ arguments: RequestArguments) -> [UInt8]? {
     guard let key = arguments.argument(1) else { return nil }
     switch name {
     case "DEL", "UNLINK": return deletion(name, arguments)

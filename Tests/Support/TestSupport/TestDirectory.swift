@@ -3,14 +3,14 @@ import Foundation
 
 /// A folder of one test's own. All of them are removed when the tests end: processes may still use
 /// them after the test.
-package struct TestFolder: Sendable {
+package struct TestDirectory: Sendable {
   /// Where it is.
   package let path: String
 
   private static let all: String = {
     var template = Array("/tmp/holdfast-tests-XXXXXX".utf8CString)
     let path = mkdtemp(&template).map { String(cString: $0) } ?? "/tmp/holdfast-tests-\(getpid())"
-    atexit { try? FileManager.default.removeItem(atPath: TestFolder.all) }
+    atexit { try? FileManager.default.removeItem(atPath: TestDirectory.all) }
     return path
   }()
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// A revocation that no replica has confirmed, so a failover could undo it.
-public struct PendingDenial: Sendable, Hashable {
+public struct PendingRevocation: Sendable, Hashable {
   /// A change of an epoch.
   public struct Epoch: Sendable, Hashable {
     /// The user, or empty for the global epoch.
@@ -78,12 +78,12 @@ public struct PendingDenial: Sendable, Hashable {
 
   /// A copy that is safe to write to a file, with handles in place of credentials. A hashed id is
   /// not a credential, but a framework's key ends with its cookie's id.
-  public var withoutIDs: PendingDenial {
-    var denial = self
-    if hasPlainIDs { denial.epoch?.spared = [] }
-    denial.members = members.filter { !hasPlainIDs && IndexMember.isSession($0) }
-    denial.handlesAlone += members.filter { hasPlainIDs || !IndexMember.isSession($0) }
+  public var withoutIDs: PendingRevocation {
+    var revocation = self
+    if hasPlainIDs { revocation.epoch?.spared = [] }
+    revocation.members = members.filter { !hasPlainIDs && IndexMember.isSession($0) }
+    revocation.handlesAlone += members.filter { hasPlainIDs || !IndexMember.isSession($0) }
       .map { IndexMember.handle(of: $0) }
-    return denial
+    return revocation
   }
 }

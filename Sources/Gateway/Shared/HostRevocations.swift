@@ -11,9 +11,9 @@ import Sessions
 /// A serial queue writes the file, always from the current list, so a stale list cannot overwrite a
 /// newer one. After each write, the queue pauses to batch changes, unless a reply is waiting for
 /// the write.
-final class HostDenials: Sendable {
+final class HostRevocations: Sendable {
   private struct State {
-    var denials = DenialList()
+    var revocations = RevocationList()
     var workers: [NIOLoopBound<WorkerLoop>] = []
     /// Whether there are changes that have not been written to the file.
     var isDirty = false
@@ -30,14 +30,14 @@ final class HostDenials: Sendable {
   /// The pause after a write, as a multiple of the write's duration. The pause is clamped, and also
   /// grows with the list, because the whole list is written each time.
   private static let restFactor = 4
-  private static let denialsPerRestMillisecond = 4
+  private static let revocationsPerRestMillisecond = 4
   private static let restMilliseconds = 10...5_000
 
   private let state = NIOLockedValueBox(State())
   /// Keeps disk I/O, which may be slow, off the worker threads.
-  private let queue = DispatchQueue(label: "denials")
+  private let queue = DispatchQueue(label: "revocations")
   private let directory: StateDirectory?
-  private let file: DenialFile?
+  private let file: RevocationFile?
   private let countMax: Int
   private let note: @Sendable (GatewayNote) -> Void
 
@@ -46,7 +46,7 @@ final class HostDenials: Sendable {
     _ directory: StateDirectory?, countMax: Int, note: @escaping @Sendable (GatewayNote) -> Void
   ) {
     self.directory = directory
-    file = directory.map { DenialFile(path: "\($0.path)/denials") }
+    file = directory.map { RevocationFile(path: "\($0.path)/denials") }
     self.countMax = countMax
     self.note = note
   }
@@ -60,21 +60,21 @@ final class HostDenials: Sendable {
     state.withLockedValue { $0.workers = workers }
     for (index, worker) in workers.enumerated() {
       worker.eventLoop.execute {
-        for denial in left { worker.value.deny(denial, isOwner: index == 0) }
+        for revocation in left { worker.value.enforce(revocation, isOwner: index == 0) }
       }
     }
   }
 
   /// Loads the revocations saved by the old process and immediately writes them back. That tests
   /// whether the directory is usable, and removes any session ids from a format 1 file.
-  func load(hasPlainIDs: Bool) -> [PendingDenial] {
+  func load(hasPlainIDs: Bool) -> [PendingRevocation] {
     guard let file else { return [] }
-    let left = file.load().suffix(countMax).map { denial in
-      var denial = denial
-      denial.hasPlainIDs = hasPlainIDs
-      return denial
+    let left = file.load().suffix(countMax).map { revocation in
+      var revocation = revocation
+      revocation.hasPlainIDs = hasPlainIDs
+      return revocation
     }
-    _ = change(from: 0) { list in for denial in left { list.add(denial, countMax: countMax) } }
+    _ = change(from: 0) { list in for revocation in left { list.add(revocation, countMax: countMax) } }
     return left
   }
 
@@ -82,13 +82,13 @@ final class HostDenials: Sendable {
   ///
   /// - Parameter saved: Called once every worker enforces the revocation and the write to the file
   ///   has completed or failed.
-  func add(_ denial: PendingDenial, from index: Int, saved: (@Sendable () -> Void)? = nil) {
-    let others = change(from: index) { $0.add(denial, countMax: countMax) }
+  func add(_ revocation: PendingRevocation, from index: Int, saved: (@Sendable () -> Void)? = nil) {
+    let others = change(from: index) { $0.add(revocation, countMax: countMax) }
     let group = DispatchGroup()
     for worker in others {
       group.enter()
       worker.eventLoop.execute {
-        worker.value.deny(denial, isOwner: false)
+        worker.value.enforce(revocation, isOwner: false)
         group.leave()
       }
     }
@@ -100,9 +100,9 @@ final class HostDenials: Sendable {
   }
 
   /// Removes a revocation that a replica has confirmed.
-  func remove(_ denial: PendingDenial, from index: Int) {
-    let others = change(from: index) { $0.remove(denial) }
-    for worker in others { worker.eventLoop.execute { worker.value.allow(denial) } }
+  func remove(_ revocation: PendingRevocation, from index: Int) {
+    let others = change(from: index) { $0.remove(revocation) }
+    for worker in others { worker.eventLoop.execute { worker.value.stopEnforcing(revocation) } }
   }
 
   /// Returns once all revocations have been written to the file, or the write has failed.
@@ -118,10 +118,10 @@ final class HostDenials: Sendable {
   // MARK: The file
 
   private func change(
-    from index: Int, _ body: (inout DenialList) -> Void
+    from index: Int, _ body: (inout RevocationList) -> Void
   ) -> [NIOLoopBound<WorkerLoop>] {
     let (others, mustWrite) = state.withLockedValue { state in
-      body(&state.denials)
+      body(&state.revocations)
       state.isDirty = file != nil
       let mustWrite = state.isDirty && !state.isWriting
       if mustWrite { state.isWriting = true }
@@ -143,8 +143,8 @@ final class HostDenials: Sendable {
     let isWritten = write()
     let took = Int((DispatchTime.now().uptimeNanoseconds - began) / 1_000_000)
     let bounds = Self.restMilliseconds
-    let count = state.withLockedValue { $0.denials.count }
-    let wanted = max(took * Self.restFactor, count / Self.denialsPerRestMillisecond)
+    let count = state.withLockedValue { $0.revocations.count }
+    let wanted = max(took * Self.restFactor, count / Self.revocationsPerRestMillisecond)
     let rest = min(max(wanted, bounds.lowerBound), bounds.upperBound)
     queue.asyncAfter(
       deadline: .now() + .milliseconds(isWritten ? rest : Self.retryMilliseconds)
@@ -154,20 +154,20 @@ final class HostDenials: Sendable {
   /// Writes the file and returns whether that succeeded. Must be called on the queue.
   private func write() -> Bool {
     guard let file else { return true }
-    let denials = state.withLockedValue { state in
+    let revocations = state.withLockedValue { state in
       state.isDirty = false
-      return state.denials.all
+      return state.revocations.all
     }
-    let outcome = file.save(denials)
+    let outcome = file.save(revocations)
     if case .failed = outcome { state.withLockedValue { $0.isDirty = true } }
-    tell(outcome, of: denials, in: file)
+    tell(outcome, of: revocations, in: file)
     return !state.withLockedValue { $0.told == .failed }
   }
 
   /// Logs an outcome only if it differs from the previous one. A line per write would flood the
   /// log.
   private func tell(
-    _ outcome: DenialFile.Outcome, of denials: [PendingDenial], in file: DenialFile
+    _ outcome: RevocationFile.Outcome, of revocations: [PendingRevocation], in file: RevocationFile
   ) {
     let (now, text): (Told, String) =
       switch outcome {
@@ -175,7 +175,7 @@ final class HostDenials: Sendable {
       case .savedWithout(let count):
         (
           .partly,
-          "\(count) of \(denials.reduce(0) { $0 + $1.handles.count }) did not fit in "
+          "\(count) of \(revocations.reduce(0) { $0 + $1.handles.count }) did not fit in "
             + "\(file.path) (\(file.bytesMax) bytes)"
         )
       case .failed(let reason): (.failed, reason)
@@ -185,14 +185,14 @@ final class HostDenials: Sendable {
       return state.told != now
     }
     guard isNew else { return }
-    note(now == .saved ? .denialsSaved : .denialsNotSaved(text))
+    note(now == .saved ? .revocationsSaved : .revocationsNotSaved(text))
   }
 }
 
 /// Revocations in insertion order, with an index for lookups.
-private struct DenialList {
-  private var byNumber: [UInt64: PendingDenial] = [:]
-  private var numbers: [PendingDenial: UInt64] = [:]
+private struct RevocationList {
+  private var byNumber: [UInt64: PendingRevocation] = [:]
+  private var numbers: [PendingRevocation: UInt64] = [:]
   private var last: UInt64 = 0
   /// A lower bound on the numbers of all revocations in the list.
   private var oldest: UInt64 = 1
@@ -202,24 +202,24 @@ private struct DenialList {
   var count: Int { byNumber.count }
 
   /// All revocations, oldest first.
-  var all: [PendingDenial] { byNumber.sorted { $0.key < $1.key }.map(\.value) }
+  var all: [PendingRevocation] { byNumber.sorted { $0.key < $1.key }.map(\.value) }
 
   /// Adds a revocation. If the list is full, evicts the oldest single-session revocation, or the
   /// oldest logout if there is none.
-  mutating func add(_ denial: PendingDenial, countMax: Int) {
-    guard numbers[denial] == nil else { return }
+  mutating func add(_ revocation: PendingRevocation, countMax: Int) {
+    guard numbers[revocation] == nil else { return }
     last += 1
-    byNumber[last] = denial
-    numbers[denial] = last
+    byNumber[last] = revocation
+    numbers[revocation] = last
     guard byNumber.count > countMax else { return }
     while byNumber[oldest] == nil { oldest += 1 }
     while oldestSingle <= last, byNumber[oldestSingle].map(\.hasPriority) ?? true {
       oldestSingle += 1
     }
-    if let denial = byNumber[oldestSingle] ?? byNumber[oldest] { remove(denial) }
+    if let revocation = byNumber[oldestSingle] ?? byNumber[oldest] { remove(revocation) }
   }
 
-  mutating func remove(_ denial: PendingDenial) {
-    if let number = numbers.removeValue(forKey: denial) { byNumber[number] = nil }
+  mutating func remove(_ revocation: PendingRevocation) {
+    if let number = numbers.removeValue(forKey: revocation) { byNumber[number] = nil }
   }
 }

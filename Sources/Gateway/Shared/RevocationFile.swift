@@ -11,7 +11,7 @@ import Sessions
 ///
 /// A postponed command is a line `kill:USER:HANDLE` or `logoutall:USER`, with hex fields. Earlier
 /// releases skip it as malformed.
-struct DenialFile: Sendable {
+struct RevocationFile: Sendable {
   /// The result of writing a list.
   enum Outcome: Sendable, Equatable {
     case saved
@@ -30,7 +30,7 @@ struct DenialFile: Sendable {
 
   /// Returns the revocations in the first ``bytesMax`` bytes of the file. Returns an empty list if
   /// the file is missing or its header is not recognized.
-  func load() -> [PendingDenial] {
+  func load() -> [PendingRevocation] {
     guard let bytes = read(),
       [Self.header, Self.formerHeader].contains(where: { bytes.starts(with: $0) })
     else { return [] }
@@ -38,8 +38,8 @@ struct DenialFile: Sendable {
   }
 
   /// Replaces the file.
-  func save(_ denials: [PendingDenial]) -> Outcome {
-    let (lines, leftOut) = fitting(denials)
+  func save(_ revocations: [PendingRevocation]) -> Outcome {
+    let (lines, leftOut) = fitting(revocations)
     do {
       try StateFile(path: path).replace(with: [Self.header] + lines)
       return leftOut == 0 ? .saved : .savedWithout(leftOut)
@@ -51,12 +51,12 @@ struct DenialFile: Sendable {
   /// Returns the newest lines that fit in the file, in their original order, and the number of
   /// revoked sessions omitted. A line can use at most half of the file, so that one logout of many
   /// sessions does not displace all other revocations.
-  private func fitting(_ denials: [PendingDenial]) -> (lines: [[UInt8]], leftOut: Int) {
+  private func fitting(_ revocations: [PendingRevocation]) -> (lines: [[UInt8]], leftOut: Int) {
     var room = bytesMax - Self.header.count
     var lines: [[UInt8]] = []
     var leftOut = 0
-    for denial in denials.reversed() {
-      let (line, missing) = Self.line(denial.withoutIDs, bytesMax: min(room, bytesMax / 2))
+    for revocation in revocations.reversed() {
+      let (line, missing) = Self.line(revocation.withoutIDs, bytesMax: min(room, bytesMax / 2))
       leftOut += missing
       guard !line.isEmpty else { continue }
       lines.append(line)
@@ -84,14 +84,14 @@ struct DenialFile: Sendable {
   /// Encodes a line with as many entries as fit, and returns it with the number omitted. The line
   /// is empty if it would carry no information.
   static func line(
-    _ denial: PendingDenial, bytesMax: Int = .max
+    _ revocation: PendingRevocation, bytesMax: Int = .max
   ) -> (line: [UInt8], missing: Int) {
-    if let postponed = denial.postponed {
+    if let postponed = revocation.postponed {
       let line = Self.line(postponed)
       return line.count <= bytesMax ? (line, 0) : ([], 1)
     }
     var line: [UInt8] = []
-    if let epoch = denial.epoch {
+    if let epoch = revocation.epoch {
       let spared = epoch.spared.isEmpty ? [] : [epoch.spared]
       for part in [epoch.user, epoch.former, epoch.current] + spared {
         line += hex(part)
@@ -100,12 +100,12 @@ struct DenialFile: Sendable {
       line.removeLast()
     } else {
       line.append(nothing)
-      if !denial.user.isEmpty, !denial.handlesAlone.isEmpty {
-        line += [space] + userMark + hex(denial.user)
+      if !revocation.user.isEmpty, !revocation.handlesAlone.isEmpty {
+        line += [space] + userMark + hex(revocation.user)
       }
     }
     let words =
-      denial.handlesAlone.map { [handleMark] + Array($0.utf8) } + denial.members.map(hex)
+      revocation.handlesAlone.map { [handleMark] + Array($0.utf8) } + revocation.members.map(hex)
     guard line.count < bytesMax else { return ([], words.count) }
     var count = 0
     for word in words where line.count + word.count + 2 <= bytesMax {
@@ -114,14 +114,14 @@ struct DenialFile: Sendable {
       count += 1
     }
     line.append(lineEnd)
-    let isEmpty = count == 0 && denial.epoch == nil
+    let isEmpty = count == 0 && revocation.epoch == nil
     return (isEmpty ? [] : line, words.count - count)
   }
 
   private static let killMark = Array("kill".utf8)
   private static let logoutMark = Array("logoutall".utf8)
 
-  private static func line(_ postponed: PendingDenial.Postponed) -> [UInt8] {
+  private static func line(_ postponed: PendingRevocation.Postponed) -> [UInt8] {
     let fields: [[UInt8]] =
       switch postponed {
       case .kill(let user, let handle): [killMark, hex(user), hex(handle)]
@@ -130,7 +130,7 @@ struct DenialFile: Sendable {
     return Array(fields.joined(separator: [colon])) + [lineEnd]
   }
 
-  private static func parsePostponed(_ line: ArraySlice<UInt8>) -> PendingDenial.Postponed? {
+  private static func parsePostponed(_ line: ArraySlice<UInt8>) -> PendingRevocation.Postponed? {
     guard line.starts(with: killMark) || line.starts(with: logoutMark) else { return nil }
     let fields = line.split(separator: colon)
     guard fields.count >= 2, let user = bytes(fields[1]) else { return nil }
@@ -141,34 +141,34 @@ struct DenialFile: Sendable {
 
   /// Parses a line, or returns nil if it is malformed. The revocation's delay is not stored,
   /// because it has elapsed, or nearly so, by the time the daemon has restarted.
-  static func parse(_ line: ArraySlice<UInt8>) -> PendingDenial? {
+  static func parse(_ line: ArraySlice<UInt8>) -> PendingRevocation? {
     let words = line.split(separator: space)
     guard let first = words.first else { return nil }
-    var denial = PendingDenial(members: [])
-    denial.postponed = parsePostponed(line)
-    guard denial.postponed == nil else { return denial }
+    var revocation = PendingRevocation(members: [])
+    revocation.postponed = parsePostponed(line)
+    guard revocation.postponed == nil else { return revocation }
     if !first.elementsEqual([nothing]) {
       let parts = first.split(separator: colon, omittingEmptySubsequences: false).map(bytes)
       guard 3...4 ~= parts.count, let user = parts[0], let former = parts[1],
         let current = parts[2], let spared = parts.count == 4 ? parts[3] : []
       else { return nil }
-      denial.epoch = PendingDenial.Epoch(
+      revocation.epoch = PendingRevocation.Epoch(
         user: user, former: former, current: current, spared: spared)
     }
     for word in words.dropFirst() {
       if word.count > userMark.count, word.starts(with: userMark) {
         guard let user = bytes(word.dropFirst(userMark.count)) else { return nil }
-        denial.user = user
+        revocation.user = user
       } else if word.first == handleMark {
         guard bytes(word.dropFirst()) != nil else { return nil }
-        denial.handlesAlone.append(String(decoding: word.dropFirst(), as: UTF8.self))
+        revocation.handlesAlone.append(String(decoding: word.dropFirst(), as: UTF8.self))
       } else if let member = bytes(word) {
-        denial.members.append(member)
+        revocation.members.append(member)
       } else {
         return nil
       }
     }
-    return denial
+    return revocation
   }
 
   private static let digits = Array("0123456789abcdef".utf8)

@@ -4,20 +4,20 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct PendingEndsTests {
+@Suite struct RevocationRetriesTests {
   @Test func aLogoutThatRevokedNothingHasNoPriority() {
-    var pending = PendingRevocations()
-    let marker = PendingDenial(members: [], epoch: .init(user: [1], former: [], current: [2]))
-    let dropped = [marker, PendingDenial(members: [[1]])].map {
+    var pending = RevocationRetries()
+    let marker = PendingRevocation(members: [], epoch: .init(user: [1], former: [], current: [2]))
+    let dropped = [marker, PendingRevocation(members: [[1]])].map {
       pending.add($0, countMax: 1, at: 0)
     }
     #expect(dropped == [nil, marker])
   }
 
   @Test(arguments: [true, false]) func aListOfOnlyLogoutsDropsItsOldest(isLastApplied: Bool) {
-    var pending = PendingRevocations()
+    var pending = RevocationRetries()
     let logouts = (0..<3).map { (user: UInt8) in
-      PendingDenial(members: [], epoch: .init(user: [user], former: [1], current: [2]))
+      PendingRevocation(members: [], epoch: .init(user: [user], former: [1], current: [2]))
     }
     let dropped = logouts.map {
       pending.add($0, isApplied: isLastApplied || $0 != logouts[2], countMax: 2, at: 0)
@@ -26,8 +26,8 @@ import Testing
   }
 
   @Test(arguments: [true, false]) func aNewMasterResetsTheBackoff(isReplaced: Bool) throws {
-    var pending = PendingRevocations()
-    _ = pending.add(PendingDenial(members: [[1]]), failures: 5, countMax: 2, at: 0)
+    var pending = RevocationRetries()
+    _ = pending.add(PendingRevocation(members: [[1]]), failures: 5, countMax: 2, at: 0)
     let attempt = pending.take(at: 10_000)
     if isReplaced { pending.masterChanged(at: 10_000) }
     _ = pending.failed(try #require(attempt), isWritten: false, countMax: 2, at: 10_000)

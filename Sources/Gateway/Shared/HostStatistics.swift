@@ -4,7 +4,7 @@ import Proxy
 import Synchronization
 
 /// Every worker's statistics. Any worker can sum them, so clients see a single daemon.
-final class HostFigures: Sendable {
+final class HostStatistics: Sendable {
   private let byWorker: NIOLockedValueBox<[WorkerStatistics]>
   private let lastClient = Atomic<Int64>(0)
   /// One limit for all workers, so connecting to several does not allow more password guesses.

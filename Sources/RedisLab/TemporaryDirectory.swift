@@ -2,7 +2,7 @@
 import Glibc
 
 /// A temporary folder that only this user can read; removed with the lab.
-struct Folder: Sendable {
+struct TemporaryDirectory: Sendable {
   let path: String
 
   /// `HOLDFAST_LAB_KEEP=1` leaves folders behind, to read their logs.
