@@ -43,7 +43,7 @@ import Testing
     var driver = Self.handedOver()
     #expect(driver.view.generation == 1)
     driver.lose(1)
-    driver.pass(5000, each: WayBackTests.survivors)
+    driver.pass(5000, each: RollbackTests.survivors)
     #expect(driver.view.address == Self.b)
     #expect(driver.view.isProvisional)
     #expect(driver.view.fence == nil)

@@ -9,7 +9,7 @@ struct DeadPromotedReplicaTests {
 
   private static func leaderWaits(_ driver: inout Driver) {
     driver.leading()
-    WayBackTests.survivors(&driver)
+    RollbackTests.survivors(&driver)
   }
 
   private static func afterFailure(isRefusing: Bool = true) -> Driver {
@@ -38,7 +38,7 @@ struct DeadPromotedReplicaTests {
     driver.pass(30_000, tick: 250, each: Self.leaderWaits)
     // One missed poll does not show that the leader has given up.
     driver.lose(1)
-    driver.pass(2000, tick: 50, each: WayBackTests.survivors)
+    driver.pass(2000, tick: 50, each: RollbackTests.survivors)
     driver.nodes[Driver.b] = .promoted("run-b2")
     driver.pass(1000, tick: 50) { $0.pollAll(names: Driver.b, epoch: 2) }
     #expect(driver.view.address == Driver.b && driver.view.allowsLocks)

@@ -181,7 +181,7 @@ import Testing
     ("+try-failover", "master sessions 10.0.0.1 6379", false),
     ("+elected-leader", "master sessions 10.0.0.1 6379", false),
     ("+failover-state-select-slave", "master sessions 10.0.0.1 6379", false),
-    // No list has this replica; `FewQuestionsTests` has one that is listed.
+    // No list has this replica; `PollFrequencyTests` has one that is listed.
     ("+selected-slave", "slave b 10.0.0.2 6379 @ sessions 10.0.0.1 6379", true),
     ("+promoted-slave", "slave b 10.0.0.2 6379 @ sessions 10.0.0.1 6379", true),
     ("-failover-abort-slave-timeout", "master sessions 10.0.0.1 6379", true),

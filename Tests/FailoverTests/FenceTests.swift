@@ -301,7 +301,7 @@ import Testing
     var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
     driver.promoteB()
     driver.lose(1)
-    driver.pass(3000, each: WayBackTests.survivors)
+    driver.pass(3000, each: RollbackTests.survivors)
     #expect(driver.view.fence != nil, "the leader may know that it has promoted one")
     driver.pass(1500) { driver in for number in 1...3 { driver.idle(number) } }
     #expect(driver.view.fence == nil)
@@ -343,10 +343,10 @@ import Testing
     var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
     driver.promoteB()
     driver.lose(1)
-    driver.pass(9000, each: WayBackTests.survivors)
+    driver.pass(9000, each: RollbackTests.survivors)
     #expect(driver.view.fence != nil)
     driver.change(Self.b, to: .replica(at: 1000))
-    driver.pass(1500, each: WayBackTests.survivors)
+    driver.pass(1500, each: RollbackTests.survivors)
     #expect(driver.view.fence == nil)
     #expect(driver.view.address == Self.a)
   }

@@ -124,7 +124,7 @@ import Testing
     driver.promoteB()
     driver.lose(1)
     driver.nodes[Self.a] = .master(at: 1010)
-    driver.pass(14_000, each: WayBackTests.survivors)
+    driver.pass(14_000, each: RollbackTests.survivors)
     #expect(driver.view.address == Self.a)
     driver.poll(1, names: Self.b, epoch: 2)
     driver.poll(2, names: Self.b, epoch: 2)
@@ -150,7 +150,7 @@ import Testing
   }
 
   @Test func anAbandonedOneSaysSo() {
-    let driver = WayBackTests.longAfterTheLeaderWasLost()
+    let driver = RollbackTests.longAfterTheLeaderWasLost()
     #expect(driver.view.address == Self.a)
     #expect(driver.timelines.last?.outcome == .abandoned)
     #expect(driver.timelines.last?.confirmedMilliseconds == nil)

@@ -68,7 +68,7 @@ struct BadInputTests {
       let before = try #require(daemon.openDescriptors)
       for _ in 0..<3 {
         let wrong = try await LabThread.run {
-          let crowd = try Crowd(5000, to: daemon.socketPath)
+          let crowd = try ManyConnections(5000, to: daemon.socketPath)
           for index in crowd.descriptors.indices {
             crowd.send("*2\r\n$4\r\nECHO\r\n$4\r\n\(1000 + index)\r\nGET k\r\n", at: index)
           }

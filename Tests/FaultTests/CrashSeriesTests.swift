@@ -67,7 +67,7 @@ struct CrashSeriesTests {
     let old = try await lab.masterAgreed(with: daemons[0])
     let isEmpty = random.chance(30)
     let pause = Duration.milliseconds(random.number(0...2000))
-    let killed = Moment()
+    let killed = RecordedTime()
     await old.kill()
     killed.mark()
     // A master that comes back without data, and is one still, takes them from its replicas: no

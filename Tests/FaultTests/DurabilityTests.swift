@@ -14,8 +14,8 @@ struct DurabilityTests {
   @Test("Both replicas freeze for a second, then the master dies: async loses what it acknowledged")
   func asyncLoses() async throws {
     try await withLab(Self.options) { lab, daemon in
-      let frozen = Moment()
-      let killed = Moment()
+      let frozen = RecordedTime()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         try await Self.killBehindFrozenReplicas(lab, frozen, killed)
         try await daemon.waitUntilServing(insteadOf: lab.initialMaster)
@@ -26,7 +26,7 @@ struct DurabilityTests {
       let master = try await lab.masterAgreed(with: daemon)
       #expect(try await history.lostWrites(at: master).count > 0, "this proves nothing")
       try await history.verify(
-        at: master, excused: [frozen.time - Moment.replicationLag...killed.time])
+        at: master, excused: [frozen.time - RecordedTime.replicationLag...killed.time])
     }
   }
 
@@ -36,8 +36,8 @@ struct DurabilityTests {
       "durability.mode=replicated", "durability.timeoutMilliseconds=300")
     try await withLab(Self.options, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
-      let frozen = Moment()
-      let killed = Moment()
+      let frozen = RecordedTime()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         try await Self.killBehindFrozenReplicas(lab, frozen, killed)
         try await daemon.waitUntilServing(insteadOf: old)
@@ -110,7 +110,7 @@ struct DurabilityTests {
   /// Frozen for a second under load. What the sockets between would still hold for the replicas is
   /// filled up first, or they would find it there when they wake.
   private static func killBehindFrozenReplicas(
-    _ lab: Topology, _ frozen: Moment, _ killed: Moment
+    _ lab: Topology, _ frozen: RecordedTime, _ killed: RecordedTime
   ) async throws {
     let replicas = lab.nodes.dropFirst()
     for replica in replicas { replica.freeze() }

@@ -57,10 +57,10 @@ struct ErrorClassificationTests {
   }
 
   @Test(
-    "A rejected command, script or function takes effect once", arguments: RefusalTests.refusals)
-  func rejected(_ refusal: RefusalTests.Refusal) async throws {
+    "A rejected command, script or function takes effect once", arguments: RejectedCommandTests.refusals)
+  func rejected(_ refusal: RejectedCommandTests.Refusal) async throws {
     let settings = setting("pool.shards=1", "failover.waitMilliseconds=60000")
-    try await RefusalTests.withRedis(arguments: settings) { node, daemon in
+    try await RejectedCommandTests.withRedis(arguments: settings) { node, daemon in
       var forms = try await Self.forms(node)
       // Before 6.2.7, Redis lets scripts write without enough replicas.
       if refusal.name == "NOREPLICAS",
@@ -114,7 +114,7 @@ struct ErrorClassificationTests {
   }
 
   private static func checkClassification(
-    of forms: [Form], _ refusal: RefusalTests.Refusal, at node: Node
+    of forms: [Form], _ refusal: RejectedCommandTests.Refusal, at node: Node
   ) async throws {
     let isReplica = ["READONLY", "MASTERDOWN"].contains(refusal.name)
     let client = try await LabClient.connect(node.endpoint)
@@ -143,7 +143,7 @@ struct ErrorClassificationTests {
     let endings = [
       "return redis.error_reply(ARGV[1])", "error({err = ARGV[1]})", "error('-' .. ARGV[1], 0)",
     ]
-    try await RefusalTests.withRedis { node, daemon in
+    try await RejectedCommandTests.withRedis { node, daemon in
       let client = try await daemon.connect()
       var calls: [[String]] = []
       for ending in endings {

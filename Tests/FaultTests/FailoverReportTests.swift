@@ -92,7 +92,7 @@ struct FailoverReportTests {
   func staleSuccessor() async throws {
     try await withLab(TopologyOptions { $0.replicas = 1 }) { lab, daemon in
       let (old, new) = (lab.nodes[0], lab.nodes[1])
-      let (left, back) = (Moment(), Moment())
+      let (left, back) = (RecordedTime(), RecordedTime())
       let history = try await Load.on(daemon) { load in
         left.mark()
         try await lab.commandFailover()

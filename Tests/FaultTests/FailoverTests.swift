@@ -174,7 +174,7 @@ struct FailoverTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         await old.kill()
         killed.mark()

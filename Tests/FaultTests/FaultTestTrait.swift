@@ -8,7 +8,7 @@ import Testing
 /// Runs each test case of a suite in a slot, prints how long it ran, and keeps the logs of a
 /// failure.
 ///
-/// A test case is rerun only if the machine stalled while it was running (``Standstill``) and all
+/// A test case is rerun only if the machine stalled while it was running (``MachineStall``) and all
 /// its failures come from ``expectInTime(_:_:sourceLocation:)``. A thrown error is never excused,
 /// not even a timeout: it ends the test before the data has been checked.
 struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
@@ -16,7 +16,7 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
   let isRecursive = true
   var workload = Workload.waiting
   var slots = Slots.shared
-  var stallCount: @Sendable () -> Int = { Standstill.count }
+  var stallCount: @Sendable () -> Int = { MachineStall.count }
   var log: @Sendable (String) -> Void = { FileHandle.standardError.write(Data("\($0)\n".utf8)) }
 
   func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? { testCase == nil ? nil : self }

@@ -222,13 +222,13 @@ extension EventRecorder {
     let tries = events.filter { $0.channel == "+try-failover" }
     guard tries.count > 1, let last = events.last(where: { $0.channel == "+switch-master" })
     else { return [] }
-    let from = start + .milliseconds(Int(tries[0].milliseconds)) - Moment.replicationLag
+    let from = start + .milliseconds(Int(tries[0].milliseconds)) - RecordedTime.replicationLag
     return [from...(start + .milliseconds(Int(last.milliseconds) + 300))]
   }
 }
 
 /// A moment of a test's story, noted from within a concurrent body.
-final class Moment: Sendable {
+final class RecordedTime: Sendable {
   /// What a replica may not have received yet when its master dies.
   static let replicationLag = Duration.milliseconds(500)
 
@@ -243,5 +243,5 @@ final class Moment: Sendable {
   var lag: TimeSpan { time - Self.replicationLag...time + Self.replicationLag }
 
   /// From this moment to another.
-  func to(_ other: Moment) -> TimeSpan { time...max(time, other.time) }
+  func to(_ other: RecordedTime) -> TimeSpan { time...max(time, other.time) }
 }

@@ -49,7 +49,7 @@ struct LeaderLossTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         async let promoted = Self.killLeader(of: lab, recorder)
         await old.kill()

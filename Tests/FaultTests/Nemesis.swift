@@ -103,7 +103,7 @@ struct Nemesis: Sendable {
     let struck = ContinuousClock.now
     try await lab.waitUntilAgreed()
     try await daemon.waitUntilServing(try await lab.currentMaster())
-    let lag = Moment.replicationLag
+    let lag = RecordedTime.replicationLag
     if companion != nil {
       // A replica that had just restarted, with what it had saved, may be the one promoted; or it
       // is killed as the new master. A thawed replica may copy what a killed master had saved, and

@@ -62,8 +62,8 @@ struct PartitionTests {
   func minority() async throws {
     try await withLab(Self.relayed) { lab, daemon in
       let old = lab.initialMaster
-      let cut = Moment()
-      let switched = Moment()
+      let cut = RecordedTime()
+      let switched = RecordedTime()
       let history = try await Load.on(daemon) { load in
         lab.partition([old, lab.sentinels[0]], clients: .side)
         cut.mark()
@@ -82,7 +82,7 @@ struct PartitionTests {
       history.expectWork()
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon),
-        excused: [cut.time - Moment.replicationLag...switched.time])
+        excused: [cut.time - RecordedTime.replicationLag...switched.time])
     }
   }
 
@@ -99,7 +99,7 @@ struct PartitionTests {
     let arguments = setting("failover.waitMilliseconds=60000")
     try await withLab(options, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
-      let (cut, healed, served) = (Moment(), Moment(), Moment())
+      let (cut, healed, served) = (RecordedTime(), RecordedTime(), RecordedTime())
       let history = try await Load.on(daemon) { load in
         lab.partition([old, lab.sentinels[0]], clients: .side)
         cut.mark()
@@ -128,7 +128,7 @@ struct PartitionTests {
       }
       history.expectWork()
       // Redis counts a replica for `min-replicas-max-lag` whole seconds after its last word.
-      let counted = cut.time - Moment.replicationLag...cut.time + .milliseconds(3500)
+      let counted = cut.time - RecordedTime.replicationLag...cut.time + .milliseconds(3500)
       // A replica's words that were under way when the network was cut come with its end, and count
       // again.
       let late = healed.time...served.time
@@ -144,7 +144,7 @@ struct PartitionTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         lab.cutClients(from: Array(lab.sentinels.dropFirst()))
         try await daemon.waitForLog("sentinel \(lab.sentinels[1].endpoint) is unreachable")
@@ -192,7 +192,7 @@ struct PartitionTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let silenced = Moment()
+      let silenced = RecordedTime()
       let history = try await Load.on(daemon) { load in
         old.relay?.mode = .drop
         silenced.mark()

@@ -29,7 +29,7 @@ struct ResumeOrderTests {
       let (old, leader) = (lab.initialMaster, lab.sentinels[0])
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let struck = Moment()
+      let struck = RecordedTime()
       let history = try await Load.on(daemon) { load in
         // The leader learns of the promotion from INFO, and ignores a reply to PING in its place.
         try await Self.set(["rename-command", "INFO", "PING"], at: leader, of: lab)
@@ -52,7 +52,7 @@ struct ResumeOrderTests {
   }
 
   private static func cause(
-    _ fault: Fault, in lab: Topology, leader: Node, _ struck: Moment
+    _ fault: Fault, in lab: Topology, leader: Node, _ struck: RecordedTime
   ) async throws {
     switch fault {
     case .planned: return try await lab.commandFailover(by: leader)

@@ -11,7 +11,7 @@ struct ReturningMasterTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         await old.kill()
         killed.mark()
@@ -59,7 +59,7 @@ struct ReturningMasterTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         await old.kill()
         killed.mark()
@@ -81,8 +81,8 @@ struct ReturningMasterTests {
     let options = TopologyOptions { $0.downAfterMilliseconds = 5000 }
     try await withLab(options) { lab, daemon in
       let master = lab.initialMaster
-      let start = Moment()
-      let emptied = Moment()
+      let start = RecordedTime()
+      let emptied = RecordedTime()
       let history = try await Load.on(daemon) { load in
         try await master.restart(empty: true)
         emptied.mark()

@@ -9,8 +9,8 @@ struct RogueSentinelTests {
   func stale() async throws {
     try await withLab(TopologyOptions { $0.relayed = true }) { lab, daemon in
       let old = lab.initialMaster
-      let cut = Moment()
-      let switched = Moment()
+      let cut = RecordedTime()
+      let switched = RecordedTime()
       let history = try await Load.on(daemon) { load in
         lab.partition([old, lab.sentinels[0]], clients: .all)
         cut.mark()
@@ -31,7 +31,7 @@ struct RogueSentinelTests {
       history.expectWork()
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon),
-        excused: [cut.time - Moment.replicationLag...switched.time])
+        excused: [cut.time - RecordedTime.replicationLag...switched.time])
       #expect(try await daemon.info()["holdfast_generation"] == "2")
     }
   }

@@ -15,7 +15,7 @@ struct SentinelFaultTests {
         let reply = try await sentinel.query(["SENTINEL", "DEBUG", "tilt-period", "3000"])
         try #require(reply == .simple("OK"))
       }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         for sentinel in lab.sentinels { sentinel.freeze() }
         // A timer that comes two seconds late means TILT; work goes on meanwhile.
@@ -65,7 +65,7 @@ struct SentinelFaultTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         await old.kill()
         killed.mark()
@@ -100,7 +100,7 @@ struct SentinelFaultTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         try await lab.commandFailover()
         // It chooses one at its next tick but one.
@@ -134,7 +134,7 @@ struct SentinelFaultTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let (first, second) = (Moment(), Moment())
+      let (first, second) = (RecordedTime(), RecordedTime())
       let history = try await Load.on(daemon) { load in
         first.mark()
         try await lab.commandFailover(by: lab.sentinels[0])
@@ -213,7 +213,7 @@ struct SentinelFaultTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = Moment()
+      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         for sentinel in lab.sentinels {
           try await sentinel.query(["SENTINEL", "SIMULATE-FAILURE", failure])

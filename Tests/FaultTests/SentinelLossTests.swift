@@ -18,7 +18,7 @@ struct SentinelLossTests {
         let old = lab.initialMaster
         let recorder = try await EventRecorder.start(lab)
         defer { recorder.stop() }
-        let killed = Moment()
+        let killed = RecordedTime()
         let history = try await Load.on(daemon) { load in
           lab.sentinels[0].relay?.mode = .drop
           try await daemon.waitForLog("sentinel \(lab.sentinels[0].endpoint) is unreachable")

@@ -57,7 +57,7 @@ struct StormTests {
     case 0: try await lab.commandFailoverWhenAllowed()
     case 1:
       await old.kill()
-      story.excuse([begun - Moment.replicationLag...ContinuousClock.now])
+      story.excuse([begun - RecordedTime.replicationLag...ContinuousClock.now])
     default: old.freeze()
     }
     try await daemon.waitUntilServing(insteadOf: old)

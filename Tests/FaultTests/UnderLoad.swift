@@ -12,7 +12,7 @@ extension Topology {
     let old = initialMaster
     let recorder = try await EventRecorder.start(self)
     defer { recorder.stop() }
-    let killed = Moment()
+    let killed = RecordedTime()
     let history = try await Load.on(daemon) { load in
       await old.kill()
       killed.mark()

@@ -4,12 +4,12 @@ import Glibc
 import Synchronization
 
 /// The round of a target that is under way, where a signal's handler finds it.
-final class UnderWay: Sendable {
-  static let redis = UnderWay("redis")
-  static let sentinel = UnderWay("sentinel")
-  static let client = UnderWay("client")
-  static let clusterRedis = UnderWay("cluster redis")
-  static let clusterClient = UnderWay("cluster client")
+final class CurrentRound: Sendable {
+  static let redis = CurrentRound("redis")
+  static let sentinel = CurrentRound("sentinel")
+  static let client = CurrentRound("client")
+  static let clusterRedis = CurrentRound("cluster redis")
+  static let clusterClient = CurrentRound("cluster client")
   static let all = [redis, sentinel, client, clusterRedis, clusterClient]
 
   let name: StaticString
@@ -87,11 +87,11 @@ enum CrashReport {
 
   private static let installed: Bool = {
     // Made before a handler needs it.
-    _ = UnderWay.all
+    _ = CurrentRound.all
     for kind in signals {
       var action = sigaction()
       action.__sigaction_handler.sa_handler = { number in
-        for target in UnderWay.all where target.isHere { target.write(": ended by a signal,") }
+        for target in CurrentRound.all where target.isHere { target.write(": ended by a signal,") }
         // Once more, without us: the process ends as it would have.
         signal(number, SIG_DFL)
         raise(number)
@@ -102,7 +102,7 @@ enum CrashReport {
     let watch = Thread {
       while true {
         sleep(1)
-        for target in UnderWay.all where target.isHanging(after: hangSeconds) {
+        for target in CurrentRound.all where target.isHanging(after: hangSeconds) {
           target.write(": hangs,")
           abort()
         }

@@ -18,7 +18,7 @@ struct FuzzRun {
   /// The full tier runs this many times the default tier's rounds.
   private static let fullFactor: UInt64 = 5
 
-  let target: UnderWay
+  let target: CurrentRound
   /// The default tier's number of fixed seeds, worth about 4 s of CPU time in a debug build.
   let rounds: UInt64
   /// Seeds that once found a bug.

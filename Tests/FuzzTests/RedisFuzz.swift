@@ -17,7 +17,7 @@ final class RedisFuzz {
   private var clients: [FakeClient] = []
   private var generation: UInt64 = 0
   private var failoverNumber: UInt64 = 0
-  private let nonsense: RedisNonsense
+  private let nonsense: MalformedRedisReplies
   private var problems: [String] = []
   private var coverage = Coverage()
   private let hasTypicalTraffic: Bool
@@ -25,7 +25,7 @@ final class RedisFuzz {
   init(seed: UInt64, isCluster: Bool = false) {
     random = SimulationRandom(state: seed)
     hasTypicalTraffic = TypicalTraffic.isUsed(seed: seed)
-    nonsense = RedisNonsense(&random)
+    nonsense = MalformedRedisReplies(&random)
     var variation = SimulationRandom(state: random.next())
     host = FuzzHost(&random) { $0.vary(&variation, isCluster: isCluster) }
     current = FakeMaster(port: 7000, runID: "run-0")

@@ -12,7 +12,7 @@ import Testing
 /// Sentinels and nodes that answer nonsense to the control plane: every field of every answer,
 /// every event. Nothing may trap, and what is told to workers and people is told in order.
 final class SentinelFuzz {
-  private var said: SentinelNonsense
+  private var said: MalformedSentinelReplies
   private var tracker: any Tracker
   private let rig: Rig
   private var now: Int64
@@ -40,7 +40,7 @@ final class SentinelFuzz {
     rig.isRefusing = true
     rig.now = now
     let odd = random.pick([1.0, 5, 20, 60])
-    said = SentinelNonsense(
+    said = MalformedSentinelReplies(
       random, odd: odd, masterName: Self.master, sentinels: Self.sentinels, nodes: Self.nodes)
   }
 

@@ -7,7 +7,7 @@ import Testing
 @testable import Gateway
 
 /// What a reactor's thread saw, readable from any.
-private final class Seen: Sendable {
+private final class Observations: Sendable {
   private let state = Mutex((bytes: 0, ends: [Bool](), writable: [Bool](), isEnded: false))
 
   func received(_ count: Int) { state.withLock { $0.bytes += count } }
@@ -23,13 +23,13 @@ private final class Seen: Sendable {
 
 /// One end of a pair of sockets on a reactor.
 private final class Rig: ReactorWork, StreamOwner {
-  let seen: Seen
+  let seen: Observations
   private(set) var socket: StreamSocket?
   private let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 4096, alignment: 16)
 
   private let tickMilliseconds: Int64
 
-  init(_ poller: Poller, _ descriptor: CInt, _ seen: Seen, tickMilliseconds: Int64) {
+  init(_ poller: Poller, _ descriptor: CInt, _ seen: Observations, tickMilliseconds: Int64) {
     self.seen = seen
     self.tickMilliseconds = tickMilliseconds
     socket = StreamSocket(
@@ -62,7 +62,7 @@ private final class Rig: ReactorWork, StreamOwner {
 private struct Pair: Sendable {
   let reactor: Reactor
   let rig: NIOLoopBound<Rig>
-  let seen = Seen()
+  let seen = Observations()
   /// The other end.
   let other: CInt
 

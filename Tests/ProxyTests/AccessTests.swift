@@ -123,7 +123,7 @@ struct AccessTests {
     rule.kinds = [.read, .write, .session]
     rule.keyPrefixes = [Array("cart:".utf8), Array("app:".utf8)]
     rule.databases = [0, 3]
-    return Rig.serving(NativeCommands.master()) {
+    return Rig.serving(SessionCommandTests.master()) {
       $0.access = AccessPolicy()
       $0.access?.rules = [rule]
       $0.opened = [

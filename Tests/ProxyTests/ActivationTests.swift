@@ -9,11 +9,11 @@ import Testing
 @Suite struct ActivationTests {
   /// A master whose scripts answer as those of a new session do.
   private static func master() -> FakeMaster {
-    let master = NativeCommands.master()
+    let master = SessionCommandTests.master()
     master.scriptAnswer = { command in
       let isCreate = command.count > 9 && !command[3].hasSuffix("sessions:active")
       return isCreate
-        ? NativeCommands.answer([5000, 9000, 5000].map { .integer($0) }) : Array(":1\r\n".utf8)
+        ? SessionCommandTests.answer([5000, 9000, 5000].map { .integer($0) }) : Array(":1\r\n".utf8)
     }
     master.store.values[1] = ["sessions:layout": "braces"]
     return master

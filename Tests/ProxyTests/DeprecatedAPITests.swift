@@ -67,9 +67,9 @@ struct DeprecatedProxyAPITests {
 
   @available(*, deprecated)
   @Test(arguments: [0, 2]) func unconfirmedRevocationsAreRetried(replicas: Int) {
-    let rig = Rig.serving(NativeCommands.master([.integer(1)], replicas: replicas))
+    let rig = Rig.serving(SessionCommandTests.master([.integer(1)], replicas: replicas))
     #expect(!rig.worker.isRetryingEnds)
-    rig.push(rig.connect(), "SESSION.DESTROY \(NativeCommands.id)")
+    rig.push(rig.connect(), "SESSION.DESTROY \(SessionCommandTests.id)")
     rig.advance(500)
     #expect(rig.worker.isRetryingEnds == (replicas == 0))
   }

@@ -245,7 +245,7 @@ import Testing
   @Test func whoWaitsForALockAsksTheNextDaemon() throws {
     let rig = Rig.serving()
     let client = rig.connect()
-    let lock = "SESSION.LOCK \(NativeCommands.id) WAIT"
+    let lock = "SESSION.LOCK \(SessionCommandTests.id) WAIT"
     rig.send(client, "\(lock) 5000")
     let ask = try #require(rig.asks.first)
     rig.worker.drain(handOversMax: 1, nowMilliseconds: rig.now)

@@ -266,7 +266,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 }
 
-@Suite struct ClientsThatLeave {
+@Suite struct DisconnectingClientTests {
   @Test func midCommandLeaveNothingToTheNextInTheirPlace() {
     let master = FakeMaster()
     let rig = Rig.serving(master)

@@ -11,7 +11,7 @@ extension Rig {
   /// A client that was given a lock of scope connection.
   func connectLockHolder() throws -> FakeClient {
     let client = connect()
-    send(client, "SESSION.LOCK \(NativeCommands.id) SCOPE CONNECTION")
+    send(client, "SESSION.LOCK \(SessionCommandTests.id) SCOPE CONNECTION")
     let ask = try #require(asks.last)
     shard.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: now)
     pump()
@@ -22,7 +22,7 @@ extension Rig {
 /// What a shard does for the queue of locks: commands go there in order, calls come from there,
 /// ends are told.
 @Suite struct LockCommands {
-  private let lock = "SESSION.LOCK \(NativeCommands.id)"
+  private let lock = "SESSION.LOCK \(SessionCommandTests.id)"
 
   /// As `nc` and scripts in a pipe do it.
   @Test func whoSendsNoMoreIsClosedOnceTheHostHasAnswered() throws {
@@ -47,7 +47,7 @@ extension Rig {
   }
 
   @Test func areAskedOnceAllBeforeThemIsDone() throws {
-    let master = NativeCommands.master()
+    let master = SessionCommandTests.master()
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.send(client, "PING")
@@ -75,7 +75,7 @@ extension Rig {
     rig.push(early, lock)
     rig.advance(500)
     #expect(rig.asks.isEmpty)
-    rig.serve(NativeCommands.master())
+    rig.serve(SessionCommandTests.master())
     rig.advance(50)
     #expect(rig.asks.map(\.client) == [early.id])
 
@@ -88,7 +88,7 @@ extension Rig {
 
   /// An app sees no difference to a command that found no master.
   @Test func aLockThatNobodyCouldGiveIsCounted() throws {
-    let rig = Rig.serving(NativeCommands.master())
+    let rig = Rig.serving(SessionCommandTests.master())
     let client = rig.connect()
     for answer in ["NOMASTER no lock is given", "LOCKBUSY the lock is held"] {
       rig.push(client, lock)
@@ -102,7 +102,7 @@ extension Rig {
   }
 
   @Test func callsGoToTheMasterAndAreRepeatedOnTheNext() {
-    let old = NativeCommands.master()
+    let old = SessionCommandTests.master()
     let rig = Rig.serving(old)
     let call = RedisCall(
       .script(Script("test", "return 1"), keys: [[1]], arguments: []), replay: .guarded,
@@ -113,7 +113,7 @@ extension Rig {
     old.isFrozen = true
     rig.worker.run(call, ticket: 6, nowMilliseconds: rig.now)
     rig.pump()
-    rig.serve(NativeCommands.master([.integer(8)]))
+    rig.serve(SessionCommandTests.master([.integer(8)]))
     #expect(rig.callAnswers.last?.0 == 6 && rig.callAnswers.last?.1 == "[OK :8]")
     rig.expectNothingHeld()
   }
@@ -131,7 +131,7 @@ extension Rig {
   /// A failover would give the lock to another as well.
   @Test func callsWaitForReplicasWhereTheSettingsSaySo() {
     for (replicas, answer) in [(2, "[OK :7]"), (0, "-UNREPLICATED")] {
-      let rig = Rig.serving(NativeCommands.master(replicas: replicas)) {
+      let rig = Rig.serving(SessionCommandTests.master(replicas: replicas)) {
         $0.durability = .replicated(.all, timeoutMilliseconds: 300)
       }
       let call = RedisCall(
@@ -161,7 +161,7 @@ extension Rig {
   }
 
   @Test func aProcessIsSettledOnceWhatItSentIsAnswered() {
-    let master = NativeCommands.master()
+    let master = SessionCommandTests.master()
     let rig = Rig.serving(master)
     let client = rig.connect(Peer(pid: 1, uid: 2, gid: 3, processKey: 9))
     rig.send(client, "PING")
@@ -180,7 +180,7 @@ extension Rig {
   }
 
   @Test func aProcessWhoseSocketLivesOnElsewhereIsWaitedForBriefly() {
-    let rig = Rig.serving(NativeCommands.master())
+    let rig = Rig.serving(SessionCommandTests.master())
     _ = rig.connect(Peer(pid: 1, uid: 2, gid: 3, processKey: 9))
     rig.worker.processGone(9, nowMilliseconds: rig.now)
     rig.advance(500)
@@ -191,7 +191,7 @@ extension Rig {
 
   /// A queue's worker on the same host may wait for hours.
   @Test func whoWaitsForDataHoldsUpNobodysEnd() {
-    let rig = Rig.serving(NativeCommands.master())
+    let rig = Rig.serving(SessionCommandTests.master())
     let worker = rig.connect(Peer(pid: 1, uid: 2, gid: 3, processKey: 8))
     rig.send(worker, "BLPOP jobs 0")
     let client = rig.connect(Peer(pid: 2, uid: 2, gid: 3, processKey: 9))
@@ -208,7 +208,7 @@ extension Rig {
 
   /// A lock that was given in an answer which nobody has read is nobody's.
   @Test func itIsToldWhetherTheLastAnswerWasRead() throws {
-    let rig = Rig.serving(NativeCommands.master())
+    let rig = Rig.serving(SessionCommandTests.master())
     for (isAnswered, hasUnread) in [(true, false), (true, true), (false, false)] {
       rig.unread = []
       let client = rig.connect()
@@ -226,7 +226,7 @@ extension Rig {
   }
 
   @Test func theEndOfAConnectionIsTold() {
-    let rig = Rig.serving(NativeCommands.master())
+    let rig = Rig.serving(SessionCommandTests.master())
     let client = rig.connect()
     let other = rig.connect()
     rig.push(client, lock)

@@ -11,7 +11,7 @@ private func words(_ replies: [String]) -> [String] {
   replies.map { $0.hasPrefix("-") ? String($0.split(separator: " ")[0]) : $0 }
 }
 
-@Suite struct WaitingForAMaster {
+@Suite struct MasterWaitTests {
   @Test func waitsUntilThereIsOne() {
     let rig = Rig()
     let client = rig.connect()
@@ -120,7 +120,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 }
 
-@Suite struct LostLink {
+@Suite struct LostLinkTests {
   private func lost(
     _ commands: [String], executed: Int = 0, _ change: (inout ProxyConfiguration) -> Void = { _ in }
   ) -> (Rig, FakeMaster, FakeClient, [String]) {
@@ -263,7 +263,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 }
 
-@Suite struct GivenUpLink {
+@Suite struct AbandonedLinkTests {
   /// A master stops, its connection is given up, and it wakes.
   private func freeze(
     _ command: String, _ change: (FakeMaster) -> Void = { _ in }

@@ -9,7 +9,7 @@ import Testing
 /// A rejected script waits like any other write, even if the rejection ends immediately afterward.
 @Suite struct RejectedScriptTests {
   private static let noReplicas = "NOREPLICAS Not enough good replicas to write."
-  private let master = NativeCommands.master()
+  private let master = SessionCommandTests.master()
 
   private static func raised(by source: String) -> String {
     "\(noReplicas) script: \(Script("test", source).digest), on @user_script:1."

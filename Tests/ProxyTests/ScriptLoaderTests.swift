@@ -23,9 +23,9 @@ import Testing
     return cluster
   }
 
-  @Test(arguments: ["SESSION.TOUCH \(NativeCommands.id)", "EVALSHA \(digest) 0"])
+  @Test(arguments: ["SESSION.TOUCH \(SessionCommandTests.id)", "EVALSHA \(digest) 0"])
   func aFlushedScriptIsLoadedOnceForAllCallers(_ call: String) {
-    let master = NativeCommands.master()
+    let master = SessionCommandTests.master()
     let rig = Rig.serving(master)
     rig.send(rig.connect(), "SCRIPT LOAD \(Self.source)", call)
     (master.scripts, master.log) = ([], [])
@@ -40,7 +40,7 @@ import Testing
   }
 
   @Test func aCallThatIsSentBetweenAProbeAndTheLoadIsRetried() throws {
-    let master = NativeCommands.master()
+    let master = SessionCommandTests.master()
     let rig = Rig.serving(master)
     let (first, second) = (rig.connect(), rig.connect())
     rig.send(first, "SCRIPT LOAD \(Self.source)")
@@ -57,7 +57,7 @@ import Testing
   }
 
   @Test func aScriptThatBecomesKnownAfterItsCallLeavesThePipelineIntact() {
-    let rig = Rig.serving(NativeCommands.master())
+    let rig = Rig.serving(SessionCommandTests.master())
     let client = rig.connect()
     rig.push(client, "EVALSHA \(Self.digest) 0", "GET k", "SET k 1")
     rig.send(rig.connect(), "EVAL \(Self.source) 0")
@@ -67,7 +67,7 @@ import Testing
 
   @Test(arguments: [source, "call"])
   func aFlushedScriptIsNotRetriedAfterALaterWrite(_ source: String) {
-    let master = NativeCommands.master()
+    let master = SessionCommandTests.master()
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.send(client, "SCRIPT LOAD \(source)")

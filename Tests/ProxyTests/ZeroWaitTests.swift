@@ -8,7 +8,7 @@ import Testing
 
 /// `failover.waitMilliseconds: 0` disables waiting for a master, but a healthy master still serves.
 @Suite struct ZeroWaitTests {
-  private let master = NativeCommands.master()
+  private let master = SessionCommandTests.master()
   private let rig: Rig
   private let client: FakeClient
 
@@ -32,7 +32,7 @@ import Testing
 
   @Test(arguments: [
     (["SELECT 3", "INCR a"], ":1"), (["MULTI", "INCR a", "EXEC"], "[:1]"), (["BLPOP q 1"], "nil"),
-    (["SESSION.TOUCH \(NativeCommands.id)"], ":7"),
+    (["SESSION.TOUCH \(SessionCommandTests.id)"], ":7"),
   ])
   func aRequestWaitsForItsConnection(_ commands: [String], _ reply: String) {
     connectSlowly { rig.push(client, Rig.bytes(commands)) }

@@ -18,7 +18,7 @@ extension ClusterRig {
     _ name: String, slot: HashSlot, failedShard: RedisCluster.Shard? = nil,
     fault: @Sendable (_ progress: @Sendable () async throws -> Void) async throws -> Void
   ) async throws -> Int {
-    let began = Moment()
+    let began = RecordedTime()
     let spread = try Load(daemon, name: name, sessions: 3, counters: 2, lists: 1)
     let pinned = try Load(daemon, name: slot.key(name), sessions: 2, counters: 1, lists: 1)
     let progress: @Sendable () async throws -> Void = {

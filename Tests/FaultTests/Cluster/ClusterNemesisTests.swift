@@ -143,7 +143,7 @@ private struct ClusterNemesis: Sendable {
   private func inject(_ step: Step, into cluster: RedisCluster, _ shards: [RedisCluster.Shard])
     async throws -> [TimeSpan]
   {
-    let (shard, began) = (shards[step.shard], Moment())
+    let (shard, began) = (shards[step.shard], RecordedTime())
     switch step.fault {
     case .kill:
       await shard.master.kill()

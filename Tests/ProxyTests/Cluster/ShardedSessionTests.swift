@@ -14,7 +14,7 @@ import Testing
   init() {
     for master in cluster.masters {
       master.digest = { Script("test", $0).digest }
-      master.scriptAnswer = { _ in NativeCommands.answer([.integer(1)]) }
+      master.scriptAnswer = { _ in SessionCommandTests.answer([.integer(1)]) }
     }
   }
 
@@ -98,7 +98,7 @@ import Testing
     let master = cluster.masters[shard]
     master.scriptAnswer = { [unowned master] command in
       if command.contains(key) { master.isHoldingReplies = true }
-      return NativeCommands.answer([.integer(1)])
+      return SessionCommandTests.answer([.integer(1)])
     }
     let client = rig.connect()
     #expect(rig.send(client, "SESSION.LOGIN ann OK") == [])
