@@ -24,7 +24,7 @@ import Testing
 
     let next = Rig.serving()
     let same = next.connect()
-    next.shard.clientTakenOver(
+    next.worker.clientTakenOver(
       same.id, try #require(ConnectionState(state.value)), nowMilliseconds: next.now)
     let line = try #require(next.send(same, "CLIENT INFO").first)
     for part in [" name=web:1 ", " db=2 ", " resp=3 ", " lib-name=redis-py "] {
@@ -155,7 +155,7 @@ import Testing
     state.locks = [lock, over]
     let next = Rig.serving()
     let same = next.connect()
-    next.shard.clientTakenOver(
+    next.worker.clientTakenOver(
       same.id, try #require(ConnectionState(state.value)), nowMilliseconds: next.now)
     next.pump()
     #expect(next.endings == [.handedOverLock(same.id, nil, lock)])
@@ -175,12 +175,12 @@ import Testing
 
     let other = Rig.serving { $0.database = 3 }
     let same = other.connect()
-    other.shard.clientTakenOver(same.id, state, nowMilliseconds: other.now)
+    other.worker.clientTakenOver(same.id, state, nowMilliseconds: other.now)
     #expect(other.send(same, "CLIENT INFO").first?.contains(" db=3 ") == true)
 
     let guarded = Rig.serving { $0.guarded = [.socket] }
     let stranger = guarded.connect()
-    guarded.shard.clientTakenOver(stranger.id, state, nowMilliseconds: guarded.now)
+    guarded.worker.clientTakenOver(stranger.id, state, nowMilliseconds: guarded.now)
     guarded.pump()
     #expect(stranger.isClosed, "drivers give a password where they connect, and nowhere else")
   }
@@ -206,7 +206,7 @@ import Testing
     let clients = try [worker, half].map { client in
       let state = try #require(rig.handedOver.first { $0.id == client.id }?.state)
       let client = next.connect()
-      next.shard.clientTakenOver(
+      next.worker.clientTakenOver(
         client.id, try #require(ConnectionState(state.value)), nowMilliseconds: next.now)
       next.pump()
       return client
@@ -235,7 +235,7 @@ import Testing
     next.now = rig.now
     next.announce(.waiting(reason: "nobody answers"))
     let same = next.connect()
-    next.shard.clientTakenOver(same.id, state, nowMilliseconds: next.now)
+    next.worker.clientTakenOver(same.id, state, nowMilliseconds: next.now)
     next.advance(9_000)
     #expect(same.replies().isEmpty)
     next.advance(2_000)

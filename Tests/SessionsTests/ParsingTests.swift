@@ -206,13 +206,13 @@ import Testing
       return operation
     }
     var plain = try parse("")
-    #expect(plain.deny() == .value(.null))
+    #expect(plain.markRevoked() == .value(.null))
     for (answer, says) in [
       (["OK", "data"], "NOSESSION logout"), (["NONE", "regenerated"], "NOSESSION regenerated"),
       (["MOVED", "sealed"], "NOSESSION regenerated"),
     ] {
       var asking = try parse("FULL REASON")
-      #expect(asking.deny() == nil)
+      #expect(asking.markRevoked() == nil)
       let step = asking.received(.array(answer.map { .text($0) }), nowMilliseconds: 0)
       guard case .reply(.error(let text)) = step else {
         Issue.record("\(step)")
