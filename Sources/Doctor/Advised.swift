@@ -4,7 +4,7 @@
 extension Doctor {
   /// The `ACL SETUSER` rules for the daemon's Redis user, valid from Redis 6.2 and Valkey 8. They
   /// exclude dangerous commands and Sentinel's channels, which begin with an underscore.
-  public static let userRules =
+  package static let userRules =
     "~* resetchannels &[^_]* &__key* &__holdfast__:* -@all +@read +@write +@transaction "
     + "+@scripting +@pubsub +@blocking +@connection -@dangerous +info +role +time +select +wait "
     + "+sort +config|get +client|id +client|setname +client|kill +client|unblock +acl|whoami "

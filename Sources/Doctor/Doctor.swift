@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Checks a deployment for problems.
-public enum Doctor {
+package enum Doctor {
   /// All findings, the most severe first.
-  public static func examine(_ facts: DeploymentFacts) -> [Finding] {
+  package static func examine(_ facts: DeploymentFacts) -> [Finding] {
     let failoverChecks = facts.cluster == nil ? sentinelChecks + replicationChecks : clusterChecks
     let checks =
       hostChecks + failoverChecks + durabilityChecks + memoryChecks + limitChecks + accessChecks
@@ -39,7 +39,7 @@ public enum Doctor {
   }
 
   /// Which servers were checked. Without this, an empty list could also mean that none answered.
-  public static func scope(_ facts: DeploymentFacts) -> String {
+  package static func scope(_ facts: DeploymentFacts) -> String {
     func part(_ servers: [DeploymentFacts.Server], _ name: String) -> String {
       let failed = servers.filter { $0.failure != nil }
       func list(_ cause: String, isForeign: Bool) -> String {

@@ -1,63 +1,63 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// What is known about a deployment. What is nil or empty is not known, and not judged.
-public struct DeploymentFacts: Sendable, Equatable {
+package struct DeploymentFacts: Sendable, Equatable {
   /// One sentinel or one Redis node.
-  public struct Server: Sendable, Equatable {
+  package struct Server: Sendable, Equatable {
     /// Where it listens.
-    public var host: String
+    package var host: String
     /// Where it listens.
-    public var port: Int
+    package var port: Int
     /// Why it gave no answer; nil where it answered.
-    public var failure: String?
+    package var failure: String?
     /// The lines of `INFO`.
-    public var info: [String: String] = [:]
+    package var info: [String: String] = [:]
     /// A node's `CONFIG GET`, or what a sentinel's `SENTINEL MASTER` says.
-    public var settings: [String: String] = [:]
+    package var settings: [String: String] = [:]
     /// How far its clock is ahead of this host's, in milliseconds; nil where it does not tell the
     /// time.
-    public var skewMilliseconds: Int64?
+    package var skewMilliseconds: Int64?
     /// Commands that Holdfast needs, and that a node does not let the daemon's user run; nil if not
     /// known.
-    public var missingPermissions: [String]?
+    package var missingPermissions: [String]?
     /// What it refuses of the commands that the enabled features need.
     package var missingPermissions: [MissingPermission] = []
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
     /// sentinels; nil if unknown.
-    public var mayPublishAsSentinel: Bool?
+    package var mayPublishAsSentinel: Bool?
     /// Why a node could not be asked for its permissions; nil where it was asked, or did not answer
     /// at all.
-    public var permissionsNotAsked: String?
+    package var permissionsNotAsked: String?
     /// The error where it refused `CONFIG GET`, or a sentinel `SENTINEL MASTER`.
-    public var settingsRefusal: String?
+    package var settingsRefusal: String?
     /// Whether it answers clients without a password; nil if unknown.
-    public var isOpen: Bool?
+    package var isOpen: Bool?
     /// Whether it has a password for the master that it may have to follow; nil if unknown.
-    public var hasMasterPassword: Bool?
+    package var hasMasterPassword: Bool?
     /// Which node rejects its `masterauth` password, and how; nil if none is known to.
-    public var masterPasswordRefusal: String?
+    package var masterPasswordRefusal: String?
     /// Commands that Holdfast or sentinels need, and that a node does not have.
-    public var absentCommands: [String] = []
+    package var absentCommands: [String] = []
     /// Why the node's commands could not be listed; nil if ``absentCommands`` is reliable.
-    public var commandsNotAsked: String?
+    package var commandsNotAsked: String?
     /// A sentinel's error to `SENTINEL CKQUORUM`: no failover could be authorized, or it may not be
     /// asked; nil where one could.
-    public var quorumRefusal: String?
+    package var quorumRefusal: String?
     /// Whether a sentinel's events reach this host; nil if unknown.
-    public var isHeard: Bool?
+    package var isHeard: Bool?
     /// Time until its certificate expires; nil if it uses no TLS or did not answer.
-    public var certificateDaysLeft: Int?
+    package var certificateDaysLeft: Int?
 
     /// A server that has not been asked yet.
-    public init(host: String, port: Int) {
+    package init(host: String, port: Int) {
       self.host = host
       self.port = port
     }
 
     /// The host and the port in one text.
-    public var address: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+    package var address: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
     /// The role in its `INFO`: `master`, `slave` or `sentinel`.
-    public var role: String { info["role"] ?? "" }
+    package var role: String { info["role"] ?? "" }
 
     /// `standalone`, `sentinel` or `cluster`. Valkey has its own name for the field.
     var mode: String? { info["server_mode"] ?? info["redis_mode"] }
@@ -83,16 +83,16 @@ public struct DeploymentFacts: Sendable, Equatable {
   }
 
   /// A part of the daemon that does not work as it is set.
-  public struct Trouble: Sendable, Equatable {
+  package struct Trouble: Sendable, Equatable {
     /// The part: a key of the settings, or a name.
-    public var part: String
+    package var part: String
     /// What is wrong.
-    public var text: String
+    package var text: String
     /// What to do about it.
-    public var advice: String
+    package var advice: String
 
     /// A trouble with this part.
-    public init(part: String, text: String, advice: String) {
+    package init(part: String, text: String, advice: String) {
       self.part = part
       self.text = text
       self.advice = advice
@@ -100,44 +100,44 @@ public struct DeploymentFacts: Sendable, Equatable {
   }
 
   /// A database that the settings name and the daemon may not select.
-  public struct RefusedDatabase: Sendable, Equatable {
+  package struct RefusedDatabase: Sendable, Equatable {
     /// Its number.
-    public var number: Int
+    package var number: Int
     /// The error from Redis.
-    public var reason: String
+    package var reason: String
 
     /// A refused database.
-    public init(_ number: Int, reason: String) {
+    package init(_ number: Int, reason: String) {
       self.number = number
       self.reason = reason
     }
   }
 
   /// A time without a master that can be used.
-  public struct Outage: Sendable, Equatable {
+  package struct Outage: Sendable, Equatable {
     /// The reason, as `holdfast status` has it.
-    public var reason: String
+    package var reason: String
     /// How long it has lasted, in seconds.
-    public var seconds: Int64
+    package var seconds: Int64
 
     /// An outage that has lasted for so many seconds.
-    public init(reason: String, seconds: Int64) {
+    package init(reason: String, seconds: Int64) {
       self.reason = reason
       self.seconds = seconds
     }
   }
 
   /// A file that a setting names.
-  public struct NamedFile: Sendable, Equatable {
+  package struct NamedFile: Sendable, Equatable {
     /// The setting.
-    public var key: String
+    package var key: String
     /// The file.
-    public var path: String
+    package var path: String
     /// For a certificate: the days until it expires.
-    public var daysLeft = 0
+    package var daysLeft = 0
 
     /// A file that the setting `key` names.
-    public init(key: String, path: String, daysLeft: Int = 0) {
+    package init(key: String, path: String, daysLeft: Int = 0) {
       self.key = key
       self.path = path
       self.daysLeft = daysLeft
@@ -145,89 +145,89 @@ public struct DeploymentFacts: Sendable, Equatable {
   }
 
   /// The present outage; nil while a master is used.
-  public var outage: Outage?
+  package var outage: Outage?
   /// Why the apps' requests are failing now. Each part is the host or node concerned.
   package var failingRequests: [Trouble] = []
   /// How many files the daemon may have open; nil if unknown.
-  public var descriptorsMax: Int?
+  package var descriptorsMax: Int?
   /// How many files it has open when as many clients are connected as the settings allow.
-  public var descriptorsNeeded = 0
+  package var descriptorsNeeded = 0
   /// How much memory the unit allows, in bytes; nil if unlimited or unknown.
-  public var memoryBytesMax: Int?
+  package var memoryBytesMax: Int?
   /// How much memory it uses when clients take all that the settings allow, in bytes.
-  public var memoryBytesNeeded = 0
+  package var memoryBytesNeeded = 0
   /// The stop timeout of the daemon's unit, in milliseconds; nil if unlimited or unknown.
-  public var stopMilliseconds: Int64?
+  package var stopMilliseconds: Int64?
   /// How long requests in flight may take at a stop, in milliseconds.
-  public var drainMilliseconds: Int64 = 0
+  package var drainMilliseconds: Int64 = 0
   /// Connections that the kernel lets wait to be accepted; nil if unknown.
-  public var backlogMax: Int?
+  package var backlogMax: Int?
   /// How many waiting connections the settings ask for.
-  public var backlogNeeded = 0
+  package var backlogNeeded = 0
   /// `limits.requestBytes`; 0 if unknown.
-  public var requestBytesMax = 0
+  package var requestBytesMax = 0
   /// `limits.outputBytesPerClient`; 0 if unknown.
-  public var replyBytesMax = 0
+  package var replyBytesMax = 0
   /// Connections of processes that the daemon cannot see, such as those in containers.
-  public var unseenClients = 0
+  package var unseenClients = 0
   /// The sessions of the user who has the most, where they are very many.
-  public var largestUserSessions: Int64 = 0
+  package var largestUserSessions: Int64 = 0
   /// The key format that `SESSION.STATS ACTIVE` reports; nil if unknown.
-  public var keyLayout: String?
+  package var keyLayout: String?
   /// How many sessions a user may have.
-  public var perUserMax: Int64 = 0
+  package var perUserMax: Int64 = 0
   /// Files of secrets that every user of this host can read.
-  public var readableSecrets: [NamedFile] = []
+  package var readableSecrets: [NamedFile] = []
   /// The certificates that this host uses.
-  public var certificates: [NamedFile] = []
+  package var certificates: [NamedFile] = []
   /// Settings that make TLS accept any certificate.
-  public var unverifiedTLS: [String] = []
+  package var unverifiedTLS: [String] = []
 
   /// The master's name at the sentinels; nil for one fixed Redis without sentinels.
-  public var masterName: String?
+  package var masterName: String?
   /// Set if the deployment is a cluster.
   package var cluster: ClusterFacts?
   /// All sentinels that count.
-  public var sentinels: [Server] = []
+  package var sentinels: [Server] = []
   /// Entries of `sentinel.addresses` that do not answer, and that the others no longer list.
-  public var forgottenSentinels: [Server] = []
+  package var forgottenSentinels: [Server] = []
   /// Those that watch another deployment's master of the same name. They are asked nothing.
-  public var strangerSentinels: [Server] = []
+  package var strangerSentinels: [Server] = []
   /// How many sentinels `sentinel.addresses` names.
-  public var seedCount = 0
+  package var seedCount = 0
   /// The master and its replicas.
-  public var nodes: [Server] = []
+  package var nodes: [Server] = []
   /// How long requests wait for a master, in milliseconds.
-  public var waitMilliseconds: Int64 = 15_000
+  package var waitMilliseconds: Int64 = 15_000
   /// Whether a sentinel has a list of the master's replicas now; right after a failover none has.
-  public var areReplicasKnown = true
+  package var areReplicasKnown = true
   /// Whether `failover.fastFailover` is on: a master that is certainly dead is replaced early.
-  public var usesFastFailover = false
+  package var usesFastFailover = false
   /// Whether `failover.repointReplicas` is on.
   package var repointsReplicas = false
   /// `failover.hostLossMilliseconds`.
   package var hostLossMilliseconds: Int64 = 0
   /// Whether writes are acknowledged only once replicas have them.
-  public var isDurabilityReplicated = false
+  package var isDurabilityReplicated = false
   /// Nil for asynchronous durability and for a fixed number of replicas.
   package var requiredReplicas: RequiredReplicas?
   /// Whether connections to Redis, and to sentinels, are encrypted.
-  public var isRedisEncrypted = false
+  package var isRedisEncrypted = false
   /// Whether connections to Redis authenticate.
-  public var isAuthenticated = false
+  package var isAuthenticated = false
   /// Databases that settings name and Redis refuses.
-  public var refusedDatabases: [RefusedDatabase] = []
+  package var refusedDatabases: [RefusedDatabase] = []
   /// The networks that the daemon's unit lets it talk to (`IPAddressAllow=`); nil if all or not
   /// known.
-  public var allowedNetworks: [String]?
+  package var allowedNetworks: [String]?
   /// The daemon's own troubles.
-  public var troubles: [Trouble] = []
+  package var troubles: [Trouble] = []
 
   /// A deployment of which nothing is known yet.
-  public init() {}
+  package init() {}
 
   /// Whole days until a moment, both in seconds since 1970; below 0 where it is past.
-  public static func daysLeft(until end: Int, now: Int) -> Int {
+  package static func daysLeft(until end: Int, now: Int) -> Int {
     Int((Double(end - now) / 86_400).rounded(.down))
   }
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// A problem and its fix.
-public struct Finding: Sendable, Equatable {
+package struct Finding: Sendable, Equatable {
   /// How severe the problem is.
-  public enum Severity: Int, Sendable, Comparable, CaseIterable {
+  package enum Severity: Int, Sendable, Comparable, CaseIterable {
     /// Worth knowing.
     case advice
     /// Will cause harm soon, or at the next failover.
@@ -12,15 +12,15 @@ public struct Finding: Sendable, Equatable {
     case critical
 
     /// Orders by increasing severity.
-    public static func < (left: Severity, right: Severity) -> Bool {
+    package static func < (left: Severity, right: Severity) -> Bool {
       left.rawValue < right.rawValue
     }
 
     /// The exit status of a program that found it.
-    public var exitCode: Int { rawValue }
+    package var exitCode: Int { rawValue }
 
     /// The name, for programs.
-    public var name: String {
+    package var name: String {
       switch self {
       case .advice: "advice"
       case .warning: "warning"
@@ -30,15 +30,15 @@ public struct Finding: Sendable, Equatable {
   }
 
   /// How severe the problem is.
-  public let severity: Severity
+  package let severity: Severity
   /// The kind of finding, for programs.
-  public let code: String
+  package let code: String
   /// What it is about: an address, or the whole deployment.
-  public let subject: String
+  package let subject: String
   /// What was found.
-  public let title: String
+  package let title: String
   /// What to change, and why.
-  public let advice: String
+  package let advice: String
 
   init(
     _ severity: Severity, _ code: String, _ subject: String, _ title: String, _ advice: String

@@ -9,7 +9,7 @@ import RESP
 import Sessions
 
 /// The data plane: the listening sockets and the workers that serve their clients.
-public final class Gateway: Sendable {
+package final class Gateway: Sendable {
   private let workers: [NIOLoopBound<WorkerLoop>]
   private let reactors: [Reactor]
   private let shared: SharedParts
@@ -25,7 +25,7 @@ public final class Gateway: Sendable {
   /// Starts the workers, each on its own thread. `report` is called on those threads.
   ///
   /// - Parameter group: The event loops that handle TLS.
-  public init(
+  package init(
     configuration: GatewayConfiguration, group: any EventLoopGroup,
     report: @escaping @Sendable (LinkReport) -> Void
   ) async throws {
@@ -84,7 +84,7 @@ public final class Gateway: Sendable {
   ///
   /// - Parameter isKept: Whether another process keeps the socket open after the daemon exits. If
   ///   not, clients still in the backlog at shutdown are accepted and served.
-  public func serve(listening descriptor: CInt, isKept: Bool = false) {
+  package func serve(listening descriptor: CInt, isKept: Bool = false) {
     serve(descriptor, .socket, isKept: isKept)
   }
 
@@ -100,14 +100,14 @@ public final class Gateway: Sendable {
   }
 
   /// Serves a client handed over by the old process and takes ownership of its descriptor.
-  public func takeOver(_ descriptor: CInt, _ state: ConnectionState) {
+  package func takeOver(_ descriptor: CInt, _ state: ConnectionState) {
     Self.neverBlock(descriptor)
     let placement = shared.placement
     placement.hand(descriptor, .socket, state, to: placement.chooseWorker(acceptedBy: 0))
   }
 
   /// Stops accepting clients on a socket passed to ``serve(listening:isKept:)``, and closes it.
-  public func stopServing(listening descriptor: CInt) async throws {
+  package func stopServing(listening descriptor: CInt) async throws {
     let isServed = listeners.withLockedValue { listeners in
       let index = listeners.descriptors.firstIndex { $0.socket == descriptor }
       return index.map { listeners.descriptors.remove(at: $0) } != nil
@@ -126,7 +126,7 @@ public final class Gateway: Sendable {
   /// listen on the port.
   ///
   /// - Parameter handedOver: A socket that is already listening on that address, if any.
-  public func serve(
+  package func serve(
     _ listener: TCPListener, handedOver: CInt?, backlog: Int32
   ) async throws -> ListeningAddress {
     let descriptor = try handedOver ?? LoopbackListener.open(listener, backlog: backlog)
@@ -148,7 +148,7 @@ public final class Gateway: Sendable {
   }
 
   /// Gives every worker the new view of the master. Never blocks.
-  public func publish(_ view: MasterView) {
+  package func publish(_ view: MasterView) {
     for worker in workers { worker.eventLoop.execute { worker.value.masterChanged(view) } }
     shared.locks.masterChanged(view)
   }
@@ -162,12 +162,12 @@ public final class Gateway: Sendable {
   /// Records a failover's timeline for `HOLDFAST.FAILOVERS`.
   ///
   /// - Parameter nowMilliseconds: The current time on the clock that the timeline uses.
-  public func record(_ timeline: FailoverTimeline, nowMilliseconds: Int64) {
+  package func record(_ timeline: FailoverTimeline, nowMilliseconds: Int64) {
     shared.reports.record(timeline, nowMilliseconds: nowMilliseconds)
   }
 
   /// Returns the reports of recent failovers and outages, and passes any changes to the workers.
-  public func refreshReports() -> FailoverReports {
+  package func refreshReports() -> FailoverReports {
     let (reports, hasNews) = shared.reports.read()
     guard hasNews else { return reports }
     for worker in workers { worker.eventLoop.execute { worker.value.reportsChanged(reports) } }
@@ -175,33 +175,33 @@ public final class Gateway: Sendable {
   }
 
   /// Pushes an event to every client that is watching events.
-  public func push(_ event: RESPValue) {
+  package func push(_ event: RESPValue) {
     for worker in workers { worker.eventLoop.execute { worker.value.pushEvent(event) } }
   }
 
   /// Applies the settings that can change while clients are connected.
-  public func reconfigure(_ configuration: GatewayConfiguration) {
+  package func reconfigure(_ configuration: GatewayConfiguration) {
     for worker in workers { worker.eventLoop.execute { worker.value.reconfigure(configuration) } }
     shared.locks.reconfigure(configuration.locks, sessions: configuration.proxy.sessions)
     shared.locks.requireReplicas(configuration.proxy.replicasNeededToWrite)
   }
 
   /// Reauthenticates open connections to Redis with the current password.
-  public func credentialsChanged() {
+  package func credentialsChanged() {
     for worker in workers { worker.eventLoop.execute { worker.value.credentialsChanged() } }
   }
 
   /// Whether data connections have been failing for a while. Does not wake the workers.
-  public var areLinksFailing: Bool { shared.linkFailures.isActive }
+  package var areLinksFailing: Bool { shared.linkFailures.isActive }
 
   /// Whether Redis rejects the current password while open connections still use an earlier one.
   package var isPasswordRejected: Bool { shared.passwordRejections.isActive }
 
   /// The configured databases that Redis refuses to select, each with the reason it gave.
-  public var refusedDatabases: [(number: Int, reason: String)] { shared.databases.refused }
+  package var refusedDatabases: [(number: Int, reason: String)] { shared.databases.refused }
 
   /// Returns a snapshot of every client connection.
-  public func connections() async throws -> [ConnectionView] {
+  package func connections() async throws -> [ConnectionView] {
     var all: [ConnectionView] = []
     for worker in workers {
       all += try await worker.eventLoop.submit { worker.value.worker.connections }.get()
@@ -210,7 +210,7 @@ public final class Gateway: Sendable {
   }
 
   /// Returns the output of `CLIENT LIST`.
-  public func clientLines(_ filter: ClientFilter) async throws -> String {
+  package func clientLines(_ filter: ClientFilter) async throws -> String {
     var text = ""
     for worker in workers {
       text += try await worker.eventLoop.submit { worker.value.worker.clientLines(filter) }.get()
@@ -219,7 +219,7 @@ public final class Gateway: Sendable {
   }
 
   /// Returns a snapshot of every connection to Redis.
-  public func upstreams() async throws -> [UpstreamView] {
+  package func upstreams() async throws -> [UpstreamView] {
     var all: [UpstreamView] = []
     for worker in workers {
       all += try await worker.eventLoop.submit { worker.value.worker.upstreams }.get()
@@ -228,7 +228,7 @@ public final class Gateway: Sendable {
   }
 
   /// Returns the combined traffic of all workers.
-  public func traffic() async throws -> Traffic? {
+  package func traffic() async throws -> Traffic? {
     var sum: Traffic?
     for worker in workers {
       let one = try await worker.eventLoop.submit { worker.value.worker.traffic }.get()
@@ -238,16 +238,16 @@ public final class Gateway: Sendable {
   }
 
   /// Sends a command as a client would, but without a connection.
-  public func ask(_ words: [String]) async throws -> RESPValue {
+  package func ask(_ words: [String]) async throws -> RESPValue {
     let worker = workers[0]
     return try await worker.eventLoop.flatSubmit { worker.value.askItself(words) }.get()
   }
 
   /// Counts of locks granted, refused and released since startup.
-  public var lockStatistics: LockStatistics { shared.locks.statistics }
+  package var lockStatistics: LockStatistics { shared.locks.statistics }
 
   /// Calls `answered` on each worker's event loop. A hung worker never calls it.
-  public func checkLiveness(_ answered: @escaping @Sendable () -> Void) {
+  package func checkLiveness(_ answered: @escaping @Sendable () -> Void) {
     for worker in workers { worker.eventLoop.execute { answered() } }
   }
 
@@ -255,16 +255,16 @@ public final class Gateway: Sendable {
   package var reservedDescriptorCount: Int { shared.descriptors.wantedCount }
 
   /// The number of clients that have failed to complete a TLS handshake since startup.
-  public var unfinishedHandshakes: Int { shared.relay.handshakes.unfinishedCount }
+  package var unfinishedHandshakes: Int { shared.relay.handshakes.unfinishedCount }
 
   /// The commands accepted for Redis, as of each worker's last tick. This wakes no worker.
   package var recentCommandCount: UInt64 { shared.statistics.commandCount }
 
   /// The number of workers.
-  public var workerCount: Int { workers.count }
+  package var workerCount: Int { workers.count }
 
   /// Returns the combined statistics of all workers.
-  public func statistics() async throws -> WorkerStatistics {
+  package func statistics() async throws -> WorkerStatistics {
     var sum = WorkerStatistics()
     for worker in workers {
       sum += try await worker.eventLoop.submit { worker.value.worker.statistics }.get()
@@ -274,7 +274,7 @@ public final class Gateway: Sendable {
 
   /// Stops accepting clients, waits up to `drainMilliseconds` for in-flight requests to finish, and
   /// then closes everything.
-  public func stop(drainMilliseconds: Int64) async throws {
+  package func stop(drainMilliseconds: Int64) async throws {
     for (descriptor, isKept) in listeners.withLockedValue({ $0.descriptors }) where !isKept {
       try await stopServing(listening: descriptor)
     }
@@ -304,7 +304,7 @@ public final class Gateway: Sendable {
   }
 
   /// Stops the worker threads. The gateway must not be used afterward.
-  public func end() {
+  package func end() {
     for reactor in reactors { reactor.stop() }
   }
 

@@ -8,32 +8,32 @@ import Resolver
 import Sessions
 
 /// TLS settings for connections to Redis.
-public struct UpstreamTLS: Sendable {
+package struct UpstreamTLS: Sendable {
   /// Returns the TLS context, with the trusted CAs and the client certificate. Called for each
   /// connection, so renewed files take effect immediately.
-  public let context: @Sendable () -> NIOSSLContext
+  package let context: @Sendable () -> NIOSSLContext
   /// The name that the server's certificate must match, or nil to use the host being connected to.
-  public let serverName: String?
+  package let serverName: String?
 
   /// Creates TLS settings from a context provider and an optional server name.
-  public init(context: @escaping @Sendable () -> NIOSSLContext, serverName: String?) {
+  package init(context: @escaping @Sendable () -> NIOSSLContext, serverName: String?) {
     self.context = context
     self.serverName = serverName
   }
 }
 
 /// A TCP listener on the loopback interface.
-public struct TCPListener: Sendable {
+package struct TCPListener: Sendable {
   /// A loopback host name or address.
-  public let host: String
+  package let host: String
   /// The port to listen on.
-  public let port: Int
+  package let port: Int
   /// Returns the TLS context, or is nil for plain TCP. Called for each client, so a renewed
   /// certificate takes effect immediately.
-  public var tls: (@Sendable () -> NIOSSLContext)?
+  package var tls: (@Sendable () -> NIOSSLContext)?
 
   /// Creates a listener configuration for a host and port.
-  public init(host: String, port: Int, tls: (@Sendable () -> NIOSSLContext)?) {
+  package init(host: String, port: Int, tls: (@Sendable () -> NIOSSLContext)?) {
     self.host = host
     self.port = port
     self.tls = tls
@@ -41,57 +41,57 @@ public struct TCPListener: Sendable {
 }
 
 /// The data plane's configuration.
-public struct GatewayConfiguration: Sendable {
+package struct GatewayConfiguration: Sendable {
   /// Each worker's configuration. Host-wide limits are already divided among the workers.
-  public var proxy: ProxyConfiguration
+  package var proxy: ProxyConfiguration
   /// The number of workers, each of which serves a share of the clients.
-  public var workerCount = 1
+  package var workerCount = 1
   /// The listener for clients that cannot use a Unix-domain socket, or nil to disable TCP.
-  public var tcp: TCPListener?
+  package var tcp: TCPListener?
   /// The maximum number of TLS handshakes in progress. Beyond it, the oldest is closed.
-  public var handshakesMax = 1024
+  package var handshakesMax = 1024
   /// The TLS handshake timeout.
-  public var handshakeMilliseconds: Int64 = 10_000
+  package var handshakeMilliseconds: Int64 = 10_000
   /// How long a closing connection stays open while the client reads none of its remaining replies.
-  public var lingerMilliseconds: Int64 = 5_000
+  package var lingerMilliseconds: Int64 = 5_000
   /// How long an idle client can still write without an error after it has been sent EOF.
-  public var leaveMilliseconds: Int64 = 50
+  package var leaveMilliseconds: Int64 = 50
   /// The maximum number of clients handed over to the new process in a graceful restart.
-  public var handOversMax = 0
+  package var handOversMax = 0
   /// Hands a client's connection over to the new process. Takes ownership of the descriptor.
-  public var handOver: @Sendable (CInt, ConnectionState) -> Void = { descriptor, _ in
+  package var handOver: @Sendable (CInt, ConnectionState) -> Void = { descriptor, _ in
     close(descriptor)
   }
   /// The timeout for connecting to Redis.
-  public var connectTimeoutMilliseconds: Int64 = 1_000
+  package var connectTimeoutMilliseconds: Int64 = 1_000
   /// TLS settings for connections to Redis, or nil for plain TCP.
-  public var tls: UpstreamTLS?
+  package var tls: UpstreamTLS?
   /// Resolves host names.
-  public var names = NameResolver()
+  package var names = NameResolver()
   /// Limits for the host's lock queues.
-  public var locks = LockConfiguration()
+  package var locks = LockConfiguration()
   /// The maximum number of processes watched for exit. Locks held by unwatched processes expire by
   /// their TTL.
-  public var processesMax = 10_000
+  package var processesMax = 10_000
   /// Whether clients are refused before they use up the process's file descriptors.
   package var reservesDescriptors = false
   /// The directory that preserves unconfirmed revocations across a restart, or nil to keep them
   /// only in memory.
-  public var stateDirectory: String?
+  package var stateDirectory: String?
   /// Handles administrative commands.
-  public var console: @Sendable (ConsoleAsk) async -> ConsoleAnswer = { _ in
+  package var console: @Sendable (ConsoleAsk) async -> ConsoleAnswer = { _ in
     ConsoleAnswer(.error("ERR administrative commands are not available on this daemon"))
   }
   /// Called with each log event. Must not block.
-  public var note: @Sendable (GatewayNote) -> Void = { _ in }
+  package var note: @Sendable (GatewayNote) -> Void = { _ in }
   /// In a cluster, called with everything that the workers report, on their threads.
   package var clusterReport: @Sendable (ClusterReport) -> Void = { _ in }
   /// Returns the credentials for Redis, or nil to skip authentication. Called for each connection,
   /// so a rotated secret takes effect immediately.
-  public var credentials: @Sendable () -> Credentials?
+  package var credentials: @Sendable () -> Credentials?
 
   /// Creates a configuration with default values. By default, it does not authenticate to Redis.
-  public init(
+  package init(
     proxy: ProxyConfiguration = ProxyConfiguration(),
     credentials: @escaping @Sendable () -> Credentials? = { nil }
   ) {
@@ -101,7 +101,7 @@ public struct GatewayConfiguration: Sendable {
 }
 
 /// A log event from the data plane.
-public enum GatewayNote: Sendable, Equatable {
+package enum GatewayNote: Sendable, Equatable {
   /// An event from a session command. `leftOut` similar events were suppressed before it.
   case session(SessionNote, leftOut: Int)
   /// An event from a worker.

@@ -4,7 +4,7 @@ import Glibc
 import NIOCore
 
 /// The address of a listening socket, as reported by the kernel.
-public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
+package enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
   /// A Unix-domain socket at this path.
   case path(String)
   /// An abstract or unnamed Unix-domain socket, which has no file and therefore no permissions.
@@ -15,7 +15,7 @@ public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
   case unknown
 
   /// Reads the address of a bound socket.
-  public init(of descriptor: CInt) {
+  package init(of descriptor: CInt) {
     var storage = sockaddr_storage()
     var size = socklen_t(MemoryLayout<sockaddr_storage>.size)
     let code = withUnsafeMutablePointer(to: &storage) {
@@ -54,7 +54,7 @@ public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
   }
 
   /// The address in the format used by the configuration.
-  public var description: String {
+  package var description: String {
     switch self {
     case .path(let path): path
     case .withoutFile: "a Unix-domain socket without a file"
@@ -66,17 +66,17 @@ public enum ListeningAddress: Sendable, Equatable, CustomStringConvertible {
 
 /// The sockets passed in by the service manager, grouped by listener type. The type determines how
 /// clients authenticate: treating a TCP socket as a Unix-domain socket would let anyone in.
-public struct HandedOverSockets: Sendable {
+package struct HandedOverSockets: Sendable {
   /// Unix-domain sockets, whose file permissions control who can connect.
-  public var unix: [CInt] = []
+  package var unix: [CInt] = []
   /// The TCP listener's socket, if any.
-  public var tcp: CInt?
+  package var tcp: CInt?
 
   /// Classifies the sockets. Throws a ``ListenError`` if one is neither a Unix-domain socket with a
   /// file nor the configured TCP listener.
   ///
   /// - Parameter listener: The configured TCP listener, or nil if there is none.
-  public init(
+  package init(
     _ sockets: [(name: String, descriptor: CInt)], listener: TCPListener?
   ) throws(ListenError) {
     for (name, descriptor) in sockets {

@@ -8,13 +8,13 @@ extension ProcessFacts {
   private static let started = NIODeadline.now()
 
   /// When the daemon started serving, in seconds since the Unix epoch.
-  public static let startSeconds = time(nil)
+  package static let startSeconds = time(nil)
 
   /// Starts the uptime clock.
   static func begin() { _ = (started, startSeconds) }
 
   /// A current snapshot of this process.
-  public static var now: ProcessFacts {
+  package static var now: ProcessFacts {
     var facts = ProcessFacts()
     facts.id = getpid()
     facts.uptimeSeconds = (NIODeadline.now() - started).nanoseconds / 1_000_000_000

@@ -4,17 +4,17 @@
 #endif
 
 /// An error that prevents the daemon from listening on a socket.
-public struct ListenError: Error, CustomStringConvertible {
+package struct ListenError: Error, CustomStringConvertible {
   /// The problem and how to fix it.
-  public let description: String
+  package let description: String
 }
 
 /// Creates the daemon's listening socket when systemd does not provide one.
-public enum UnixListener {
+package enum UnixListener {
   /// Returns a bound, listening Unix-domain socket with the given mode and group.
   ///
   /// Replaces a stale socket file, but never one that a running process is listening on.
-  public static func open(
+  package static func open(
     path: String, mode: UInt32, group: String?, backlog: Int32
   ) throws(ListenError) -> CInt {
     try removeStale(path, of: "listen.path")
@@ -58,7 +58,7 @@ public enum UnixListener {
   /// Removes a stale socket file, but never one that a running process is listening on.
   ///
   /// - Parameter setting: The name of the setting that specifies the path, for error messages.
-  public static func removeStale(_ path: String, of setting: String) throws(ListenError) {
+  package static func removeStale(_ path: String, of setting: String) throws(ListenError) {
     var address = try makeAddress(path, of: setting)
     var status = stat()
     guard lstat(path, &status) == 0 else { return }
@@ -80,7 +80,7 @@ public enum UnixListener {
 
   /// Returns the ID of a group given by name or by number, or nil if the name is unknown on this
   /// host. Numbers are accepted because groups often have no names in containers.
-  public static func groupID(of name: String) -> gid_t? {
+  package static func groupID(of name: String) -> gid_t? {
     gid_t(name) ?? getgrnam(name).map { $0.pointee.gr_gid }
   }
 
@@ -112,13 +112,13 @@ public enum UnixListener {
 
 /// Identifies a Unix-domain socket's file. If the file is removed, new clients cannot connect, and
 /// the listener is not notified.
-public struct SocketFile: Sendable {
+package struct SocketFile: Sendable {
   private let path: String
   private let device: UInt64
   private let inode: UInt64
 
   /// Identifies the socket file at `path`, or returns nil if there is none.
-  public init?(_ path: String) {
+  package init?(_ path: String) {
     var status = stat()
     guard lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFSOCK else { return nil }
     self.path = path
@@ -127,7 +127,7 @@ public struct SocketFile: Sendable {
   }
 
   /// Whether the same file still exists at the path.
-  public var isThere: Bool {
+  package var isThere: Bool {
     guard let now = SocketFile(path) else { return false }
     return now.device == device && now.inode == inode
   }

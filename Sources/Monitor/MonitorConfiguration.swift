@@ -1,29 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 
-public import Failover
-public import NIOSSL
-public import RESP
-public import Resolver
+import Failover
+import NIOSSL
+import RESP
+import Resolver
 
 /// TLS settings for connections to sentinels or Redis nodes.
-public struct TLS: Sendable {
+package struct TLS: Sendable {
   /// Returns the TLS context. It is called for each connection, so that renewed certificates take
   /// effect immediately.
-  public var context: @Sendable () -> NIOSSLContext
+  package var context: @Sendable () -> NIOSSLContext
   /// The name that certificates must have; nil for the host name being connected to.
-  public var serverName: String?
+  package var serverName: String?
 
   /// Creates TLS settings.
-  public init(context: @escaping @Sendable () -> NIOSSLContext, serverName: String?) {
+  package init(context: @escaping @Sendable () -> NIOSSLContext, serverName: String?) {
     self.context = context
     self.serverName = serverName
   }
 }
 
 /// What a `TopologyMonitor` watches, and how.
-public struct MonitorConfiguration: Sendable {
+package struct MonitorConfiguration: Sendable {
   /// Where the master comes from.
-  public enum Mode: Sendable {
+  package enum Mode: Sendable {
     /// Discover the master through these seed sentinels, which are never dropped.
     case sentinels(addresses: [NodeAddress], masterName: String)
     /// One fixed Redis, for development and small sites.
@@ -31,61 +31,61 @@ public struct MonitorConfiguration: Sendable {
   }
 
   /// Times, all in milliseconds.
-  public struct Timings: Sendable {
+  package struct Timings: Sendable {
     /// The timeout for resolving a name and connecting.
-    public var connectTimeoutMilliseconds: Int64 = 500
+    package var connectTimeoutMilliseconds: Int64 = 500
     /// The timeout for one pipeline of queries to a sentinel, and for `AUTH`.
-    public var queryTimeoutMilliseconds: Int64 = 500
+    package var queryTimeoutMilliseconds: Int64 = 500
     /// The timeout for a probe. A slower node is not used until it answers in time.
-    public var probeTimeoutMilliseconds: Int64 = 500
+    package var probeTimeoutMilliseconds: Int64 = 500
     /// The poll interval while everything is healthy, ±20%. The master is probed three times as
     /// often.
-    public var pollMilliseconds: Int64 = 5000
+    package var pollMilliseconds: Int64 = 5000
     /// The interval for an awaited node, and for a sentinel without a subscription, ±20%.
-    public var urgentPollMilliseconds: Int64 = 100
+    package var urgentPollMilliseconds: Int64 = 100
     /// The minimum interval between pings on a subscription.
-    public var subscriptionPingMilliseconds: Int64 = 2500
+    package var subscriptionPingMilliseconds: Int64 = 2500
     /// A subscription is closed if a ping goes unanswered for this long.
-    public var subscriptionSilenceMilliseconds: Int64 = 2500
+    package var subscriptionSilenceMilliseconds: Int64 = 2500
     /// The longest wait before a failed connection is tried again.
-    public var backoffMaxMilliseconds: Int64 = 2000
+    package var backoffMaxMilliseconds: Int64 = 2000
     /// The wait after credentials were refused.
-    public var refusedBackoffMilliseconds: Int64 = 5000
+    package var refusedBackoffMilliseconds: Int64 = 5000
     /// How long failover must be impossible before requests fail immediately.
-    public var hopelessAfterMilliseconds: Int64 = 1500
+    package var hopelessAfterMilliseconds: Int64 = 1500
     /// How long a promoted replica accepts writes without a majority's confirmation.
-    public var provisionalMilliseconds = TrackerConfiguration.usualProvisionalMilliseconds
+    package var provisionalMilliseconds = TrackerConfiguration.usualProvisionalMilliseconds
     /// How long writes stay fenced for a failover whose leader is unreachable.
-    public var waitMilliseconds: Int64 = 15_000
+    package var waitMilliseconds: Int64 = 15_000
 
     /// The defaults.
-    public init() {}
+    package init() {}
   }
 
   /// Where the master comes from.
-  public var mode: Mode
+  package var mode: Mode
   /// If set, this cluster is monitored and ``mode`` is ignored.
   package var cluster: ClusterWatch?
   /// Called for each connection to a sentinel; returns nil to skip `AUTH`.
-  public var sentinelCredentials: @Sendable () -> Credentials?
+  package var sentinelCredentials: @Sendable () -> Credentials?
   /// Called for each connection to a Redis node; returns nil to skip `AUTH`.
-  public var redisCredentials: @Sendable () -> Credentials?
+  package var redisCredentials: @Sendable () -> Credentials?
   /// TLS for sentinels; nil for plain TCP.
-  public var sentinelTLS: TLS?
+  package var sentinelTLS: TLS?
   /// TLS for Redis nodes; nil for plain TCP.
-  public var redisTLS: TLS?
+  package var redisTLS: TLS?
   /// The resolver that all components share, along with its cached addresses.
-  public var names: NameResolver
+  package var names: NameResolver
   /// The prefix of the monitor's client names. Each connection appends its purpose.
-  public var connectionName = "holdfast"
+  package var connectionName = "holdfast"
   /// Timeouts and intervals.
-  public var timings: Timings
+  package var timings: Timings
   /// Whether a promoted replica is used before a sentinel reports it.
-  public var earlyCutOver: EarlyCutOver
+  package var earlyCutOver: EarlyCutOver
   /// Whether to trigger a failover when the master is provably dead.
-  public var fastFailover: FastFailoverMode
+  package var fastFailover: FastFailoverMode
   /// What happens to requests while failover is impossible.
-  public var whenHopeless: WhenHopeless
+  package var whenHopeless: WhenHopeless
   /// Nil unless a master whose host is silent is replaced.
   package var hostLoss: HostLossTiming?
   /// How many commands apps have sent. An idle host pings the masters less often.
@@ -98,7 +98,7 @@ public struct MonitorConfiguration: Sendable {
   package var onRepointed: @Sendable (RepointingResult) -> Void = { _ in }
 
   /// Creates a configuration, by default without credentials or TLS.
-  public init(
+  package init(
     mode: Mode,
     sentinelCredentials: @escaping @Sendable () -> Credentials? = { nil },
     redisCredentials: @escaping @Sendable () -> Credentials? = { nil },

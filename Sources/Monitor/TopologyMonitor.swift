@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-public import Failover
-public import NIOCore
+import Failover
+import NIOCore
 import Synchronization
 
 /// The control plane: monitors the sentinels and the master, and publishes views to the workers.
 ///
 /// The tracker makes all decisions, and the monitor performs its actions.
-public final class TopologyMonitor: Sendable {
+package final class TopologyMonitor: Sendable {
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
   private let onView: @Sendable (MasterView) -> Void
@@ -19,13 +19,13 @@ public final class TopologyMonitor: Sendable {
   private let turnContinuation: AsyncStream<Void>.Continuation
   /// Fires after the monitor has processed events: at least every 2.5 seconds, and at most twice a
   /// second. Supports one reader.
-  public let turns: AsyncStream<Void>
+  package let turns: AsyncStream<Void>
   private let livenessChecks = Mutex<[@Sendable () -> Void]>([])
   private let lastSnapshot = Mutex<(any StatusSource)?>(nil)
 
   /// Creates a monitor, which does nothing until ``run()``. `group` must have one loop. The
   /// callbacks are called on that loop, in order, and must not block.
-  public init(
+  package init(
     configuration: MonitorConfiguration,
     group: any EventLoopGroup,
     onView: @escaping @Sendable (MasterView) -> Void,
@@ -47,7 +47,7 @@ public final class TopologyMonitor: Sendable {
   private static let notifyMilliseconds: Int64 = 500
 
   /// Watches until the task is cancelled, then closes every connection. Call once.
-  public func run() async {
+  package func run() async {
     let eventLoop = group.next()
     await withTaskExecutorPreference(LoopExecutor(eventLoop)) { await watch(on: eventLoop) }
   }
@@ -97,7 +97,7 @@ public final class TopologyMonitor: Sendable {
   }
 
   /// Reports what a worker observed on a link. Callable from any thread; never blocks.
-  public func report(_ report: LinkReport) {
+  package func report(_ report: LinkReport) {
     // Trackers ignore this event, and every link sends it after each failover.
     guard report.event != .ready || report.request != nil else { return }
     guard report.event == .wasQuiet else { return inbox.post(.linkReported(report)) }
@@ -115,20 +115,20 @@ public final class TopologyMonitor: Sendable {
   }
 
   /// Applies a new `failover.waitMilliseconds`, which affects when failover counts as impossible.
-  public func reconfigure(waitMilliseconds: Int64) {
+  package func reconfigure(waitMilliseconds: Int64) {
     inbox.post(.waitChanged(milliseconds: waitMilliseconds))
   }
 
   /// The monotonic clock for all times in views and reports. The workers use the same clock.
-  public static var nowMilliseconds: Int64 {
+  package static var nowMilliseconds: Int64 {
     Int64(NIODeadline.now().uptimeNanoseconds / 1_000_000)
   }
 
   /// The tracker's current status.
-  public var status: TrackerStatus { lastSnapshot.withLock { $0 }?.status ?? TrackerStatus() }
+  package var status: TrackerStatus { lastSnapshot.withLock { $0 }?.status ?? TrackerStatus() }
 
   /// Calls `answered` in the loop's next iteration, and never if the loop hangs.
-  public func checkLiveness(_ answered: @escaping @Sendable () -> Void) {
+  package func checkLiveness(_ answered: @escaping @Sendable () -> Void) {
     // Checks must not pile up if the loop hangs.
     livenessChecks.withLock { if $0.count < 16 { $0.append(answered) } }
     inbox.wakeUp()

@@ -2,13 +2,13 @@
 import Glibc
 
 /// A dedicated thread for work that blocks, or that must not wait for other work.
-public enum DetachedThread {
+package enum DetachedThread {
   /// A thread could not be started.
-  public struct Failure: Error, Sendable, CustomStringConvertible {
+  package struct Failure: Error, Sendable, CustomStringConvertible {
     /// The result of `pthread_create(3)`.
-    public let code: CInt
+    package let code: CInt
     /// A message with the reason.
-    public var description: String {
+    package var description: String {
       "cannot start a thread: \(String(cString: strerror(code)))"
     }
   }
@@ -24,7 +24,7 @@ public enum DetachedThread {
   /// - Parameter takesSignals: False for a daemon's threads: signals belong to its main thread, and
   ///   a closed pipe is an error code, not the end of the process. True where the body starts
   ///   processes, as these inherit the signal mask.
-  public static func start(
+  package static func start(
     takesSignals: Bool = false, _ body: @escaping @Sendable () -> Void
   ) throws(Failure) {
     var before = sigset_t()

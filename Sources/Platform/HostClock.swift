@@ -2,18 +2,18 @@
 import Glibc
 
 /// The kernel's clocks. State machines never read them; they receive the time as an argument.
-public enum HostClock {
+package enum HostClock {
   /// Time since 1970. It jumps if the system clock is set.
-  public static var wallMicroseconds: Int64 { microseconds(CLOCK_REALTIME) }
+  package static var wallMicroseconds: Int64 { microseconds(CLOCK_REALTIME) }
 
   /// Time since 1970. It jumps if the system clock is set.
-  public static var wallMilliseconds: Int64 { wallMicroseconds / 1000 }
+  package static var wallMilliseconds: Int64 { wallMicroseconds / 1000 }
 
   /// Monotonic time since the host started.
-  public static var uptimeMicroseconds: Int64 { microseconds(CLOCK_MONOTONIC) }
+  package static var uptimeMicroseconds: Int64 { microseconds(CLOCK_MONOTONIC) }
 
   /// Monotonic time since the host started.
-  public static var uptimeMilliseconds: Int64 { uptimeMicroseconds / 1000 }
+  package static var uptimeMilliseconds: Int64 { uptimeMicroseconds / 1000 }
 
   private static func microseconds(_ clock: clockid_t) -> Int64 {
     var time = timespec()

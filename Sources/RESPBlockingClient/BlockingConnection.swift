@@ -6,9 +6,9 @@ import RESP
 /// it.
 ///
 /// It never sends a request again and never reconnects.
-public final class BlockingConnection {
+package final class BlockingConnection {
   /// Why a call has failed.
-  public enum Failure: Error, Sendable {
+  package enum Failure: Error, Sendable {
     /// Nothing came, or nothing could be sent, within the time.
     case timedOut
     /// The connection is closed; `errno` of the failed call, or 0 after an orderly end.
@@ -18,12 +18,12 @@ public final class BlockingConnection {
   }
 
   /// The descriptor of the connected socket.
-  public let descriptor: CInt
+  package let descriptor: CInt
   private var reader: ReplyReader
   private var chunk = [UInt8](repeating: 0, count: 65_536)
 
   /// Takes over a connected socket, and closes it in the end.
-  public init(descriptor: CInt, limits: ScanLimits = ScanLimits()) {
+  package init(descriptor: CInt, limits: ScanLimits = ScanLimits()) {
     self.descriptor = descriptor
     reader = ReplyReader(limits: limits)
     _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK)
@@ -32,7 +32,7 @@ public final class BlockingConnection {
   deinit { close(descriptor) }
 
   /// Sends all of these bytes.
-  public func send(_ bytes: [UInt8], timeoutMilliseconds: Int) throws(Failure) {
+  package func send(_ bytes: [UInt8], timeoutMilliseconds: Int) throws(Failure) {
     let deadline = ContinuousClock.now + .milliseconds(timeoutMilliseconds)
     var sent = 0
     while sent < bytes.count {
@@ -45,7 +45,7 @@ public final class BlockingConnection {
   }
 
   /// The next reply or push.
-  public func receive(timeoutMilliseconds: Int) throws(Failure) -> RESPValue {
+  package func receive(timeoutMilliseconds: Int) throws(Failure) -> RESPValue {
     let deadline = ContinuousClock.now + .milliseconds(timeoutMilliseconds)
     while true {
       do throws(ProtocolError) {
@@ -58,7 +58,7 @@ public final class BlockingConnection {
   }
 
   /// Bytes as they come, at least one and at most `count`; none at the end of the stream.
-  public func read(atMost count: Int, timeoutMilliseconds: Int) throws(Failure) -> [UInt8] {
+  package func read(atMost count: Int, timeoutMilliseconds: Int) throws(Failure) -> [UInt8] {
     let deadline = ContinuousClock.now + .milliseconds(timeoutMilliseconds)
     if reader.isEmpty { _ = try fill(until: deadline) }
     return reader.takeBytes(atMost: count)
@@ -90,7 +90,7 @@ public final class BlockingConnection {
 
   /// Waits until a descriptor is ready for one of these events of poll(2). Returns false where it
   /// is not ready in time.
-  public static func wait(
+  package static func wait(
     _ descriptor: CInt, for events: CInt, until deadline: ContinuousClock.Instant
   ) -> Bool {
     while true {

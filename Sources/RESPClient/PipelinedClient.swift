@@ -4,7 +4,7 @@ import RESP
 import Synchronization
 
 /// Why a request has no reply.
-public enum RequestFailure: Error, Sendable {
+package enum RequestFailure: Error, Sendable {
   /// No reply came in time. The connection is closed: a late reply must never answer the next
   /// request.
   case timedOut
@@ -22,24 +22,24 @@ public enum RequestFailure: Error, Sendable {
 }
 
 /// A connection that sends requests as they come. Replies answer them in the same order.
-public struct PipelinedClient: Sendable {
+package struct PipelinedClient: Sendable {
   private let channel: any Channel
   private let cause: ConnectionCause
 
   /// The client of a channel that `setup` has prepared.
-  public init(_ channel: any Channel, _ setup: PipelineSetup) {
+  package init(_ channel: any Channel, _ setup: PipelineSetup) {
     self.channel = channel
     cause = setup.cause
   }
 
   /// False once the connection is closed.
-  public var isOpen: Bool { channel.isActive }
+  package var isOpen: Bool { channel.isActive }
 
   /// Sends commands in one write and waits for their replies. Error replies are returned as values.
   ///
   /// - Parameter timeoutMilliseconds: The timeout for all replies together; nil for none.
   /// - Throws: ``RequestFailure``.
-  public func ask(
+  package func ask(
     _ request: [UInt8], replies count: Int = 1, timeoutMilliseconds: Int64? = nil
   ) async throws -> [RESPValue] {
     try await submit(request, replies: count, timeoutMilliseconds: timeoutMilliseconds).get()
@@ -47,7 +47,7 @@ public struct PipelinedClient: Sendable {
 
   /// Like ``ask(_:replies:timeoutMilliseconds:)``, but throws `CancellationError` as soon as the
   /// task is cancelled. What was sent may be executed all the same; its reply is dropped.
-  public func askOrLeave(
+  package func askOrLeave(
     _ request: [UInt8], timeoutMilliseconds: Int64? = nil
   ) async throws -> RESPValue {
     try Task.checkCancellation()
@@ -80,16 +80,16 @@ public struct PipelinedClient: Sendable {
   }
 
   /// Sends without waiting. While no request waits, what comes back counts as pushed.
-  public func send(_ request: [UInt8]) {
+  package func send(_ request: [UInt8]) {
     channel.writeAndFlush(PipelineRequest(bytes: request, waiter: nil), promise: nil)
   }
 
   /// Closes the connection; harmless when it is closed already.
-  public func close() { channel.close(promise: nil) }
+  package func close() { channel.close(promise: nil) }
 }
 
 /// Makes channels clients: one for each attempt to connect, of which one is used.
-public struct PipelineSetup: Sendable {
+package struct PipelineSetup: Sendable {
   let limits: ScanLimits
   let waitingMax: Int
   let onPush: @Sendable (RESPValue) -> Bool
@@ -102,7 +102,7 @@ public struct PipelineSetup: Sendable {
   ///   - onPush: Takes what answers no request, and says whether there was room; if not, the
   ///     connection is closed.
   ///   - onClose: Called once the connection is closed, after the last push.
-  public init(
+  package init(
     limits: ScanLimits, waitingMax: Int,
     onPush: @escaping @Sendable (RESPValue) -> Bool = { _ in true },
     onClose: @escaping @Sendable () -> Void = {}
@@ -114,7 +114,7 @@ public struct PipelineSetup: Sendable {
   }
 
   /// Prepares a channel; to be called last in the channel's initializer.
-  public func prepare(_ channel: any Channel) throws {
+  package func prepare(_ channel: any Channel) throws {
     try channel.pipeline.syncOperations.addHandler(PipelineHandler(self))
   }
 }

@@ -8,7 +8,7 @@ extension Topology {
   /// Sentinel's timers are shortened meanwhile, unless ``TopologyOptions/keepsSentinelTimers`` is
   /// set.
   /// - Throws: `LabError.timeout`, with what did not agree last.
-  public func waitUntilAgreed(timeoutMilliseconds: Int = 90_000) async throws {
+  package func waitUntilAgreed(timeoutMilliseconds: Int = 90_000) async throws {
     let timers = options.keepsSentinelTimers ? nil : ConvergenceTimers(self)
     do {
       try await eventually("agreement of all", within: timeoutMilliseconds, every: 100) {

@@ -7,18 +7,18 @@ import RESPBlockingClient
 ///
 /// It never retries and never reconnects: what happens on the wire is what a test
 /// sees.
-public final class BlockingClient {
+package final class BlockingClient {
   /// More than the 15 s for which a daemon waits for a master.
-  public static let defaultTimeoutMilliseconds = 30_000
+  package static let defaultTimeoutMilliseconds = 30_000
 
   /// The server's address.
-  public let endpoint: Endpoint
+  package let endpoint: Endpoint
   private let connection: BlockingConnection
   var descriptor: Int32 { connection.descriptor }
 
   /// Connects.
   /// - Throws: `LabError`.
-  public init(_ endpoint: Endpoint, timeoutMilliseconds: Int = 2000) throws {
+  package init(_ endpoint: Endpoint, timeoutMilliseconds: Int = 2000) throws {
     self.endpoint = endpoint
     connection = BlockingConnection(
       descriptor: try Sockets.connect(endpoint, timeoutMilliseconds: timeoutMilliseconds))
@@ -26,7 +26,7 @@ public final class BlockingClient {
 
   /// Sends one command and waits for its reply; an error reply is a value, not thrown.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
-  public func command(
+  package func command(
     _ arguments: [String], timeoutMilliseconds: Int = defaultTimeoutMilliseconds
   ) throws -> RESPValue {
     try send(arguments)
@@ -35,7 +35,7 @@ public final class BlockingClient {
 
   /// Sends one command of binary arguments and waits for its reply.
   /// - Throws: as ``command(_:timeoutMilliseconds:)-([String],_)``.
-  public func command(
+  package func command(
     _ arguments: [[UInt8]], timeoutMilliseconds: Int = defaultTimeoutMilliseconds
   ) throws -> RESPValue {
     try send(arguments)
@@ -44,7 +44,7 @@ public final class BlockingClient {
 
   /// Sends commands of binary arguments in one piece and waits for the replies of all.
   /// - Throws: as ``command(_:timeoutMilliseconds:)-([String],_)``.
-  public func pipeline(_ commands: [[[UInt8]]]) throws -> [RESPValue] {
+  package func pipeline(_ commands: [[[UInt8]]]) throws -> [RESPValue] {
     var bytes: [UInt8] = []
     for command in commands { bytes.writeCommand(command) }
     try write(bytes)
@@ -52,14 +52,14 @@ public final class BlockingClient {
   }
 
   /// Sends one command and does not wait.
-  public func send(_ arguments: [String]) throws {
+  package func send(_ arguments: [String]) throws {
     var bytes: [UInt8] = []
     bytes.writeCommand(arguments)
     try write(bytes)
   }
 
   /// Sends one command of binary arguments and does not wait.
-  public func send(_ arguments: [[UInt8]]) throws {
+  package func send(_ arguments: [[UInt8]]) throws {
     var bytes: [UInt8] = []
     bytes.writeCommand(arguments)
     try write(bytes)
@@ -67,7 +67,7 @@ public final class BlockingClient {
 
   /// The next reply.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
-  public func receive(
+  package func receive(
     timeoutMilliseconds: Int = defaultTimeoutMilliseconds
   ) throws -> RESPValue {
     do throws(BlockingConnection.Failure) {
@@ -79,7 +79,7 @@ public final class BlockingClient {
 
   /// Writes raw bytes, all of them.
   /// - Throws: `LabError.timeout` where the other side does not read for that long, or `.closed`.
-  public func write(
+  package func write(
     _ bytes: [UInt8], timeoutMilliseconds: Int = defaultTimeoutMilliseconds
   ) throws {
     do throws(BlockingConnection.Failure) {
@@ -91,7 +91,7 @@ public final class BlockingClient {
 
   /// Raw bytes, at least one and at most `count`; empty at the end of the stream.
   /// - Throws: `LabError.timeout`, or `.closed` after a reset.
-  public func read(
+  package func read(
     atMost count: Int = 65_536, timeoutMilliseconds: Int = defaultTimeoutMilliseconds
   ) throws -> [UInt8] {
     do throws(BlockingConnection.Failure) {
@@ -103,7 +103,7 @@ public final class BlockingClient {
 
   /// Whether the other side closes (or resets) within the time given; what it still sends is
   /// dropped.
-  public func isClosed(within timeoutMilliseconds: Int) -> Bool {
+  package func isClosed(within timeoutMilliseconds: Int) -> Bool {
     let deadline = ContinuousClock.now + .milliseconds(timeoutMilliseconds)
     while true {
       do {
@@ -118,10 +118,10 @@ public final class BlockingClient {
   }
 
   /// Ends the sending direction: the other side reads an end of stream.
-  public func shutdownWrite() { shutdown(descriptor, Int32(SHUT_WR)) }
+  package func shutdownWrite() { shutdown(descriptor, Int32(SHUT_WR)) }
 
   /// Makes the close at deinit a reset.
-  public func resetOnClose() { Sockets.lingerZero(descriptor) }
+  package func resetOnClose() { Sockets.lingerZero(descriptor) }
 
   private func labError(_ failure: BlockingConnection.Failure, _ wait: String) -> any Error {
     switch failure {

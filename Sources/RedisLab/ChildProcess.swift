@@ -3,7 +3,7 @@ import Glibc
 import Synchronization
 
 /// How a process ended.
-public enum ExitStatus: Equatable, Sendable {
+package enum ExitStatus: Equatable, Sendable {
   /// The process exited with this code.
   case exited(Int32)
   /// The process was ended by this signal.
@@ -15,9 +15,9 @@ public enum ExitStatus: Equatable, Sendable {
 ///
 /// `posix_spawn` rather than a scoped subprocess API: these children outlive the call that starts
 /// them, are stopped and continued, and are waited for from plain threads as well.
-public final class ChildProcess: Sendable {
+package final class ChildProcess: Sendable {
   /// The process id; stays reserved until the child was waited for.
-  public let pid: pid_t
+  package let pid: pid_t
   private let status = Mutex<ExitStatus?>(nil)
 
   private init(pid: pid_t) { self.pid = pid }
@@ -26,7 +26,7 @@ public final class ChildProcess: Sendable {
   ///
   /// The child inherits no descriptor but the given `input` (or /dev/null) and the log.
   /// - Throws: `LabError.system` where it cannot be started.
-  public static func start(
+  package static func start(
     _ executable: String, arguments: [String], environment: [String: String] = [:],
     logFile: String = "/dev/null", input: Int32? = nil, watched: Bool = true
   ) throws -> ChildProcess {
@@ -81,7 +81,7 @@ public final class ChildProcess: Sendable {
   }
 
   /// How it ended; nil while it runs. Collects the zombie, so this never blocks.
-  public var exitStatus: ExitStatus? {
+  package var exitStatus: ExitStatus? {
     status.withLock { status in
       if status != nil { return status }
       var raw: Int32 = 0
@@ -94,12 +94,12 @@ public final class ChildProcess: Sendable {
   }
 
   /// Whether it still runs (a stopped process does).
-  public var isRunning: Bool { exitStatus == nil }
+  package var isRunning: Bool { exitStatus == nil }
 
   /// Sends a signal; false where the process has ended. Its id cannot have been reused. After
   /// SIGSTOP every thread of the process has stopped.
   @discardableResult
-  public func signal(_ signal: Int32) -> Bool {
+  package func signal(_ signal: Int32) -> Bool {
     guard isRunning else { return false }
     return status.withLock { status in
       guard status == nil, Glibc.kill(pid, signal) == 0 else { return false }
@@ -113,14 +113,14 @@ public final class ChildProcess: Sendable {
 
   /// Waits for the end.
   /// - Throws: `LabError.timeout` after `timeoutMilliseconds`.
-  public func wait(timeoutMilliseconds: Int = 60_000) async throws -> ExitStatus {
+  package func wait(timeoutMilliseconds: Int = 60_000) async throws -> ExitStatus {
     try await eventually("end of process \(pid)", within: timeoutMilliseconds, every: 2) {
       self.exitStatus
     }
   }
 
   /// SIGKILL, and waits until it is gone; works on stopped processes too.
-  public func kill() async {
+  package func kill() async {
     signal(SIGKILL)
     _ = await Task.detached { try? await self.wait() }.value
   }

@@ -4,11 +4,11 @@ import RESP
 import Synchronization
 
 /// A `holdfastd` process of the lab's own.
-public final class Daemon: Sendable {
+package final class Daemon: Sendable {
   /// Its Unix-domain socket.
-  public let socketPath: String
+  package let socketPath: String
   /// The file that its stderr and stdout are appended to.
-  public let logFile: String
+  package let logFile: String
   private let folder: TemporaryDirectory
   private let launch: @Sendable () throws -> ChildProcess
   private let running: Mutex<ChildProcess>
@@ -31,7 +31,7 @@ public final class Daemon: Sendable {
   ///   - configuration: the text of a configuration file, given with `--config`.
   ///   - arguments: more arguments, after those made here.
   ///   - executable: the program; by default found as ``find()`` says.
-  public static func start(
+  package static func start(
     for topology: Topology, configuration: String? = nil, arguments: [String] = [],
     environment: [String: String] = [:], executable: String? = nil
   ) async throws -> Daemon {
@@ -58,7 +58,7 @@ public final class Daemon: Sendable {
   /// where `configuration` is given, are put before them.
   /// - Throws: `LabError.failed` with the end of its log where it exits, `LabError.timeout` where
   ///   its socket does not answer `PING` in time.
-  public static func start(
+  package static func start(
     arguments: [String], configuration: String? = nil, environment: [String: String] = [:],
     executable: String? = nil, readyTimeoutMilliseconds: Int = 60_000
   ) async throws -> Daemon {
@@ -93,45 +93,45 @@ public final class Daemon: Sendable {
 
   /// The program: `HOLDFAST_DAEMON`, else as ``Program/find(_:)``.
   /// - Throws: `LabError.failed`, which says how to build it.
-  public static func find() throws -> String {
+  package static func find() throws -> String {
     if let path = environmentValue("HOLDFAST_DAEMON") { return path }
     return try Program.find("holdfastd")
   }
 
   /// The process id.
-  public var pid: pid_t { process.pid }
+  package var pid: pid_t { process.pid }
   /// Whether it runs.
-  public var isRunning: Bool { process.isRunning }
+  package var isRunning: Bool { process.isRunning }
   /// How it ended; nil while it runs.
-  public var exitStatus: ExitStatus? { process.exitStatus }
+  package var exitStatus: ExitStatus? { process.exitStatus }
   /// All that it has written so far (at most 1 MiB).
-  public var log: String { readFile(logFile) ?? "" }
+  package var log: String { readFile(logFile) ?? "" }
   /// The address of its socket.
-  public var endpoint: Endpoint { .unix(socketPath) }
+  package var endpoint: Endpoint { .unix(socketPath) }
 
   /// A new connection to its socket.
-  public func connect() async throws -> LabClient { try await .connect(endpoint) }
+  package func connect() async throws -> LabClient { try await .connect(endpoint) }
 
   /// SIGKILL; returns when it is gone.
-  public func kill() async { await process.kill() }
+  package func kill() async { await process.kill() }
   /// SIGTERM, without waiting; see ``wait(timeoutMilliseconds:)``.
-  public func terminate() { process.signal(SIGTERM) }
+  package func terminate() { process.signal(SIGTERM) }
   /// SIGSTOP.
-  public func freeze() { process.signal(SIGSTOP) }
+  package func freeze() { process.signal(SIGSTOP) }
   /// SIGCONT.
-  public func thaw() { process.signal(SIGCONT) }
+  package func thaw() { process.signal(SIGCONT) }
   /// Sends any signal.
-  public func signal(_ signal: Int32) { process.signal(signal) }
+  package func signal(_ signal: Int32) { process.signal(signal) }
   /// Waits for its end.
   /// - Throws: `LabError.timeout`.
-  public func wait(timeoutMilliseconds: Int = 60_000) async throws -> ExitStatus {
+  package func wait(timeoutMilliseconds: Int = 60_000) async throws -> ExitStatus {
     try await process.wait(timeoutMilliseconds: timeoutMilliseconds)
   }
 
   /// Stops it with SIGTERM or SIGKILL, and starts it as before; returns when it answers.
   /// - Throws: as
   ///   ``start(arguments:configuration:environment:executable:readyTimeoutMilliseconds:)``.
-  public func restart(isGraceful: Bool = true) async throws {
+  package func restart(isGraceful: Bool = true) async throws {
     if isGraceful {
       terminate()
       _ = try await wait()
@@ -144,16 +144,16 @@ public final class Daemon: Sendable {
   }
 
   /// Kills it where it still runs and removes its folder. May be called twice.
-  public func stop() async {
+  package func stop() async {
     await kill()
     LabLogs.keep("holdfastd", logFile)
     folder.remove()
   }
 
   /// Memory that is resident, in KiB; nil once it ended.
-  public var rssKiB: Int? { memoryKiB("VmRSS:") }
+  package var rssKiB: Int? { memoryKiB("VmRSS:") }
   /// The highest resident memory so far, in KiB; nil once it ended.
-  public var peakKiB: Int? { memoryKiB("VmHWM:") }
+  package var peakKiB: Int? { memoryKiB("VmHWM:") }
 
   private func memoryKiB(_ name: String) -> Int? {
     let line = readFile("/proc/\(pid)/status")?.split(separator: "\n")
@@ -163,7 +163,7 @@ public final class Daemon: Sendable {
   }
 
   /// How many descriptors it has open; nil once it ended.
-  public var openDescriptors: Int? {
+  package var openDescriptors: Int? {
     guard let folder = opendir("/proc/\(pid)/fd") else { return nil }
     defer { closedir(folder) }
     var count = 0

@@ -4,21 +4,21 @@ import RESP
 import Synchronization
 
 /// An event that a sentinel published.
-public struct SentinelEvent: Equatable, Sendable {
+package struct SentinelEvent: Equatable, Sendable {
   /// The time since the recorder's start.
-  public let milliseconds: Double
+  package let milliseconds: Double
   /// The sentinel's index in ``Topology/sentinels``.
-  public let sentinel: Int
+  package let sentinel: Int
   /// The kind of event, such as `+switch-master`.
-  public let channel: String
+  package let channel: String
   /// The event's text.
-  public let payload: String
+  package let payload: String
 }
 
 /// Records all events of all sentinels; reconnects to those that come back.
-public final class EventRecorder: Sendable {
+package final class EventRecorder: Sendable {
   /// Time zero of ``SentinelEvent/milliseconds``.
-  public let start = ContinuousClock.now
+  package let start = ContinuousClock.now
 
   private struct State {
     var events: [SentinelEvent] = []
@@ -31,7 +31,7 @@ public final class EventRecorder: Sendable {
   private init(_ topology: Topology) { sentinels = topology.sentinels }
 
   /// Starts recording; returns when all answering sentinels have confirmed the subscription.
-  public static func start(_ topology: Topology) async throws -> EventRecorder {
+  package static func start(_ topology: Topology) async throws -> EventRecorder {
     let recorder = EventRecorder(topology)
     for index in topology.sentinels.indices {
       try LabThread.start { recorder.record(index) }
@@ -52,20 +52,20 @@ public final class EventRecorder: Sendable {
   }
 
   /// All events so far, in the order in which they came.
-  public var events: [SentinelEvent] { state.withLock { $0.events } }
+  package var events: [SentinelEvent] { state.withLock { $0.events } }
 
   /// Milliseconds since the start.
-  public var now: Double { (ContinuousClock.now - start).inMilliseconds }
+  package var now: Double { (ContinuousClock.now - start).inMilliseconds }
 
   /// The first event of a channel at or after a time.
-  public func first(_ channel: String, after milliseconds: Double = 0) -> SentinelEvent? {
+  package func first(_ channel: String, after milliseconds: Double = 0) -> SentinelEvent? {
     events.first { $0.channel == channel && $0.milliseconds >= milliseconds }
   }
 
   /// As ``first(_:after:)``, waiting for it.
   /// - Throws: `LabError.timeout`.
   @discardableResult
-  public func wait(
+  package func wait(
     for channel: String, after milliseconds: Double = 0, timeoutMilliseconds: Int = 30_000
   ) async throws -> SentinelEvent {
     try await eventually("event \(channel)", within: timeoutMilliseconds, every: 5) {
@@ -74,7 +74,7 @@ public final class EventRecorder: Sendable {
   }
 
   /// Ends recording; what was recorded stays.
-  public func stop() { state.withLock { $0.isStopped = true } }
+  package func stop() { state.withLock { $0.isStopped = true } }
 
   private var isStopped: Bool { state.withLock { $0.isStopped } }
 

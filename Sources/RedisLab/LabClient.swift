@@ -6,9 +6,9 @@ import Synchronization
 
 /// ``BlockingClient`` for async code: calls run one after another on a queue of the client's own,
 /// so that waiting for a reply never blocks the cooperative pool.
-public final class LabClient: Sendable {
+package final class LabClient: Sendable {
   /// The server's address.
-  public let endpoint: Endpoint
+  package let endpoint: Endpoint
   private let client: Mutex<BlockingClient>
   private let descriptor: Int32
   private let queue = DispatchQueue(label: "redis-lab-client")
@@ -21,7 +21,7 @@ public final class LabClient: Sendable {
 
   /// Connects.
   /// - Throws: `LabError`.
-  public static func connect(
+  package static func connect(
     _ endpoint: Endpoint, timeoutMilliseconds: Int = 2000
   ) async throws -> LabClient {
     try await LabThread.run {
@@ -32,7 +32,7 @@ public final class LabClient: Sendable {
   /// Sends one command and waits for its reply; an error reply is a value, not thrown.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
   @discardableResult
-  public func command(
+  package func command(
     _ arguments: [String],
     timeoutMilliseconds: Int = BlockingClient.defaultTimeoutMilliseconds
   ) async throws -> RESPValue {
@@ -41,7 +41,7 @@ public final class LabClient: Sendable {
 
   /// Sends one command and waits for its reply.
   @discardableResult
-  public func command(
+  package func command(
     _ arguments: String...,
     timeoutMilliseconds: Int = BlockingClient.defaultTimeoutMilliseconds
   ) async throws -> RESPValue {
@@ -49,7 +49,7 @@ public final class LabClient: Sendable {
   }
 
   /// Sends commands in one write and waits for all replies.
-  public func pipeline(
+  package func pipeline(
     _ commands: [[String]],
     timeoutMilliseconds: Int = BlockingClient.defaultTimeoutMilliseconds
   ) async throws -> [RESPValue] {
@@ -64,34 +64,34 @@ public final class LabClient: Sendable {
   }
 
   /// Sends one command and does not wait.
-  public func send(_ arguments: [String]) async throws {
+  package func send(_ arguments: [String]) async throws {
     try await run { try $0.send(arguments) }
   }
 
   /// Sends a short command without suspending. On a busy machine a suspended test resumes late,
   /// and the daemon has noticed the fault that the command was to meet.
-  public func sendAtOnce(_ arguments: [String]) throws {
+  package func sendAtOnce(_ arguments: [String]) throws {
     try client.withLock { try $0.send(arguments) }
   }
 
   /// The next reply or push.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
-  public func receive(
+  package func receive(
     timeoutMilliseconds: Int = BlockingClient.defaultTimeoutMilliseconds
   ) async throws -> RESPValue {
     try await run { try $0.receive(timeoutMilliseconds: timeoutMilliseconds) }
   }
 
   /// Writes raw bytes, all of them.
-  public func write(_ bytes: [UInt8]) async throws {
+  package func write(_ bytes: [UInt8]) async throws {
     try await run { try $0.write(bytes) }
   }
 
   /// Writes raw text.
-  public func write(_ text: String) async throws { try await write(Array(text.utf8)) }
+  package func write(_ text: String) async throws { try await write(Array(text.utf8)) }
 
   /// Raw bytes, at least one and at most `count`; empty at the end of the stream.
-  public func read(
+  package func read(
     atMost count: Int = 65_536,
     timeoutMilliseconds: Int = BlockingClient.defaultTimeoutMilliseconds
   ) async throws -> [UInt8] {
@@ -99,18 +99,18 @@ public final class LabClient: Sendable {
   }
 
   /// Whether the other side closes within the time given; what it still sends is dropped.
-  public func isClosed(within timeoutMilliseconds: Int) async throws -> Bool {
+  package func isClosed(within timeoutMilliseconds: Int) async throws -> Bool {
     try await run { $0.isClosed(within: timeoutMilliseconds) }
   }
 
   /// Ends the sending direction: the other side reads an end of stream.
-  public func shutdownWrite() { shutdown(descriptor, Int32(SHUT_WR)) }
+  package func shutdownWrite() { shutdown(descriptor, Int32(SHUT_WR)) }
 
   /// The connection ends with a reset once the last reference to this client is gone.
-  public func resetOnClose() { Sockets.lingerZero(descriptor) }
+  package func resetOnClose() { Sockets.lingerZero(descriptor) }
 
   /// Closes immediately, even during a call; later calls throw `LabError.closed`.
-  public func close() { shutdown(descriptor, Int32(SHUT_RDWR)) }
+  package func close() { shutdown(descriptor, Int32(SHUT_RDWR)) }
 
   private func run<T: Sendable>(
     _ body: @escaping @Sendable (BlockingClient) throws -> T

@@ -2,7 +2,7 @@
 import Glibc
 
 /// What went wrong in the lab.
-public enum LabError: Error, Equatable, Sendable, CustomStringConvertible {
+package enum LabError: Error, Equatable, Sendable, CustomStringConvertible {
   /// Nothing came within the time given; the text says what was waited for.
   case timeout(String)
   /// The other side closed the connection, or it was cut.
@@ -13,7 +13,7 @@ public enum LabError: Error, Equatable, Sendable, CustomStringConvertible {
   case failed(String)
 
   /// The error in words, with what to do where that is known.
-  public var description: String {
+  package var description: String {
     switch self {
     case .timeout(let what): "timed out: \(what)"
     case .closed(let what): "connection closed: \(what)"

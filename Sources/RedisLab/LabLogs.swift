@@ -3,17 +3,17 @@ import Synchronization
 
 /// The logs of the processes that a test ran, for the case that it fails: their folder is gone by
 /// then.
-public final class LabLogs: Sendable {
+package final class LabLogs: Sendable {
   /// The running test's collector; nil if logs are not collected.
-  @TaskLocal public static var current: LabLogs?
+  @TaskLocal package static var current: LabLogs?
 
   private let kept = Mutex<[(name: String, text: String)]>([])
 
   /// Nothing is kept yet.
-  public init() {}
+  package init() {}
 
   /// Each process' name and log, in the order of their ends.
-  public var all: [(name: String, text: String)] { kept.withLock { $0 } }
+  package var all: [(name: String, text: String)] { kept.withLock { $0 } }
 
   /// Takes a process' log over, where a test wants to know; once the file is gone, nothing.
   static func keep(_ name: String, _ file: String) {

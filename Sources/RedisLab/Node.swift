@@ -15,22 +15,22 @@ struct Place {
 }
 
 /// One Redis or Sentinel process of a topology.
-public final class Node: Sendable, CustomStringConvertible {
+package final class Node: Sendable, CustomStringConvertible {
   /// `redis0`, `sentinel2`…
-  public let name: String
+  package let name: String
   /// The port that everyone else knows: the relay's where there is one, the one with TLS where that
   /// is spoken.
-  public let port: Int
+  package let port: Int
   /// The port that the process itself listens on, without TLS.
-  public let serverPort: Int
+  package let serverPort: Int
   /// Output of all its lives.
-  public let logFile: String
+  package let logFile: String
   /// What stands in front of it, in a topology with ``TopologyOptions/relayed``.
-  public let relay: Relay?
+  package let relay: Relay?
   /// The address that its own connections come from, where it has a relay.
-  public let source: String?
+  package let source: String?
   /// Whether it is a Sentinel.
-  public let isSentinel: Bool
+  package let isSentinel: Bool
 
   private struct State {
     var process: ChildProcess?
@@ -71,31 +71,31 @@ public final class Node: Sendable, CustomStringConvertible {
   }
 
   /// Name and port.
-  public var description: String { "\(name):\(port)" }
+  package var description: String { "\(name):\(port)" }
   /// Where clients find it.
-  public var endpoint: Endpoint { .tcp("127.0.0.1", port) }
+  package var endpoint: Endpoint { .tcp("127.0.0.1", port) }
   /// The process id; nil while it is down.
-  public var pid: pid_t? { state.withLock { $0.process.flatMap { $0.isRunning ? $0.pid : nil } } }
+  package var pid: pid_t? { state.withLock { $0.process.flatMap { $0.isRunning ? $0.pid : nil } } }
   /// Whether the process lives; a frozen one does.
-  public var isRunning: Bool { pid != nil }
+  package var isRunning: Bool { pid != nil }
   /// Whether it can answer.
-  public var isAnswering: Bool { isRunning && state.withLock { !$0.isFrozen } }
+  package var isAnswering: Bool { isRunning && state.withLock { !$0.isFrozen } }
 
   /// SIGKILL; returns when the process is gone.
-  public func kill() async { await end(SIGKILL) }
+  package func kill() async { await end(SIGKILL) }
 
   /// SIGTERM (Redis saves what it is configured to save); returns when the process is gone.
-  public func terminate() async { await end(SIGTERM) }
+  package func terminate() async { await end(SIGTERM) }
 
   /// Sends SIGKILL from any thread, without waiting.
-  public func killNow() { _ = state.withLock { $0.process?.signal(SIGKILL) } }
+  package func killNow() { _ = state.withLock { $0.process?.signal(SIGKILL) } }
 
   /// Sends SIGSTOP: connections stay open, and nothing is answered.
   ///
   /// Redis is stopped between two iterations of its event loop. Within an iteration it may have
   /// acknowledged a write without having sent it to its replicas, so a failover would lose that
   /// write, with or without Holdfast.
-  public func freeze() {
+  package func freeze() {
     state.withLock { state in
       guard let process = state.process else { return }
       state.isFrozen = isSentinel ? process.signal(SIGSTOP) : process.stopWhileIdle()
@@ -103,7 +103,7 @@ public final class Node: Sendable, CustomStringConvertible {
   }
 
   /// SIGCONT: it goes on where it stopped, with all it had not read.
-  public func thaw() {
+  package func thaw() {
     state.withLock { state in
       state.process?.signal(SIGCONT)
       state.isFrozen = false
@@ -117,7 +117,7 @@ public final class Node: Sendable, CustomStringConvertible {
   /// - Parameters:
   ///   - empty: as after a lost disk: no data.
   ///   - isLoaded: false to return while it may still answer `LOADING`.
-  public func restart(empty: Bool = false, isLoaded: Bool = true) async throws {
+  package func restart(empty: Bool = false, isLoaded: Bool = true) async throws {
     await kill()
     if empty {
       _ = try ChildProcess.run("/bin/rm", ["rm", "-rf", "--", folder])
@@ -129,7 +129,7 @@ public final class Node: Sendable, CustomStringConvertible {
   /// One command on a new connection, as the configured user.
   /// - Throws: `LabError`; an error reply is a value.
   @discardableResult
-  public func query(
+  package func query(
     _ arguments: [String], timeoutMilliseconds: Int = 5000
   ) async throws -> RESPValue {
     try await LabThread.run {
@@ -138,7 +138,7 @@ public final class Node: Sendable, CustomStringConvertible {
   }
 
   /// ``query(_:timeoutMilliseconds:)`` for threads.
-  public func queryBlocking(
+  package func queryBlocking(
     _ arguments: [String], timeoutMilliseconds: Int = 5000
   ) throws -> RESPValue {
     // Straight to the process: what a relay does to others must not blind the lab.
@@ -147,7 +147,7 @@ public final class Node: Sendable, CustomStringConvertible {
   }
 
   /// A connection straight to the process, authenticated.
-  public func connectBlocking(timeoutMilliseconds: Int = 2000) throws -> BlockingClient {
+  package func connectBlocking(timeoutMilliseconds: Int = 2000) throws -> BlockingClient {
     let client = try BlockingClient(
       .tcp("127.0.0.1", serverPort), timeoutMilliseconds: timeoutMilliseconds)
     if let password {
@@ -158,7 +158,7 @@ public final class Node: Sendable, CustomStringConvertible {
   }
 
   /// The fields of one section of `INFO`.
-  public func info(_ section: String) async throws -> [String: String] {
+  package func info(_ section: String) async throws -> [String: String] {
     guard let text = try await query(["INFO", section]).text else {
       throw LabError.failed("\(name): INFO \(section) gave no text")
     }
@@ -171,7 +171,7 @@ public final class Node: Sendable, CustomStringConvertible {
   }
 
   /// `CLIENT PAUSE`: clients' commands (or writes alone) wait for that long.
-  public func pauseClients(milliseconds: Int, writesOnly: Bool = false) async throws {
+  package func pauseClients(milliseconds: Int, writesOnly: Bool = false) async throws {
     let mode = writesOnly ? "WRITE" : "ALL"
     let reply = try await query(["CLIENT", "PAUSE", "\(milliseconds)", mode])
     guard reply == .simple("OK") else { throw LabError.failed("\(name): CLIENT PAUSE: \(reply)") }
@@ -179,7 +179,7 @@ public final class Node: Sendable, CustomStringConvertible {
 
   /// Restarts it with the configuration that an operator once wrote, and nothing that it learned
   /// since: a sentinel begins with epoch 0, a new identity, the first master and no peers.
-  public func restartForgetful() async throws {
+  package func restartForgetful() async throws {
     await kill()
     let learned = ["sentinel myid ", "sentinel known-"]
     let lines = configuration.split(separator: "\n").filter { line in
@@ -190,7 +190,7 @@ public final class Node: Sendable, CustomStringConvertible {
   }
 
   /// Ends it as an operator does, and starts it again with another version's program.
-  public func upgrade(to next: RedisServer) async throws {
+  package func upgrade(to next: RedisServer) async throws {
     await terminate()
     server.withLock { $0 = next }
     try await start()

@@ -2,12 +2,12 @@
 
 extension Topology {
   /// The address that clients of the relays come from, the daemon among them.
-  public static let clientSource = "127.0.0.1"
+  package static let clientSource = "127.0.0.1"
 
   /// Cuts the network in two: what is in `side` reaches only each other, and so do the others.
   /// Takes back what an earlier cut did. Needs ``TopologyOptions/relayed``.
   /// - Parameter clients: who reaches the clients, the daemon among them: only this part.
-  public func partition(_ side: [Node], clients: Reach) {
+  package func partition(_ side: [Node], clients: Reach) {
     for node in nodes + sentinels {
       let isInside = side.contains { $0 === node }
       let others = (nodes + sentinels).filter { other in
@@ -24,7 +24,7 @@ extension Topology {
   }
 
   /// Which part of a cut network clients reach.
-  public enum Reach: Sendable {
+  package enum Reach: Sendable {
     /// Both parts.
     case all
     /// The part that was named.
@@ -35,14 +35,14 @@ extension Topology {
 
   /// Cuts clients alone off from some nodes; the nodes see each other. Takes back what an earlier
   /// cut did.
-  public func cutClients(from cut: [Node]) {
+  package func cutClients(from cut: [Node]) {
     for node in nodes + sentinels {
       node.relay?.cutSources = cut.contains { $0 === node } ? [Self.clientSource] : []
     }
   }
 
   /// Ends the partition. Data that was held back arrives late.
-  public func heal() {
+  package func heal() {
     for node in nodes + sentinels { node.relay?.cutSources = [] }
   }
 }

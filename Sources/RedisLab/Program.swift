@@ -2,10 +2,10 @@
 import Glibc
 
 /// Programs that this package builds.
-public enum Program {
+package enum Program {
   /// Finds an executable next to the running one, or else in this package's `.build`.
   /// - Throws: `LabError.failed`, which says how to build it.
-  public static func find(_ name: String) throws -> String {
+  package static func find(_ name: String) throws -> String {
     var candidates: [String] = []
     var buffer = [CChar](repeating: 0, count: 4096)
     let count = readlink("/proc/self/exe", &buffer, buffer.count)

@@ -2,12 +2,12 @@
 import Glibc
 
 /// The server program: an installed one, or the one that Debian's redis-tools hides.
-public struct RedisServer: Equatable, Sendable {
+package struct RedisServer: Equatable, Sendable {
   /// The file that is run.
-  public let executable: String
+  package let executable: String
   /// The name it is run under. `redis-check-rdb` is the same binary as `redis-server` and decides
   /// by its own name what to be.
-  public let name: String
+  package let name: String
 
   /// They name programs. For the lab alone: a daemon would take them for settings that it does not
   /// know.
@@ -16,14 +16,14 @@ public struct RedisServer: Equatable, Sendable {
   static let variables = [variable, nextVariable]
 
   /// The target of a rolling upgrade, from `HOLDFAST_NEXT_REDIS_SERVER`; nil if that is unset.
-  public static var next: RedisServer? {
+  package static var next: RedisServer? {
     environmentValue(nextVariable).map { RedisServer(executable: $0, name: name(of: $0)) }
   }
 
   /// `HOLDFAST_REDIS_SERVER`, else `redis-server` or `valkey-server` in PATH, else
   /// `redis-check-rdb`.
   /// - Throws: `LabError.failed`, which names what to install.
-  public static func find() throws -> RedisServer {
+  package static func find() throws -> RedisServer {
     if let path = environmentValue(variable) {
       guard access(path, X_OK) == 0 else {
         throw LabError.failed(

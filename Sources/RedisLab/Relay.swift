@@ -3,9 +3,9 @@ import Glibc
 import Synchronization
 
 /// A TCP relay in front of a server, which can do to connections what networks do.
-public final class Relay: Sendable {
+package final class Relay: Sendable {
   /// What happens to connections; a change takes effect on those that are open as well.
-  public enum Mode: Equatable, Sendable {
+  package enum Mode: Equatable, Sendable {
     /// Everything passes.
     case pass
     /// Half-open: connections stay open and new ones are accepted, but nothing moves. What got
@@ -28,7 +28,7 @@ public final class Relay: Sendable {
   }
 
   /// Where clients connect.
-  public let port: Int
+  package let port: Int
   /// The servers that it connects to.
   private let targets: [Endpoint]
 
@@ -55,7 +55,7 @@ public final class Relay: Sendable {
 
   /// Starts a relay on a free port. Before several servers it is a balanced address: each
   /// connection goes to the next of them.
-  public init(to targets: Endpoint...) throws {
+  package init(to targets: Endpoint...) throws {
     self.targets = targets
     port = try Ports.take()
     try openListener()
@@ -63,13 +63,13 @@ public final class Relay: Sendable {
   }
 
   /// Where clients connect.
-  public var endpoint: Endpoint { .tcp("127.0.0.1", port) }
+  package var endpoint: Endpoint { .tcp("127.0.0.1", port) }
 
   /// Connections that are open now.
-  public var openConnections: Int { state.withLock { $0.connections.count } }
+  package var openConnections: Int { state.withLock { $0.connections.count } }
 
   /// The treatment of all connections.
-  public var mode: Mode {
+  package var mode: Mode {
     get { state.withLock { $0.mode } }
     set {
       state.withLock { state in
@@ -83,24 +83,24 @@ public final class Relay: Sendable {
 
   /// The addresses of clients that are cut off: for their connections, open and new, all is as with
   /// ``Mode/drop``, whatever the mode.
-  public var cutSources: Set<String> {
+  package var cutSources: Set<String> {
     get { state.withLock { $0.cutSources } }
     set { state.withLock { $0.cutSources = newValue } }
   }
 
   /// Runs where ``Mode/cutReply(containing:)`` has a reply in hand, before the connection is reset.
-  public var beforeCut: (@Sendable () -> Void)? {
+  package var beforeCut: (@Sendable () -> Void)? {
     get { state.withLock { $0.beforeCut } }
     set { state.withLock { $0.beforeCut = newValue } }
   }
 
   /// Resets all open connections once; the mode stays.
-  public func cutAll() {
+  package func cutAll() {
     for connection in state.withLock({ Array($0.connections.values) }) { connection.cut() }
   }
 
   /// Ends the relay and its connections.
-  public func stop() {
+  package func stop() {
     let wasStopped = state.withLock { state in
       defer { state.isStopped = true }
       state.closeListener()

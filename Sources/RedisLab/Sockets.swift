@@ -3,14 +3,14 @@ import Glibc
 import RESPBlockingClient
 
 /// The address of a server.
-public enum Endpoint: Equatable, Sendable, CustomStringConvertible {
+package enum Endpoint: Equatable, Sendable, CustomStringConvertible {
   /// An IPv4 address in numbers (or `localhost`) and a port.
   case tcp(String, Int)
   /// The path of a Unix-domain socket.
   case unix(String)
 
   /// `host:port`, or the path.
-  public var description: String {
+  package var description: String {
     switch self {
     case .tcp(let host, let port): "\(host):\(port)"
     case .unix(let path): path

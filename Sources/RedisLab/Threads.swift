@@ -2,9 +2,9 @@
 import Platform
 
 /// Runs a body on a dedicated thread: blocking work never sits on the cooperative pool.
-public enum LabThread {
+package enum LabThread {
   /// Starts a detached thread; the body must end by itself.
-  public static func start(_ body: @escaping @Sendable () -> Void) throws {
+  package static func start(_ body: @escaping @Sendable () -> Void) throws {
     do {
       try DetachedThread.start(takesSignals: true, body)
     } catch {
@@ -13,7 +13,7 @@ public enum LabThread {
   }
 
   /// Runs a blocking body on a dedicated thread and waits for its result.
-  public static func run<T: Sendable>(_ body: @escaping @Sendable () throws -> T) async throws -> T
+  package static func run<T: Sendable>(_ body: @escaping @Sendable () throws -> T) async throws -> T
   {
     try await withCheckedThrowingContinuation { continuation in
       do {

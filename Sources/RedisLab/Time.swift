@@ -2,7 +2,7 @@
 
 extension Duration {
   /// The duration in milliseconds, with its fraction.
-  public var inMilliseconds: Double {
+  package var inMilliseconds: Double {
     Double(components.seconds) * 1000 + Double(components.attoseconds) / 1e15
   }
 }
@@ -16,7 +16,7 @@ private let attemptsMin = 20
 /// - Parameter timeoutMilliseconds: how long a machine under load may take; no measure of the thing
 ///   that is waited for.
 /// - Throws: `LabError.timeout` with `what` and the last error seen, or `CancellationError`.
-public func eventually<T: Sendable>(
+package func eventually<T: Sendable>(
   _ what: String, within timeoutMilliseconds: Int = 60_000, every stepMilliseconds: Int = 20,
   _ attempt: @Sendable () async throws -> T?
 ) async throws -> T {
@@ -38,7 +38,7 @@ public func eventually<T: Sendable>(
 }
 
 /// As ``eventually(_:within:every:_:)``, for a plain condition.
-public func eventually(
+package func eventually(
   _ what: String, within timeoutMilliseconds: Int = 60_000, every stepMilliseconds: Int = 20,
   holds condition: @Sendable () async throws -> Bool
 ) async throws {

@@ -4,17 +4,17 @@ import RESP
 
 /// Redis nodes and their Sentinels, on 127.0.0.1 and ports that were free, in a temporary
 /// folder. All of it ends with ``stop()``, and with this process at the latest.
-public final class Topology: Sendable {
+package final class Topology: Sendable {
   /// What it was started with.
-  public let options: TopologyOptions
+  package let options: TopologyOptions
   /// The Redis nodes; the first one started as master.
-  public let nodes: [Node]
+  package let nodes: [Node]
   /// The sentinels.
-  public let sentinels: [Node]
+  package let sentinels: [Node]
   /// The master at the start.
-  public let initialMaster: Node
+  package let initialMaster: Node
   /// The temporary folder with logs, configuration and data.
-  public var folder: String { temporary.path }
+  package var folder: String { temporary.path }
 
   private let temporary: TemporaryDirectory
 
@@ -57,7 +57,7 @@ public final class Topology: Sendable {
   /// Starts all and waits until replicas are linked and all sentinels see each other and the
   /// master.
   /// - Throws: `LabError`, after everything was stopped again.
-  public static func start(_ options: TopologyOptions = TopologyOptions()) async throws -> Topology
+  package static func start(_ options: TopologyOptions = TopologyOptions()) async throws -> Topology
   {
     let folder = try TemporaryDirectory("lab")
     let topology: Topology
@@ -85,7 +85,7 @@ public final class Topology: Sendable {
   }
 
   /// One Redis alone, without sentinels.
-  public static func single(
+  package static func single(
     _ change: (inout TopologyOptions) -> Void = { _ in }
   ) async throws -> Topology {
     try await start(TopologyOptions(singleWith: change))
@@ -93,7 +93,7 @@ public final class Topology: Sendable {
 
   /// Starts a topology, runs the body and stops it, whatever happens. Waits for a slot first:
   /// `HOLDFAST_LAB_SLOTS` limits how many topologies run at a time.
-  public static func with<R: Sendable>(
+  package static func with<R: Sendable>(
     _ options: TopologyOptions = TopologyOptions(),
     _ body: @Sendable (Topology) async throws -> R
   ) async throws -> R {
@@ -111,7 +111,7 @@ public final class Topology: Sendable {
   }
 
   /// ``with(_:_:)`` for one Redis without sentinels.
-  public static func withSingle<R: Sendable>(
+  package static func withSingle<R: Sendable>(
     _ change: (inout TopologyOptions) -> Void = { _ in },
     _ body: @Sendable (Topology) async throws -> R
   ) async throws -> R {
@@ -119,7 +119,7 @@ public final class Topology: Sendable {
   }
 
   /// Kills everything, waits until it is gone and removes the folder. May be called twice.
-  public func stop() async {
+  package func stop() async {
     await withTaskGroup(of: Void.self) { group in
       for node in nodes + sentinels { group.addTask { await node.stop() } }
     }
@@ -127,16 +127,16 @@ public final class Topology: Sendable {
   }
 
   /// The sentinels as `host:port,host:port`, as the daemon's `--sentinels` takes them.
-  public var sentinelList: String {
+  package var sentinelList: String {
     sentinels.map { "127.0.0.1:\($0.port)" }.joined(separator: ",")
   }
 
   /// The node with this (announced) port.
-  public func node(port: Int) -> Node? { (nodes + sentinels).first { $0.port == port } }
+  package func node(port: Int) -> Node? { (nodes + sentinels).first { $0.port == port } }
 
   /// The node that a majority of all sentinels names.
   /// - Throws: `LabError.failed` where no majority does.
-  public func currentMaster() async throws -> Node {
+  package func currentMaster() async throws -> Node {
     guard !sentinels.isEmpty else { return initialMaster }
     let votes = await withTaskGroup(of: Int?.self) { group in
       for sentinel in sentinels where sentinel.isAnswering {
@@ -153,7 +153,7 @@ public final class Topology: Sendable {
   }
 
   /// The node that one sentinel names.
-  public func master(by sentinel: Node) async throws -> Node {
+  package func master(by sentinel: Node) async throws -> Node {
     let port = try await masterPort(by: sentinel)
     guard let node = node(port: port) else { throw LabError.failed("\(sentinel) names \(port)") }
     return node
@@ -161,7 +161,7 @@ public final class Topology: Sendable {
 
   /// `SENTINEL FAILOVER` at one sentinel, by default the first that answers.
   /// - Throws: `LabError.failed` where it is refused.
-  public func commandFailover(by sentinel: Node? = nil) async throws {
+  package func commandFailover(by sentinel: Node? = nil) async throws {
     guard let chosen = sentinel ?? sentinels.first(where: \.isAnswering) else {
       throw LabError.failed("no sentinel can start a failover")
     }
@@ -173,7 +173,7 @@ public final class Topology: Sendable {
 
   /// The master once a majority names another node than `old` and that node confirms its role.
   @discardableResult
-  public func waitForPromotion(
+  package func waitForPromotion(
     insteadOf old: Node, timeoutMilliseconds: Int = 90_000
   ) async throws -> Node {
     try await eventually("promotion instead of \(old)", within: timeoutMilliseconds) {

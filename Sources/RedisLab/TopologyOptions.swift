@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The certificates of all servers, as files in PEM.
-public struct TLSFiles: Sendable {
+package struct TLSFiles: Sendable {
   /// The certificate authority.
-  public var authority: String
+  package var authority: String
   /// The certificate of all servers; it names 127.0.0.1.
-  public var certificate: String
+  package var certificate: String
   /// Its key.
-  public var key: String
+  package var key: String
 
   /// A set of files.
-  public init(authority: String, certificate: String, key: String) {
+  package init(authority: String, certificate: String, key: String) {
     self.authority = authority
     self.certificate = certificate
     self.key = key
@@ -25,45 +25,45 @@ public struct TLSFiles: Sendable {
 }
 
 /// The size and the settings of a topology.
-public struct TopologyOptions: Sendable {
+package struct TopologyOptions: Sendable {
   /// The number of replicas.
-  public var replicas = 2
+  package var replicas = 2
   /// Sentinels; 0 for none.
-  public var sentinels = 3
+  package var sentinels = 3
   /// How many sentinels must agree that the master is down.
-  public var quorum = 2
+  package var quorum = 2
   /// Sentinel's `down-after-milliseconds`. With less, a busy machine
   /// makes sentinels replace masters that live.
-  public var downAfterMilliseconds = 1000
+  package var downAfterMilliseconds = 1000
   /// Sentinel's failover-timeout.
-  public var failoverTimeoutMilliseconds = 5000
+  package var failoverTimeoutMilliseconds = 5000
   /// Whether ``Topology/waitUntilAgreed(timeoutMilliseconds:)`` leaves Sentinel's timers unchanged.
   /// Set it if the test depends on when Sentinel demotes a node.
-  public var keepsSentinelTimers = false
+  package var keepsSentinelTimers = false
   /// The name that the sentinels monitor the master under.
-  public var masterName = "mymaster"
+  package var masterName = "mymaster"
   /// `requirepass` and `masterauth` of all Redis nodes.
-  public var password: String?
+  package var password: String?
   /// `requirepass` of all sentinels.
-  public var sentinelPassword: String?
+  package var sentinelPassword: String?
   /// Whether Redis nodes write an append-only file, so that data survives a kill and a restart.
-  public var appendOnly = false
+  package var appendOnly = false
   /// Whether a ``Relay`` stands in front of each Redis node and each sentinel, and all (each other
   /// included) know them by the relays' ports alone.
-  public var relayed = false
+  package var relayed = false
   /// With these all speak TLS to each other, and to clients, on the ports that they are known by.
   /// The lab itself asks on other ports, without.
-  public var tls: TLSFiles?
+  package var tls: TLSFiles?
   /// More lines for the configuration of each Redis node, such as `maxmemory 10mb`.
-  public var extraRedis: [String] = []
+  package var extraRedis: [String] = []
   /// More lines for each sentinel's configuration.
-  public var extraSentinel: [String] = []
+  package var extraSentinel: [String] = []
 
   /// One master, two replicas, three sentinels.
-  public init() {}
+  package init() {}
 
   /// The defaults with changes.
-  public init(_ change: (inout TopologyOptions) -> Void) {
+  package init(_ change: (inout TopologyOptions) -> Void) {
     change(&self)
   }
 

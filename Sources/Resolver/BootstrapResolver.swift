@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-public import NIOCore
-public import NIOPosix
+import NIOCore
+import NIOPosix
 
 /// Adapts a ``NameResolver`` for one NIO connection attempt, which tries all addresses of a name in
 /// quick succession.
-public struct BootstrapResolver: NIOPosix.Resolver, Sendable {
+package struct BootstrapResolver: NIOPosix.Resolver, Sendable {
   private let found: EventLoopFuture<[SocketAddress]>
 
   /// Starts the lookup immediately. It gets only part of the connect timeout, so that a failure is
   /// reported as a DNS error rather than as a timeout.
-  public init(
+  package init(
     _ names: NameResolver, host: String, port: Int, on loop: any EventLoop,
     connectTimeoutMilliseconds: Int64
   ) {
@@ -18,22 +18,22 @@ public struct BootstrapResolver: NIOPosix.Resolver, Sendable {
   }
 
   /// The name's IPv4 addresses.
-  public func initiateAQuery(host: String, port: Int) -> EventLoopFuture<[SocketAddress]> {
+  package func initiateAQuery(host: String, port: Int) -> EventLoopFuture<[SocketAddress]> {
     found.map { $0.filter { $0.protocol == .inet } }
   }
 
   /// The name's IPv6 addresses.
-  public func initiateAAAAQuery(host: String, port: Int) -> EventLoopFuture<[SocketAddress]> {
+  package func initiateAAAAQuery(host: String, port: Int) -> EventLoopFuture<[SocketAddress]> {
     found.map { $0.filter { $0.protocol == .inet6 } }
   }
 
   /// Does nothing, because lookups are shared and each request has its own timeout.
-  public func cancelQueries() {}
+  package func cancelQueries() {}
 }
 
 extension NIOConnectionError {
   /// The resolution error; nil if the name was resolved but none of its addresses answered.
-  public var resolveError: ResolveError? {
+  package var resolveError: ResolveError? {
     connectionErrors.isEmpty ? (dnsAError ?? dnsAAAAError) as? ResolveError : nil
   }
 }

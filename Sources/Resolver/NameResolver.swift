@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-public import NIOCore
+import NIOCore
 import NIOPosix
 import Synchronization
 
@@ -8,9 +8,9 @@ import Synchronization
 ///
 /// Lookups run on dedicated threads, so one that hangs blocks no other work. The threads start with
 /// the first lookup.
-public final class NameResolver: Sendable {
+package final class NameResolver: Sendable {
   /// Returns the addresses of one name, with port 0. May block indefinitely.
-  public typealias LookUp = @Sendable (_ name: String) -> Result<[SocketAddress], ResolveError>
+  package typealias LookUp = @Sendable (_ name: String) -> Result<[SocketAddress], ResolveError>
 
   private struct State {
     var table: NameTable
@@ -42,7 +42,7 @@ public final class NameResolver: Sendable {
   ///   - timeoutMilliseconds: How long to wait for a lookup before using the cached addresses.
   ///   - lookUp: The blocking function that resolves a name.
   ///   - note: Called once when a name stops resolving, and once when it recovers. Must not block.
-  public init(
+  package init(
     namesMax: Int = 512, timeoutMilliseconds: Int64 = 200,
     lookUp: @escaping LookUp = SystemLookUp.addresses(of:),
     note: @escaping @Sendable (ResolverNote) -> Void = { _ in }
@@ -74,7 +74,7 @@ public final class NameResolver: Sendable {
 
   /// The address that the name is pinned to, or else all of its addresses in the system's order.
   /// Fails with a ``ResolveError`` after `limitMilliseconds` if none is known.
-  public func addresses(
+  package func addresses(
     of name: String, port: Int, on loop: any EventLoop, limitMilliseconds: Int64
   ) -> EventLoopFuture<[SocketAddress]> {
     guard var address = state.withLock({ $0.pinned[name] }) else {
@@ -115,14 +115,14 @@ public final class NameResolver: Sendable {
   }
 
   /// Resolves these names in advance, so that their addresses are cached when they are needed.
-  public func lookAhead(_ names: some Sequence<String>) {
+  package func lookAhead(_ names: some Sequence<String>) {
     for name in names {
       if state.withLock({ $0.table.lookAhead(name, Self.now) }) { begin(name) }
     }
   }
 
   /// Why the name's cached addresses may be stale; nil if they are fresh or the name is unknown.
-  public func trouble(with name: String) -> ResolveError? {
+  package func trouble(with name: String) -> ResolveError? {
     state.withLock { $0.table.trouble(with: name, Self.now) }
   }
 

@@ -2,24 +2,24 @@
 import NIOCore
 
 /// Why a name has no address.
-public struct ResolveError: Error, Sendable, Equatable, CustomStringConvertible {
+package struct ResolveError: Error, Sendable, Equatable, CustomStringConvertible {
   /// The host name.
-  public let name: String
+  package let name: String
   /// The message from gai_strerror(3).
-  public let reason: String
+  package let reason: String
 
   /// Creates an error.
-  public init(name: String, reason: String) {
+  package init(name: String, reason: String) {
     self.name = name
     self.reason = reason
   }
 
   /// A message with the name and the reason.
-  public var description: String { "cannot resolve \(name): \(reason)" }
+  package var description: String { "cannot resolve \(name): \(reason)" }
 }
 
 /// A log event about a host name.
-public enum ResolverNote: Sendable, Equatable {
+package enum ResolverNote: Sendable, Equatable {
   /// The name cannot be resolved. Its cached addresses are used if there are any.
   case failing(ResolveError, lastAddresses: [SocketAddress])
   /// The name resolves again.

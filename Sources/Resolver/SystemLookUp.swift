@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
-public import NIOCore
+import NIOCore
 
 /// The system's resolver: /etc/hosts, DNS, and whatever else nsswitch.conf(5) names.
-public enum SystemLookUp {
+package enum SystemLookUp {
   /// All addresses of the name, in the order that getaddrinfo(3) gives them, with port 0. Blocks.
-  public static func addresses(of name: String) -> Result<[SocketAddress], ResolveError> {
+  package static func addresses(of name: String) -> Result<[SocketAddress], ResolveError> {
     var hints = addrinfo()
     hints.ai_socktype = CInt(SOCK_STREAM.rawValue)
     var list: UnsafeMutablePointer<addrinfo>?

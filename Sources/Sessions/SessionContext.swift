@@ -2,7 +2,7 @@
 import RESP
 
 /// The configuration and derived values that all session commands share.
-public final class SessionContext: Sendable {
+package final class SessionContext: Sendable {
   let configuration: SessionConfiguration
   package let keys: SessionKeys
   let slidingPercent: [UInt8]
@@ -13,7 +13,7 @@ public final class SessionContext: Sendable {
   let events: RevocationEvents
 
   /// Creates the context for a configuration.
-  public convenience init(_ configuration: SessionConfiguration) {
+  package convenience init(_ configuration: SessionConfiguration) {
     self.init(configuration, pendingEpochs: PendingEpochs())
   }
 
@@ -36,7 +36,7 @@ public final class SessionContext: Sendable {
 
   /// Returns a command's data if it is too large to compress on the event loop. Compress it on
   /// another thread before parsing the command.
-  public func dataToPack(
+  package func dataToPack(
     _ kind: SessionCommand.Kind, _ arguments: RequestArguments
   ) -> [UInt8]? {
     let data: UnsafeRawBufferPointer?

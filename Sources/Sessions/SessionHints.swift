@@ -2,7 +2,7 @@
 import Glibc
 
 /// What a command has learned about a session, for ``SessionHints``.
-public struct SessionHint: Sendable, Equatable {
+package struct SessionHint: Sendable, Equatable {
   /// The stored id, or empty if the hint is not about a session.
   var stored: [UInt8]
   /// Nil if the session is anonymous or its user is unknown.
@@ -38,7 +38,7 @@ public struct SessionHint: Sendable, Equatable {
 
 /// The cached global epoch. `SESSION.LOGOUTALL *` changes it and replies only after every host's
 /// copy has expired, so most commands need not read it.
-public struct GlobalEpoch: Sendable, Equatable {
+package struct GlobalEpoch: Sendable, Equatable {
   /// How long a cached value is valid.
   static let freshMilliseconds: Int64 = 200
 
@@ -91,7 +91,7 @@ struct RedisClock: Sendable, Equatable {
 
 /// A cache of recently used sessions, which saves Redis work. Other hosts write too, so every reply
 /// is checked against it. A stale or missing hint only costs another round trip.
-public struct SessionHints: Sendable {
+package struct SessionHints: Sendable {
   private static let capacity = 4096
   /// A two-way set-associative table, indexed by the start of the stored id, which is effectively
   /// random. A new hint goes first, and moves the previous one to second.
@@ -100,10 +100,10 @@ public struct SessionHints: Sendable {
   private(set) var clock: RedisClock?
 
   /// Creates an empty cache.
-  public init() {}
+  package init() {}
 
   /// Adapts a call of the lock table to the key format of this Redis.
-  public func adapt(_ call: RedisCall, _ context: SessionContext) -> RedisCall {
+  package func adapt(_ call: RedisCall, _ context: SessionContext) -> RedisCall {
     globalEpoch.adapt(call, context.keys)
   }
 
@@ -123,7 +123,7 @@ public struct SessionHints: Sendable {
   }
 
   /// Caches a hint, unless an application has written an overlong user ID to Redis.
-  public mutating func learn(_ hint: SessionHint) {
+  package mutating func learn(_ hint: SessionHint) {
     if let clock = hint.clock { self.clock = clock }
     if hint.globalEpoch.sentMilliseconds ?? .min >= globalEpoch.sentMilliseconds ?? .min {
       // The sessions of the previous global epoch may all be revoked.

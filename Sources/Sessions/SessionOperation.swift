@@ -2,7 +2,7 @@
 import RESP
 
 /// What a session command needs next.
-public enum SessionStep: Sendable, Equatable {
+package enum SessionStep: Sendable, Equatable {
   /// Send this call to the master, and pass the reply to
   /// ``SessionOperation/received(_:isWhole:nowMilliseconds:)``.
   case call(RedisCall)
@@ -22,9 +22,9 @@ public enum SessionStep: Sendable, Equatable {
 /// first attempt's result.
 ///
 /// Its description omits the arguments, which contain ids, tokens and data.
-public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflectable {
+package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflectable {
   /// The result of parsing a command.
-  public enum Parsed: Sendable {
+  package enum Parsed: Sendable {
     /// A command that is ready to start.
     case operation(SessionOperation)
     /// An error to send immediately.
@@ -32,7 +32,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   }
 
   /// The command that it runs.
-  public let command: SessionCommand
+  package let command: SessionCommand
   private var work: any SessionWork
   /// The error of a call that may have been executed, kept while another call checks the outcome.
   private var uncertainError: String?
@@ -43,9 +43,9 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   }
 
   /// The command's name.
-  public var description: String { command.name }
+  package var description: String { command.name }
   /// No children: `dump` shows nothing.
-  public var customMirror: Mirror { Mirror(self, children: [:]) }
+  package var customMirror: Mirror { Mirror(self, children: [:]) }
 
   /// Parses any session command except the lock commands. `arguments[0]` is its name, in any case.
   /// The view is not retained.
@@ -53,7 +53,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   /// - Parameters:
   ///   - random: The source of ids and nonces: `SystemRandomNumberGenerator`, except in tests.
   ///   - clientDatabase: The client's selected database, where attached and imported keys are.
-  public static func parse(
+  package static func parse(
     _ arguments: RequestArguments, _ context: SessionContext,
     clientDatabase: Int64? = nil, random: inout some RandomNumberGenerator
   ) -> Parsed {
@@ -67,7 +67,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   ///
   /// - Parameter packed: Its data, if compressed in advance. See
   ///   ``SessionContext/dataToPack(_:_:)``.
-  public static func parse(
+  package static func parse(
     _ command: SessionCommand, _ arguments: RequestArguments, _ context: SessionContext,
     packed: StoredData? = nil, clientDatabase: Int64? = nil,
     random: inout some RandomNumberGenerator
@@ -87,7 +87,7 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   ///
   /// - Parameter isFenced: Writes are fenced. `SESSION.GET` then skips sliding the expiry instead
   ///   of waiting. Other commands' calls wait if they write.
-  public mutating func start(
+  package mutating func start(
     nowMilliseconds: Int64, isFenced: Bool = false, hints: SessionHints = SessionHints()
   ) -> SessionStep {
     work.expect(hints)
@@ -95,14 +95,14 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
   }
 
   /// Handles the raw reply to the next leading request of the current call.
-  public mutating func receivedLead(_ reply: UnsafeRawBufferPointer) { work.receivedLead(reply) }
+  package mutating func receivedLead(_ reply: UnsafeRawBufferPointer) { work.receivedLead(reply) }
 
   /// Handles the reply to the current call. The caller must first handle errors that mean the call
   /// was not executed; an error passed here is final.
   ///
   /// - Parameter isWhole: Whether all leading replies came from the same master, directly before
   ///   it.
-  public mutating func received(
+  package mutating func received(
     _ reply: RESPValue, isWhole: Bool = true, nowMilliseconds: Int64
   ) -> SessionStep {
     if case .error(let text) = reply {
@@ -122,73 +122,73 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
 
   /// Reports that the current call, a write, may have run without its reply arriving. The call is
   /// to be retried, unless it ``isOutdated``.
-  public mutating func writeReplyWasLost() { work.writeReplyWasLost() }
+  package mutating func writeReplyWasLost() { work.writeReplyWasLost() }
 
   /// New information for the cache, if any.
-  public var learned: SessionHint? { work.learned }
+  package var learned: SessionHint? { work.learned }
 
   /// Reports the result of ``SessionStep/confirm(timeoutMilliseconds:)``.
-  public mutating func confirmed(_ isConfirmed: Bool, nowMilliseconds: Int64) -> SessionStep {
+  package mutating func confirmed(_ isConfirmed: Bool, nowMilliseconds: Int64) -> SessionStep {
     work.confirmed(isConfirmed)
   }
 
   /// Continues after a pause.
-  public mutating func resumed(nowMilliseconds: Int64) -> SessionStep {
+  package mutating func resumed(nowMilliseconds: Int64) -> SessionStep {
     work.resumed(nowMilliseconds: nowMilliseconds)
   }
 
   /// Reports a new master. A scan restarts at its next step and still counts each key once, and a
   /// command of several steps restarts from its first. Send the current call, unless it
   /// ``isOutdated``.
-  public mutating func masterChanged() { work.masterChanged() }
+  package mutating func masterChanged() { work.masterChanged() }
 
   /// Whether the current call depends on steps that the current master may lack. Do not send it;
   /// pass null as its reply to restart the command.
-  public var isOutdated: Bool { work.isOutdated }
+  package var isOutdated: Bool { work.isOutdated }
 
   /// The handle of the current session, which changes when the command follows a successor. Check
   /// it against this host's pending revocations before every call. Nil if the command names no
   /// session.
-  public var sessionHandle: String? { work.target.map { IndexMember.handle(of: $0.member) } }
+  package var sessionHandle: String? { work.target.map { IndexMember.handle(of: $0.member) } }
 
   /// The reply if ``sessionHandle`` has a pending revocation: the same as for a missing session.
   var revokedReply: SessionReply { SessionOperation.revokedReply(of: command) }
 
   /// Reports that the session has a pending revocation, and returns the reply. If it returns nil,
   /// the command continues to read the reason from Redis, but never returns the session.
-  public mutating func markRevoked() -> SessionReply? { work.continuesIfRevoked() ? nil : revokedReply }
+  package mutating func markRevoked() -> SessionReply? { work.continuesIfRevoked() ? nil : revokedReply }
 
   /// Whether the command's purpose is to write. It then does not start during a write fence, even
   /// if its first step is a read, and it completes if its client disconnects.
-  public var isChange: Bool { command.isWrite && command.kind != .get && command.kind != .sweep }
+  package var isChange: Bool { command.isWrite && command.kind != .get && command.kind != .sweep }
 
   /// Whether it scans the keyspace. Only a few such commands may run at a time.
-  public var isKeyspaceScan: Bool { work.isKeyspaceScan }
+  package var isKeyspaceScan: Bool { work.isKeyspaceScan }
 
   /// Whether it also counts a successful login.
-  public var isLogin: Bool { work.isLogin }
+  package var isLogin: Bool { work.isLogin }
 
   /// Whether it found nothing to revoke, possibly because of an earlier revocation on any shard.
   package var confirmsEarlierRevocations: Bool { work.confirmsEarlierRevocations }
 
   /// The events to log after the reply.
-  public var notes: [SessionNote] { work.notes }
+  package var notes: [SessionNote] { work.notes }
 
   /// The revocations behind a `pending` reply. Enforce them on this host immediately, and run
   /// ``retry(_:_:)`` until it replies `confirmed`.
-  public var pendingRevocations: [PendingRevocation] { work.pendingRevocations }
+  package var pendingRevocations: [PendingRevocation] { work.pendingRevocations }
 
   /// The session that the first step creates, if the caller must add it to `sessions:active` in the
   /// same socket write. ``activating(_:_:)`` batches these for many commands.
-  public var activation: Activation? { work.activation }
+  package var activation: Activation? { work.activation }
 
   /// Cleanup to run after the reply, which does not depend on it.
-  public var remainder: SessionOperation? {
+  package var remainder: SessionOperation? {
     work.remainder.map { SessionOperation(command, $0) }
   }
 
   /// Repeats a revocation, which a failover may have lost.
-  public static func retry(
+  package static func retry(
     _ revocation: PendingRevocation, _ context: SessionContext
   ) -> SessionOperation {
     let earlier = revocation.epoch.map(context.pendingEpochs.epochs(before:)) ?? []
@@ -203,13 +203,13 @@ public struct SessionOperation: Sendable, CustomStringConvertible, CustomReflect
 
   /// Whether a reply of ``retry(_:_:)`` says that a replica has the revocation. Nil if even the
   /// master may lack it.
-  public static func isConfirmed(_ reply: SessionReply) -> Bool? {
+  package static func isConfirmed(_ reply: SessionReply) -> Bool? {
     guard case .fields(let fields) = reply else { return nil }
     return fields.contains { $0.name == "state" && $0.value == Confirmation.value(true) }
   }
 
   /// Whether a script refused its request without writing anything.
-  public static func isRefusal(_ reply: RESPValue) -> Bool {
+  package static func isRefusal(_ reply: RESPValue) -> Bool {
     guard let answer = ScriptAnswer(reply) else { return false }
     return switch answer.word {
     case .ok, .more: false

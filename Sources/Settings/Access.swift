@@ -3,41 +3,41 @@ import Proxy
 
 extension Settings {
   /// Access control on the Unix socket.
-  public struct Access: Sendable, Equatable {
+  package struct Access: Sendable, Equatable {
     /// The group whose members may use `HOLDFAST.*`, in addition to root and the daemon's user.
-    public var adminGroup: String? = "holdfast-admin"
+    package var adminGroup: String? = "holdfast-admin"
     /// Restrictions for other clients. The first rule that matches a client's user or group
     /// applies.
-    public var rules: [AccessRule] = []
+    package var rules: [AccessRule] = []
   }
 }
 
 /// What the clients of some users or groups may do, as
 /// `uid=33 allow=read+session keys=cart: connections=100`.
-public struct AccessRule: Sendable, Equatable {
+package struct AccessRule: Sendable, Equatable {
   /// The rule as it was written; errors quote it.
-  public let text: String
+  package let text: String
   /// Names or numbers of users.
-  public private(set) var users: [String] = []
+  package private(set) var users: [String] = []
   /// Names or numbers of groups.
-  public private(set) var groups: [String] = []
+  package private(set) var groups: [String] = []
   /// Kinds of commands that are allowed; by default all but `admin`.
-  public private(set) var kinds: [AccessPolicy.Kind] = [.read, .write, .session]
+  package private(set) var kinds: [AccessPolicy.Kind] = [.read, .write, .session]
   /// Further commands that are allowed, in upper case.
-  public private(set) var commands: [String] = []
+  package private(set) var commands: [String] = []
   /// Prefixes that keys must have; empty: any key.
-  public private(set) var keys: [String] = []
+  package private(set) var keys: [String] = []
   /// Databases; empty: all.
-  public private(set) var databases: [Int] = []
+  package private(set) var databases: [Int] = []
   /// Maximum connections; `nil` for the global limit.
-  public private(set) var connections: Int?
+  package private(set) var connections: Int?
   /// Unanswered requests of one connection; `nil` for the global limit.
-  public private(set) var requests: Int?
+  package private(set) var requests: Int?
   /// Bytes of one connection's unanswered requests; `nil` for the global limit.
-  public private(set) var bytes: Int?
+  package private(set) var bytes: Int?
 
   /// Parses a rule; returns `nil` if it is invalid.
-  public init?(_ text: String) {
+  package init?(_ text: String) {
     self.text = text
     for word in text.split(whereSeparator: \.isWhitespace) {
       guard let equals = word.firstIndex(of: "=") else { return nil }

@@ -4,18 +4,18 @@ import Proxy
 import Sessions
 
 /// What new settings mean for a running daemon.
-public struct SettingsChange: Sendable, Equatable {
+package struct SettingsChange: Sendable, Equatable {
   /// Changed keys that a reload applies, under their released names.
-  public let live: [String]
+  package let live: [String]
   /// Changed keys that need a restart, under their released names.
-  public let restart: [String]
+  package let restart: [String]
   /// The new settings, except that keys that need a restart keep their old values.
-  public let effective: Settings
+  package let effective: Settings
 }
 
 extension Settings {
   /// Compares the active settings with new ones.
-  public func difference(to new: Settings) -> SettingsChange {
+  package func difference(to new: Settings) -> SettingsChange {
     // The same files may hold other keys.
     let hasOtherKeys =
       gateway.proxy.sessions.encryptionKeys != new.gateway.proxy.sessions.encryptionKeys

@@ -2,14 +2,14 @@
 
 extension Settings {
   /// The file that is read when no other file is named, if it exists.
-  public static let defaultFile = "/etc/holdfast/holdfastd.yaml"
+  package static let defaultFile = "/etc/holdfast/holdfastd.yaml"
 
   /// Reads and checks all settings. Flags override the environment, which overrides the file, which
   /// overrides the defaults.
   ///
   /// `file` must exist; without one, ``defaultFile`` is read if it exists. Flags are named by their
   /// key's path. The error lists all problems.
-  public static func load(
+  package static func load(
     file: String?, environment: [String: String], flags: [(key: String, value: String)]
   ) throws(SettingsError) -> Settings {
     try resolve(file: file, environment: environment, flags: flags).settings
@@ -17,7 +17,7 @@ extension Settings {
 
   /// The output of `--check-config`: each key with its value and source, one per line. Older names
   /// come last, for programs that look them up.
-  public static func explain(
+  package static func explain(
     file: String?, environment: [String: String], flags: [(key: String, value: String)]
   ) throws(SettingsError) -> String {
     let settings = try load(file: file, environment: environment, flags: flags)

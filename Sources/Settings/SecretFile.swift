@@ -4,9 +4,9 @@ import Synchronization
 import Wording
 
 /// A file that holds one secret, reread when it changes.
-public final class SecretFile: Sendable {
+package final class SecretFile: Sendable {
   /// The file's path.
-  public let path: String
+  package let path: String
 
   private struct Cached {
     let stamp: Files.Stamp
@@ -17,14 +17,14 @@ public final class SecretFile: Sendable {
   private let cached = Mutex<Cached?>(nil)
 
   /// Nothing is read yet.
-  public init(_ path: String) {
+  package init(_ path: String) {
     self.path = path
   }
 
   /// The content without a byte order mark and one trailing newline.
   ///
   /// Throws a ``SecretFileError`` when it cannot be read, is empty, over 64 KiB or not Unicode.
-  public func read() throws(SecretFileError) -> String {
+  package func read() throws(SecretFileError) -> String {
     do throws(Files.Failure) {
       return try cached.withLock { cached throws(Files.Failure) in
         let stamp = try Files.stamp(path)
@@ -47,12 +47,12 @@ public final class SecretFile: Sendable {
 }
 
 /// Why a secret could not be read; names the file, never its content.
-public struct SecretFileError: Error, Sendable, Equatable, CustomStringConvertible {
+package struct SecretFileError: Error, Sendable, Equatable, CustomStringConvertible {
   /// The file.
-  public let path: String
+  package let path: String
   /// A description, as from `strerror(3)`.
-  public let reason: String
+  package let reason: String
 
   /// Path and reason.
-  public var description: String { "\(path): \(reason)" }
+  package var description: String { "\(path): \(reason)" }
 }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// A key with its value and source.
-public struct SettingLine: Sendable, Equatable {
+package struct SettingLine: Sendable, Equatable {
   /// Sections and name, joined by dots.
-  public let key: String
+  package let key: String
   /// The value as written in a file; `nil` if it is unset. For secrets, this is the file's path.
-  public let value: String?
+  package let value: String?
   /// Where the value comes from: `default`, a file and line, a variable or a flag.
-  public let source: String
+  package let source: String
   /// Whether the daemon reads the key only at startup.
-  public let needsRestart: Bool
+  package let needsRestart: Bool
   /// Whether the default suits nearly every site.
-  public let isAdvanced: Bool
+  package let isAdvanced: Bool
 }
 
 extension Settings {

@@ -2,13 +2,13 @@
 import Wording
 
 /// All problems found in the settings.
-public struct SettingsError: Error, Sendable, Equatable, CustomStringConvertible {
+package struct SettingsError: Error, Sendable, Equatable, CustomStringConvertible {
   /// A single problem.
-  public struct Problem: Sendable, Equatable {
+  package struct Problem: Sendable, Equatable {
     /// The location, the key, the problem and the fix. It never contains a secret.
-    public let text: String
+    package let text: String
     /// The key under its released name; `nil` if the whole file is unusable.
-    public let key: String?
+    package let key: String?
 
     init(_ text: String, key: String? = nil) {
       self.text = text
@@ -17,14 +17,14 @@ public struct SettingsError: Error, Sendable, Equatable, CustomStringConvertible
   }
 
   /// The problems in the order they were found; never empty.
-  public let problems: [Problem]
+  package let problems: [Problem]
 
   init(_ problems: [Problem]) {
     self.problems = problems
   }
 
   /// One problem per line.
-  public var description: String { problems.map(\.text).joined(separator: "\n") }
+  package var description: String { problems.map(\.text).joined(separator: "\n") }
 }
 
 /// Where a value comes from, as an operator would look for it.

@@ -14,7 +14,7 @@ extension Settings {
   private static let idleBytes = 64 << 20
 
   /// The daemon's memory use in bytes when all client buffers are full.
-  public var memoryBytesNeeded: Int {
+  package var memoryBytesNeeded: Int {
     gateway.proxy.inFlightBytesMax + gateway.proxy.outputBytesMax + Self.idleBytes
   }
 
@@ -30,14 +30,14 @@ extension Settings {
   }
 
   /// Secret files that are world-readable.
-  public var readableSecrets: [(key: String, path: String)] {
+  package var readableSecrets: [(key: String, path: String)] {
     secretFiles.filter { _, path in
       (try? Files.stamp(path)).map { $0.mode & S_IROTH != 0 } ?? false
     }
   }
 
   /// Warnings about settings that are valid but probably unintended.
-  public var warnings: [String] {
+  package var warnings: [String] {
     var warnings: [String] = []
     if drainMilliseconds >= Self.unitStopMilliseconds {
       warnings.append(

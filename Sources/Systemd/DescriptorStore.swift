@@ -11,12 +11,12 @@ import Synchronization
 ///
 /// Their state is stored in an in-memory file, which is kept too. Descriptor names would expose it
 /// in the new process' environment.
-public final class DescriptorStore: Sendable {
+package final class DescriptorStore: Sendable {
   /// How many connections the manager keeps; 0: none.
   ///
   /// systemd sets the variable from version 254 on, our unit for older ones. systemd compares each
   /// connection with all others, so more than a thousand would take it long.
-  public static var countMax: Int {
+  package static var countMax: Int {
     guard getenv("NOTIFY_SOCKET") != nil, let value = getenv("FDSTORE") else { return 0 }
     // One place is the file's.
     return min(max(1, Int(String(cString: value)) ?? 1), 1024) - 1
@@ -31,18 +31,18 @@ public final class DescriptorStore: Sendable {
   private let kept = Mutex<[KeptConnection]>([])
 
   /// A store without connections.
-  public init() {}
+  package init() {}
 
   /// Keeps a connection for ``send()``, which closes it here.
   ///
   /// - Parameter state: The connection's state, for the new process.
-  public func add(_ descriptor: CInt, state: RESPValue) {
+  package func add(_ descriptor: CInt, state: RESPValue) {
     kept.withLock { $0.append(KeptConnection(descriptor: descriptor, state: state)) }
   }
 
   /// Gives all connections to the service manager, and returns how many. May wait for it, for at
   /// most two seconds.
-  public func send() -> Int {
+  package func send() -> Int {
     let connections = kept.withLock { kept in
       defer { kept = [] }
       return kept
@@ -68,7 +68,7 @@ public final class DescriptorStore: Sendable {
 
   /// Has the service manager close its copies. While it has them, a client does not see that its
   /// connection is closed.
-  public static func forget() {
+  package static func forget() {
     for name in [fileName, connectionName] { _ = sd_notify(0, "FDSTOREREMOVE=1\nFDNAME=\(name)") }
   }
 
@@ -128,9 +128,9 @@ public final class DescriptorStore: Sendable {
 }
 
 /// A client's connection that the process before has left.
-public struct KeptConnection: Sendable, Equatable {
+package struct KeptConnection: Sendable, Equatable {
   /// Close-on-exec; the receiver closes it.
-  public let descriptor: CInt
+  package let descriptor: CInt
   /// What the process before has told of it.
-  public let state: RESPValue
+  package let state: RESPValue
 }

@@ -4,7 +4,7 @@
 ///
 /// `journalctl MESSAGE_ID=...` finds all of a kind, and `journalctl -x` explains it from
 /// `systemd/holdfast.catalog`, which has a text for each.
-public enum Event: String, Sendable, CaseIterable {
+package enum Event: String, Sendable, CaseIterable {
   /// Another node, or the same one restarted, is the verified master.
   case masterSwitched = "2a6ef5a3576446949dec2d80931f444a"
   /// A majority of the sentinels follows: the master is no longer provisional.
@@ -135,7 +135,7 @@ public enum Event: String, Sendable, CaseIterable {
 
 extension Event {
   /// The default severity.
-  public var priority: Priority {
+  package var priority: Priority {
     switch self {
     case .masterLost, .masterUnreachable, .generationAbandoned, .authenticationFailed, .tlsFailed,
       .secretsRefused, .databaseRefused, .masterRefuses, .denialsNotSaved, .socketLost,
@@ -158,7 +158,7 @@ extension Event {
   }
 
   /// Its name for people and programs: `master-switched`.
-  public var name: String {
+  package var name: String {
     "\(self)".reduce(into: "") { name, letter in
       if letter.isUppercase { name += "-" }
       name += letter.lowercased()

@@ -3,11 +3,11 @@
 /// Lets through at most a hundred events of one kind in ten seconds. The journal has a limit for a
 /// whole service. A kind that anybody can cause must not use up that limit, or a failover is not
 /// logged.
-public struct EventLimiter: Sendable {
+package struct EventLimiter: Sendable {
   /// Events of one kind in ``everyMilliseconds``.
-  public static let eventsMax = 100
+  package static let eventsMax = 100
   /// How long they are counted, in milliseconds.
-  public static let everyMilliseconds: Int64 = 10_000
+  package static let everyMilliseconds: Int64 = 10_000
 
   private struct Count {
     var sinceMilliseconds: Int64
@@ -17,13 +17,13 @@ public struct EventLimiter: Sendable {
 
   private var counts: [Event: Count] = [:]
   /// Events left out so far.
-  public private(set) var leftOutCount = 0
+  package private(set) var leftOutCount = 0
 
   /// Nothing counted yet.
-  public init() {}
+  package init() {}
 
   /// Returns how many events of this kind were suppressed before this one, or nil to suppress it.
-  public mutating func admit(_ kind: Event, nowMilliseconds now: Int64) -> Int? {
+  package mutating func admit(_ kind: Event, nowMilliseconds now: Int64) -> Int? {
     var count = counts[kind] ?? Count(sinceMilliseconds: now)
     if now - count.sinceMilliseconds >= Self.everyMilliseconds {
       count = Count(sinceMilliseconds: now, leftOut: count.leftOut)

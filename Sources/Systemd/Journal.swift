@@ -10,14 +10,14 @@ import Platform
 /// Where standard error is the journal's stream, events go to the journal with all fields,
 /// otherwise as lines to standard error. When the queue is full, events are dropped, counted, and
 /// reported once there is room.
-public final class Journal: Sendable {
+package final class Journal: Sendable {
   private let queue: EventQueue
   private let leastPriority: Atomic<Int>
 
   /// Starts the thread; it ends when the journal is released.
   ///
   /// Events less grave than `leastPriority` are ignored; at most `capacity` wait to be written.
-  public convenience init(
+  package convenience init(
     leastPriority: Priority = .info, format: LogFormat = .text, capacity: Int = 1024
   ) {
     let output = JournalOutput.detected(format)
@@ -37,15 +37,15 @@ public final class Journal: Sendable {
   deinit { queue.close() }
 
   /// From now on less grave events are ignored.
-  public func setLeastPriority(_ priority: Priority) {
+  package func setLeastPriority(_ priority: Priority) {
     leastPriority.store(priority.rawValue, ordering: .relaxed)
   }
 
   /// Events that were lost because too many waited, since the start.
-  public var droppedCount: Int { queue.droppedCount }
+  package var droppedCount: Int { queue.droppedCount }
 
   /// Takes the event, or counts it as dropped; callable from any thread.
-  public func post(_ event: JournalEvent) {
+  package func post(_ event: JournalEvent) {
     guard event.priority.rawValue <= leastPriority.load(ordering: .relaxed) else { return }
     queue.post(event)
   }
@@ -53,7 +53,7 @@ public final class Journal: Sendable {
   /// Waits until everything posted so far is written; false where that takes longer. For the end of
   /// the process.
   @discardableResult
-  public func flush(timeoutMilliseconds: Int) -> Bool {
+  package func flush(timeoutMilliseconds: Int) -> Bool {
     queue.flush(timeoutMilliseconds: timeoutMilliseconds)
   }
 }

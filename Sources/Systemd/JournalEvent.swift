@@ -3,7 +3,7 @@ import RESP
 import Wording
 
 /// An event's severity, as in syslog.
-public enum Priority: Int, Sendable, Comparable, CaseIterable {
+package enum Priority: Int, Sendable, Comparable, CaseIterable {
   /// Unusable.
   case emergency = 0
   /// Requires immediate action.
@@ -22,7 +22,7 @@ public enum Priority: Int, Sendable, Comparable, CaseIterable {
   case debug
 
   /// Its name in syslog.
-  public var name: String {
+  package var name: String {
     switch self {
     case .emergency: "emerg"
     case .alert: "alert"
@@ -36,28 +36,28 @@ public enum Priority: Int, Sendable, Comparable, CaseIterable {
   }
 
   /// A graver priority is smaller, as in syslog.
-  public static func < (left: Priority, right: Priority) -> Bool { left.rawValue < right.rawValue }
+  package static func < (left: Priority, right: Priority) -> Bool { left.rawValue < right.rawValue }
 }
 
 /// One structured log event; holds no secrets and no session ids.
-public struct JournalEvent: Sendable {
+package struct JournalEvent: Sendable {
   /// Its kind.
-  public var kind: Event
+  package var kind: Event
   /// Its severity.
-  public var priority: Priority
+  package var priority: Priority
   /// One line for people.
-  public var message: String
+  package var message: String
   /// Journal fields: names of capitals, digits and underscores, beginning with a capital.
-  public var fields: [(String, String)]
+  package var fields: [(String, String)]
   /// The source file that made the event.
-  public var file: StaticString
+  package var file: StaticString
   /// The line that made the event.
-  public var line: Int
+  package var line: Int
   /// The function that made the event.
-  public var function: StaticString
+  package var function: StaticString
 
   /// An event from this place in the source. Where `priority` is nil, its kind decides.
-  public init(
+  package init(
     _ kind: Event, _ message: String, priority: Priority? = nil,
     fields: [(String, String)] = [], file: StaticString = #fileID, line: Int = #line,
     function: StaticString = #function

@@ -6,7 +6,7 @@ import Glibc
 import Wording
 
 /// How events are written where there is no journal.
-public enum LogFormat: String, Sendable, CaseIterable {
+package enum LogFormat: String, Sendable, CaseIterable {
   /// One line of text, with a timestamp unless the service manager adds one.
   case text
   /// One object a line, for programs.

@@ -6,26 +6,26 @@ import Glibc
 import Wording
 
 /// Tells the service manager the daemon's state. Does nothing where `NOTIFY_SOCKET` is unset.
-public enum Notify {
+package enum Notify {
   /// Serving, or serving again after ``reloading()``.
-  public static func ready(status: String) { send("READY=1\nSTATUS=\(clean(status))") }
+  package static func ready(status: String) { send("READY=1\nSTATUS=\(clean(status))") }
 
   /// One line for `systemctl status`.
-  public static func status(_ text: String) { send("STATUS=\(clean(text))") }
+  package static func status(_ text: String) { send("STATUS=\(clean(text))") }
 
   /// The graceful stop has begun.
-  public static func stopping() { send("STOPPING=1") }
+  package static func stopping() { send("STOPPING=1") }
 
   /// A reload has begun. ``ready(status:)`` always follows, even if the reload is refused.
-  public static func reloading() {
+  package static func reloading() {
     send("RELOADING=1\nMONOTONIC_USEC=\(HostClock.uptimeMicroseconds)")
   }
 
   /// Still alive.
-  public static func watchdog() { send("WATCHDOG=1") }
+  package static func watchdog() { send("WATCHDOG=1") }
 
   /// The longest time between two calls of ``watchdog()``; `nil`: none are expected.
-  public static var watchdogMicroseconds: UInt64? {
+  package static var watchdogMicroseconds: UInt64? {
     var microseconds: UInt64 = 0
     return sd_watchdog_enabled(0, &microseconds) > 0 ? microseconds : nil
   }

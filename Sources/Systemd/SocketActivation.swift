@@ -4,28 +4,28 @@ import CSystemd
 import Glibc
 
 /// A listening socket that the service manager opened.
-public struct ActivatedSocket: Sendable, Equatable {
+package struct ActivatedSocket: Sendable, Equatable {
   /// Close-on-exec; the receiver closes it.
-  public let descriptor: CInt
+  package let descriptor: CInt
   /// `FileDescriptorName=` of the socket unit, by default the unit's name.
-  public let name: String
+  package let name: String
 }
 
 /// Why a socket that was handed over cannot be used.
-public struct SocketActivationError: Error, Sendable, Equatable, CustomStringConvertible {
+package struct SocketActivationError: Error, Sendable, Equatable, CustomStringConvertible {
   /// What was wrong with which socket, and what to do.
-  public let description: String
+  package let description: String
 }
 
 /// Sockets handed over by systemd.
-public enum SocketActivation {
+package enum SocketActivation {
   /// The listening sockets, in the order of the unit, and the clients' connections that the process
   /// before has left; empty where systemd hands over none.
   ///
   /// To be called once, first of all: the environment is changed, which no other thread may read
   /// meanwhile. No child process takes the sockets for its own then. Throws a
   /// ``SocketActivationError`` for anything else.
-  public static func sockets() throws(SocketActivationError) -> (
+  package static func sockets() throws(SocketActivationError) -> (
     listeners: [ActivatedSocket], connections: [KeptConnection]
   ) {
     var names: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?

@@ -6,7 +6,7 @@ import RESP
 
 /// Replaces control characters with spaces, so that untrusted text cannot start a line or control
 /// a terminal.
-public func clean(_ text: String) -> String { escape(text, [:]) }
+package func clean(_ text: String) -> String { escape(text, [:]) }
 
 /// Like ``clean(_:)``, but keeps line feeds.
 package func cleanLines(_ text: String) -> String { escape(text, ["\n": "\n"]) }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Suggestions for misspelt names.
-public enum Nearest {
+package enum Nearest {
   /// The candidate that `name` most likely meant; `nil` when none is close.
-  public static func candidate(to name: String, among candidates: [String]) -> String? {
+  package static func candidate(to name: String, among candidates: [String]) -> String? {
     let lowered = name.lowercased()
     let near = candidates.map { ($0, distance(lowered, $0.lowercased())) }.min { $0.1 < $1.1 }
     // Of a short name two letters are most of it.

@@ -2,7 +2,7 @@
 import Glibc
 
 /// Formats a duration, such as `1 d 3 h`, `4 min 2 s` or `250 ms`.
-public func duration(milliseconds: Int64) -> String {
+package func duration(milliseconds: Int64) -> String {
   let seconds = milliseconds / 1000
   switch seconds {
   case ..<1: return "\(milliseconds) ms"
@@ -14,12 +14,12 @@ public func duration(milliseconds: Int64) -> String {
 }
 
 /// `1 request`, `2 requests`.
-public func counted(_ number: some BinaryInteger, _ noun: String) -> String {
+package func counted(_ number: some BinaryInteger, _ noun: String) -> String {
   "\(number) \(noun)\(number == 1 ? "" : "s")"
 }
 
 /// `1.2 MiB`.
-public func size(bytes: Int64) -> String {
+package func size(bytes: Int64) -> String {
   var value = Double(bytes)
   for unit in ["B", "KiB", "MiB", "GiB"] {
     if value < 1024 || unit == "GiB" {
@@ -37,17 +37,17 @@ package func leftPadded(_ text: String, to width: Int, with filler: Character = 
 }
 
 /// A wall-clock time, formatted for display.
-public struct ClockTime: Sendable {
+package struct ClockTime: Sendable {
   /// `2026-01-31`.
-  public let day: String
+  package let day: String
   /// `12:00:00.000`.
-  public let time: String
+  package let time: String
   /// The time zone's abbreviation, such as `UTC` or `CET`.
   package let zone: String
 
   /// Uses the host's time zone, unless `isUTC` is set.
   /// - Parameter milliseconds: Since 1970.
-  public init(milliseconds: Int64, isUTC: Bool = false) {
+  package init(milliseconds: Int64, isUTC: Bool = false) {
     var seconds = time_t(milliseconds / 1000)
     var parts = tm()
     _ = isUTC ? gmtime_r(&seconds, &parts) : localtime_r(&seconds, &parts)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Platform
-public import Doctor
+import Doctor
 import Failover
 import Glibc
 import NIOCore
@@ -90,11 +90,11 @@ extension TopologyMonitor {
   }
 
   /// Queries all known sentinels and nodes concurrently.
-  public func examine() async -> DeploymentFacts { await examine(DeploymentFacts()) }
+  package func examine() async -> DeploymentFacts { await examine(DeploymentFacts()) }
 
   /// Queries all known sentinels and nodes concurrently, and adds the results to `known`, whose
   /// settings decide which permissions are checked.
-  public func examine(_ known: DeploymentFacts) async -> DeploymentFacts {
+  package func examine(_ known: DeploymentFacts) async -> DeploymentFacts {
     guard configuration.cluster == nil else { return await examineCluster(known) }
     let permissions = known.features.permissions(in: known.kind)
     let status = status

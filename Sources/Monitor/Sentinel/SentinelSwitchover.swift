@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-public import Failover
+import Failover
 import NIOCore
 import Platform
 import RESP
@@ -11,7 +11,7 @@ extension TopologyMonitor {
   ///
   /// Only the leader knows about a failover, and two leaders may promote two nodes. So all hosts
   /// use the same order, and stop after a sentinel that may have started one.
-  public func commandFailover() async -> Result<NodeAddress, FailoverRefusal> {
+  package func commandFailover() async -> Result<NodeAddress, FailoverRefusal> {
     guard case .sentinels(_, let name) = configuration.mode else {
       return .failure(
         FailoverRefusal(reason: "there are no sentinels because redis.address is set"))
@@ -95,7 +95,7 @@ extension TopologyMonitor {
 }
 
 /// Why no sentinel began a failover.
-public struct FailoverRefusal: Error, Sendable {
+package struct FailoverRefusal: Error, Sendable {
   /// The sentinels' replies.
-  public let reason: String
+  package let reason: String
 }

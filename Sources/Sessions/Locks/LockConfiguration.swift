@@ -1,29 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Limits of the lock table.
-public struct LockConfiguration: Sendable, Equatable {
+package struct LockConfiguration: Sendable, Equatable {
   /// How long a lock is held without `TTL`.
-  public var ttlMilliseconds: Int64 = 10_000
+  package var ttlMilliseconds: Int64 = 10_000
   /// Longest `TTL`, and longest `EXTEND`.
-  public var ttlMillisecondsMax: Int64 = 3_600_000
+  package var ttlMillisecondsMax: Int64 = 3_600_000
   /// Longest `WAIT`.
-  public var waitMillisecondsMax: Int64 = 600_000
+  package var waitMillisecondsMax: Int64 = 600_000
   /// Attempts per waiter without `RETRIES`: as many as `WAIT` allows.
-  public var retries = Int64.max
+  package var retries = Int64.max
   /// Maximum pause between attempts to get a lock that another host holds. It is five times as long
   /// after several seconds.
-  public var backoffMilliseconds: Int64 = 20
+  package var backoffMilliseconds: Int64 = 20
   /// Maximum consecutive handovers between this host's clients while another host is waiting.
-  public var handOversMax = 4
+  package var handOversMax = 4
   /// Maximum waiters for one lock.
-  public var waitersPerLockMax = 1000
+  package var waitersPerLockMax = 1000
   /// Maximum waiters on this host.
-  public var waitersMax = 10_000
+  package var waitersMax = 10_000
   /// Maximum locks held by one process or connection.
-  public var locksPerOwnerMax = 10_000
+  package var locksPerOwnerMax = 10_000
 
   /// The defaults.
-  public init() {}
+  package init() {}
 }
 
 /// A lock's key in Redis.
@@ -51,7 +51,7 @@ extension LockName: Comparable {
 }
 
 /// The owner whose exit releases a lock.
-public enum LockOwner: Hashable, Sendable {
+package enum LockOwner: Hashable, Sendable {
   /// A process, which may open and close connections.
   case process(UInt64)
   /// One connection.
@@ -61,23 +61,23 @@ public enum LockOwner: Hashable, Sendable {
 }
 
 /// The sender of a lock command.
-public struct LockClient: Sendable, Equatable {
+package struct LockClient: Sendable, Equatable {
   /// The connection's identifier, which is never reused.
-  public var connection: UInt64
+  package var connection: UInt64
   /// The command's position among the connection's commands.
-  public var position: UInt64
+  package var position: UInt64
   /// The process's identifier, which is never reused. Nil if unknown.
-  public var process: UInt64?
+  package var process: UInt64?
   /// The process ID, for display only. 0 if unknown.
-  public var pid: Int32
+  package var pid: Int32
   /// The user ID, for display only.
-  public var uid: UInt32
+  package var uid: UInt32
   /// The process that opened the connection has exited, and another one uses it. Its locks belong
   /// to the connection.
-  public var isInherited = false
+  package var isInherited = false
 
   /// Creates a client.
-  public init(
+  package init(
     connection: UInt64, position: UInt64, process: UInt64?, pid: Int32 = 0, uid: UInt32 = 0
   ) {
     self.connection = connection
@@ -89,7 +89,7 @@ public struct LockClient: Sendable, Equatable {
 }
 
 /// An action that the lock table's caller must perform.
-public enum LockAction: Sendable, Equatable {
+package enum LockAction: Sendable, Equatable {
   /// Send this call to the master, and pass the reply to
   /// ``LockTable/answered(_:_:nowMilliseconds:random:)``.
   case call(ticket: UInt64, RedisCall)
@@ -126,34 +126,34 @@ public struct HeldLock: Sendable, Equatable {
 }
 
 /// Lock counters since the daemon started.
-public struct LockStatistics: Sendable, Equatable {
+package struct LockStatistics: Sendable, Equatable {
   /// Locks granted.
-  public var granted: UInt64 = 0
+  package var granted: UInt64 = 0
   /// Locks granted by a direct handover between two clients of this host.
-  public var handedOver: UInt64 = 0
+  package var handedOver: UInt64 = 0
   /// Requests that were refused or timed out.
-  public var busy: UInt64 = 0
+  package var busy: UInt64 = 0
   /// Refused because no master was verified.
-  public var noMaster: UInt64 = 0
+  package var noMaster: UInt64 = 0
   /// Locks released because their owner exited.
-  public var freedByDeath: UInt64 = 0
+  package var freedByDeath: UInt64 = 0
   /// The wait times of granted requests.
-  public var waits = WaitHistogram()
+  package var waits = WaitHistogram()
 
   /// All zero.
-  public init() {}
+  package init() {}
 }
 
 /// A lock as shown to an operator.
-public struct LockView: Sendable, Equatable {
+package struct LockView: Sendable, Equatable {
   /// Identifies the lock without revealing the session id.
-  public var handle: String
+  package var handle: String
   /// The holder's process ID, or 0 if unknown. Nil if another host holds the lock.
-  public var pid: Int32?
+  package var pid: Int32?
   /// The holder's user.
-  public var uid: UInt32?
+  package var uid: UInt32?
   /// The remaining TTL as far as this host knows. Nil if unknown or not held.
-  public var ttlMilliseconds: Int64?
+  package var ttlMilliseconds: Int64?
   /// Clients of this host that wait for it.
-  public var waiters: Int
+  package var waiters: Int
 }

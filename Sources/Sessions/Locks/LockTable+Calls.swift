@@ -4,7 +4,7 @@ import RESP
 extension LockTable {
   /// Handles the reply to a call, which is an error if Redis was unreachable. Ignores unknown
   /// tickets.
-  public mutating func answered(
+  package mutating func answered(
     _ ticket: UInt64, _ reply: RESPValue, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
   ) {

@@ -3,7 +3,7 @@ import RESP
 
 extension LockTable {
   /// Returns the arguments of a `SESSION.LOCK` with a different `WAIT`.
-  public static func waiting(_ words: [[UInt8]], milliseconds: Int64) -> [[UInt8]] {
+  package static func waiting(_ words: [[UInt8]], milliseconds: Int64) -> [[UInt8]] {
     var words = words
     for index in stride(from: 2, to: words.count - 1, by: 2)
     where String(decoding: words[index], as: UTF8.self).uppercased() == "WAIT" {
@@ -14,7 +14,7 @@ extension LockTable {
 
   /// Handles `SESSION.LOCK`, `SESSION.EXTEND` or `SESSION.UNLOCK`. Each gets exactly one reply, now
   /// or later.
-  public mutating func execute(
+  package mutating func execute(
     _ arguments: [[UInt8]], of client: LockClient, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
   ) {

@@ -7,7 +7,7 @@ extension LockTable {
   ///
   /// A child may inherit a process's connection, so waiters get a reply that unblocks the
   /// connection.
-  public mutating func ownerGone(
+  package mutating func ownerGone(
     _ owner: LockOwner, nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
     for name in names(of: owner) {
@@ -38,7 +38,7 @@ extension LockTable {
 
   /// A connection closed before its client read the reply to this command. If that reply granted a
   /// lock, the lock is released, because no one has its token.
-  public mutating func answerUnread(
+  package mutating func answerUnread(
     _ connection: UInt64, _ position: UInt64, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
   ) {
@@ -51,7 +51,7 @@ extension LockTable {
   }
 
   /// Releases a departed owner's locks, once none of its commands can still reach Redis.
-  public mutating func ownerSettled(
+  package mutating func ownerSettled(
     _ owner: LockOwner, nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
     for name in names(of: owner) {
@@ -71,7 +71,7 @@ extension LockTable {
   }
 
   /// The locks that a connection has acquired and still holds.
-  public func held(by connection: UInt64) -> [HeldLock] {
+  package func held(by connection: UInt64) -> [HeldLock] {
     names(of: .connection(connection)).compactMap { name in
       guard let holder = entries[name]?.holder, holder.client.connection == connection else {
         return nil
@@ -84,7 +84,7 @@ extension LockTable {
 
   /// Records a lock that this table did not grant: a framework's driver acquired it with `SET NX
   /// PX`, or the old process granted it.
-  public mutating func driverTook(_ lock: HeldLock, _ client: LockClient) {
+  package mutating func driverTook(_ lock: HeldLock, _ client: LockClient) {
     let owner = owner(of: client, isConnectionScope: lock.isConnectionScope)
     guard owner != .nobody, heldCounts[owner, default: 0] < configuration.locksPerOwnerMax else {
       return
@@ -97,7 +97,7 @@ extension LockTable {
   }
 
   /// Releases a lock that the old process granted to a process that has since exited.
-  public mutating func holderGone(
+  package mutating func holderGone(
     _ lock: HeldLock, _ client: LockClient, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
   ) {
@@ -120,7 +120,7 @@ extension LockTable {
   }
 
   /// Records that a driver has released its own lock.
-  public mutating func driverFreed(_ name: LockName) {
+  package mutating func driverFreed(_ name: LockName) {
     guard var entry = entries[name] else { return }
     forgetHolder(&entry)
     store(entry, of: name)

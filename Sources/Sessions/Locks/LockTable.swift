@@ -6,7 +6,7 @@ import RESP
 /// Each lock has at most one call in flight. Waiters are served in order, and a released lock
 /// passes to the next waiter in the same call. A lock that another host holds is polled with a
 /// backoff.
-public struct LockTable: Sendable {
+package struct LockTable: Sendable {
   private(set) var configuration: LockConfiguration
   private(set) var sessions: SessionConfiguration
   private(set) var keys: SessionKeys
@@ -22,21 +22,21 @@ public struct LockTable: Sendable {
   /// During shutdown, clients cannot wait.
   private(set) var isStopping = false
   /// Whether locks may be granted: the master is verified, and neither provisional nor fenced.
-  public private(set) var isVerified = false
+  package private(set) var isVerified = false
   /// Whether the cluster shard that has a key is down.
   private(set) var isShardDown: @Sendable ([UInt8]) -> Bool = { _ in false }
   /// See ``LockStatistics``.
-  public internal(set) var statistics = LockStatistics()
+  package internal(set) var statistics = LockStatistics()
 
   /// Creates an empty table.
-  public init(_ configuration: LockConfiguration, sessions: SessionConfiguration) {
+  package init(_ configuration: LockConfiguration, sessions: SessionConfiguration) {
     self.configuration = configuration
     self.sessions = sessions
     keys = SessionKeys(prefix: sessions.prefix)
   }
 
   /// Applies new limits and session settings, and keeps the queued waiters.
-  public mutating func reconfigure(
+  package mutating func reconfigure(
     _ configuration: LockConfiguration, sessions: SessionConfiguration
   ) {
     self.configuration = configuration
@@ -45,14 +45,14 @@ public struct LockTable: Sendable {
   }
 
   /// Removes and returns the pending actions, in order.
-  public mutating func takeActions() -> [LockAction] {
+  package mutating func takeActions() -> [LockAction] {
     defer { actions = [] }
     return actions
   }
 
   /// Reports whether the master is verified. While it is not, waiters stay queued and no lock is
   /// granted.
-  public mutating func masterVerified(
+  package mutating func masterVerified(
     _ isVerified: Bool, nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
     guard isVerified != self.isVerified else { return }
@@ -80,7 +80,7 @@ public struct LockTable: Sendable {
 
   /// Begins shutdown: sends waiters to the new process and refuses new waits. Calls in flight
   /// complete.
-  public mutating func stop(
+  package mutating func stop(
     nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
     isStopping = true
@@ -102,7 +102,7 @@ public struct LockTable: Sendable {
   }
 
   /// Times out waiters, renews locks, and retries the locks whose backoff has ended.
-  public mutating func expire(
+  package mutating func expire(
     nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
     for name in takeDue(now) {
@@ -141,7 +141,7 @@ public struct LockTable: Sendable {
   }
 
   /// When to call ``expire(nowMilliseconds:random:)`` next. Nil if there is no deadline.
-  public var nextDeadlineMilliseconds: Int64? { index.first?.milliseconds }
+  package var nextDeadlineMilliseconds: Int64? { index.first?.milliseconds }
 
   /// Stores an entry, or removes it if it is idle.
   mutating func store(_ entry: Entry, of name: LockName) {
@@ -195,7 +195,7 @@ public struct LockTable: Sendable {
   }
 
   /// All locks that this host holds or waits for.
-  public func views(nowMilliseconds now: Int64) -> [LockView] {
+  package func views(nowMilliseconds now: Int64) -> [LockView] {
     entries.map { name, entry in
       LockView(
         handle: String(IndexMember.handle(of: name.key).prefix(8)), pid: entry.holder?.client.pid,

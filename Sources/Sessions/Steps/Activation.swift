@@ -2,9 +2,9 @@
 import RESP
 
 /// An entry of `sessions:active`, which counts live sessions.
-public struct Activation: Sendable, Equatable {
+package struct Activation: Sendable, Equatable {
   /// Maximum entries per call, because other clients wait during each call.
-  public static let perCallMax = Fragment.pageEntries
+  package static let perCallMax = Fragment.pageEntries
 
   let stored: [UInt8]
   /// Both times use Redis' clock.
@@ -15,7 +15,7 @@ public struct Activation: Sendable, Equatable {
 extension SessionOperation {
   /// Adds 1 to ``Activation/perCallMax`` sessions to `sessions:active`. No client waits for the
   /// reply.
-  public static func activating(
+  package static func activating(
     _ activations: [Activation], _ context: SessionContext
   ) -> SessionOperation {
     SessionOperation(

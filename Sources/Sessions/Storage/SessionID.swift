@@ -43,9 +43,9 @@ public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomRefl
 }
 
 /// An entry of a user's index: a native session or a framework's attached key.
-public enum IndexMember {
+package enum IndexMember {
   /// The entry for a session's stored id.
-  public static func session(_ stored: [UInt8]) -> [UInt8] { Array("s:".utf8) + stored }
+  package static func session(_ stored: [UInt8]) -> [UInt8] { Array("s:".utf8) + stored }
 
   /// Whether the entry is a native session.
   static func isSession(_ member: [UInt8]) -> Bool { member.starts(with: "s:".utf8) }
@@ -57,13 +57,13 @@ public enum IndexMember {
 
   /// The 24 hex digits that identify a session to operators and users. A handle is a truncated
   /// hash, so it is not a credential, however ids are stored. Scripts compute the same value.
-  public static func handle(of member: [UInt8]) -> String {
+  package static func handle(of member: [UInt8]) -> String {
     String(decoding: Hexadecimal.text(Insecure.SHA1.hash(data: member)).prefix(24), as: UTF8.self)
   }
 }
 
 /// Compares two secrets in a time that depends only on their lengths.
-public func isEqualInConstantTime(_ left: [UInt8], _ right: [UInt8]) -> Bool {
+package func isEqualInConstantTime(_ left: [UInt8], _ right: [UInt8]) -> Bool {
   guard left.count == right.count else { return false }
   var difference: UInt8 = 0
   for index in left.indices { difference |= left[index] ^ right[index] }

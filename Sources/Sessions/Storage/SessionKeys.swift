@@ -3,7 +3,7 @@ import RESP
 
 /// The names of Redis keys. Hash tags put a session in the same hash slot as its lock, and a user's
 /// index in the same slot as the user's epoch (`keyHashSlot` in Redis' `cluster.c`).
-public struct SessionKeys: Sendable, Equatable {
+package struct SessionKeys: Sendable, Equatable {
   /// The longest possible remaining lifetime of a session.
   static let lifetimeMillisecondsMax = ArgumentReader.secondsMax * 1000
 
@@ -11,7 +11,7 @@ public struct SessionKeys: Sendable, Equatable {
   static let markerMilliseconds: Int64 = 30 * 86_400_000
 
   /// The prefix of the marker for a framework's deleted key.
-  public static let deletedPrefix = Array("holdfast:deleted:".utf8)
+  package static let deletedPrefix = Array("holdfast:deleted:".utf8)
 
   /// The marker for a framework's deleted key. In a cluster, it is in that key's hash slot.
   package static func deletionMarker(of key: [UInt8], isCluster: Bool) -> [UInt8] {
@@ -19,7 +19,7 @@ public struct SessionKeys: Sendable, Equatable {
   }
 
   /// The prefix of all keys.
-  public let prefix: [UInt8]
+  package let prefix: [UInt8]
   /// A cluster has only key format 2.
   let isCluster: Bool
   /// Precomputed, because nearly every command uses them.
@@ -44,7 +44,7 @@ public struct SessionKeys: Sendable, Equatable {
   }
 
   /// Creates the key names for a prefix.
-  public init(prefix: String) { self.init(prefix: prefix, isCluster: false) }
+  package init(prefix: String) { self.init(prefix: prefix, isCluster: false) }
 
   init(prefix: String, isCluster: Bool) {
     self.isCluster = isCluster
@@ -54,23 +54,23 @@ public struct SessionKeys: Sendable, Equatable {
   }
 
   /// The hash that holds a session, by its stored id ``SessionID/stored(as:)``.
-  public func session(_ stored: [UInt8]) -> [UInt8] { sessions.key(stored) }
+  package func session(_ stored: [UInt8]) -> [UInt8] { sessions.key(stored) }
   /// The lock of a session: a string, the owner's token, with a TTL.
-  public func lock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:{", stored, "}") }
+  package func lock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:{", stored, "}") }
   /// A user's sessions: a sorted set of ``IndexMember`` by absolute deadline.
-  public func index(ofUser user: [UInt8]) -> [UInt8] { key("user:{", user, "}:sessions") }
+  package func index(ofUser user: [UInt8]) -> [UInt8] { key("user:{", user, "}:sessions") }
   /// A user's epoch.
-  public func epoch(ofUser user: [UInt8]) -> [UInt8] { userEpochs.key(user) }
+  package func epoch(ofUser user: [UInt8]) -> [UInt8] { userEpochs.key(user) }
   /// A user's attached keys: a sorted set of ``IndexMember`` by attachment time. No script needs
   /// another key in its hash slot, so it has one name in both key formats.
-  public func attached(toUser user: [UInt8]) -> [UInt8] { key(userHead, user, userTail + "keys") }
+  package func attached(toUser user: [UInt8]) -> [UInt8] { key(userHead, user, userTail + "keys") }
   /// The address and `META` of each attached key.
   func aboutAttached(toUser user: [UInt8]) -> [UInt8] { key(userHead, user, userTail + "about") }
   /// In a cluster those two have a hash tag, so that a user depends on only one shard.
   private var userHead: String { isCluster ? "user:{" : "user:" }
   private var userTail: String { isCluster ? "}:" : ":" }
   /// The global epoch, which the first `SESSION.LOGOUTALL *` creates.
-  public var globalEpoch: [UInt8] { key("sessions:epoch", []) }
+  package var globalEpoch: [UInt8] { key("sessions:epoch", []) }
   /// Exists for 30 days after a `SESSION.LOGOUTALL` of this user, or of all users if `user` is
   /// empty. It is in the hash slot of the matching epoch, and has one name in both key formats.
   func logoutMarker(ofUser user: [UInt8]) -> [UInt8] {
@@ -85,11 +85,11 @@ public struct SessionKeys: Sendable, Equatable {
   /// See ``KeyLayout``.
   var layout: [UInt8] { key("sessions:layout", []) }
   /// Live sessions: a sorted set of stored ids by expiry.
-  public var active: [UInt8] { key("sessions:active", []) }
+  package var active: [UInt8] { key("sessions:active", []) }
   /// The users with the most sessions.
   var crowded: [UInt8] { key("stats:crowded", []) }
   /// Logins of a day, written `YYYY-MM-DD`.
-  public func logins(on day: String) -> [UInt8] { key("stats:logins:", Array(day.utf8)) }
+  package func logins(on day: String) -> [UInt8] { key("stats:logins:", Array(day.utf8)) }
   /// A day's ranking of failed logins, as a sorted set. `kind` is `users` or `addresses`.
   func failures(of kind: String, on day: String) -> [UInt8] {
     key("stats:failures:", Array("\(kind):\(day)".utf8))
