@@ -28,6 +28,8 @@ package struct MonitorConfiguration: Sendable {
     case sentinels(addresses: [NodeAddress], masterName: String)
     /// One fixed Redis, for development and small sites.
     case fixed(NodeAddress)
+    /// The shards of a cluster.
+    case cluster(ClusterWatch)
   }
 
   /// Times, all in milliseconds.
@@ -64,8 +66,8 @@ package struct MonitorConfiguration: Sendable {
 
   /// Where the master comes from.
   package var mode: Mode
-  /// If set, this cluster is monitored and ``mode`` is ignored.
-  package var cluster: ClusterWatch?
+  /// Nil unless the mode is ``Mode/cluster(_:)``.
+  var cluster: ClusterWatch? { if case .cluster(let watch) = mode { watch } else { nil } }
   /// Called for each connection to a sentinel; returns nil to skip `AUTH`.
   package var sentinelCredentials: @Sendable () -> Credentials?
   /// Called for each connection to a Redis node; returns nil to skip `AUTH`.

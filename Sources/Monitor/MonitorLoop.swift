@@ -23,10 +23,6 @@ struct MonitorLoop: ControlLoop {
   private static let nodeIdleMilliseconds: Int64 = 60_000
   /// The minimum time between connections to an address that leads to the wrong Redis.
   private static let redialMilliseconds: Int64 = 1000
-  /// The maximum tick interval, which keeps the service manager's watchdog satisfied.
-  private static let stableTickMillisecondsMax: Int64 = 2_000
-  /// Ticks per poll while everything is healthy. The master is probed at every tick.
-  private static let ticksPerPoll: Int64 = 3
 
   private let configuration: MonitorConfiguration
   private let group: any EventLoopGroup
@@ -34,7 +30,7 @@ struct MonitorLoop: ControlLoop {
   private let onView: @Sendable (MasterView) -> Void
   private let onNote: @Sendable (TrackerNote) -> Void
   private let onTimeline: @Sendable (FailoverTimeline) -> Void
-  private var tracker: any Tracker
+  private var tracker: any MonitorTracker
   private var availability = Availability()
   private var sentinels: [NodeAddress: Sentinel] = [:]
   private var nodes: [NodeAddress: Node] = [:]
@@ -44,6 +40,7 @@ struct MonitorLoop: ControlLoop {
   private let stableTickMilliseconds: Int64
 
   init(
+    tracker: any MonitorTracker, intervals: PollIntervals,
     configuration: MonitorConfiguration, group: any EventLoopGroup, inbox: Inbox,
     onView: @escaping @Sendable (MasterView) -> Void,
     onNote: @escaping @Sendable (TrackerNote) -> Void,
@@ -57,39 +54,13 @@ struct MonitorLoop: ControlLoop {
     self.onTimeline = onTimeline
     listed = ListedNames(configuration.names)
     hostLoss = HostLossWorkers(configuration, group, inbox)
-    let timings = configuration.timings
-    // Hosts that saw the same failover must not poll in lockstep.
-    let poll = Backoff.jittered(timings.pollMilliseconds)
-    let tick = min(Self.stableTickMillisecondsMax, poll / Self.ticksPerPoll)
-    stableTickMilliseconds = tick
-    switch configuration.mode {
-    case .sentinels(let addresses, let masterName):
-      var settings = TrackerConfiguration(masterName: masterName, seeds: addresses)
-      // Slightly less than a whole number of ticks, so that all polls and probes are due at the
-      // same tick and an idle daemon wakes only once.
-      settings.probeMilliseconds = tick * 7 / 10
-      settings.pollMilliseconds = poll - tick * 3 / 10
-      settings.urgentProbeMilliseconds = Backoff.jittered(timings.urgentPollMilliseconds)
-      settings.hopelessAfterMilliseconds = timings.hopelessAfterMilliseconds
-      settings.earlyCutOver = configuration.earlyCutOver
-      settings.fastFailover = configuration.fastFailover
-      settings.hostLoss = configuration.hostLoss
-      settings.whenHopeless = configuration.whenHopeless
-      settings.fastFailoverDelayMilliseconds = Int64.random(in: 0...30)
-      settings.provisionalMilliseconds = timings.provisionalMilliseconds
-      settings.waitMilliseconds = timings.waitMilliseconds
-      tracker = MasterTracker(configuration: settings)
-    case .fixed(let address):
-      var settings = FixedTracker.Configuration()
-      settings.probeMilliseconds = tick * 7 / 10
-      settings.urgentProbeMilliseconds = timings.urgentPollMilliseconds
-      tracker = FixedTracker(address: address, configuration: settings)
-    }
+    self.tracker = tracker
+    stableTickMilliseconds = intervals.tickMilliseconds
   }
 
   /// A copy of the tracker. Building the status costs more than the copy, so it happens on demand.
   struct Snapshot: StatusSource {
-    fileprivate let tracker: any Tracker
+    fileprivate let tracker: any MonitorTracker
     fileprivate let availability: Availability
 
     var status: TrackerStatus {
@@ -127,21 +98,15 @@ struct MonitorLoop: ControlLoop {
     switch item {
     case .note(let note): onNote(note)
     case .failoverAccepted(let sentinel, let sentAt):
-      guard configuration.repointsReplicas, var master = tracker as? MasterTracker else { return }
-      master.repointAfterFailover(ledBy: sentinel, sentAt: sentAt)
-      tracker = master
-    case .hostLoss(let event):
-      guard var master = tracker as? MasterTracker else { return }
-      let actions = master.handleHostLoss(event, nowMilliseconds: now)
-      tracker = master
-      perform(actions, now, &tasks)
+      guard configuration.repointsReplicas else { return }
+      handle(.failoverAccepted(by: sentinel, sentAt: sentAt), now, &tasks)
+    case .hostLoss(let event): handle(.hostLoss(event), now, &tasks)
     case .cluster, .clusterNote, .switchoverRequested: break
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)
       }
-      let actions = tracker.handle(event, nowMilliseconds: now)
-      perform(actions, now, &tasks)
+      handle(.observed(event), now, &tasks)
       if event == .tick { onTick(now) }
     }
   }
@@ -166,29 +131,27 @@ struct MonitorLoop: ControlLoop {
     nodes = [:]
   }
 
-  /// Performs the actions for the last event, including those that the tracker reports separately.
-  private mutating func perform(
-    _ actions: [TrackerAction], _ now: Int64, _ tasks: inout DiscardingTaskGroup
+  private mutating func handle(
+    _ event: MonitorEvent, _ now: Int64, _ tasks: inout DiscardingTaskGroup
   ) {
-    for action in actions { perform(action, now, &tasks) }
-    if configuration.repointsReplicas { repoint(&tasks) }
-    guard configuration.hostLoss != nil else { return }
-    for query in (tracker as? MasterTracker)?.linkQueries ?? [] { hostLoss.send(query, &tasks) }
+    for action in tracker.process(event, nowMilliseconds: now) { perform(action, now, &tasks) }
   }
 
   private mutating func perform(
-    _ action: TrackerAction, _ now: Int64, _ tasks: inout DiscardingTaskGroup
+    _ action: MonitorAction, _ now: Int64, _ tasks: inout DiscardingTaskGroup
   ) {
     switch action {
-    case .probe(let address): probe(address, now, &tasks)
+    case .probe(let address, let isForeign): probe(address, isForeign: isForeign, now, &tasks)
     case .pollSentinel(let address, let withLists):
       let withLists = withLists || sentinels[address]?.wanted?.withLists == true
       sentinels[address]?.wanted = SentinelWorker.Poll(withLists: withLists)
-    case .failOver(let sentinel, let id, let master):
+    case .failOver(let sentinel, let id, let master, let replicas):
       let command = FailoverCommand(configuration: configuration, group: group, inbox: inbox)
       let pauses = configuration.hostLoss != nil && configuration.areWritesReplicated()
-      let paused = pauses ? (tracker as? MasterTracker)?.interchangeableReplicas : nil
-      tasks.addTask { await command.run(at: sentinel, id: id, from: master, pausing: paused ?? []) }
+      let paused = pauses ? replicas : []
+      tasks.addTask { await command.run(at: sentinel, id: id, from: master, pausing: paused) }
+    case .repoint(let repointing): repoint(repointing, &tasks)
+    case .queryLink(let query): hostLoss.send(query, &tasks)
     case .setPace(let pace): self.pace = pace
     case .publish(let view):
       availability.update(view, nowMilliseconds: now)
@@ -226,11 +189,9 @@ struct MonitorLoop: ControlLoop {
   // MARK: Nodes
 
   private mutating func probe(
-    _ address: NodeAddress, _ now: Int64, _ tasks: inout DiscardingTaskGroup
+    _ address: NodeAddress, isForeign: Bool, _ now: Int64, _ tasks: inout DiscardingTaskGroup
   ) {
-    if let node = nodes[address], now - node.startedAt >= Self.redialMilliseconds,
-      (tracker as? MasterTracker)?.isForeign(address) == true
-    {
+    if isForeign, let node = nodes[address], now - node.startedAt >= Self.redialMilliseconds {
       // The address may lead to the right process by now, and only a new connection finds out.
       node.requests.finish()
       nodes[address] = nil
@@ -249,12 +210,10 @@ struct MonitorLoop: ControlLoop {
     nodes[address]?.requests.yield()
   }
 
-  private func repoint(_ tasks: inout DiscardingTaskGroup) {
-    for repointing in (tracker as? MasterTracker)?.repointings ?? [] {
-      let command = RepointCommand(configuration: configuration, group: group)
-      tasks.addTask { [onRepointed = configuration.onRepointed] in
-        if let result = await command.run(repointing) { onRepointed(result) }
-      }
+  private func repoint(_ repointing: Repointing, _ tasks: inout DiscardingTaskGroup) {
+    let command = RepointCommand(configuration: configuration, group: group)
+    tasks.addTask { [onRepointed = configuration.onRepointed] in
+      if let result = await command.run(repointing) { onRepointed(result) }
     }
   }
 

@@ -53,17 +53,22 @@ package final class TopologyMonitor: Sendable {
   }
 
   private func watch(on eventLoop: any EventLoop) async {
-    if let cluster = configuration.cluster {
+    let intervals = PollIntervals(configuration.timings)
+    let tracker: any MonitorTracker
+    switch configuration.mode {
+    case .sentinels(let seeds, let masterName):
+      tracker = configuration.sentinelTracker(seeds: seeds, masterName: masterName, intervals)
+    case .fixed(let address): tracker = configuration.fixedTracker(address: address, intervals)
+    case .cluster(let cluster):
       let loop = ClusterLoop(
         watch: cluster, configuration: configuration, group: group, inbox: inbox,
         onTimeline: onTimeline)
-      await drive(loop, on: eventLoop)
-    } else {
-      let loop = MonitorLoop(
-        configuration: configuration, group: group, inbox: inbox, onView: onView, onNote: onNote,
-        onTimeline: onTimeline)
-      await drive(loop, on: eventLoop)
+      return await drive(loop, on: eventLoop)
     }
+    let loop = MonitorLoop(
+      tracker: tracker, intervals: intervals, configuration: configuration, group: group,
+      inbox: inbox, onView: onView, onNote: onNote, onTimeline: onTimeline)
+    await drive(loop, on: eventLoop)
   }
 
   private func drive(_ initial: some ControlLoop, on eventLoop: any EventLoop) async {

@@ -72,10 +72,11 @@ struct Daemon {
     watched.onRepointed = { events.post(JournalEvent($0)) }
     watched.connectionName = Surroundings.connectionName
     if settings.cluster.isEnabled {
-      watched.cluster = ClusterWatch(
+      var cluster = ClusterWatch(
         seeds: settings.cluster.addresses, onView: { gateway.publish($0) },
         onNote: { events.post(JournalEvent($0)) })
-      watched.cluster?.remember(in: gateway.clusterIdentityFile, events, troubles)
+      cluster.remember(in: gateway.clusterIdentityFile, events, troubles)
+      watched.mode = .cluster(cluster)
     }
     let monitor = TopologyMonitor(
       configuration: watched, group: controlLoops,

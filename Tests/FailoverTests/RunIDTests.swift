@@ -70,7 +70,8 @@ import Testing
     driver.pass(5000)
     poll(&driver, runID: "moved")
     #expect(!driver.isServing)
-    #expect(driver.tracker.isForeign(Driver.a))
+    driver.pass(2000)
+    #expect(driver.foreignProbes.contains(Driver.a))
   }
 
   @Test(arguments: ["run-b", "local"])

@@ -32,6 +32,10 @@ struct TrackerDriver {
   var views: [MasterView] = []
   var notes: [TrackerNote] = []
   var probes: [NodeAddress] = []
+  /// The probes that need a new connection.
+  var foreignProbes: [NodeAddress] = []
+  /// Those of the last failover request.
+  var interchangeableReplicas: [NodeAddress]?
   var timelines: [FailoverTimeline] = []
   /// Sentinels that were asked, each time, and whether for their lists.
   var polls: [(sentinel: NodeAddress, withLists: Bool)] = []
@@ -63,36 +67,40 @@ struct TrackerDriver {
 
   /// Sends an event and answers every probe that follows from it, as the nodes would.
   mutating func send(_ event: TrackerEvent) {
-    perform(tracker.handle(event, nowMilliseconds: now))
+    perform(tracker.process(.observed(event), nowMilliseconds: now))
   }
 
   mutating func send(hostLoss event: HostLossEvent) {
-    perform(tracker.handleHostLoss(event, nowMilliseconds: now))
+    perform(tracker.process(.hostLoss(event), nowMilliseconds: now))
   }
 
-  private mutating func perform(_ actions: [TrackerAction]) {
+  private mutating func perform(_ actions: [MonitorAction]) {
     var due = collect(actions)
     var rounds = 0
     while !due.isEmpty, rounds < 100 {
       rounds += 1
       now += 1
-      due += collect(tracker.handle(answer(due.removeFirst()), nowMilliseconds: now))
+      due += collect(tracker.process(.observed(answer(due.removeFirst())), nowMilliseconds: now))
     }
   }
 
   /// Carries actions out but for the probes, which it returns.
-  private mutating func collect(_ actions: [TrackerAction]) -> [NodeAddress] {
+  private mutating func collect(_ actions: [MonitorAction]) -> [NodeAddress] {
     var due: [NodeAddress] = []
-    linkQueries += tracker.linkQueries
     for action in actions {
       switch action {
-      case .probe(let address):
+      case .probe(let address, let isForeign):
+        if isForeign { foreignProbes.append(address) }
         if !silent.contains(address) { due.append(address) }
         probes.append(address)
       case .pollSentinel(let address, let withLists):
         polls.append((address, withLists))
         openPolls.append((address, withLists))
-      case .failOver(let sentinel, _, let master): commanded.append((sentinel, master))
+      case .failOver(let sentinel, _, let master, let replicas):
+        commanded.append((sentinel, master))
+        interchangeableReplicas = replicas
+      case .queryLink(let query): linkQueries.append(query)
+      case .repoint: break
       case .setPace(let pace): self.pace = pace
       case .publish(let view): views.append(view)
       case .note(let note): notes.append(note)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Tracks a single Redis without sentinels, which is used while it reports the master role.
-public struct FixedTracker: Tracker {
+public struct FixedTracker: Tracker, MonitorTracker {
   /// Times, in milliseconds.
   public struct Configuration: Sendable {
     /// The probe interval while the node is healthy.
@@ -41,11 +41,14 @@ public struct FixedTracker: Tracker {
     TrackerStatus(view: view)
   }
 
-  /// Handles an event and returns the actions to perform, in order.
-  public mutating func handle(
-    _ event: TrackerEvent, nowMilliseconds: Int64
-  ) -> [TrackerAction] {
-    var actions: [TrackerAction] = []
+  /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
+  public mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
+    process(.observed(event), nowMilliseconds: nowMilliseconds).compactMap(TrackerAction.init)
+  }
+
+  package mutating func process(_ event: MonitorEvent, nowMilliseconds: Int64) -> [MonitorAction] {
+    guard case .observed(let event) = event else { return [] }
+    var actions: [MonitorAction] = []
     startedAt = startedAt ?? nowMilliseconds
     switch event {
     case .nodeProbed(address, _) where isReplyStale, .nodeFailed(address, _) where isReplyStale:
@@ -80,7 +83,7 @@ public struct FixedTracker: Tracker {
   }
 
   /// Verifies the node again after this process was stalled.
-  private mutating func stalled(_ now: Int64, into actions: inout [TrackerAction]) {
+  private mutating func stalled(_ now: Int64, into actions: inout [MonitorAction]) {
     wantsProbe = true
     isReplyStale = isProbing
     var next = view
@@ -93,7 +96,7 @@ public struct FixedTracker: Tracker {
   }
 
   private mutating func probed(
-    _ identity: NodeIdentity, _ now: Int64, into actions: inout [TrackerAction]
+    _ identity: NodeIdentity, _ now: Int64, into actions: inout [MonitorAction]
   ) {
     var next = view
     loggedFailures = LoggedFailures()
@@ -141,7 +144,7 @@ public struct FixedTracker: Tracker {
   }
 
   private mutating func failed(
-    _ failure: ProbeFailure, _ now: Int64, into actions: inout [TrackerAction]
+    _ failure: ProbeFailure, _ now: Int64, into actions: inout [MonitorAction]
   ) {
     // A busy node may still be the master, so its last reply stays valid.
     if case .busy = failure, view.isServing { return }
@@ -152,7 +155,7 @@ public struct FixedTracker: Tracker {
     publish(next, into: &actions)
   }
 
-  private mutating func publish(_ next: MasterView, into actions: inout [TrackerAction]) {
+  private mutating func publish(_ next: MasterView, into actions: inout [MonitorAction]) {
     var next = next
     next.fence = addressFence.fence
     guard next != view else { return }
@@ -168,7 +171,7 @@ public struct FixedTracker: Tracker {
 
   /// Opens a timeline. At startup, the node first gets a moment to answer.
   private mutating func beginOutage(
-    _ reason: String, _ next: inout MasterView, _ now: Int64, into actions: inout [TrackerAction]
+    _ reason: String, _ next: inout MasterView, _ now: Int64, into actions: inout [MonitorAction]
   ) {
     let isNew = view.generation == 0
     let began = isNew ? startedAt ?? now : now
@@ -188,7 +191,7 @@ public struct FixedTracker: Tracker {
   /// - Parameter generation: The new generation, if a different process answers now.
   private mutating func endOutage(
     restartedAs generation: UInt64?, _ identity: NodeIdentity, _ now: Int64,
-    into actions: inout [TrackerAction]
+    into actions: inout [MonitorAction]
   ) {
     guard var timeline else { return }
     self.timeline = nil
@@ -205,7 +208,7 @@ public struct FixedTracker: Tracker {
     actions.append(.timeline(timeline))
   }
 
-  private mutating func schedule(_ now: Int64, into actions: inout [TrackerAction]) {
+  private mutating func schedule(_ now: Int64, into actions: inout [MonitorAction]) {
     let isHealthy = view.isServing && !view.isFenced
     let nextPace: PollPace = isHealthy && !wantsProbe ? .stable : .urgent
     if nextPace != pace {

@@ -5,7 +5,7 @@
 /// The tracker only composes state machines. Each one owns its state, reads a snapshot of the
 /// others' results, and returns its effects. Every event ends with the same reconciliation steps,
 /// so the outcome does not depend on the order in which facts arrive.
-public struct MasterTracker: Tracker {
+public struct MasterTracker: Tracker, MonitorTracker {
   /// While a node has this key, fast failover is suspended: Redis is being restarted on purpose.
   public static let maintenanceKey = "holdfast:maintenance"
 
@@ -23,11 +23,6 @@ public struct MasterTracker: Tracker {
   private var timeline = TimelineRecorder()
   private var publisher = ViewPublisher()
   private var scheduler = Scheduler()
-
-  /// What the caller must do after the last event, besides its actions. These are separate because
-  /// a new case in ``TrackerAction`` would break exhaustive switches.
-  package private(set) var repointings: [Repointing] = []
-  package private(set) var linkQueries: [LinkQuery] = []
 
   private var startedAt: Int64?
   /// The time and the effects of the event that is being handled.
@@ -49,21 +44,27 @@ public struct MasterTracker: Tracker {
     return .init(input, fastFailovers: fastFailover.count, givesUpAt: publisher.givesUpAt(input))
   }
 
-  /// Whether the process that last answered at this address is not the one the sentinels monitor.
-  package func isForeign(_ address: NodeAddress) -> Bool { input().isForeign(address) }
-
-  /// Records that a sentinel accepted this host's `SENTINEL FAILOVER`, so that the other replicas
-  /// are repointed after the promotion. Takes effect with the next event.
-  package mutating func repointAfterFailover(ledBy sentinel: NodeAddress, sentAt: Int64) {
-    repointer.failoverAccepted(by: sentinel, sentAt: sentAt)
+  /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
+  public mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
+    process(.observed(event), nowMilliseconds: nowMilliseconds).compactMap(TrackerAction.init)
   }
 
-  /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
-  public mutating func handle(
-    _ event: TrackerEvent, nowMilliseconds now: Int64
-  ) -> [TrackerAction] {
+  package mutating func process(
+    _ event: MonitorEvent, nowMilliseconds now: Int64
+  ) -> [MonitorAction] {
     self.now = now
     defer { effects = Effects() }
+    switch event {
+    case .observed(let event): observed(event)
+    case .hostLoss(let event): hostLoss(event)
+    // This takes effect with the next event.
+    case .failoverAccepted(let sentinel, let sentAt):
+      repointer.failoverAccepted(by: sentinel, sentAt: sentAt)
+    }
+    return effects.actions
+  }
+
+  private mutating func observed(_ event: TrackerEvent) {
     if startedAt == nil {
       startedAt = now
       effects.append(.watchSentinels(sentinels.records.map(\.address)))
@@ -82,16 +83,9 @@ public struct MasterTracker: Tracker {
     case .tick: break
     }
     reconcile(mayRecount: sentinels.mayChange(after: event))
-    return effects.actions
   }
 
-  /// Like ``handle(_:nowMilliseconds:)``. A new case in ``TrackerEvent`` would break exhaustive
-  /// switches.
-  package mutating func handleHostLoss(
-    _ event: HostLossEvent, nowMilliseconds now: Int64
-  ) -> [TrackerAction] {
-    self.now = now
-    defer { effects = Effects() }
+  private mutating func hostLoss(_ event: HostLossEvent) {
     silentHosts.handle(event, configuration.hostLoss, now: now)
     if let detector = silentHosts[election.generation?.address] {
       timeline.masterSilent(since: detector.silentSince)
@@ -99,14 +93,6 @@ public struct MasterTracker: Tracker {
       effects.becomeUrgent()
     }
     reconcile(mayRecount: false)
-    return effects.actions
-  }
-
-  /// The replicas that a fast failover may promote, if it does not matter which. Otherwise none,
-  /// because the leader must be able to read their offsets before it selects.
-  package var interchangeableReplicas: [NodeAddress] {
-    let replicas = ReplicaSelection(input()).candidates
-    return Set(replicas.map { nodes[$0]?.identity?.offset }).count == 1 ? replicas : []
   }
 
   /// Takes a snapshot. A snapshot does not see later changes, so each step takes a new one.
@@ -133,10 +119,9 @@ public struct MasterTracker: Tracker {
     }
     reviewPromotion(input(votes))
     if let aborted = fence.liftIfAborted(input(votes)) { earlyCutOver.aborted(aborted, input()) }
-    repointings = repointer.update(input(votes))
+    for repointing in repointer.update(input(votes)) { effects.append(.repoint(repointing)) }
     formerMaster.update(input(votes), &effects)
     if updateFastFailover(input(votes)) { timeline.fastFailover(input(), &effects) }
-    linkQueries = effects.linkQueries
     if mayRecount || quorum.isShort { quorum.update(input(votes), &effects) }
     nodes.logForeignNodes(input(votes), &effects)
     publisher.update(
@@ -205,7 +190,8 @@ public struct MasterTracker: Tracker {
     for address in watched where nodes[address] == nil { nodes.requestProbe(address) }
     for address in nodes.sortedAddresses {
       let interval = watched.contains(address) ? scheduler.probeInterval(address, input()) : nil
-      nodes.probeIfDue(address, interval: interval, now, &effects)
+      let isForeign = input().isForeign(address)
+      nodes.probeIfDue(address, interval: interval, isForeign: isForeign, now, &effects)
     }
     sentinels.markPolled(scheduler.pollDueSentinels(input(), &effects), at: now)
   }

@@ -60,7 +60,7 @@ import Testing
     let delay = loseHost()
     #expect((600..<750).contains(try #require(delay)))
     #expect(driver.commanded.map(\.sentinel) == [TrackerDriver.sentinels[0]])
-    #expect(driver.tracker.interchangeableReplicas == [Self.b, Self.c])
+    #expect(driver.interchangeableReplicas == [Self.b, Self.c])
     driver.announce(1, "+try-failover", FenceTests.aboutA)
     driver.select()
     driver.promoteB()
@@ -138,7 +138,7 @@ import Testing
     (self.recordedAt, driver.nodes[Self.c]) = (recordedAt, .replica(at: 1050))
     let delay = loseHost()
     #expect(expected.contains(try #require(delay)))
-    #expect(driver.tracker.interchangeableReplicas == [])
+    #expect(driver.interchangeableReplicas == [])
   }
 
   enum Obstacle: CaseIterable { case minority, quorum, heard, lagging, silentReplica, maintenance }

@@ -89,7 +89,8 @@ final class RepointingSimulation {
   /// `holdfast switchover` on a host.
   func switchOver(from host: Int = 0, at sentinel: Int = 0) {
     guard startFailover(at: sentinel) else { return }
-    hosts[host].repointAfterFailover(ledBy: sentinels[sentinel].address, sentAt: now)
+    let event = MonitorEvent.failoverAccepted(by: sentinels[sentinel].address, sentAt: now)
+    _ = hosts[host].process(event, nowMilliseconds: now)
   }
 
   func kill(_ node: Int) {
@@ -122,10 +123,11 @@ final class RepointingSimulation {
   }
 
   private func handle(_ event: TrackerEvent, on host: Int) {
-    for action in hosts[host].handle(event, nowMilliseconds: now) {
+    let actions = hosts[host].process(.observed(event), nowMilliseconds: now)
+    for action in actions.compactMap(TrackerAction.init) {
       after(10) { [unowned self] in perform(action, on: host) }
     }
-    for repointing in hosts[host].repointings { perform(repointing, trusting: hosts[host].view) }
+    for case .repoint(let repointing) in actions { perform(repointing, trusting: hosts[host].view) }
   }
 
   private func perform(_ action: TrackerAction, on host: Int) {

@@ -149,7 +149,7 @@ struct FastFailover {
       heardAt: input.votes.filter { $0.master == generation.address }
         .map { $0.askedAt - $0.silentMilliseconds }.max() ?? .min,
       obstacle: conditions.whyUnsafe(input))
-    effects.linkQueries += detector.update(evidence, now: now)
+    for query in detector.update(evidence, now: now) { effects.append(.queryLink(query)) }
     guard detector.isLost else {
       lostSince = nil
       if input.failover == nil, let reason = detector.takeExplanation(now: now) {
@@ -189,7 +189,12 @@ struct FastFailover {
   ) {
     (count, requestedGeneration, lostSince) = (count + 1, generation.number, nil)
     let name = input.names.name(of: generation.address, at: sentinel.record)
-    effects.append(.failOver(at: sentinel.record.address, id: sentinel.id, from: name))
+    let replicas = ReplicaSelection(input).candidates
+    let areLevel = Set(replicas.map { input.nodes[$0]?.identity?.offset }).count == 1
+    effects.append(
+      .failOver(
+        at: sentinel.record.address, id: sentinel.id, from: name,
+        interchangeableReplicas: areLevel ? replicas : []))
     effects.log(.failoverHastened(generation.address, sentinel: sentinel.record.address))
   }
 

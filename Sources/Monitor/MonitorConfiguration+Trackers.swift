@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+extension MonitorConfiguration {
+  func sentinelTracker(
+    seeds: [NodeAddress], masterName: String, _ intervals: PollIntervals
+  ) -> MasterTracker {
+    var settings = TrackerConfiguration(masterName: masterName, seeds: seeds)
+    settings.probeMilliseconds = intervals.probeMilliseconds
+    settings.pollMilliseconds = intervals.pollMilliseconds
+    settings.urgentProbeMilliseconds = Backoff.jittered(timings.urgentPollMilliseconds)
+    settings.hopelessAfterMilliseconds = timings.hopelessAfterMilliseconds
+    settings.earlyCutOver = earlyCutOver
+    settings.fastFailover = fastFailover
+    settings.hostLoss = hostLoss
+    settings.whenHopeless = whenHopeless
+    settings.fastFailoverDelayMilliseconds = Int64.random(in: 0...30)
+    settings.provisionalMilliseconds = timings.provisionalMilliseconds
+    settings.waitMilliseconds = timings.waitMilliseconds
+    return MasterTracker(configuration: settings)
+  }
+
+  func fixedTracker(address: NodeAddress, _ intervals: PollIntervals) -> FixedTracker {
+    var settings = FixedTracker.Configuration()
+    settings.probeMilliseconds = intervals.probeMilliseconds
+    settings.urgentProbeMilliseconds = timings.urgentPollMilliseconds
+    return FixedTracker(address: address, configuration: settings)
+  }
+}
