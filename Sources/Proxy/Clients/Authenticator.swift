@@ -71,7 +71,7 @@ final class Authenticator: WorkerComponent {
       context.reply(client) { $0.writeError(ErrorReply.helloWithoutAuthentication) }
       return .done
     }
-    if version != client.version { client.link = nil }
+    if version != client.version { client.upstream.unbindLink(of: client) }
     client.version = version
     context.reply(client) { self.writeHello(&$0, client) }
     return .done

@@ -99,6 +99,7 @@ public final class Client {
   var durabilitySetting = HeldReplies.Setting()
   var order = ReplyOrder()
   var deadline = Deadline()
+  var linkBinding = LinkBinding()
   var deferred = DeferredSummary()
   var pinned = Pinned()
   var sessionRuns = SessionRuns()
@@ -160,7 +161,6 @@ public final class Client {
 
   /// Selects a link of its group. A client keeps its link while replies are due, to preserve order.
   var linkChoice: Int
-  var link: Link?
   /// The link of its unanswered session commands, if its last command was one.
   var sessionLink: Link?
   /// The group whose link its next command waits for; nil means its own group.
@@ -193,6 +193,7 @@ public final class Client {
     linkChoice = Int(id.slot) + Int(id.serial)
   }
 
+  var link: Link? { linkBinding.link }
   var block: Block? { wait.block }
   var durability: WritePolicy { durabilitySetting.value }
   var isClosed: Bool { lifecycle != .open }

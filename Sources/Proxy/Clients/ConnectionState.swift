@@ -85,7 +85,7 @@ public struct ConnectionState: Equatable, Sendable {
     client.name = name
     client.libraryName = libraryName
     client.libraryVersion = libraryVersion
-    client.deadline = Deadline(milliseconds: deadlineMilliseconds)
+    client.deadline.restore(milliseconds: deadlineMilliseconds)
     if let blockedUntilMilliseconds {
       client.pinned.blocksAgain(at: 0, untilMilliseconds: blockedUntilMilliseconds)
     }

@@ -10,15 +10,9 @@ struct Drainer: WorkerComponent {
 
   /// Makes every deadline expire now.
   func expireAll() {
-    for client in clients.all { expireDeadlines(client) }
+    for client in clients.all { context.expireDeadlines(of: client) }
     for link in links.all { link.upstream.retries.expire(link, all: true) }
     for upstream in router.upstreams { upstream.endHeld { _ in true } }
-  }
-
-  /// Makes a client's waits time out now.
-  private func expireDeadlines(_ client: Client) {
-    client.deadline.shorten(to: now)
-    for run in client.sessionRuns.all { run.deadlineMilliseconds = now }
   }
 
   /// Ends what might not finish in time: blocking commands, scans, and waits for replicas and
@@ -26,7 +20,7 @@ struct Drainer: WorkerComponent {
   func endWhatCannotFinish() {
     // No app waits for the daemon's own requests.
     for client in clients.all where client.entrance == .inside && !client.isInternal {
-      expireDeadlines(client)
+      context.expireDeadlines(of: client)
     }
     for upstream in router.upstreams {
       upstream.leases.endAllBlocking()

@@ -113,21 +113,3 @@ struct WaitLists {
     block == .fence ? .master : block
   }
 }
-
-/// When a client's first delayed command times out. The commands behind it share this deadline.
-struct Deadline {
-  /// The position of that command, or after its timeout, of the last one that was sent with it.
-  private(set) var position: UInt64 = 0
-  /// 0 if no deadline is set.
-  private(set) var milliseconds: Int64 = 0
-  private(set) var isExtended = false
-
-  /// Keeps the deadline for the commands that are in flight when it passes, which would otherwise
-  /// each wait again. It does so once, so that a busy pipeline cannot pass it on forever.
-  mutating func extend(toCommandsBefore end: UInt64) {
-    if !isExtended, end > position { (position, isExtended) = (end - 1, true) }
-  }
-
-  mutating func clear() { milliseconds = 0 }
-  mutating func shorten(to time: Int64) { milliseconds = min(milliseconds, time) }
-}

@@ -141,7 +141,7 @@ struct ClusterCommands: WorkerComponent {
     // Commands that bypass the lanes could be overtaken.
     if client.lease != nil || client.link != nil || !client.sessionRuns.isEmpty {
       guard client.order.isSettled else { return .wait(.settle) }
-      client.link = nil
+      client.upstream.unbindLink(of: client)
     }
     guard client.cluster?.mayFollow(plan, isWrite: isWrite, revision: cluster.map.revision) ?? true
     else { return .wait(.settle) }

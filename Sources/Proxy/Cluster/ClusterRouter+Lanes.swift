@@ -11,7 +11,7 @@ extension ClusterRouter {
     let inner = lane.client
     if key.purpose != .calls, inner.version != client.version {
       inner.version = client.version
-      inner.link = nil
+      inner.upstream.unbindLink(of: inner)
     }
     if inner.durability != client.durability, key.purpose != .slotlessMaster {
       inner.upstream.setDurability(inner, client.durability)

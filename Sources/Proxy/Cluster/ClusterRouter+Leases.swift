@@ -51,7 +51,7 @@ extension ClusterRouter {
       reply.starts(with: "-UNBLOCKED force".utf8)
         || reply.starts(with: "-UNBLOCKED the stream".utf8)
     {
-      client.deadline.clear()
+      context.restartDeadline(of: client)
       if link.upstream.leases.deferLeased(link, retryMilliseconds: now, isRejected: false) {
         return .requeued
       }
@@ -69,7 +69,7 @@ extension ClusterRouter {
     guard let redirect else { return nil }
     if client.pinned.blocking != nil {
       if context.meter.nowMicroseconds - entry.sentMicroseconds > Self.blockedMicroseconds {
-        client.deadline.clear()
+        context.restartDeadline(of: client)
       }
       let state = client.joinCluster()
       state.askedBlocking = nil

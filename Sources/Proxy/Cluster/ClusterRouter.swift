@@ -61,7 +61,7 @@ final class ClusterRouter: WorkerComponent {
     let durability = client.durability
     client.upstream.held.setDurability(client, .async)
     client.upstream = upstream
-    client.link = nil
+    upstream.unbindLink(of: client)
     upstream.setDurability(client, durability)
   }
 

@@ -297,7 +297,7 @@ struct DedicatedCommands: WorkerComponent {
     guard client.pinned.stream != .none || client.order.isSettled else { return .wait(.settle) }
     if isMonitor { client.pinned.monitors() } else { client.pinned.subscribed() }
     // The command gets no position, so the next one must not inherit its deadline.
-    client.deadline.clear()
+    context.restartDeadline(of: client)
     // Pushed messages are delivered in any reply mode, and end a `SKIP` (`pubsub.c`,
     // `CLIENT_PUSHING`).
     _ = context.consumeReplyMode(client)

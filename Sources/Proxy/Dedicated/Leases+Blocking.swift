@@ -95,7 +95,7 @@ extension Leases {
       return context.close(client)
     }
     // The deadline from before the command blocked has long passed.
-    client.deadline.clear()
+    context.restartDeadline(of: client)
     context.requeue(client, commands)
     client.pinned.blocksAgain(
       at: client.order.issued + UInt64(commands.count) - 1, untilMilliseconds: until)

@@ -121,7 +121,7 @@ struct LocalCommands: WorkerComponent {
     client.hasOwnDurability = false
     client.version = .two
     client.database = configuration.database
-    client.link = nil
+    client.upstream.unbindLink(of: client)
     client.name = []
     client.isWatcher = false
     context.reply(client) { $0.writeSimple("RESET") }
@@ -174,7 +174,7 @@ struct LocalCommands: WorkerComponent {
     if upstream.pool.group(key) == nil { upstream.addGroup(key) }
     if client.database != database {
       client.database = database
-      client.link = nil
+      client.upstream.unbindLink(of: client)
     }
     client.pinned.rejected.select = nil
     context.reply(client) { $0.writeSimple("OK") }

@@ -195,7 +195,7 @@ final class SessionRunner: WorkerComponent {
         // A scan can span minutes and several failovers. Commands that wait behind it keep their
         // deadline.
         run.deadlineMilliseconds = nil
-        if !client.isWaitingForUpstream { client.deadline.clear() }
+        if !client.isWaitingForUpstream { context.restartDeadline(of: client) }
         carryOut(step, client, position, run)
       case .master:
         guard let call = run.call else { continue }

@@ -110,24 +110,6 @@ extension Upstream {
     context.outbox.append(.database(key.database, refusal: text))
   }
 
-  /// The link for a client's commands. It never changes while replies to the client are due.
-  func sharedLink(of client: Client) -> Link? {
-    if let link = client.link {
-      guard client.order.isSettled, link.isBusy, client.sessionLink == nil, client.lane == nil,
-        let other = pool.lessBusy(than: link, in: client.group)
-      else { return link }
-      client.link = other
-      return other
-    }
-    let key = client.group
-    if pool.group(key) == nil, view.isServing, pool.databases.mayAsk(key, now: now) {
-      addGroup(key)
-    }
-    guard let group = pool.group(key), !group.isEmpty else { return nil }
-    client.link = group[client.linkChoice % group.count]
-    return client.link
-  }
-
   /// The link that a client's session commands travel on.
   func sessionLink(of client: Client) -> Link? {
     let key = sessionGroup

@@ -125,7 +125,7 @@ extension Upstream {
       closeLink(link, event: nil)
       retries.refuseDeferred(link, text)
     }
-    for client in routedClients where client.database == key.database { client.link = nil }
+    for client in routedClients where client.database == key.database { unbindLink(of: client) }
     wakeMasterWaiters()
   }
 

@@ -121,51 +121,6 @@ extension WorkerContext {
       for: reason)
   }
 
-  /// Whether a client's next command must fail instead of waiting for a connection or a script.
-  func hasTimedOut(_ client: Client) -> Bool {
-    client.isFailingFast && !client.upstream.hasGrace(after: client.deadline.milliseconds)
-  }
-
-  /// Whether there is time left to retry a command.
-  ///
-  /// - Parameter isRejected: Whether it would wait for Redis to stop rejecting it.
-  func mayRetry(_ client: Client, _ position: UInt64, isRejected: Bool) -> Bool {
-    now < (isRejected ? masterDeadline(of: client, position) : deadline(of: client, position))
-  }
-
-  /// Returns when a command fails: at its ``masterDeadline(of:_:sentMicroseconds:)``, or later
-  /// while the master is healthy.
-  func deadline(of client: Client, _ position: UInt64) -> Int64 {
-    client.upstream.addingGrace(to: masterDeadline(of: client, position))
-  }
-
-  /// Returns when a command stops waiting for a master, which spans all its waits and retries. A
-  /// client's later commands share this deadline, but the daemon's own commands are independent.
-  ///
-  /// - Parameter sentMicroseconds: When the command was sent, or 0. If the master went silent, the
-  ///   wait began long before the connection was abandoned.
-  func masterDeadline(of client: Client, _ position: UInt64, sentMicroseconds: Int64 = 0) -> Int64 {
-    // A run keeps its own copy, because the shared deadline changes once its first command is
-    // answered.
-    let run = client.sessionRuns[position]
-    if let deadline = run?.deadlineMilliseconds { return deadline }
-    if client.isInternal && client.origin != .commandLane
-      || client.order.answered > client.deadline.position
-      || client.deadline.milliseconds == 0
-    {
-      let wait = configuration.waitMilliseconds
-      let silence =
-        sentMicroseconds > 0 ? max(0, meter.nowMicroseconds - sentMicroseconds) / 1000 : 0
-      let remaining = max(wait - silence, min(wait, Self.lastChanceMilliseconds))
-      client.deadline = Deadline(position: position, milliseconds: now + remaining)
-    }
-    run?.deadlineMilliseconds = client.deadline.milliseconds
-    return client.deadline.milliseconds
-  }
-
-  /// An available new master is still tried, however long the old one was silent.
-  private static let lastChanceMilliseconds: Int64 = 1000
-
   /// A client's in-flight limit on a link that others also use. It delays them by a fraction of a
   /// millisecond, yet a pipeline is never bound by network latency.
   static let sharedRequestsMax = 128

@@ -50,7 +50,7 @@ struct ErrorHandler: UpstreamComponent {
     case .demoted:
       upstream.report(link, .readOnly)
       // The deadline from before the command blocked has long passed.
-      clients[entry.client]?.deadline.clear()
+      if let client = clients[entry.client] { context.restartDeadline(of: client) }
       return deferFirst(link, retryMilliseconds: now + 50)
     case .unblocked: return upstream.leases.receiveUnblocked(link)
     case .tryLater:

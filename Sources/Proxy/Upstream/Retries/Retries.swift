@@ -241,10 +241,8 @@ struct Retries: UpstreamComponent {
   func expire(_ link: Link, where isOver: (DeferredCommand) -> Bool) {
     for command in link.deferred.take(where: isOver) {
       recordWait(command)
-      if command.deadlineMilliseconds <= now, let client = clients[command.due.client],
-        client.deadline.milliseconds == command.deadlineMilliseconds
-      {
-        client.deadline.extend(toCommandsBefore: client.order.issued)
+      if command.deadlineMilliseconds <= now, let client = clients[command.due.client] {
+        context.deadlinePassed(command.deadlineMilliseconds, of: client)
       }
       if let refusal = command.refusal, upstream.view.isServing, !command.isUnknown {
         endRefused(command, refusal)
