@@ -8,8 +8,8 @@ import Sessions
 /// ``RevocationRetries`` repeats only what a command has found. These commands may have missed
 /// keys, so they run again from the start once a repair has made those keys visible.
 struct PostponedRevocations {
-  struct Command {
-    let kind: SessionCommand.Kind
+  /// A class, because every session command passes an optional one through its hot path.
+  final class Command {
     let frame: [UInt8]
     /// The entry that preserves the command across a restart.
     let record: PendingRevocation
@@ -20,6 +20,14 @@ struct PostponedRevocations {
     fileprivate var failureCount = 0
     fileprivate var pauseMilliseconds = pauseMillisecondsMin
     fileprivate var dueMilliseconds = Int64.min
+
+    fileprivate init(frame: [UInt8], record: PendingRevocation, repairCount: UInt64) {
+      self.frame = frame
+      self.record = record
+      self.repairCount = repairCount
+    }
+
+    var kind: SessionCommand.Kind { if case .kill = record.postponed { .kill } else { .logoutAll } }
   }
 
   /// Beyond these limits, the oldest commands are dropped.
@@ -45,8 +53,7 @@ struct PostponedRevocations {
     var record = PendingRevocation(members: [])
     record.postponed =
       kind == .kill ? .kill(user: user, handle: Array(arguments[2])) : .logoutAll(user: user)
-    return Command(
-      kind: kind, frame: Array(arguments.frame), record: record, repairCount: repairCount)
+    return Command(frame: Array(arguments.frame), record: record, repairCount: repairCount)
   }
 
   /// Schedules a command that the old process saved. Its slot may have been repaired since.
@@ -59,21 +66,20 @@ struct PostponedRevocations {
     }
     var frame: [UInt8] = []
     frame.writeCommand([Array(SessionCommand.of(kind).name.utf8)] + arguments)
-    let command = Command(
-      kind: kind, frame: frame, record: record, isRestored: true, repairCount: repairCount)
+    let command = Command(frame: frame, record: record, repairCount: repairCount)
+    command.isRestored = true
     insert(command, isScheduled: true)
   }
 
   mutating func slotRepaired() {
     repairCount += 1
-    for index in scheduled.indices { scheduled[index].dueMilliseconds = .min }
+    for command in scheduled { command.dueMilliseconds = .min }
     scheduled += awaitingRepair
     awaitingRepair = []
   }
 
   /// Keeps a command until the first repair after it began.
   mutating func add(_ command: Command) {
-    var command = command
     command.isRestored = false
     insert(command, isScheduled: command.repairCount != repairCount)
   }
@@ -84,7 +90,6 @@ struct PostponedRevocations {
   ///   the user's new sessions, so their number is limited.
   mutating func retry(_ command: Command, countsAsFailure: Bool, at now: Int64) {
     guard command.failureCount < Self.failuresMax else { return drop(command) }
-    var command = command
     command.isRestored = false
     if countsAsFailure { command.failureCount += 1 }
     command.dueMilliseconds = now + command.pauseMilliseconds
@@ -103,7 +108,7 @@ struct PostponedRevocations {
 
   mutating func takeDue(at now: Int64) -> Command? {
     guard let index = scheduled.firstIndex(where: { $0.dueMilliseconds <= now }) else { return nil }
-    var command = scheduled.remove(at: index)
+    let command = scheduled.remove(at: index)
     byteCount -= command.frame.count
     command.repairCount = repairCount
     return command

@@ -53,7 +53,7 @@ final class SessionRun {
   /// The master that was sent its latest write. A command that has begun to write finishes there.
   var writtenMaster: (upstream: UpstreamID, generation: UInt64)?
   /// The reply, while it waits for the host to save this revocation.
-  var unsaved: (revocation: PendingRevocation, answer: SessionReply)?
+  @Rare var unsaved: (revocation: PendingRevocation, answer: SessionReply)?
   /// In a cluster: the shards that have answered its calls, each with its master's generation.
   var shards: [Int: UInt64] = [:]
   /// In a cluster: one of those shards has had a failover since it answered.
@@ -61,7 +61,7 @@ final class SessionRun {
   /// In a cluster: it may have missed a key, because the key's slot was half open.
   var usedHalfOpenSlot = false
   /// In a cluster: the command, if it must run again after using a half-open slot.
-  @Rare var revocation: PostponedRevocations.Command?
+  var revocation: PostponedRevocations.Command?
 
   init(operation: SessionOperation?, purpose: Purpose, scope: SessionScope? = nil) {
     self.operation = operation

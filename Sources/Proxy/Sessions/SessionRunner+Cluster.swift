@@ -36,11 +36,11 @@ extension SessionRunner {
     backlog.postponedRevocations.slotRepaired()
   }
 
-  /// Keeps a revocation that has ended, if it may have missed keys in a half-open slot. Returns its
-  /// record if the host has to save it.
-  func finishRevocation(_ run: SessionRun, _ answer: SessionReply) -> PendingRevocation? {
-    // A run whose reply waits for the state file finishes twice.
-    guard let command = run.revocation.take() else { return nil }
+  /// Keeps a revocation that has ended, if it may have missed keys in a half-open slot. Returns the
+  /// command if the host has to save it.
+  func finishRevocation(
+    _ command: PostponedRevocations.Command, _ run: SessionRun, _ answer: SessionReply
+  ) -> PostponedRevocations.Command? {
     defer { forgetDroppedRevocations() }
     let hasFailed = if case .error = answer { true } else { false }
     guard case .cleanup = run.purpose, let operation = run.operation else {
@@ -48,7 +48,7 @@ extension SessionRunner {
       guard run.usedHalfOpenSlot, !hasFailed else { return nil }
       backlog.postponedRevocations.add(command)
       context.outbox.append(.deny(command.record))
-      return command.record
+      return command
     }
     learn(from: operation, answer, isApplied: run.isAppliedOnShards)
     if run.usedHalfOpenSlot, !hasFailed {

@@ -37,7 +37,7 @@ final class SessionRunner: WorkerComponent {
     if client.origin != .statistics, client.origin != .callLane { context.meter.sent() }
     let run = SessionRun(operation: operation, purpose: purpose, scope: scope)
     run.keptBytes = keptBytes
-    if let revocation { run.revocation = revocation }
+    run.revocation = revocation
     if case .part(let part) = purpose {
       run.deadlineMilliseconds = part.request.deadlineMilliseconds
     }
@@ -229,14 +229,18 @@ final class SessionRunner: WorkerComponent {
   }
 
   func finishRun(_ client: Client, _ position: UInt64, _ run: SessionRun, _ answer: SessionReply) {
-    let postponed = run.revocation == nil ? nil : finishRevocation(run, answer)
+    // The command is taken, because a run whose reply waits for the state file finishes twice.
+    let postponed = run.revocation.take().flatMap { finishRevocation($0, run, answer) }
     // Moved out, because each access in place would copy it.
     if case .client = run.purpose, let operation = run.operation.take() {
       let isApplied =
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
-      if context.host.acknowledgesRevocations, let revocation = operation.pendingRevocations.last ?? postponed {
+      if !operation.pendingRevocations.isEmpty || postponed != nil,
+        context.host.acknowledgesRevocations,
+        let revocation = operation.pendingRevocations.last ?? postponed?.record
+      {
         run.unsaved = (revocation, answer)
         run.wait = .time(now + Self.saveTimeoutMilliseconds)
         return backlog.wait(client, position)

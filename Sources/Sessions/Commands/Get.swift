@@ -21,7 +21,7 @@ extension SessionContext {
     guard options.slides || options.intervalMilliseconds == nil else {
       throw reader.failure("SLIDE and NOTOUCH cannot be combined")
     }
-    guard options.address == nil || !options.ignoresBinding else {
+    guard !options.ignoresBinding || options.address == nil else {
       throw reader.failure("IP and ANYIP cannot be combined")
     }
     guard let target else { return ImmediateReply(reply: options.missing(.unknown)) }
