@@ -15,6 +15,13 @@ let nio: [Target.Dependency] = [
 
 let nioTLS: Target.Dependency = .product(name: "NIOSSL", package: "swift-nio-ssl")
 
+// The build scripts set BUILD_COMMIT. SwiftPM's own git information can be stale, because it is not
+// part of the key under which a manifest is cached.
+let commit: String = {
+  let given = Context.environment["BUILD_COMMIT"] ?? ""
+  return !given.isEmpty && given.allSatisfy(\.isHexDigit) ? String(given.prefix(12)) : "unknown"
+}()
+
 let package = Package(
   name: "holdfast",
   // These platforms are for the client libraries. The daemon runs on Linux.
@@ -79,6 +86,10 @@ let package = Package(
     // Text formatting, and suggestions for misspelled names.
     .target(name: "Wording", dependencies: ["RESP"], swiftSettings: strict),
 
+    // The commit of this build. Only executables depend on it, so a new one recompiles little.
+    .target(name: "CBuildCommit", cSettings: [.define("BUILD_COMMIT", to: "\"\(commit)\"")]),
+    .target(name: "BuildInfo", dependencies: ["CBuildCommit", "Wording"], swiftSettings: strict),
+
     // Input and output.
     .target(name: "Platform", swiftSettings: strict),
     // Two small clients: a blocking one, which needs no NIO, and a pipelined one.
@@ -133,7 +144,7 @@ let package = Package(
     .executableTarget(
       name: "holdfastd",
       dependencies: [
-        "CLinux", "Failover", "Gateway", "Operations", "Proxy", "RESP", "Resolver",
+        "BuildInfo", "CLinux", "Failover", "Gateway", "Operations", "Proxy", "RESP", "Resolver",
         "Monitor", "Settings", "Systemd", "Wording", nioTLS,
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
@@ -163,7 +174,7 @@ let package = Package(
     .executableTarget(
       name: "holdfast",
       dependencies: [
-        "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient", "Setup",
+        "BuildInfo", "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient", "Setup",
         "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],

@@ -20,12 +20,13 @@ package struct RunningDaemon: Sendable {
   let certificates = CertificateWatch()
   let clusterTimeout = ClusterTimeoutCache()
   let version: String
+  let commit: String
   private let started = ContinuousClock.now
 
   /// A daemon of these parts, which starts now.
   package init(
     gateway: Gateway, monitor: TopologyMonitor, events: EventLog, live: LiveSettings,
-    troubles: Troubles, version: String
+    troubles: Troubles, version: String, commit: String
   ) {
     self.gateway = gateway
     self.monitor = monitor
@@ -33,6 +34,7 @@ package struct RunningDaemon: Sendable {
     self.live = live
     self.troubles = troubles
     self.version = version
+    self.commit = commit
   }
 
   /// Databases that the settings name now, and Redis does not let this daemon select.
@@ -65,6 +67,7 @@ package struct RunningDaemon: Sendable {
   func snapshot() async throws -> Snapshot {
     var snapshot = Snapshot()
     snapshot.version = version
+    snapshot.commit = commit
     snapshot.hostName = Self.hostName
     snapshot.wallMilliseconds = HostClock.wallMilliseconds
     snapshot.uptimeSeconds = started.duration(to: .now).components.seconds

@@ -11,6 +11,7 @@ import Systemd
 /// The state of the daemon at one moment. `status`, `top` and the metrics are built from it.
 struct Snapshot: Sendable {
   var version = ""
+  var commit = ""
   var hostName = ""
   /// The time of day, in milliseconds since the Unix epoch.
   var wallMilliseconds: Int64 = 0

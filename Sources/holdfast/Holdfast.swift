@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import BuildInfo
 import Glibc
 import Wording
 
@@ -16,7 +17,7 @@ struct Holdfast: AsyncParsableCommand {
       Exit status: 0 on success, 1 if the command failed or found a problem, 2 if the daemon is \
       unreachable, 64 for a usage error.
       """,
-    version: "holdfast \(productVersion)",
+    version: "holdfast \(versionAndCommit)",
     groupedSubcommands: [
       CommandGroup(
         name: "Setup",
@@ -40,7 +41,7 @@ struct Version: ParsableCommand {
     abstract: "Print the version of this command.",
     discussion: "'holdfast status' shows the version of the running daemon.")
 
-  func run() { put("holdfast \(productVersion)\n") }
+  func run() { put("holdfast \(versionAndCommit)\n") }
 }
 
 @main

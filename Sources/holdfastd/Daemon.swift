@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import BuildInfo
 import CLinux
 import Failover
 import Gateway
@@ -100,7 +101,7 @@ struct Daemon {
     }
     let daemon = RunningDaemon(
       gateway: gateway, monitor: monitor, events: events, live: live, troubles: troubles,
-      version: Holdfastd.version)
+      version: productVersion, commit: productCommit)
     console.fill(Console(daemon: daemon, reloader: reloader))
     let stopSignals = await StopSignalService()
     try await listeners.open(activated.listeners, tcp: wiring.gateway.tcp)
@@ -201,11 +202,11 @@ struct Daemon {
     events.post(
       JournalEvent(
         .started,
-        "holdfastd \(Holdfastd.version) serves "
+        "holdfastd \(versionAndCommit) serves "
           + "\(listeners.joined(separator: " and ")), following \(source)"
           + (clientCount > 0
             ? "; client connections resumed from the old process: \(clientCount)" : ""),
-        fields: [("HOLDFAST_VERSION", Holdfastd.version)]))
+        fields: [("HOLDFAST_VERSION", productVersion)]))
     Notify.ready(status: "waiting for the first verified master")
   }
 }

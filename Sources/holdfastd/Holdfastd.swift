@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import BuildInfo
 import Glibc
 import Operations
 import Settings
@@ -9,8 +10,6 @@ import Wording
 /// The daemon's command line. Options override the environment and the file.
 @main
 struct Holdfastd: AsyncParsableCommand {
-  static let version = productVersion
-
   static let configuration = CommandConfiguration(
     commandName: "holdfastd",
     abstract: "A Sentinel-aware high-availability proxy for Redis.",
@@ -22,7 +21,7 @@ struct Holdfastd: AsyncParsableCommand {
       setting has a variable, such as HOLDFAST_SENTINEL_MASTER for sentinel.master. Secrets are \
       read only from files. See holdfastd.yaml(5) for all settings.
       """,
-    version: "holdfastd \(version)")
+    version: "holdfastd \(versionAndCommit)")
 
   @Option(
     help: ArgumentHelp(

@@ -69,9 +69,9 @@ struct OptionalServiceTests {
         "metrics.certificateFile=\(folder.path)/addressed.pem",
         "metrics.keyFile=\(folder.path)/addressed.key")
       try await withFixed(arguments: arguments) { _, daemon in
-        @Sendable func ask(_ header: String) async throws -> String {
+        @Sendable func ask(_ header: String, _ path: String = "/live") async throws -> String {
           let script =
-            "printf 'GET /live HTTP/1.0\\r\\n\(header)\\r\\n' | /usr/bin/openssl s_client -quiet "
+            "printf 'GET \(path) HTTP/1.0\\r\\n\(header)\\r\\n' | /usr/bin/openssl s_client -quiet "
             + "-connect 127.0.0.1:\(port) -CAfile \(folder.path)/ca.pem -verify_return_error "
             + "-ign_eof"
           return try await runProgram("/bin/bash", ["-c", script], in: folder).output
@@ -81,6 +81,12 @@ struct OptionalServiceTests {
         }
         #expect(try await ask("").contains("401 Unauthorized"))
         #expect(try await ask("Authorization: Bearer b\\r\\n").contains("401 Unauthorized"))
+        for path in ["/ready", "/metrics", "/livez/../metrics", "/status.json?/livez"] {
+          #expect(try await ask("", path).contains("401 Unauthorized"), "\(path)")
+        }
+        for path in ["/livez", "/readyz"] {
+          try await eventually(path) { try await ask("", path).contains("\r\n\r\nok\n") }
+        }
         #expect(try await scrape(port).isEmpty, "without TLS")
 
         // Of 60 that say nothing 32 are kept.

@@ -26,6 +26,24 @@ struct PageTests {
     }
   }
 
+  @Test func probesRevealOnlyWhetherTheyPass() {
+    let serving = Self.snapshot(.serving(isProvisional: false))
+    let waiting = Self.snapshot(.waiting(reason: "10.0.0.1:6379 refused"))
+    let answers = [
+      Page.readinessProbe.answer(serving), Page.readinessProbe.answer(waiting),
+      Page.livenessProbe.answer(waiting), Page.livenessProbe.answerDuringShutdown,
+    ]
+    #expect(answers.map(\.code) == [200, 503, 200, 503])
+    #expect(answers.map(\.text) == ["ok\n", "unavailable\n", "ok\n", "unavailable\n"])
+  }
+
+  @Test func theStatusAndAMetricNameTheCommit() {
+    var snapshot = Self.snapshot(.serving(isProvisional: false))
+    snapshot.commit = "0123abc"
+    #expect(Page.json.answer(snapshot).text.contains("\"commit\": \"0123abc\""))
+    #expect(snapshot.metrics.contains("holdfast_commit_info{commit=\"0123abc\"} 1"))
+  }
+
   @Test func jsonIsTheStatus() {
     let answer = Page.json.answer(Self.snapshot(.serving(isProvisional: false)))
     #expect(answer.type == "application/json")

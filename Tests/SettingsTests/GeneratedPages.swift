@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+import Wording
+
 @testable import Settings
 
 /// Renders the tables of `reference/configuration.md`.
@@ -88,7 +90,7 @@ enum ManPage {
   private static let introduction = #"""
     .\" SPDX-License-Identifier: Apache-2.0
     .\" Generated from the key table. To update it, run ReferenceTests with HOLDFAST_UPDATE_DOCS=1.
-    .TH HOLDFASTD.YAML 5 2026-11-24 "Holdfast 0.1.0" "File Formats"
+    .TH HOLDFASTD.YAML 5 2026-12-30 "Holdfast \#(productVersion)" "File Formats"
     .nh
     .ad l
     .SH NAME

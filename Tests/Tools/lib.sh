@@ -80,6 +80,12 @@ need_swift() {
   exit 2
 }
 
+# The commit that the executables report; Package.swift reads it. Set it when building outside a git checkout.
+if [ -z "${BUILD_COMMIT:-}" ] && [ -e "$project/.git" ]; then
+  BUILD_COMMIT=$(git -c safe.directory="$project" -C "$project" rev-parse HEAD 2>/dev/null) || BUILD_COMMIT=
+fi
+export BUILD_COMMIT
+
 # How the daemon is built to be used. Static: one binary without Swift beside it, and some CPU less per request.
 # Exclusivity is checked statically and, in debug builds, by every test; at run time it costs a third of the proxy.
 # No path of the machine that builds is left in the programs, and they look for libraries where the system has them.

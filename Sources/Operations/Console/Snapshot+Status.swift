@@ -15,7 +15,8 @@ extension Snapshot {
   var status: RESPValue {
     .fields(
       [
-        ("version", .text(version)), ("pid", .integer(Int64(getpid()))),
+        ("version", .text(version)), ("commit", .text(commit)),
+        ("pid", .integer(Int64(getpid()))),
         ("uptime-seconds", .integer(uptimeSeconds)),
       ] + master + [
         ("sentinels-reachable", .count(monitor.sentinelsReachable)),

@@ -54,6 +54,10 @@ extension Metric {
       [Sample(1, ("version", $0.version))]
     },
     Metric(
+      name: "holdfast_commit_info", kind: .gauge,
+      help: "Always 1; the label holds the commit that holdfastd was built from."
+    ) { [Sample(1, ("commit", $0.commit))] },
+    Metric(
       name: "holdfast_trouble", kind: .gauge,
       help: "1 for each degraded component, such as an unreadable certificate."
     ) { $0.troubles.map { Sample(1, ("part", $0.part)) } },

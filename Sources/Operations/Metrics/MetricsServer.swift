@@ -172,14 +172,14 @@ private final class MetricsHandler: ChannelInboundHandler {
   private func answer(_ context: ChannelHandlerContext, _ head: HTTPRequestHead) {
     // A client that keeps sending requests without reading would exhaust memory.
     guard context.channel.isWritable else { return context.close(promise: nil) }
-    guard access.admits(head.headers) else {
+    let path = head.uri.prefix { $0 != "?" }
+    let page = head.method == .GET || head.method == .HEAD ? Page(rawValue: String(path)) : nil
+    guard page?.isProbe == true || access.admits(head.headers) else {
       return send(
         context, head,
         WebAnswer(401, "authentication required: send the password from metrics.passwordFile\n"))
     }
-    let path = head.uri.prefix { $0 != "?" }
-    guard head.method == .GET || head.method == .HEAD, let page = Page(rawValue: String(path))
-    else {
+    guard let page else {
       let all = Page.allCases.map(\.rawValue).joined(separator: ", ")
       return send(context, head, WebAnswer(404, "not found; this server supports GET \(all)\n"))
     }
@@ -191,8 +191,7 @@ private final class MetricsHandler: ChannelInboundHandler {
         let (handler, context) = bound.value
         handler.send(
           context, head,
-          snapshot.map { page.answer($0, query: query) }
-            ?? WebAnswer(503, "holdfastd is shutting down\n"))
+          snapshot.map { page.answer($0, query: query) } ?? page.answerDuringShutdown)
       }
     }
   }

@@ -32,6 +32,18 @@ enum Page: String, CaseIterable {
   case live = "/live"
   /// `HOLDFAST.STATUS` as JSON.
   case json = "/status.json"
+  /// ``ready`` without its reason, for probes that cannot send a password.
+  case readinessProbe = "/readyz"
+  /// The same for ``live``.
+  case livenessProbe = "/livez"
+
+  /// Whether the page reveals nothing but its status code, and so needs no password.
+  var isProbe: Bool { self == .readinessProbe || self == .livenessProbe }
+
+  /// The answer once the workers have stopped.
+  var answerDuringShutdown: WebAnswer {
+    WebAnswer(503, isProbe ? "unavailable\n" : "holdfastd is shutting down\n")
+  }
 
   /// - Parameter query: The part of the URL after `?`.
   func answer(_ snapshot: Snapshot, query: String = "") -> WebAnswer {
@@ -41,6 +53,9 @@ enum Page: String, CaseIterable {
       return WebAnswer(200, type: "text/html", page.html.markup)
     case .metrics: return WebAnswer(200, type: "text/plain; version=0.0.4", snapshot.metrics)
     case .live: return WebAnswer(200, "live\n")
+    case .readinessProbe, .livenessProbe:
+      let code = (self == .readinessProbe ? Page.ready : .live).answer(snapshot).code
+      return WebAnswer(code, code == 200 ? "ok\n" : "unavailable\n")
     case .json: return WebAnswer(200, type: "application/json", snapshot.status.json() + "\n")
     case .ready:
       switch snapshot.monitor.view.state {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import BuildInfo
 import Platform
 import Glibc
 import RESP
@@ -32,7 +33,7 @@ struct Report: ParsableCommand {
 
   private var parts: [(title: String, text: () throws -> String)] {
     [
-      ("Host", { Self.host + "holdfast \(productVersion)\n" }),
+      ("Host", { Self.host + "holdfast \(versionAndCommit)\n" }),
       ("Status", { StatusScreen().text(Fields(try ask("HOLDFAST.STATUS"))) }),
       ("Non-default settings", { Config.Show.table(try ask("HOLDFAST.CONFIG")) }),
       ("Doctor", { FindingList(drawing: Drawing(columns: 100)).text(try rows("HOLDFAST.DOCTOR")) }),

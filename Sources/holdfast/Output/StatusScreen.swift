@@ -161,9 +161,12 @@ struct StatusScreen {
         "Redis rejects database \(database.text("database")): \(database.text("reason"))", .bad)
     }
     let uptime = duration(milliseconds: status.number("uptime-seconds") * 1000)
+    // Daemons before 1.0.0 report no commit.
+    let commit = status.isNull("commit") ? "" : " (commit \(status.text("commit")))"
     return text
       + drawing.field(
-        "Daemon", "holdfastd \(status.text("version")), pid \(status.text("pid")), up \(uptime)")
+        "Daemon",
+        "holdfastd \(status.text("version"))\(commit), pid \(status.text("pid")), up \(uptime)")
   }
 
   private func master(_ status: Fields) -> String {

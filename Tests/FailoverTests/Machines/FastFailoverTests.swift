@@ -26,7 +26,9 @@ import Testing
   @Test mutating func theThirdRefusalRequestsOneFailover() {
     let requests = fail(6)
     #expect(requests == [3])
-    #expect(effects.actions.first == .failOver(at: sentinelAddresses[0], id: "id-0", from: nodeA))
+    let request = MonitorAction.failOver(
+      at: sentinelAddresses[0], id: "id-0", from: nodeA, interchangeableReplicas: [nodeB])
+    #expect(effects.actions.first == request)
   }
 
   @Test mutating func aTimeoutRestartsTheCount() {
