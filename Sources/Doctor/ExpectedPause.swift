@@ -22,7 +22,7 @@ package struct ExpectedPause: Equatable {
     let hasVoters = facts.cluster.map { $0.shards.count > 2 } ?? facts.isSentinelMajorityReachable
     guard hasVoters, facts.promotableReplicaCountMin > 0 else { return nil }
     func works(_ feature: Feature) -> Bool {
-      facts.features.contains(feature) && facts.missingPermissions(of: feature).isEmpty
+      facts.features.contains(feature) && facts.deniedPermissions(of: feature).isEmpty
     }
     let isCluster = facts.cluster != nil
     let timeout = facts.serverTimeout?.milliseconds
@@ -36,7 +36,7 @@ package struct ExpectedPause: Equatable {
     let waitsForSentinel = facts.isDurabilityReplicated || needsReplica && !works(.repointing)
     let pausesReplicas =
       facts.isDurabilityReplicated && facts.features.contains(.hostLoss)
-      && !facts.nodes.flatMap(\.missingPermissions).contains { $0.permission == .replicaPause }
+      && !facts.nodes.flatMap(\.deniedPermissions).contains { $0.permission == .replicaPause }
     let wait =
       pausesReplicas ? Self.pausedReconfigurationMilliseconds : Self.reconfigurationMilliseconds
     let extra = !isCluster && waitsForSentinel ? wait : 0

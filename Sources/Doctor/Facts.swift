@@ -21,7 +21,7 @@ package struct DeploymentFacts: Sendable, Equatable {
     /// known.
     package var missingPermissions: [String]?
     /// What it refuses of the commands that the enabled features need.
-    package var missingPermissions: [MissingPermission] = []
+    package var deniedPermissions: [DeniedPermission] = []
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
     /// sentinels; nil if unknown.
     package var mayPublishAsSentinel: Bool?

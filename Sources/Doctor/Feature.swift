@@ -107,9 +107,9 @@ extension DeploymentFacts {
   }
 
   /// What the servers refuse of a feature's commands.
-  package func missingPermissions(of feature: Feature) -> [MissingPermission] {
+  package func deniedPermissions(of feature: Feature) -> [DeniedPermission] {
     let needed = feature.permissions(in: kind)
-    return (sentinels + nodes).flatMap(\.missingPermissions).filter { needed.contains($0.permission) }
+    return (sentinels + nodes).flatMap(\.deniedPermissions).filter { needed.contains($0.permission) }
   }
 
   /// The lowest number of connected replicas that could replace a master.

@@ -12,28 +12,28 @@ extension Doctor {
       return (facts.sentinels + facts.nodes).compactMap { server -> Finding? in
         // Commands that Holdfast always needs have their own findings.
         let reported = (server.missingPermissions ?? []) + server.absentCommands
-        let missingPermissions = server.missingPermissions.filter {
+        let deniedPermissions = server.deniedPermissions.filter {
           needed.contains($0.permission) && !reported.contains($0.permission.name)
         }
-        return missingPermissions.isEmpty ? nil : finding(feature, missingPermissions, at: server, facts)
+        return deniedPermissions.isEmpty ? nil : finding(feature, deniedPermissions, at: server, facts)
       }
     }
   }
 
   private static let deniedPause: Check = { facts in
     facts.nodes.compactMap { node in
-      guard let missingPermission = node.missingPermissions.first(where: { $0.permission == .replicaPause }) else {
+      guard let deniedPermission = node.deniedPermissions.first(where: { $0.permission == .replicaPause }) else {
         return nil
       }
       return Finding(
         .advice, "host-loss-denied", node.address,
         "Holdfast cannot run CLIENT PAUSE, so a failover pauses replicated writes a second longer",
-        missingPermission.rule.map { grant([$0], at: node) } ?? "Remove rename-command for CLIENT.")
+        deniedPermission.rule.map { grant([$0], at: node) } ?? "Remove rename-command for CLIENT.")
     }
   }
 
   private static func finding(
-    _ feature: Feature, _ missingPermissions: [MissingPermission], at server: DeploymentFacts.Server,
+    _ feature: Feature, _ deniedPermissions: [DeniedPermission], at server: DeploymentFacts.Server,
     _ facts: DeploymentFacts
   ) -> Finding {
     let (code, effect) =
@@ -44,17 +44,17 @@ extension Doctor {
       case .durability: ("durability-denied", "No write can be confirmed.")
       }
     let barrier = Feature.barrier(in: facts.kind)
-    let lacksBarrier = missingPermissions.contains { barrier.contains($0.permission) }
+    let lacksBarrier = deniedPermissions.contains { barrier.contains($0.permission) }
     let stopsWrites = lacksBarrier && facts.isDurabilityReplicated
     let polling = "Holdfast must keep polling the other servers to renew its write lease."
     var advice = [stopsWrites ? "No write can be confirmed." : lacksBarrier ? polling : effect]
-    if !missingPermissions.absentCommands.isEmpty {
-      advice.append("Remove rename-command for \(missingPermissions.absentCommands.joined(separator: ", ")).")
+    if !deniedPermissions.absentCommands.isEmpty {
+      advice.append("Remove rename-command for \(deniedPermissions.absentCommands.joined(separator: ", ")).")
     }
-    if !missingPermissions.rules.isEmpty {
-      advice.append(grant(missingPermissions.rules, at: server))
+    if !deniedPermissions.rules.isEmpty {
+      advice.append(grant(deniedPermissions.rules, at: server))
     }
-    let names = missingPermissions.map(\.permission.name).withoutDuplicates.joined(separator: ", ")
+    let names = deniedPermissions.map(\.permission.name).withoutDuplicates.joined(separator: ", ")
     return Finding(
       stopsWrites ? .critical : .warning, code, server.address,
       "\(feature.key) is set, but Holdfast cannot run \(names)", advice.joined(separator: " "))

@@ -39,7 +39,7 @@ package struct Permission: Sendable, Hashable {
 }
 
 /// A server's refusal of a ``Permission``.
-package struct MissingPermission: Sendable, Equatable {
+package struct DeniedPermission: Sendable, Equatable {
   package enum Cause: Sendable {
     case command
     case keyOrChannel
@@ -66,7 +66,7 @@ package struct MissingPermission: Sendable, Equatable {
   }
 }
 
-extension [MissingPermission] {
+extension [DeniedPermission] {
   /// The rules that grant these permissions, each once.
   package var rules: [String] { compactMap(\.rule).withoutDuplicates }
   /// Whether their rules may not be enough. Redis checks a command's keys and channels only once

@@ -61,20 +61,20 @@ package struct Recommendation {
   /// granted. It is left off if it would make writes fail.
   private static func obstacle(to feature: Feature, _ facts: DeploymentFacts) -> String? {
     if feature == .durability, let obstacle = facts.inSyncObstacle { return obstacle }
-    let missingPermissions = facts.missingPermissions(of: feature)
-    let absent = missingPermissions.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
+    let deniedPermissions = facts.deniedPermissions(of: feature)
+    let absent = deniedPermissions.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
     guard absent.isEmpty else {
       return "it needs \(absent.joined(separator: ", ")), which is renamed or disabled"
     }
     let barrier = Feature.barrier(in: facts.kind)
-    guard missingPermissions.contains(where: { barrier.contains($0.permission) }) else { return nil }
+    guard deniedPermissions.contains(where: { barrier.contains($0.permission) }) else { return nil }
     return "the ACL does not let Holdfast confirm writes. Prepare the servers as shown below, then "
       + "repeat this command with --force"
   }
 
   /// Host loss detection requires fast failover.
   private static func absentTrigger(_ facts: DeploymentFacts) -> [String] {
-    facts.missingPermissions(of: .fastFailover).absentCommands
+    facts.deniedPermissions(of: .fastFailover).absentCommands
   }
 
   private static func timeoutWarning(_ facts: DeploymentFacts) -> String? {
@@ -97,7 +97,7 @@ package struct Recommendation {
     if facts.cluster != nil, facts.nodes.allSatisfy({ $0.failure != nil }) {
       warnings.append("No node answers at the address that it announces. \(AddressMap.hint)")
     }
-    let denied = servers.flatMap(\.missingPermissions).filter { $0.cause != .absent }.map(\.permission.name)
+    let denied = servers.flatMap(\.deniedPermissions).filter { $0.cause != .absent }.map(\.permission.name)
     if !denied.isEmpty {
       warnings.append(
         "Holdfast's ACL user cannot run \(denied.withoutDuplicates.joined(separator: ", ")). "

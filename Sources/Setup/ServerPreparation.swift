@@ -29,11 +29,11 @@ struct ServerPreparation {
     result.nodes = facts.nodes.map {
       prepare($0, setsTimeout: setsTimeout && facts.cluster != nil, masterName: nil)
     }
-    let missingPermissions = (facts.sentinels + facts.nodes).flatMap(\.missingPermissions)
-    if !missingPermissions.rules.isEmpty {
+    let deniedPermissions = (facts.sentinels + facts.nodes).flatMap(\.deniedPermissions)
+    if !deniedPermissions.rules.isEmpty {
       commands.append("# On servers with an aclfile, also run ACL SAVE.")
     }
-    if missingPermissions.mayHideOthers {
+    if deniedPermissions.mayHideOthers {
       commands.append(
         "# Then run holdfast doctor: Redis checks keys only once a command is allowed.")
     }
@@ -51,10 +51,10 @@ struct ServerPreparation {
       changes.append(ServerTimeout.command(masterName: masterName))
       prepared.settings[name] = recommended
     }
-    let rules = server.missingPermissions.rules
+    let rules = server.deniedPermissions.rules
     if !rules.isEmpty {
       changes.append(["ACL", "SETUSER", server.info["acl-user"] ?? "default"] + rules)
-      prepared.missingPermissions.removeAll { $0.cause != .absent }
+      prepared.deniedPermissions.removeAll { $0.cause != .absent }
     }
     // `SENTINEL SET` saves the configuration itself.
     if masterName == nil ? !changes.isEmpty : !rules.isEmpty {

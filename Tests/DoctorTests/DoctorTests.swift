@@ -170,14 +170,14 @@ struct DoctorTests {
     (
       "repoint-denied", .warning,
       {
-        $0.nodes[1].missingPermissions = Feature.repointing.permissions(in: .sentinel).map {
+        $0.nodes[1].deniedPermissions = Feature.repointing.permissions(in: .sentinel).map {
           .init($0, .command)
         }
       }
     ),
     (
       "durability-denied", .critical,
-      { $0.nodes[1].missingPermissions = Feature.barrier(in: .sentinel).map { .init($0, .command) } }
+      { $0.nodes[1].deniedPermissions = Feature.barrier(in: .sentinel).map { .init($0, .command) } }
     ),
     ("host-loss-off", .advice, { $0.hostLossMilliseconds = 0 }),
     (

@@ -22,9 +22,9 @@ struct FeatureTests {
         if kind != .sentinel { facts.masterName = nil }
         if kind == .cluster { facts.cluster = ClusterFacts() }
         if permission.isForSentinels {
-          facts.sentinels[1].missingPermissions = [MissingPermission(permission, .command)]
+          facts.sentinels[1].deniedPermissions = [DeniedPermission(permission, .command)]
         } else {
-          facts.nodes[1].missingPermissions = [MissingPermission(permission, .command)]
+          facts.nodes[1].deniedPermissions = [DeniedPermission(permission, .command)]
         }
       }.first { $0.title.hasPrefix(feature.key) }
       let rule = Permission.rules(allowing: [permission.name]).joined()
@@ -36,10 +36,10 @@ struct FeatureTests {
 
   @Test func theFixFollowsTheCause() throws {
     let (exists, replicaOf) = (try permission("EXISTS"), try permission("REPLICAOF"))
-    let key = findings { $0.nodes[0].missingPermissions = [MissingPermission(exists, .keyOrChannel)] }
+    let key = findings { $0.nodes[0].deniedPermissions = [DeniedPermission(exists, .keyOrChannel)] }
     #expect(key.map(\.code) == ["fast-failover-denied"])
     #expect(key.first?.advice.hasSuffix("USER ~holdfast:maintenance on every node.") == true)
-    let renamed = findings { $0.nodes[0].missingPermissions = [MissingPermission(replicaOf, .absent)] }
+    let renamed = findings { $0.nodes[0].deniedPermissions = [DeniedPermission(replicaOf, .absent)] }
     #expect(renamed.map(\.code) == ["repoint-denied"])
     #expect(renamed.first?.advice.hasSuffix("Remove rename-command for REPLICAOF.") == true)
   }
@@ -48,14 +48,14 @@ struct FeatureTests {
     #expect([Feature.hostLoss, .durability].permissions(in: .sentinel).contains(.replicaPause))
     #expect(![Feature.hostLoss].permissions(in: .sentinel).contains(.replicaPause))
     #expect(!Feature.allCases.permissions(in: .cluster).contains(.replicaPause))
-    let found = findings { $0.nodes[1].missingPermissions = [MissingPermission(.replicaPause, .command)] }
+    let found = findings { $0.nodes[1].deniedPermissions = [DeniedPermission(.replicaPause, .command)] }
     #expect(found.map(\.advice) == ["Run ACL SETUSER USER +client|pause on every node."])
   }
 
   @Test func aCommandThatIsAlwaysNeededIsReportedOnce() throws {
     let kill = try permission("CLIENT KILL")
     let found = findings {
-      $0.nodes[0].missingPermissions = [MissingPermission(kill, .command)]
+      $0.nodes[0].deniedPermissions = [DeniedPermission(kill, .command)]
       $0.nodes[0].missingPermissions = [kill.name]
     }
     #expect(found.map(\.code) == ["acl-too-narrow"])
@@ -101,13 +101,13 @@ struct FeatureTests {
     #expect(pause { $0.repointsReplicas = false } == [1500, 2000, 7500])
     #expect(pause { $0.isDurabilityReplicated = true } == [700, 1200, 7500])
     let unpaused = pause {
-      ($0.isDurabilityReplicated, $0.nodes[1].missingPermissions) = (true, [MissingPermission(.replicaPause, .command)])
+      ($0.isDurabilityReplicated, $0.nodes[1].deniedPermissions) = (true, [DeniedPermission(.replicaPause, .command)])
     }
     #expect(unpaused == [1500, 2000, 7500])
     #expect(pause { $0.hostLossMilliseconds = 0 } == [500, 7500, 7500])
-    #expect(pause { $0.nodes[1].missingPermissions = [MissingPermission(list, .command)] } == [500, 7500, 7500])
+    #expect(pause { $0.nodes[1].deniedPermissions = [DeniedPermission(list, .command)] } == [500, 7500, 7500])
     #expect(pause { $0.usesFastFailover = false } == [6500, 7500, 7500])
-    #expect(pause { $0.sentinels[0].missingPermissions = [MissingPermission(failover, .command)] } == [6500, 7500, 7500])
+    #expect(pause { $0.sentinels[0].deniedPermissions = [DeniedPermission(failover, .command)] } == [6500, 7500, 7500])
     #expect(pause { $0.sentinels[0].settings["down-after-milliseconds"] = "2000" }?[0] == 6500)
     #expect(pause { $0.nodes.removeLast(2) } == nil)
     #expect(pause { ($0.masterName, $0.sentinels) = (nil, []) } == nil)

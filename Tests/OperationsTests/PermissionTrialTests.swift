@@ -17,21 +17,21 @@ struct PermissionTrialTests {
       ([noDryRun, .error("NOPERM this user has no permissions to run 'replicaof'")], .command),
       ([noDryRun, .error("NOPERM No permissions to access a key")], .keyOrChannel),
       ([noDryRun, .error("ERR unknown command 'REPLICAOF'")], .absent),
-    ] as [([RESPValue], MissingPermission.Cause?)])
-  func theTrialIsSentOnlyWithoutADryRun(replies: [RESPValue], cause: MissingPermission.Cause?) async {
+    ] as [([RESPValue], DeniedPermission.Cause?)])
+  func theTrialIsSentOnlyWithoutADryRun(replies: [RESPValue], cause: DeniedPermission.Cause?) async {
     var (remaining, sent) = (replies[...], [String]())
-    let missingPermissions = await PermissionTrials.missingPermissions(of: Self.permissions, user: "u") { commands in
+    let deniedPermissions = await PermissionTrials.deniedPermissions(of: Self.permissions, user: "u") { commands in
       sent += commands.compactMap(\.first)
       return remaining.popFirst().map { [$0] } ?? []
     }
-    #expect(missingPermissions.first?.cause == cause)
+    #expect(deniedPermissions.first?.cause == cause)
     #expect(sent == Array(["ACL", "REPLICAOF"].prefix(replies.count)))
   }
 
   @Test func anUnansweredTrialThrows() async {
     struct Timeout: Error {}
     await #expect(throws: Timeout.self) {
-      try await PermissionTrials.missingPermissions(of: Self.permissions, user: "u") { _ in throw Timeout() }
+      try await PermissionTrials.deniedPermissions(of: Self.permissions, user: "u") { _ in throw Timeout() }
     }
   }
 }

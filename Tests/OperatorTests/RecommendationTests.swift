@@ -28,8 +28,8 @@ struct RecommendationTests {
     return Recommendation(facts, request: request, usesTLS: false)
   }
 
-  private func missingPermission(_ name: String, _ cause: MissingPermission.Cause) throws -> MissingPermission {
-    MissingPermission(
+  private func deniedPermission(_ name: String, _ cause: DeniedPermission.Cause) throws -> DeniedPermission {
+    DeniedPermission(
       try #require(Feature.allCases.permissions(in: .sentinel).first { $0.name == name }), cause)
   }
 
@@ -59,22 +59,22 @@ struct RecommendationTests {
 
   @Test func aFeatureThatWouldStopWritesStaysOff() throws {
     #expect(recommend { $0.nodes[2].failure = "refused" }.features == Feature.allCases.dropLast())
-    let channel = try missingPermission("PUBLISH", .keyOrChannel)
-    let result = recommend { $0.nodes[1].missingPermissions = [channel] }
+    let channel = try deniedPermission("PUBLISH", .keyOrChannel)
+    let result = recommend { $0.nodes[1].deniedPermissions = [channel] }
     #expect(result.features == [.fastFailover, .repointing])
     #expect(result.serverCommands.first?.hasSuffix("SETUSER default '&holdfast:barrier'") == true)
   }
 
   @Test(arguments: [("EXISTS", true), ("REPLICAOF", false)])
   func aGrantForACommandWithAKeyAsksForASecondCheck(name: String, hasKey: Bool) throws {
-    let denied = try missingPermission(name, .command)
-    let commands = recommend { $0.nodes[0].missingPermissions = [denied] }.serverCommands
+    let denied = try deniedPermission(name, .command)
+    let commands = recommend { $0.nodes[0].deniedPermissions = [denied] }.serverCommands
     #expect(commands.contains { $0.contains("holdfast doctor") } == hasKey)
   }
 
   @Test func aRenamedCommandTurnsItsFeaturesOff() throws {
-    let (replicaOf, exists) = (try missingPermission("REPLICAOF", .absent), try missingPermission("EXISTS", .absent))
-    let result = recommend { $0.nodes[0].missingPermissions = [replicaOf, exists] }
+    let (replicaOf, exists) = (try deniedPermission("REPLICAOF", .absent), try deniedPermission("EXISTS", .absent))
+    let result = recommend { $0.nodes[0].deniedPermissions = [replicaOf, exists] }
     #expect(result.features == [.durability] && result.serverCommands.isEmpty)
   }
 

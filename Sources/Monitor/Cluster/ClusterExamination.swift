@@ -68,7 +68,7 @@ extension TopologyMonitor {
       // Scripts rely on the code and the exit status of the finding for this command.
       let needs = Permission.cluster + permissions.filter { $0 == .clusterFailover }
       do throws(ConnectionError) {
-        let missing = try await missingPermissions(of: needs, user: user, dialer)
+        let missing = try await deniedPermissions(of: needs, user: user, dialer)
           .filter { $0.cause != .absent }.map(\.permission.name)
         if !missing.isEmpty {
           report.missingPermissions = (report.missingPermissions ?? []) + missing

@@ -182,7 +182,7 @@ extension TopologyMonitor {
       guard report.settingsRefusal == nil else { return report }
       let user = configuration.sentinelCredentials()?.username ?? "default"
       report.info["acl-user"] = user
-      report.missingPermissions = try await missingPermissions(
+      report.deniedPermissions = try await deniedPermissions(
         of: permissions.filter(\.isForSentinels), user: user,
         Dialer(sentinel: address, .operators, configuration, group))
     } catch {
@@ -225,7 +225,7 @@ extension TopologyMonitor {
       report.completeSettingsFromInfo()
       report.isOpen = await isOpen(address)
       report.readPermissions(Array(replies.suffix(trials.count)))
-      report.missingPermissions = try await missingPermissions(
+      report.deniedPermissions = try await deniedPermissions(
         of: permissions.filter { !$0.isForSentinels }, user: user,
         Dialer(node: address, .operators, configuration, group))
       if report.permissionsNotAsked != nil {

@@ -7,45 +7,45 @@ package enum PermissionTrials {
   /// Asks `ACL DRYRUN`. If the server lacks or denies that, sends the harmless trials themselves.
   ///
   /// - Parameter ask: Sends commands as `user`.
-  package static func missingPermissions<Failure>(
+  package static func deniedPermissions<Failure>(
     of permissions: [Permission], user: String,
     ask: ([[String]]) async throws(Failure) -> [RESPValue]
-  ) async throws(Failure) -> [MissingPermission] {
+  ) async throws(Failure) -> [DeniedPermission] {
     guard !permissions.isEmpty else { return [] }
-    var missingPermissions: [MissingPermission] = []
+    var deniedPermissions: [DeniedPermission] = []
     var unanswered: [Permission] = []
     let dryRuns = try await ask(permissions.map { ["ACL", "DRYRUN", user] + $0.trial })
     for (permission, reply) in zip(permissions, dryRuns) {
       if case .error(let text) = reply {
         if text.hasPrefix("ERR Command '") {
-          missingPermissions.append(MissingPermission(permission, .absent))
+          deniedPermissions.append(DeniedPermission(permission, .absent))
         } else {
           unanswered.append(permission)
         }
       } else if let reason = reply.text, reason != "OK" {
-        missingPermissions.append(MissingPermission(permission, cause(reason)))
+        deniedPermissions.append(DeniedPermission(permission, cause(reason)))
       }
     }
-    guard !unanswered.isEmpty else { return missingPermissions }
+    guard !unanswered.isEmpty else { return deniedPermissions }
     for (permission, reply) in zip(unanswered, try await ask(unanswered.map(\.trial))) {
       guard case .error(let text) = reply else { continue }
-      if text.hasPrefix("NOPERM") { missingPermissions.append(MissingPermission(permission, cause(text))) }
-      if text.hasPrefix("ERR unknown command") { missingPermissions.append(MissingPermission(permission, .absent)) }
+      if text.hasPrefix("NOPERM") { deniedPermissions.append(DeniedPermission(permission, cause(text))) }
+      if text.hasPrefix("ERR unknown command") { deniedPermissions.append(DeniedPermission(permission, .absent)) }
     }
-    return missingPermissions
+    return deniedPermissions
   }
 
   /// All versions say "permissions to run" of a command, and "to access" of a key or channel.
-  private static func cause(_ reason: String) -> MissingPermission.Cause {
+  private static func cause(_ reason: String) -> DeniedPermission.Cause {
     reason.contains("permissions to access") ? .keyOrChannel : .command
   }
 }
 
 extension TopologyMonitor {
-  func missingPermissions(
+  func deniedPermissions(
     of permissions: [Permission], user: String, _ dialer: Dialer
-  ) async throws(ConnectionError) -> [MissingPermission] {
-    try await PermissionTrials.missingPermissions(of: permissions, user: user) {
+  ) async throws(ConnectionError) -> [DeniedPermission] {
+    try await PermissionTrials.deniedPermissions(of: permissions, user: user) {
       (commands) async throws(ConnectionError) in try await ask(dialer, commands).replies
     }
   }
