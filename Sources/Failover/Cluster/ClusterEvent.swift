@@ -58,6 +58,8 @@ package struct ClusterProbe: Sendable, Equatable {
   /// Whether to also ask for the topology on a separate connection, to see where a member's host
   /// name leads now. The probe keeps its connection, because a healthy node may refuse new ones.
   package var checksName = false
+  /// Whether a master's topology must include unfinished imports that it no longer reports.
+  package var searchesStrayKeys = false
 
   package init(withTopology: Bool = false) { self.withTopology = withTopology }
 }

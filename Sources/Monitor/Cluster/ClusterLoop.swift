@@ -36,6 +36,8 @@ struct ClusterLoop: ControlLoop {
   private var availability = Availability()
   private var nodes: [NodeAddress: Node] = [:]
   private var hostLoss: HostLossWorkers
+  /// Once every shard has had a master, the tracker follows open slots through later failovers.
+  private var hasSeenAllMasters = false
 
   init(
     watch: ClusterWatch, configuration: MonitorConfiguration, group: any EventLoopGroup,
@@ -118,6 +120,7 @@ struct ClusterLoop: ControlLoop {
         }
       case .queryLink(let query): hostLoss.send(query, &tasks)
       case .publish(let view):
+        if tracker.overallView.isServing { hasSeenAllMasters = true }
         watch.onView(timelines.numbered(view))
         availability.update(tracker.overallView, nowMilliseconds: now)
       case .note(let note): watch.onNote(note)
@@ -139,6 +142,8 @@ struct ClusterLoop: ControlLoop {
       }
     }
     nodes[address]?.usedAt = now
+    var probe = probe
+    probe.searchesStrayKeys = !hasSeenAllMasters
     nodes[address]?.requests.yield(probe)
     guard probe.checksName else { return }
     tasks.addTask { [configuration, group, inbox] in

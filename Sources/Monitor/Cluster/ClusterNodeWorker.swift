@@ -14,6 +14,7 @@ struct ClusterNodeWorker {
   private let inbox: Inbox
   private var connection: KeptConnection
   private var restart = RestartCheck(runID: nil)
+  private var strayKeys = StrayKeyCheck()
   /// How the node's redirects name other nodes, and when that was determined.
   private var endpointType: (value: ClusterNodeTable.EndpointType, at: Int64)?
   /// False once the server has rejected `CLUSTER MYID`, which Redis Enterprise lacks.
@@ -77,6 +78,12 @@ struct ClusterNodeWorker {
     if let table = reply.topology?.table {
       let type = try await findEndpointType(table)
       reply.topology?.table.useEndpoints(type, from: address, peer: connection.peerIPAddress)
+      if let index = table.nodes.firstIndex(where: { $0.isMyself && $0.isMaster }) {
+        let stray = try await strayKeys.update(
+          table.nodes[index], runID: reply.identity.runID, maySearch: probe.searchesStrayKeys,
+          on: &connection, timeoutMilliseconds: timeoutMilliseconds)
+        reply.topology?.table.nodes[index].openSlots.formUnion(stray)
+      }
     }
     return reply
   }

@@ -40,12 +40,7 @@ struct ClusterOverlapTests {
       for slot in slots {
         try await source.replica.query(["CLUSTER", "SETSLOT", "\(slot)", "STABLE"])
       }
-      try await eventually("the daemon's report of the half-open slots", every: 100) {
-        let status = try await app.ask("HOLDFAST.STATUS")
-        var bytes: [UInt8] = []
-        bytes.write(status, .two)
-        return bytes.contains(Array("importing master".utf8))
-      }
+      try await Self.awaitHalfOpenSlot(app)
 
       for logout in ["KILL \(ann) \(handle)", "LOGOUTALL \(bob)", "LOGOUTALL \(eve)"] {
         #expect(try await app.elements("SESSION.\(logout)").last?.text == "pending", "\(logout)")
@@ -66,6 +61,52 @@ struct ClusterOverlapTests {
           }
         }
       }
+    }
+  }
+
+  @Test("A daemon that starts after both migrating masters have failed over finds the slot")
+  func halfOpenSlotOfTwoFailovers() async throws {
+    let arguments = setting("sessions.idStorage=plain", "sessions.confirmationMilliseconds=300")
+    try await ClusterRig.with(arguments: arguments) { rig in
+      let (source, target) = (rig.shards[0], rig.shards[2])
+      let (user, id) = (try rig.shards[1].name("ann"), try source.name("the-hidden-session-of-ann"))
+      let app = try await rig.connect()
+      try await app.createSession(id, user: user)
+      let row = try await app.elements("SESSION.LIST \(user)").last?.elements?.first
+      let handle = try #require(row?.elements?.first?.text)
+      await rig.daemon.kill()
+
+      let slot = HashSlot(key: id.utf8)
+      let migration = try await rig.cluster.openSlots([slot], to: target.master)
+      let keys = try await source.master.query(["CLUSTER", "GETKEYSINSLOT", "\(slot)", "100"])
+      try await migration.move(keys: keys.elements?.compactMap(\.text) ?? [])
+      try await rig.cluster.waitUntilConverged()
+      for shard in [source, target] {
+        try await rig.cluster.failOver(to: shard.replica)
+        // Valkey's replicas inherit the open slots.
+        try await shard.replica.query(["CLUSTER", "SETSLOT", "\(slot)", "STABLE"])
+        try await rig.cluster.waitUntilConverged()
+      }
+
+      try await rig.daemon.restart(isGraceful: false)
+      let late = try await rig.connect()
+      try await Self.awaitHalfOpenSlot(late)
+      #expect(try await late.elements("SESSION.KILL \(user) \(handle)").last?.text == "pending")
+      try await rig.cluster.openSlots([slot], to: target.replica).finish(isReplacing: true)
+      try await rig.withAnotherDaemon(arguments: arguments) { other in
+        let app = try await other.connect()
+        try await eventually("the repeated revocation", every: 200) {
+          try await app.ask("SESSION.GET \(id)") == .null
+        }
+      }
+    }
+  }
+
+  private static func awaitHalfOpenSlot(_ app: ClusterApp) async throws {
+    try await eventually("the daemon's report of the half-open slots", every: 100) {
+      var bytes: [UInt8] = []
+      bytes.write(try await app.ask("HOLDFAST.STATUS"), .two)
+      return bytes.contains(Array("importing master".utf8))
     }
   }
 
