@@ -17,8 +17,8 @@ import Systemd
 import UnixSignals
 import Wording
 
-/// Puts the parts together. The monitor tells the gateway which node is master, the gateway tells
-/// the monitor what its links see, and the journal hears of both.
+/// Assembles and runs the daemon's components. The monitor publishes the current master to the
+/// gateway, the gateway reports its link events to the monitor, and both log to the journal.
 struct Daemon {
   let live: LiveSettings
 
@@ -42,8 +42,8 @@ struct Daemon {
       one.telling { [key = one.key] in events.tell($0, of: key, troubles) }
     }
     let controlLoops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    // TLS runs on a dedicated thread: neither a storm of handshakes nor much traffic holds up
-    // the control plane. HTTP, which other hosts may speak, holds up neither.
+    // TLS runs on a dedicated thread, so that neither a burst of handshakes nor heavy traffic
+    // delays the control plane. HTTP has its own thread too, because other hosts can reach it.
     let relayLoops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let webLoops =
       settings.metrics.listen == nil ? nil : MultiThreadedEventLoopGroup(numberOfThreads: 1)
@@ -145,7 +145,7 @@ struct Daemon {
     }
   }
 
-  /// The server at `metrics.listen`, and its sampling service; empty if that is unset.
+  /// The metrics server and its sampling service; empty if `metrics.listen` is unset.
   private func metricsServices(
     _ settings: Settings, _ daemon: RunningDaemon, _ secrets: SecretFiles,
     _ loops: (any EventLoopGroup)?
@@ -156,7 +156,7 @@ struct Daemon {
     return [.init(service: SampleService(daemon: daemon)), .init(service: server)]
   }
 
-  /// Adds what the settings do not contain.
+  /// Adds the runtime dependencies and callbacks that do not come from the settings.
   private func complete(
     _ configuration: GatewayConfiguration, _ events: EventLog, _ console: ConsolePlace,
     _ names: NameResolver, _ store: DescriptorStore
@@ -174,15 +174,16 @@ struct Daemon {
   }
 
   private func prepareProcess() {
-    // It asks for a reload, and would end the process until that is served.
+    // SIGHUP requests a reload, but would kill the process until its handler is installed.
     signal(SIGHUP, SIG_IGN)
-    // A connection is a descriptor: take as many as the service manager allows.
+    // Each connection needs a file descriptor, so raise the soft limit to the hard limit.
     var limit = rlimit()
     if getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 {
       limit.rlim_cur = limit.rlim_max
       setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
     }
-    // Most of the code is for the start alone. What runs again comes back from the page cache.
+    // Most of the code runs only during startup, so release its pages to reduce resident memory.
+    // Code that runs again is faulted back in from the page cache.
     Task {
       try? await Task.sleep(for: .seconds(10))
       _ = holdfast_forget_code()
@@ -211,7 +212,8 @@ struct Daemon {
   }
 }
 
-/// Runs the control plane. It ends after the data plane, which needs to know the master until then.
+/// Runs the control plane. It stops after the data plane, which needs to know the master while it
+/// drains.
 private struct MonitorService: Service {
   let monitor: TopologyMonitor
   let reports: AsyncStream<LinkReport>
@@ -228,7 +230,7 @@ private struct MonitorService: Service {
   }
 }
 
-/// SIGHUP reads the settings again.
+/// Reloads the settings on SIGHUP.
 private struct HangupService: Service {
   let reloader: Reloader
 
@@ -240,7 +242,8 @@ private struct HangupService: Service {
   }
 }
 
-/// Stops the data plane first: requests in flight finish while the master is still known.
+/// Runs the data plane. It stops before the control plane, so that in-flight requests finish while
+/// the master is still known.
 private struct GatewayService: Service {
   let gateway: Gateway
   let events: EventLog
@@ -267,19 +270,20 @@ private struct GatewayService: Service {
       if let state = ConnectionState(connection.state) {
         gateway.takeOver(connection.descriptor, state)
       } else {
-        // Another version has written it; the client connects again.
+        // The state was written by an incompatible version. The client has to reconnect.
         close(connection.descriptor)
       }
     }
   }
 }
 
-/// What the service manager gives the process.
+/// Information from the host and the service manager.
 enum Surroundings {
-  /// What connections to Redis and to sentinels are called, before what each is for.
+  /// The prefix of the client names of connections to Redis and to sentinels. Each connection
+  /// appends its purpose.
   static var connectionName: String { "holdfast:\(hostName)" }
 
-  /// The host's name, without what Redis does not take in a connection's name.
+  /// The host name, without the characters that Redis rejects in a client name.
   private static var hostName: String {
     var name = [CChar](repeating: 0, count: 65)
     guard gethostname(&name, 64) == 0 else { return "" }
@@ -287,7 +291,7 @@ enum Surroundings {
     return String(decoding: bytes.filter { $0 > 0x20 && $0 < 0x7f }, as: UTF8.self)
   }
 
-  /// `StateDirectory=` of the unit, systemd.exec(5); the first where there are several.
+  /// The unit's `StateDirectory=` (systemd.exec(5)), or the first one if it lists several.
   static var stateDirectory: String? {
     guard let value = getenv("STATE_DIRECTORY") else { return nil }
     return String(cString: value).split(separator: ":").first.map(String.init)

@@ -70,8 +70,8 @@ struct Holdfastd: AsyncParsableCommand {
     }
     do {
       if checkConfig {
-        // Checks what can be checked without starting: users and groups of rules, certificates,
-        // passwords.
+        // Wiring validates everything that can be checked without starting: the users and groups in
+        // access rules, certificates and passwords.
         _ = try Wiring(settings: live.current)
         print(try Settings.explain(file: config, environment: environment, flags: flags))
         let warnings = live.current.warnings

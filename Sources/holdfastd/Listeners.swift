@@ -5,8 +5,8 @@ import ServiceLifecycle
 import Settings
 import Systemd
 
-/// The sockets that clients connect to. They are opened here or handed over, named by their real
-/// addresses, and their files are watched.
+/// The daemon's listening sockets. Opens them or adopts them from socket activation, and watches
+/// their socket files.
 actor Listeners {
   /// A Unix-domain socket.
   private struct Entry {
@@ -23,7 +23,7 @@ actor Listeners {
   private let listen: Settings.Listen
   private let events: EventLog
   private var entries: [Entry] = []
-  /// Where clients are served, in words.
+  /// The listeners' actual addresses, for the startup log message.
   private(set) var names: [String] = []
 
   init(_ gateway: Gateway, _ settings: Settings, _ events: EventLog) {
@@ -32,7 +32,7 @@ actor Listeners {
     self.events = events
   }
 
-  /// Opens the sockets that are not handed over. Throws a `ListenError`.
+  /// Serves the activated sockets and opens the remaining ones. Throws a `ListenError`.
   func open(_ activated: [ActivatedSocket], tcp listener: TCPListener?) async throws {
     let handedOver = try HandedOverSockets(
       activated.map { ($0.name, $0.descriptor) }, listener: listener)
@@ -59,7 +59,7 @@ actor Listeners {
       path: listen.path, mode: listen.mode, group: listen.group, backlog: Int32(listen.backlog))
   }
 
-  /// Checks whether the sockets' files are still there. Only changes are logged.
+  /// Checks whether the socket files still exist. Only changes are logged.
   func check() {
     for index in entries.indices {
       let isLost = entries[index].file?.isThere == false
@@ -78,7 +78,7 @@ actor Listeners {
     }
   }
 
-  /// Opens the daemon's own socket again where its file is gone.
+  /// Recreates the Unix socket if its file is gone, unless it came from socket activation.
   func renew() async {
     check()
     for index in entries.indices where entries[index].isLost && entries[index].unit == nil {
@@ -100,7 +100,7 @@ actor Listeners {
   }
 }
 
-/// Checks the listeners' files regularly.
+/// Periodically checks that the socket files still exist.
 struct ListenerService: Service {
   let listeners: Listeners
 

@@ -2,8 +2,8 @@
 import ServiceLifecycle
 import UnixSignals
 
-/// Returns at SIGTERM or SIGINT. Unlike the service group's own handlers, it traps the signals from
-/// its creation, so one that arrives during startup still causes a graceful stop.
+/// Returns on SIGTERM or SIGINT. Unlike the service group's own handlers, it traps the signals as
+/// soon as it is created, so a signal during startup still causes a graceful shutdown.
 struct StopSignalService: Service {
   private let signals: UnixSignalsSequence
 

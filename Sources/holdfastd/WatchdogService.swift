@@ -5,20 +5,20 @@ import ServiceLifecycle
 import Synchronization
 import Systemd
 
-/// Feeds the service manager's watchdog, only when every worker and the control plane have answered
-/// since the last time.
+/// Pings the service manager's watchdog, but only if every worker and the control plane answered
+/// the latest liveness check.
 struct WatchdogService: Service {
   let gateway: Gateway
   let monitor: TopologyMonitor
 
   func run() async throws {
     guard let period = Notify.watchdogMicroseconds else {
-      // A service that returns would end the others.
+      // Returning early would shut down the whole service group.
       try? await gracefulShutdown()
       return
     }
     await cancelWhenGracefulShutdown {
-      // Four checks fit into the time that the service manager allows: one may come too late.
+      // Check four times per watchdog period, so that one late check does not trigger it.
       let interval = Duration.microseconds(period / 4)
       while !Task.isCancelled {
         let answered = Answers()

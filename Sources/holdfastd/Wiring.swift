@@ -15,8 +15,8 @@ struct WiringError: Error, CustomStringConvertible {
   let description: String
 }
 
-/// The settings as each part needs them. Files, users and groups that the settings name
-/// are looked up.
+/// Translates the settings into each component's configuration, and looks up the files, users and
+/// groups that they name.
 struct Wiring {
   let gateway: GatewayConfiguration
   let monitor: MonitorConfiguration

@@ -3,8 +3,8 @@ import NIOSSL
 import Operations
 import Settings
 
-/// The files of passwords and certificates. Only a restart changes which files are used. Files with
-/// new contents are read again.
+/// The password and certificate files. Each is reread when its contents change, but changing a path
+/// requires a restart.
 struct SecretFiles: Sendable {
   let redisPassword: KeptFiles<String>?
   let sentinelPassword: KeptFiles<String>?
@@ -71,7 +71,7 @@ struct SecretFiles: Sendable {
     }
   }
 
-  /// Where systems keep the authorities that they trust.
+  /// The usual locations of the system's CA bundle.
   private static let systemAuthorities = [
     "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
   ]
@@ -87,7 +87,7 @@ struct SecretFiles: Sendable {
     }
   }
 
-  /// Words a failure in terms of the settings in the section `key`.
+  /// Calls `make` and rewrites a TLS error to name the setting in section `key` that caused it.
   private static func naming(_ key: String, _ make: () throws -> NIOSSLContext) throws
     -> NIOSSLContext
   {
