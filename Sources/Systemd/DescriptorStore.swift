@@ -6,42 +6,42 @@ import Glibc
 import RESP
 import Synchronization
 
-/// Client connections that the service manager keeps during a restart (`FileDescriptorStoreMax=`,
-/// systemd.service(5)). The new process receives them with its listening sockets.
+/// Client connections that the service manager holds during a restart (`FileDescriptorStoreMax=`,
+/// systemd.service(5)). The new process receives them along with its listening sockets.
 ///
-/// Their state is stored in an in-memory file, which is kept too. Descriptor names would expose it
-/// in the new process' environment.
+/// Their state goes into an in-memory file, which is stored too. Encoding it in the descriptor
+/// names would expose it in the new process's environment.
 package final class DescriptorStore: Sendable {
-  /// How many connections the manager keeps; 0: none.
+  /// How many connections the service manager can hold; 0 if it has no descriptor store.
   ///
-  /// systemd sets the variable from version 254 on, our unit for older ones. systemd compares each
-  /// connection with all others, so more than a thousand would take it long.
+  /// systemd 254 and later set `FDSTORE`, and our unit sets it for older versions. The count is
+  /// capped because systemd compares each descriptor with all the others, which is slow beyond
+  /// about a thousand.
   package static var countMax: Int {
     guard getenv("NOTIFY_SOCKET") != nil, let value = getenv("FDSTORE") else { return 0 }
-    // One place is the file's.
+    // One entry is reserved for the state file.
     return min(max(1, Int(String(cString: value)) ?? 1), 1024) - 1
   }
 
   static let connectionName = "holdfast-client"
   static let fileName = "holdfast-clients"
 
-  /// The most descriptors of one message: Linux takes 253 (`SCM_MAX_FD`).
+  /// The maximum number of descriptors per message. Linux allows 253 (`SCM_MAX_FD`).
   private static let messageMax = 200
 
   private let kept = Mutex<[KeptConnection]>([])
 
-  /// A store without connections.
   package init() {}
 
-  /// Keeps a connection for ``send()``, which closes it here.
+  /// Queues a connection for ``send()``, which closes this process's descriptor.
   ///
   /// - Parameter state: The connection's state, for the new process.
   package func add(_ descriptor: CInt, state: RESPValue) {
     kept.withLock { $0.append(KeptConnection(descriptor: descriptor, state: state)) }
   }
 
-  /// Gives all connections to the service manager, and returns how many. May wait for it, for at
-  /// most two seconds.
+  /// Passes all connections to the service manager and returns their number. Waits up to two
+  /// seconds for the service manager to process them.
   package func send() -> Int {
     let connections = kept.withLock { kept in
       defer { kept = [] }
@@ -56,7 +56,7 @@ package final class DescriptorStore: Sendable {
       let some = connections[begin..<min(begin + Self.messageMax, connections.count)]
       Self.store(some.map(\.descriptor), name: Self.connectionName)
     }
-    // A message of a process that has ended is not accepted.
+    // systemd ignores messages from a process that has already exited.
     _ = sd_notify_barrier(0, 2_000_000)
     return connections.count
   }
@@ -66,15 +66,15 @@ package final class DescriptorStore: Sendable {
       0, 0, "FDSTORE=1\nFDNAME=\(name)", descriptors, UInt32(descriptors.count))
   }
 
-  /// Has the service manager close its copies. While it has them, a client does not see that its
-  /// connection is closed.
+  /// Tells the service manager to close its copies of the descriptors. While a copy is open, a
+  /// client does not notice that the daemon has closed its connection.
   package static func forget() {
     for name in [fileName, connectionName] { _ = sd_notify(0, "FDSTOREREMOVE=1\nFDNAME=\(name)") }
   }
 
-  // MARK: The file
+  // MARK: State file
 
-  /// Nil where there is no memory for it.
+  /// Writes the connections' state to an in-memory file and returns its descriptor; nil on failure.
   static func write(_ connections: [KeptConnection]) -> CInt? {
     var bytes: [UInt8] = []
     let entries = connections.map { connection in
@@ -90,7 +90,7 @@ package final class DescriptorStore: Sendable {
     return file
   }
 
-  /// The connections among `descriptors` that a file tells of. The others are closed.
+  /// Returns the descriptors whose state is recorded in `file`. Closes the others, and the file.
   static func read(_ file: CInt?, _ descriptors: [CInt]) -> [KeptConnection] {
     var states: [Int64: RESPValue] = [:]
     if let file {
@@ -119,7 +119,7 @@ package final class DescriptorStore: Sendable {
     return bytes.withUnsafeBytes { RESPValue(reply: $0) }
   }
 
-  /// The kernel's name for a socket, the same in each process that has it.
+  /// The kernel's identifier for a socket, which is the same in every process that holds it.
   private static func cookie(of descriptor: CInt) -> Int64 {
     var cookie: Int64 = 0
     var size = socklen_t(MemoryLayout<Int64>.size)
@@ -127,10 +127,10 @@ package final class DescriptorStore: Sendable {
   }
 }
 
-/// A client's connection that the process before has left.
+/// A client connection that the old process handed over.
 package struct KeptConnection: Sendable, Equatable {
   /// Close-on-exec; the receiver closes it.
   package let descriptor: CInt
-  /// What the process before has told of it.
+  /// The connection's state, as the old process saved it.
   package let state: RESPValue
 }

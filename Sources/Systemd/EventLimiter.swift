@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Lets through at most a hundred events of one kind in ten seconds. The journal has a limit for a
-/// whole service. A kind that anybody can cause must not use up that limit, or a failover is not
-/// logged.
+/// Rate-limits each kind of event to 100 per ten seconds.
+///
+/// journald applies one rate limit to the whole service. An event that any client can trigger must
+/// not exhaust that limit, or a failover would go unlogged.
 package struct EventLimiter: Sendable {
-  /// Events of one kind in ``everyMilliseconds``.
+  /// The maximum number of events of one kind per ``everyMilliseconds``.
   package static let eventsMax = 100
-  /// How long they are counted, in milliseconds.
+  /// The length of the rate limit's window.
   package static let everyMilliseconds: Int64 = 10_000
 
   private struct Count {
@@ -16,10 +17,9 @@ package struct EventLimiter: Sendable {
   }
 
   private var counts: [Event: Count] = [:]
-  /// Events left out so far.
+  /// The total number of suppressed events.
   package private(set) var leftOutCount = 0
 
-  /// Nothing counted yet.
   package init() {}
 
   /// Returns how many events of this kind were suppressed before this one, or nil to suppress it.

@@ -5,18 +5,18 @@ import Glibc
 import Synchronization
 import Platform
 
-/// The event log: ``post(_:)`` never blocks, one thread writes.
+/// The event log. ``post(_:)`` never blocks, because a dedicated thread does the writing.
 ///
-/// Where standard error is the journal's stream, events go to the journal with all fields,
-/// otherwise as lines to standard error. When the queue is full, events are dropped, counted, and
-/// reported once there is room.
+/// If standard error is connected to the journal, events are sent there with all their fields.
+/// Otherwise they are written to standard error as lines. When the queue is full, events are
+/// dropped, and their number is logged once there is room.
 package final class Journal: Sendable {
   private let queue: EventQueue
   private let leastPriority: Atomic<Int>
 
-  /// Starts the thread; it ends when the journal is released.
+  /// Starts the writer thread, which exits when the journal is deallocated.
   ///
-  /// Events less grave than `leastPriority` are ignored; at most `capacity` wait to be written.
+  /// Events less severe than `leastPriority` are ignored. At most `capacity` events are queued.
   package convenience init(
     leastPriority: Priority = .info, format: LogFormat = .text, capacity: Int = 1024
   ) {
@@ -30,52 +30,52 @@ package final class Journal: Sendable {
     self.leastPriority = Atomic(leastPriority.rawValue)
     let queue = EventQueue(capacity: capacity)
     self.queue = queue
-    // Without the thread events are counted as dropped once the queue is full.
+    // If the thread cannot start, the queue fills up and later events are counted as dropped.
     try? DetachedThread.start { queue.drain(write) }
   }
 
   deinit { queue.close() }
 
-  /// From now on less grave events are ignored.
+  /// Ignores events less severe than `priority` from now on.
   package func setLeastPriority(_ priority: Priority) {
     leastPriority.store(priority.rawValue, ordering: .relaxed)
   }
 
-  /// Events that were lost because too many waited, since the start.
+  /// The total number of events dropped because the queue was full.
   package var droppedCount: Int { queue.droppedCount }
 
-  /// Takes the event, or counts it as dropped; callable from any thread.
+  /// Queues the event, or counts it as dropped. Safe to call from any thread.
   package func post(_ event: JournalEvent) {
     guard event.priority.rawValue <= leastPriority.load(ordering: .relaxed) else { return }
     queue.post(event)
   }
 
-  /// Waits until everything posted so far is written; false where that takes longer. For the end of
-  /// the process.
+  /// Waits until all events posted so far are written, typically before the process exits. Returns
+  /// false on timeout.
   @discardableResult
   package func flush(timeoutMilliseconds: Int) -> Bool {
     queue.flush(timeoutMilliseconds: timeoutMilliseconds)
   }
 }
 
-/// A bounded queue between many posters and one drainer.
+/// A bounded queue with many producers and one consumer.
 private final class EventQueue: Sendable {
   private struct State {
     var waiting: [JournalEvent] = []
     var dropped = 0
-    /// Events taken in and events dealt with, since the start; equal when nothing is pending.
+    /// The total numbers of queued and written events. They are equal when nothing is pending.
     var posted = 0
     var written = 0
-    /// All that was dropped since the start.
+    /// The total number of dropped events. Unlike `dropped`, it is never reset.
     var lost = 0
     var isClosed = false
   }
 
   private let capacity: Int
   private let state = Mutex(State())
-  /// Wakes the drainer.
+  /// Wakes the writer thread.
   private let posts = Wakeup()
-  /// Wakes a flush.
+  /// Wakes a thread that is waiting in `flush`.
   private let progress = Wakeup()
 
   init(capacity: Int) { self.capacity = max(1, capacity) }
@@ -131,14 +131,15 @@ private final class EventQueue: Sendable {
     let deadline = clock.now + .milliseconds(timeoutMilliseconds)
     while state.withLock({ $0.written < target }) {
       guard clock.now < deadline else { return false }
-      // Another flush may take the signal, so look again soon.
+      // A concurrent flush may consume the signal, so use a short timeout.
       progress.wait(timeoutMilliseconds: 10)
     }
     return true
   }
 }
 
-/// Lets one thread wait for another without holding a lock; a signal before the wait is kept.
+/// Lets one thread wait for another without holding a lock. A signal sent before the wait is not
+/// lost.
 private final class Wakeup: Sendable {
   private let descriptor = eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
 
@@ -146,7 +147,7 @@ private final class Wakeup: Sendable {
 
   func signal() { _ = eventfd_write(descriptor, 1) }
 
-  /// Waits for a signal; -1: for ever.
+  /// Waits for a signal. A timeout of -1 waits indefinitely.
   func wait(timeoutMilliseconds: CInt) {
     var waited = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
     _ = poll(&waited, 1, timeoutMilliseconds)

@@ -4,7 +4,7 @@ import Wording
 
 /// An event's severity, as in syslog.
 package enum Priority: Int, Sendable, Comparable, CaseIterable {
-  /// Unusable.
+  /// The system is unusable.
   case emergency = 0
   /// Requires immediate action.
   case alert
@@ -12,16 +12,16 @@ package enum Priority: Int, Sendable, Comparable, CaseIterable {
   case critical
   /// A failure.
   case error
-  /// What may become a failure.
+  /// A condition that may lead to a failure.
   case warning
-  /// Normal, but worth knowing.
+  /// A normal but significant event.
   case notice
-  /// Ordinary events.
+  /// A routine event.
   case info
-  /// For developers of Holdfast.
+  /// Details for Holdfast's developers.
   case debug
 
-  /// Its name in syslog.
+  /// The priority's name in syslog.
   package var name: String {
     switch self {
     case .emergency: "emerg"
@@ -35,28 +35,25 @@ package enum Priority: Int, Sendable, Comparable, CaseIterable {
     }
   }
 
-  /// A graver priority is smaller, as in syslog.
+  /// A more severe priority compares as smaller, as in syslog.
   package static func < (left: Priority, right: Priority) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// One structured log event; holds no secrets and no session ids.
+/// A structured log event. It must not contain secrets or session ids.
 package struct JournalEvent: Sendable {
-  /// Its kind.
   package var kind: Event
-  /// Its severity.
   package var priority: Priority
-  /// One line for people.
+  /// A one-line, human-readable message.
   package var message: String
-  /// Journal fields: names of capitals, digits and underscores, beginning with a capital.
+  /// Additional journal fields. Names consist of uppercase letters, digits and underscores, and
+  /// begin with a letter.
   package var fields: [(String, String)]
-  /// The source file that made the event.
+  /// The source location that created the event, together with `line` and `function`.
   package var file: StaticString
-  /// The line that made the event.
   package var line: Int
-  /// The function that made the event.
   package var function: StaticString
 
-  /// An event from this place in the source. Where `priority` is nil, its kind decides.
+  /// Creates an event at the caller's source location. `priority` defaults to that of `kind`.
   package init(
     _ kind: Event, _ message: String, priority: Priority? = nil,
     fields: [(String, String)] = [], file: StaticString = #fileID, line: Int = #line,
@@ -82,7 +79,7 @@ extension JournalEvent {
     ] + fields.map { (Self.fieldName($0.0), clean($0.1)) }
   }
 
-  /// Makes a valid name: the journal silently drops fields with other names.
+  /// Converts `name` to a valid field name, because the journal silently drops invalid fields.
   static func fieldName(_ name: String) -> String {
     let letters = name.unicodeScalars.prefix(64).map { scalar -> Character in
       switch scalar {
@@ -95,12 +92,13 @@ extension JournalEvent {
     return start == letters.endIndex ? "FIELD" : String(letters[start...])
   }
 
-  /// For a service manager that reads standard error: `<N>` and one line.
+  /// The event as one line with a `<N>` priority prefix, for a service manager that reads standard
+  /// error.
   var prefixedLine: String {
     "<\(priority.rawValue)>\(clean(message))\(fieldsText) MESSAGE_ID=\(kind.rawValue)\n"
   }
 
-  /// One object for programs.
+  /// The event as a JSON object on one line.
   func json(time: String) -> String {
     let own = [
       ("time", time), ("level", priority.name), ("event", kind.name), ("message", message),
@@ -109,7 +107,7 @@ extension JournalEvent {
     return RESPValue.fields(all.map { ($0.0, .text($0.1)) }).json(nil) + "\n"
   }
 
-  /// For people.
+  /// The event as a human-readable line.
   func line(time: String, isColoured: Bool) -> String {
     let (name, colour) = Self.terminalName(priority)
     let text = "\(clean(message))\(fieldsText)"

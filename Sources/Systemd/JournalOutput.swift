@@ -5,35 +5,35 @@ import Platform
 import Glibc
 import Wording
 
-/// How events are written where there is no journal.
+/// The log format when standard error is not connected to the journal.
 package enum LogFormat: String, Sendable, CaseIterable {
   /// One line of text, with a timestamp unless the service manager adds one.
   case text
-  /// One object a line, for programs.
+  /// One JSON object per line.
   case json
 }
 
-/// Where events go.
+/// The destination and format of log events.
 enum JournalOutput: Sendable, Equatable {
   /// The journal, with all fields.
   case journal
   /// `<N>`-prefixed lines to standard error, for a service manager that adds the time.
   case prefixedLines
-  /// Lines with a time to standard error, as containers have it.
+  /// Timestamped lines to standard error, as is usual in containers.
   case datedLines
-  /// One object a line to standard error.
+  /// One JSON object per line to standard error.
   case json
-  /// Readable lines to a terminal.
+  /// Human-readable lines to a terminal.
   case terminal(isColoured: Bool)
 
-  /// Chosen by what standard error is.
+  /// Chooses the output according to what standard error is connected to.
   static func detected(_ format: LogFormat) -> JournalOutput {
-    // systemd names each run of a service.
+    // systemd sets `INVOCATION_ID` for each run of a service.
     let lines: JournalOutput = environment("INVOCATION_ID") == nil ? .datedLines : .prefixedLines
     var status = stat()
     guard fstat(STDERR_FILENO, &status) == 0 else { return lines }
-    // `JOURNAL_STREAM` must name this very stream: without journald a send succeeds and the event
-    // is lost.
+    // `JOURNAL_STREAM` must identify this exact stream. Without journald, a send would succeed and
+    // the event would be lost.
     if environment("JOURNAL_STREAM") == "\(status.st_dev):\(status.st_ino)" { return .journal }
     if format == .json { return .json }
     guard isatty(STDERR_FILENO) == 1 else { return lines }
@@ -70,8 +70,8 @@ enum JournalOutput: Sendable, Equatable {
     }
   }
 
-  /// Blocks while the reader does. Gives up when the reader is gone, or when a non-blocking
-  /// descriptor takes nothing for a second.
+  /// Blocks while the reader is not reading. Gives up if the reader is gone, or if a non-blocking
+  /// descriptor stays unwritable for a second.
   private static func write(_ line: String) {
     var rest = ArraySlice(line.utf8)
     while !rest.isEmpty {
@@ -87,7 +87,7 @@ enum JournalOutput: Sendable, Equatable {
     }
   }
 
-  /// For people: this host's time.
+  /// The local time of day.
   private static func timeOfDay() -> String {
     ClockTime(milliseconds: HostClock.wallMilliseconds).time
   }

@@ -11,20 +11,21 @@ package struct ActivatedSocket: Sendable, Equatable {
   package let name: String
 }
 
-/// Why a socket that was handed over cannot be used.
+/// An error for an activated socket that cannot be used.
 package struct SocketActivationError: Error, Sendable, Equatable, CustomStringConvertible {
-  /// What was wrong with which socket, and what to do.
+  /// Names the socket, the problem and the fix.
   package let description: String
 }
 
 /// Sockets handed over by systemd.
 package enum SocketActivation {
-  /// The listening sockets, in the order of the unit, and the clients' connections that the process
-  /// before has left; empty where systemd hands over none.
+  /// Returns the listening sockets in the unit's order, and the client connections that the old
+  /// process handed over. Both are empty if systemd passed no descriptors.
   ///
-  /// To be called once, first of all: the environment is changed, which no other thread may read
-  /// meanwhile. No child process takes the sockets for its own then. Throws a
-  /// ``SocketActivationError`` for anything else.
+  /// Call this once, at the very start. It unsets the `LISTEN_*` variables so that child processes
+  /// do not claim the sockets, and no other thread may read the environment meanwhile.
+  ///
+  /// Throws a ``SocketActivationError`` if any other descriptor is not a listening stream socket.
   package static func sockets() throws(SocketActivationError) -> (
     listeners: [ActivatedSocket], connections: [KeptConnection]
   ) {
