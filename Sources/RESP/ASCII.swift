@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The bytes that the protocol is made of.
+/// ASCII bytes that the protocol uses.
 enum ASCII {
   static let carriageReturn = UInt8(ascii: "\r")
   static let lineFeed = UInt8(ascii: "\n")
@@ -13,7 +13,7 @@ enum ASCII {
   static func isDigit(_ byte: UInt8) -> Bool { byte &- zero < 10 }
 }
 
-/// The byte that each type of reply begins with.
+/// The first byte of each reply type.
 enum ReplyType {
   static let simple = UInt8(ascii: "+")
   static let error = UInt8(ascii: "-")
@@ -35,8 +35,8 @@ enum ReplyType {
 }
 
 extension UnsafeRawBufferPointer {
-  /// Whether these bytes are `word`, given in upper case, in any case. Redis reads its options up
-  /// to a zero byte (`strcasecmp`), so what stands behind one does not count.
+  /// Whether these bytes match the uppercase keyword `word`, ignoring case. Redis compares options
+  /// with `strcasecmp`, so anything after a zero byte is ignored.
   @inlinable
   public func isKeyword(_ word: UnsafeRawBufferPointer) -> Bool {
     guard count == word.count || count > word.count && self[word.count] == 0 else { return false }
@@ -53,8 +53,8 @@ extension UnsafeRawBufferPointer {
     UInt16(littleEndian: loadUnaligned(fromByteOffset: position, as: UInt16.self)) == 0x0A0D
   }
 
-  /// The first place of `byte` at or behind `position`, eight bytes at a time; nil if there is
-  /// none.
+  /// Returns the first index of `byte` at or after `position`, or nil. Searches eight bytes at a
+  /// time.
   @inline(__always)
   func firstIndex(of byte: UInt8, from position: Int) -> Int? {
     let ones: UInt64 = 0x0101_0101_0101_0101

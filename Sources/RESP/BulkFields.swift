@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The elements of an array of bulk strings, such as `HMGET` answers, read in place from a whole
-/// reply: nothing is allocated.
+/// Reads an array of bulk strings, such as the reply to `HMGET`, in place and without allocating.
+/// The reply must be complete.
 public struct BulkFields {
   private let reply: UnsafeRawBufferPointer
   private var offset = 0
-  /// Elements that are not read yet.
+  /// The number of unread elements.
   public private(set) var count: Int
 
-  /// Nil where the reply is no array.
+  /// Returns nil if the reply is not an array.
   public init?(_ reply: UnsafeRawBufferPointer) {
     self.reply = reply
     count = 0
@@ -16,15 +16,15 @@ public struct BulkFields {
     self.count = Int(count)
   }
 
-  /// What an element is.
+  /// The result of reading one element.
   public enum Element {
     case bytes(UnsafeRawBufferPointer)
     case null
-    /// There is none, or it is no bulk string.
+    /// No element is left, or the element is not a bulk string.
     case other
   }
 
-  /// The next element.
+  /// Reads the next element.
   public mutating func next() -> Element {
     guard count > 0 else { return .other }
     count -= 1
@@ -39,7 +39,7 @@ public struct BulkFields {
     return .bytes(UnsafeRawBufferPointer(rebasing: reply[offset..<end]))
   }
 
-  /// Decimal digits as a number of at most 16 of them; nil for everything else.
+  /// Parses 1 to 16 decimal digits. Returns nil for any other input.
   public static func number(_ digits: UnsafeRawBufferPointer) -> Int64? {
     guard (1...16).contains(digits.count) else { return nil }
     var value: Int64 = 0
@@ -50,7 +50,7 @@ public struct BulkFields {
     return value
   }
 
-  /// The number of a line of this type; -1 for every negative one.
+  /// Reads a header line of the given type and returns its number, or -1 for any negative number.
   private static func line(
     _ reply: UnsafeRawBufferPointer, _ offset: inout Int, _ type: UInt8
   ) -> Int64? {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What `AUTH` and `HELLO` send: a user name and password, or a password alone. Never prints the
-/// password.
+/// The password and optional user name for `AUTH` or `HELLO`. Printing never reveals the password.
 public struct Credentials: Sendable, Equatable, CustomStringConvertible,
   CustomDebugStringConvertible, CustomReflectable
 {
@@ -10,16 +9,16 @@ public struct Credentials: Sendable, Equatable, CustomStringConvertible,
   /// The password.
   public var password: String
 
-  /// Makes credentials.
+  /// Creates credentials. Pass a nil `username` for the default user.
   public init(username: String?, password: String) {
     self.username = username
     self.password = password
   }
 
-  /// The user; never the password.
+  /// A description with the user name but not the password.
   public var description: String { "Credentials(user: \(username ?? "default"))" }
-  /// The user; never the password.
+  /// The same text as ``description``.
   public var debugDescription: String { description }
-  /// No children: `dump` shows nothing.
+  /// An empty mirror, so that `dump` cannot reveal the password.
   public var customMirror: Mirror { Mirror(self, children: [:]) }
 }

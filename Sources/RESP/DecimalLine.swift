@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A decimal number up to its CR LF, read as its bytes arrive: what is read is never read again.
+/// An incremental parser for a decimal number terminated by CR LF. It reads each byte only once.
 ///
 /// As in Redis, a leading zero and "-0" are rejected, so each number has only one form.
 struct DecimalLine {
   enum Progress {
     case incomplete
     case complete
-    /// The byte before the cursor cannot be there.
+    /// The byte before the cursor is not valid at that position.
     case invalid
   }
 
@@ -16,7 +16,7 @@ struct DecimalLine {
   private var digits: UInt8 = 0
   private var returned = false
 
-  /// Read on from `cursor`, which is left behind the last byte that was read.
+  /// Continues parsing at `cursor`, and advances it past the last byte read.
   @inline(__always)
   mutating func read(_ bytes: UnsafeRawBufferPointer, at cursor: inout Int) -> Progress {
     while cursor < bytes.count {
@@ -25,7 +25,7 @@ struct DecimalLine {
       if returned { return byte == ASCII.lineFeed ? .complete : .invalid }
       let digit = byte &- ASCII.zero
       if digit < 10 {
-        // 19 digits fit 64 bits, and no valid number has more.
+        // 19 digits fit in 64 bits, and no valid number has more.
         if magnitude == 0 ? digits != 0 : digits == 19 { return .invalid }
         magnitude = magnitude &* 10 &+ UInt64(digit)
         digits &+= 1
@@ -58,13 +58,13 @@ struct DecimalLine {
     return number
   }
 
-  /// The number, if 64 bits hold it.
+  /// The number, or nil if it does not fit in an `Int64`.
   var value: Int64? {
     if sign != ASCII.minus { return Int64(exactly: magnitude) }
     return magnitude <= Int64.min.magnitude ? Int64(truncatingIfNeeded: 0 &- magnitude) : nil
   }
 
-  /// The number as a length or count, which has no plus sign.
+  /// The number as a length or count; nil if it has a plus sign or is out of range.
   var length: Int? {
     sign == ASCII.plus ? nil : value.map { Int($0) }
   }

@@ -3,15 +3,15 @@
 /// The codes of the daemon's own errors. reference/errors.md in the manual explains each one, and
 /// what an app should do about it.
 public enum ErrorWord: String, CaseIterable, Sendable, CustomStringConvertible {
-  /// No verified master within the wait.
+  /// No verified master became available before the wait timed out.
   case noMaster = "NOMASTER"
   /// The command was sent, and may or may not have been executed.
   case uncertain = "UNCERTAIN"
-  /// Executed, and not confirmed by replicas in time.
+  /// The command was executed, but the replicas did not confirm it in time.
   case unreplicated = "UNREPLICATED"
-  /// A limit is reached.
+  /// A limit has been reached.
   case overloaded = "OVERLOADED"
-  /// Refused by a rule of the daemon's.
+  /// One of the daemon's rules denied the command.
   case denied = "DENIED"
   /// There is no such session.
   case noSession = "NOSESSION"
@@ -21,15 +21,15 @@ public enum ErrorWord: String, CaseIterable, Sendable, CustomStringConvertible {
   case lockBusy = "LOCKBUSY"
   /// The lock has expired.
   case lockLost = "LOCKLOST"
-  /// The session is bound to other addresses.
+  /// The session is bound to a different client address.
   case bindingMismatch = "BINDMISMATCH"
-  /// The user has as many sessions as allowed.
+  /// The user already has the maximum number of sessions.
   case sessionLimit = "SESSIONLIMIT"
-  /// The id that the application made is or was another session's.
+  /// The session id that the app chose is in use, or was used by another session.
   case idTaken = "IDTAKEN"
-  /// Data or a reply above a limit.
+  /// The data or the reply exceeds a size limit.
   case tooBig = "TOOBIG"
-  /// The key that was to be attached is not there.
+  /// The key to attach does not exist.
   case noKey = "NOKEY"
 
   /// Whether a command that failed with an error code was executed.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension RESPValue {
-  /// The most of an `INFO` reply that is parsed. Redis' own is about ten kilobytes.
+  /// The maximum number of bytes parsed from an `INFO` reply. A normal reply has about 10 KB.
   public static let infoBytesMax = 1 << 20
 
   /// Calls `body` with the name and value of each line of an `INFO` reply. They are passed as
@@ -16,7 +16,7 @@ extension RESPValue {
     }
   }
 
-  /// The value of the first line of an `INFO` that has this name.
+  /// Returns the value of the first `INFO` field with this name.
   public func infoField(_ name: StaticString) -> String? {
     let text = infoText
     var start = text.startIndex
@@ -37,7 +37,7 @@ extension RESPValue {
     }
   }
 
-  /// The next line that has a colon; `start` moves behind it.
+  /// Returns the next line that contains a colon, and advances `start` past it.
   private static func infoLine(
     in text: ArraySlice<UInt8>, from start: inout Int
   ) -> (name: Range<Int>, value: Range<Int>)? {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The words of an inline request by Redis' quoting rules (`sdssplitargs`); nil if quotes are
-/// unbalanced.
+/// Splits an inline request into arguments by Redis' quoting rules (`sdssplitargs`). Returns nil if
+/// the quotes are unbalanced.
 ///
-/// Within double quotes `\n \r \t \b \a \xHH` and `\` before any other byte are escapes, within
-/// single quotes only `\'`. A closing quote is followed by a blank or the end.
+/// Double quotes allow the escapes `\n \r \t \b \a \xHH`, and `\` before any other byte. Single
+/// quotes allow only `\'`. A closing quote must be followed by whitespace or the end of the line.
 func splitInline(_ line: UnsafeRawBufferPointer) -> [[UInt8]]? {
   var words: [[UInt8]] = []
   var position = 0
@@ -34,7 +34,8 @@ private func nextWord(_ line: UnsafeRawBufferPointer, at position: inout Int) ->
   return word
 }
 
-/// Read up to the closing quote. False if there is none, or something adjoins it.
+/// Reads through the closing quote. Returns false if it is missing or is followed by anything but
+/// whitespace.
 private func readQuoted(
   _ line: UnsafeRawBufferPointer, by quote: UInt8, at position: inout Int, into word: inout [UInt8]
 ) -> Bool {
@@ -60,7 +61,7 @@ private func readQuoted(
   return false
 }
 
-/// The byte that stands behind a backslash in double quotes.
+/// Decodes the escape sequence after a backslash in double quotes.
 private func readEscape(_ line: UnsafeRawBufferPointer, at position: inout Int) -> UInt8 {
   let byte = line[position]
   position += 1
@@ -89,7 +90,7 @@ private func hexValue(_ byte: UInt8) -> UInt8? {
   }
 }
 
-/// As C's `isspace`.
+/// Equivalent to C's `isspace`.
 private func isBlank(_ byte: UInt8) -> Bool {
   byte == UInt8(ascii: " ") || (0x09...0x0D).contains(byte)
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// What RESP3 allows on the lines of its scalar types.
+// The RESP3 grammar of single-line scalar values.
 
 /// `t` or `f`.
 func isBoolean(_ line: UnsafeRawBufferPointer) -> Bool {
@@ -34,7 +34,7 @@ private func skipSign(_ line: UnsafeRawBufferPointer, _ position: inout Int) {
   }
 }
 
-/// The number of digits that were skipped.
+/// Skips digits and returns how many there were.
 private func skipDigits(_ line: UnsafeRawBufferPointer, _ position: inout Int) -> Int {
   let start = position
   while position < line.count, ASCII.isDigit(line[position]) { position += 1 }

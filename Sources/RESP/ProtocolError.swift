@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Bytes that are not RESP, or exceed a limit. The connection they came from cannot be used
-/// further.
+/// An error for input that is not valid RESP or exceeds a limit. The connection is unusable
+/// afterward.
 public struct ProtocolError: Error, Equatable, Sendable {
-  /// What was wrong, in Redis' own words where it has them. Holds at most one byte of the peer's
-  /// data.
+  /// The problem, in Redis' wording if it has one. Contains at most one byte of the peer's data.
   public let message: String
 
   /// An error whose message is "Protocol error: " and `reason`.
@@ -38,7 +37,7 @@ public struct ProtocolError: Error, Equatable, Sendable {
   static var verbatim: ProtocolError { ProtocolError("invalid verbatim string") }
   static var depth: ProtocolError { ProtocolError("reply nested too deeply") }
 
-  /// The byte as a log may show it.
+  /// Escapes the byte so that it is safe to log.
   private static func printable(_ byte: UInt8) -> String {
     switch byte {
     case ASCII.carriageReturn: return "\\r"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension RESPValue {
-  /// As JSON, indented by two, or in one line where `indent` is nil. Bytes that are no text are
-  /// replaced, and keys that are none are empty.
+  /// Returns the value as JSON, indented by two spaces per level, or on one line if `indent` is
+  /// nil. Invalid UTF-8 is replaced, and map keys that are not strings become empty strings.
   public func json(_ indent: String? = "") -> String {
     let inner = indent.map { $0 + "  " }
     switch self {

@@ -4,9 +4,12 @@ extension RESPValue {
   /// The maximum nesting depth of aggregates.
   static let depthMax = 32
 
-  /// The reply that begins at `start` of `bytes`, without its attributes, and how many bytes it
-  /// takes with them. Nil if it is incomplete.
-  /// - Throws: `ProtocolError` as `ReplyScanner`, and for replies nested deeper than 32 levels.
+  /// Parses the reply that begins at `start` in `bytes`.
+  ///
+  /// - Returns: The value without its attributes, and the reply's length including them; or nil if
+  ///   the reply is incomplete.
+  /// - Throws: `ProtocolError` if `ReplyScanner` rejects the reply, or if it is nested more than 32
+  ///   levels deep.
   public static func parse(
     _ bytes: UnsafeRawBufferPointer, from start: Int, limits: ScanLimits
   ) throws(ProtocolError) -> (value: RESPValue, byteCount: Int)? {
@@ -82,7 +85,7 @@ private struct ValueBuilder {
   private mutating func readNumber() -> Int64 {
     let isNegative = bytes[position] == ASCII.minus
     if isNegative || bytes[position] == UInt8(ascii: "+") { position += 1 }
-    // Counted downwards, so that the least of all numbers fits.
+    // Accumulate a negative value, so that `Int64.min` fits.
     var number: Int64 = 0
     while bytes[position] != ASCII.carriageReturn {
       number = number &* 10 &- Int64(bytes[position] &- ASCII.zero)
@@ -92,7 +95,7 @@ private struct ValueBuilder {
     return isNegative ? number : 0 &- number
   }
 
-  /// Nil if the length is -1.
+  /// Reads a length and that many bytes. Returns nil if the length is -1.
   private mutating func readBody() -> [UInt8]? {
     let count = Int(readNumber())
     guard count >= 0 else { return nil }

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A reply as a value, for the control plane and tests. The data path passes replies on as bytes.
+/// A parsed reply, for the control plane and tests. The data path forwards replies as raw bytes.
 public enum RESPValue: Equatable, Sendable {
-  /// A key of a map and what it stands for.
+  /// An entry of a map.
   public struct Pair: Equatable, Sendable {
     /// The key.
     public var key: RESPValue
     /// The value.
     public var value: RESPValue
 
-    /// A pair of these.
+    /// Creates an entry from a key and a value.
     public init(key: RESPValue, value: RESPValue) {
       self.key = key
       self.value = value
@@ -22,7 +22,7 @@ public enum RESPValue: Equatable, Sendable {
   case error(String)
   /// An integer.
   case integer(Int64)
-  /// A bulk string, of any bytes.
+  /// A bulk string, which may contain any bytes.
   case bulk([UInt8])
   /// RESP3's null, or RESP2's null bulk string or null array.
   case null
@@ -36,27 +36,27 @@ public enum RESPValue: Equatable, Sendable {
   case double(Double)
   /// A boolean.
   case boolean(Bool)
-  /// An integer of any size, in decimal digits; a script may call any text one.
+  /// An arbitrary-precision integer in decimal. A script can return any text as this type.
   case bigNumber(String)
-  /// A text and its format in three letters, `txt` or `mkd`.
+  /// A verbatim string: its three-letter format (`txt` or `mkd`) and its contents.
   case verbatim(String, [UInt8])
-  /// What was pushed.
+  /// An out-of-band push message.
   case push([RESPValue])
 }
 
 extension RESPValue {
-  /// A bulk string of this text.
+  /// Returns a bulk string with the UTF-8 encoding of `text`.
   public static func text(_ text: String) -> RESPValue { .bulk(Array(text.utf8)) }
 
-  /// An integer that counts something.
+  /// Returns an integer value from an `Int`.
   public static func count(_ value: Int) -> RESPValue { .integer(Int64(value)) }
 
-  /// A map with these names, in this order.
+  /// Returns a map with bulk string keys, in the given order.
   public static func fields(_ fields: [(String, RESPValue)]) -> RESPValue {
     .map(fields.map { Pair(key: .text($0.0), value: $0.1) })
   }
 
-  /// The text of a simple, bulk or verbatim string; what is not UTF-8 in it is repaired.
+  /// The text of a simple, bulk or verbatim string. Invalid UTF-8 is replaced with U+FFFD.
   public var text: String? {
     switch self {
     case .simple(let text): return text
@@ -66,7 +66,7 @@ extension RESPValue {
     }
   }
 
-  /// The elements of an array, set or push, or a map's keys and values by turns.
+  /// The elements of an array, set or push, or a map's alternating keys and values.
   public var elements: [RESPValue]? {
     switch self {
     case .array(let elements), .set(let elements), .push(let elements): return elements
@@ -76,7 +76,7 @@ extension RESPValue {
     }
   }
 
-  /// An integer, or a bulk string that spells one.
+  /// The value of an integer, or of a bulk string that contains one.
   public var integerValue: Int64? {
     switch self {
     case .integer(let value): return value
@@ -87,8 +87,10 @@ extension RESPValue {
     }
   }
 
-  /// A map by the text of its keys; also from an array of keys and values by turns, as RESP2 writes
-  /// a map, or of arrays of two. Of equal keys the last counts; nil if a key is no text.
+  /// A map as a dictionary. Also accepts an array of alternating keys and values, which is how
+  /// RESP2 encodes a map, or an array of two-element arrays.
+  ///
+  /// The last of duplicate keys wins. The result is nil if a key is not a string.
   public var dictionary: [String: RESPValue]? {
     switch self {
     case .map(let pairs):

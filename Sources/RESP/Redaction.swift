@@ -34,8 +34,9 @@ package enum Redaction {
     return .error(loginError(text, command: command))
   }
 
-  /// The error of a `HELLO` with a password, for clients of the daemon. The daemon's own errors
-  /// quote no arguments and are kept; the socket may also belong to another server.
+  /// Sanitizes the error reply to a `HELLO` with a password, for clients of the daemon. The
+  /// daemon's own errors quote no arguments and are kept. Others are replaced, because the socket
+  /// may belong to a different server.
   package static func daemonLoginError(_ text: String) -> String {
     ErrorWord(of: text) == nil ? loginError(text, command: "HELLO") : text
   }

@@ -8,16 +8,16 @@ public struct ReplyReader: Sendable {
   /// Where the next reply begins.
   private var start = 0
 
-  /// A reader at the beginning of a stream, whose replies are no larger than this.
+  /// Creates a reader for the start of a stream. It rejects replies that exceed `limits`.
   public init(limits: ScanLimits = ScanLimits()) {
     self.limits = limits
     scanner = ReplyScanner(limits: limits)
   }
 
-  /// Whether there is anything that was not read yet.
+  /// Whether all buffered bytes have been consumed.
   public var isEmpty: Bool { start == input.count }
 
-  /// Takes what has come.
+  /// Appends received bytes to the buffer.
   public mutating func append(_ bytes: some Sequence<UInt8>) {
     if start > 0, start >= input.count / 2 {
       input.removeFirst(start)

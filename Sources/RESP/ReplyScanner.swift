@@ -1,25 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// One reply's extent.
+/// The size and type of one scanned reply.
 @frozen
 public struct Frame: Sendable {
-  /// The bytes that the reply takes from its start, with the attributes before it.
+  /// The reply's length in bytes, including any attributes that precede it.
   public let byteCount: Int
-  /// The first byte of the reply itself, behind any attribute.
+  /// The reply's type byte, after any attributes.
   public let type: UInt8
-  /// Where the reply itself begins, behind any attribute.
+  /// The offset of the reply itself, after any attributes.
   public let replyOffset: Int
 
-  /// It was pushed, and answers no request.
+  /// Whether it is a push message rather than the reply to a request.
   @inlinable public var isPush: Bool { type == UInt8(ascii: ">") }
-  /// It is a simple or a bulk error.
+  /// Whether it is a simple or bulk error.
   @inlinable public var isError: Bool { type == UInt8(ascii: "-") || type == UInt8(ascii: "!") }
 }
 
-/// Finds replies of RESP2 and RESP3 in a stream of bytes.
+/// Finds RESP2 and RESP3 replies in a byte stream.
 ///
-/// One counter of elements still due stands for all nesting, so memory is constant. The time is
-/// linear however the stream is split. After an error the scanner is of no use until `reset()`.
+/// A single counter of outstanding elements tracks all nesting, so it uses constant memory. It
+/// takes linear time regardless of how the stream is split. After an error, the scanner is unusable
+/// until `reset()` is called.
 public struct ReplyScanner: Sendable {
   private let limits: ScanLimits
   private var state = State()
@@ -34,25 +35,25 @@ public struct ReplyScanner: Sendable {
     var phase = Phase.type
     /// The type of the element that is being read.
     var type: UInt8 = 0
-    /// The type of the reply itself, 0 as long as there were only attributes.
+    /// The type of the reply itself; 0 while only attributes have been read.
     var replyType: UInt8 = 0
     var replyOffset = 0
-    /// The next byte to look at, from the reply's start.
+    /// The offset of the next byte to scan, from the reply's start.
     var offset = 0
     var elementsDue = 1
     var number = DecimalLine()
-    /// Of a bulk's body.
+    /// The length of the current bulk string's body.
     var bodyCount = 0
     /// Where the content of a line begins, from the reply's start.
     var lineOffset = 0
   }
 
-  /// A scanner at the beginning of a stream.
+  /// Creates a scanner for the start of a stream.
   public init(limits: ScanLimits) {
     self.limits = limits.clamped
   }
 
-  /// How many bytes the incomplete reply needs at least, from its start; 0 if that is not known.
+  /// The minimum total length of the incomplete reply, or 0 if it is unknown.
   public var bytesNeeded: Int {
     state.phase == .body ? state.offset + state.bodyCount + 2 : 0
   }
@@ -60,7 +61,7 @@ public struct ReplyScanner: Sendable {
   /// How many bytes of the incomplete reply will not be scanned again; tests rely on it.
   var scannedByteCount: Int { state.offset }
 
-  /// Forget a reply that was begun.
+  /// Discards the state of a partly scanned reply.
   public mutating func reset() {
     state = State()
   }
@@ -88,11 +89,11 @@ public struct ReplyScanner: Sendable {
     return count
   }
 
-  /// Continue the reply that begins at `start` of `bytes`, or begin the next one.
+  /// Scans the reply that begins at `start` in `bytes`, resuming an incomplete one.
   ///
-  /// Nil if it needs more bytes. Call again then with the same reply's beginning, wherever that is
-  /// by now, and more bytes behind it.
-  /// - Throws: `ProtocolError` if the bytes cannot become a reply, or one that exceeds a limit.
+  /// - Returns: The frame, or nil if more bytes are needed. In that case, call again with more
+  ///   bytes and with `start` at the beginning of the same reply, which may have moved.
+  /// - Throws: `ProtocolError` if the reply is malformed or exceeds a limit.
   public mutating func next(
     in bytes: UnsafeRawBufferPointer, from start: Int
   ) throws(ProtocolError) -> Frame? {
@@ -146,7 +147,7 @@ public struct ReplyScanner: Sendable {
     return nil
   }
 
-  /// Read one part of an element. False if there are too few bytes.
+  /// Reads one part of an element. Returns false if more bytes are needed.
   @inline(__always)
   private func step(
     _ bytes: UnsafeRawBufferPointer, _ start: Int, _ cursor: inout Int, _ state: inout State
@@ -192,7 +193,7 @@ public struct ReplyScanner: Sendable {
     return true
   }
 
-  /// Take an element's first byte, at `offset` from the reply's start.
+  /// Handles an element's type byte, which is at `offset` from the reply's start.
   @inline(__always)
   private func begin(
     _ type: UInt8, at offset: Int, _ state: inout State
@@ -214,14 +215,15 @@ public struct ReplyScanner: Sendable {
       throw .unknownType(type)
     }
     state.type = type
-    // An attribute's own elements are due before the reply, so more than one is due within it.
+    // Inside an attribute, more than one element is outstanding, because the reply itself is still
+    // to come. So an attribute's elements are never mistaken for the reply.
     if state.replyType == 0, state.elementsDue == 1, type != ReplyType.attribute {
       state.replyType = type
       state.replyOffset = offset
     }
   }
 
-  /// The number line behind a type byte. False if it is incomplete.
+  /// Reads the number after a type byte. Returns false if its line is incomplete.
   @inline(__always)
   private func readNumber(
     _ bytes: UnsafeRawBufferPointer, _ cursor: inout Int, _ state: inout State,
@@ -236,7 +238,7 @@ public struct ReplyScanner: Sendable {
     }
   }
 
-  /// A bulk's length is read; its body begins at `offset`.
+  /// Handles a bulk length that has just been read. The body begins at `offset`.
   @inline(__always)
   private func takeLength(at offset: Int, _ state: inout State) throws(ProtocolError) {
     guard let length = state.number.length, length <= limits.bulkBytesMax
@@ -246,14 +248,14 @@ public struct ReplyScanner: Sendable {
       guard length == -1, state.type == ReplyType.bulk else { throw .bulkLength }
       return finishElement(&state)
     }
-    // "txt:" at least.
+    // The body must at least hold the format prefix, such as "txt:".
     if state.type == ReplyType.verbatim, length < 4 { throw .verbatim }
     guard offset &+ length &+ 2 <= limits.frameBytesMax else { throw .replyTooBig }
     state.bodyCount = length
     state.phase = .body
   }
 
-  /// An aggregate's count is read; its elements begin at `offset`.
+  /// Handles an aggregate's count that has just been read. The elements begin at `offset`.
   @inline(__always)
   private func takeCount(at offset: Int, _ state: inout State) throws(ProtocolError) {
     guard let count = state.number.length, count <= limits.elementsMax
@@ -268,7 +270,7 @@ public struct ReplyScanner: Sendable {
     let elements = isPaired ? 2 &* count : count
     guard elements <= limits.elementsMax else { throw .multibulkLength }
     state.elementsDue &+= elements
-    // An attribute is no element: what it describes still is due.
+    // An attribute does not count as an element: the value that it describes is still to come.
     if state.type == ReplyType.attribute {
       state.phase = .type
     } else {
@@ -287,7 +289,7 @@ public struct ReplyScanner: Sendable {
   private func checkLine(
     _ bytes: UnsafeRawBufferPointer, _ start: Int, _ end: Int, type: UInt8
   ) throws(ProtocolError) {
-    // A big number too is any text: Redis passes on what a script calls one.
+    // A big number can also be any text, because Redis does not validate one from a script.
     if type == ReplyType.simple || type == ReplyType.error || type == ReplyType.bigNumber { return }
     let line = UnsafeRawBufferPointer(rebasing: bytes[start..<end])
     switch type {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension [UInt8] {
-  /// Writes any value; what RESP2 does not have is written as RESP2 writes its like.
+  /// Writes any value. In RESP2, a RESP3-only type is written as its usual RESP2 equivalent.
   public mutating func write(_ value: RESPValue, _ version: RESPVersion) {
     switch value {
     case .simple(let text): writeSimple(text)

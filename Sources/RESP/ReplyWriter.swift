@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Replies and requests, appended to a buffer. Where RESP2 has no such type, its customary
-/// substitute is written.
+/// Appends encoded replies and requests to a buffer. In RESP2, a RESP3-only type is written as its
+/// usual RESP2 equivalent.
 extension Array where Element == UInt8 {
-  /// A simple string, without CR or LF.
+  /// Writes a simple string. `text` must not contain CR or LF.
   @inlinable
   public mutating func writeSimple(_ text: StaticString) {
     append(UInt8(ascii: "+"))
@@ -11,41 +11,41 @@ extension Array where Element == UInt8 {
     writeLineEnd()
   }
 
-  /// A simple string; CR and LF become spaces.
+  /// Writes a simple string, replacing CR and LF with spaces.
   @_disfavoredOverload
   public mutating func writeSimple(_ text: String) {
     writeLine(UInt8(ascii: "+"), text)
   }
 
-  /// An error, whose text begins with its code; CR and LF become spaces.
+  /// Writes an error, replacing CR and LF with spaces. `text` begins with the error code.
   public mutating func writeError(_ text: String) {
     writeLine(UInt8(ascii: "-"), text)
   }
 
-  /// An integer.
+  /// Writes an integer.
   public mutating func writeInteger(_ value: Int64) {
     writeNumberLine(UInt8(ascii: ":"), value)
   }
 
-  /// A bulk string of a text in UTF-8.
+  /// Writes `text` as a UTF-8 bulk string.
   public mutating func writeBulk(_ text: String) {
     var text = text
     text.withUTF8 { writeBulk(UnsafeRawBufferPointer($0)) }
   }
 
-  /// A bulk string of these bytes.
+  /// Writes a bulk string.
   public mutating func writeBulk(_ bytes: UnsafeRawBufferPointer) {
     writeNumberLine(UInt8(ascii: "$"), Int64(bytes.count))
     append(contentsOf: bytes)
     writeLineEnd()
   }
 
-  /// A bulk string of these bytes.
+  /// Writes a bulk string.
   public mutating func writeBulk(_ bytes: [UInt8]) {
     bytes.withUnsafeBytes { writeBulk($0) }
   }
 
-  /// No value: `_`, or RESP2's `$-1`.
+  /// Writes a null: `_` in RESP3, or `$-1` in RESP2.
   public mutating func writeNull(_ version: RESPVersion) {
     switch version {
     case .two: append(contentsOf: "$-1\r\n".utf8)
@@ -53,7 +53,7 @@ extension Array where Element == UInt8 {
     }
   }
 
-  /// No array: `_`, or RESP2's `*-1`.
+  /// Writes a null array: `_` in RESP3, or `*-1` in RESP2.
   public mutating func writeNullArray(_ version: RESPVersion) {
     switch version {
     case .two: append(contentsOf: "*-1\r\n".utf8)
@@ -61,12 +61,12 @@ extension Array where Element == UInt8 {
     }
   }
 
-  /// The head of an array; `count` elements follow.
+  /// Writes the header of an array of `count` elements.
   public mutating func writeArrayHeader(_ count: Int) {
     writeNumberLine(UInt8(ascii: "*"), Int64(count))
   }
 
-  /// The head of a map; as many pairs follow. In RESP2 an array of twice as many elements.
+  /// Writes the header of a map. In RESP2, this is an array of twice as many elements.
   public mutating func writeMapHeader(_ pairs: Int, _ version: RESPVersion) {
     switch version {
     case .two: writeArrayHeader(2 * pairs)
@@ -74,7 +74,7 @@ extension Array where Element == UInt8 {
     }
   }
 
-  /// The head of a set; `count` elements follow. In RESP2 an array.
+  /// Writes the header of a set of `count` elements. In RESP2, this is an array.
   public mutating func writeSetHeader(_ count: Int, _ version: RESPVersion) {
     switch version {
     case .two: writeArrayHeader(count)
@@ -82,7 +82,7 @@ extension Array where Element == UInt8 {
     }
   }
 
-  /// The head of a push; `count` elements follow. In RESP2 an array.
+  /// Writes the header of a push of `count` elements. In RESP2, this is an array.
   public mutating func writePushHeader(_ count: Int, _ version: RESPVersion) {
     switch version {
     case .two: writeArrayHeader(count)
@@ -90,7 +90,7 @@ extension Array where Element == UInt8 {
     }
   }
 
-  /// A double in the fewest digits that give it back. In RESP2 a bulk string of them.
+  /// Writes a double in its shortest form that round-trips. In RESP2, this is a bulk string.
   public mutating func writeDouble(_ value: Double, _ version: RESPVersion) {
     var text = value.isNaN ? "nan" : value.description
     if text.hasSuffix(".0") { text.removeLast(2) }
@@ -100,7 +100,7 @@ extension Array where Element == UInt8 {
     }
   }
 
-  /// A boolean. In RESP2 the integer 1 or 0.
+  /// Writes a boolean. In RESP2, this is the integer 1 or 0.
   public mutating func writeBoolean(_ value: Bool, _ version: RESPVersion) {
     switch version {
     case .two: writeInteger(value ? 1 : 0)
@@ -108,12 +108,12 @@ extension Array where Element == UInt8 {
     }
   }
 
-  /// A text for people to read. In RESP2 a bulk string.
+  /// Writes a verbatim string in the `txt` format. In RESP2, this is a bulk string.
   public mutating func writeVerbatim(_ text: String, _ version: RESPVersion) {
     writeVerbatim(Array(text.utf8), version)
   }
 
-  /// A text for people to read, in these bytes. In RESP2 a bulk string.
+  /// Writes a verbatim string in the `txt` format. In RESP2, this is a bulk string.
   public mutating func writeVerbatim(_ text: [UInt8], _ version: RESPVersion) {
     switch version {
     case .two: writeBulk(text)
@@ -125,13 +125,13 @@ extension Array where Element == UInt8 {
     }
   }
 
-  /// A request of these arguments.
+  /// Writes a request as an array of bulk strings.
   public mutating func writeCommand(_ arguments: [String]) {
     writeArrayHeader(arguments.count)
     for argument in arguments { writeBulk(argument) }
   }
 
-  /// A request of these arguments.
+  /// Writes a request as an array of bulk strings.
   public mutating func writeCommand(_ arguments: [[UInt8]]) {
     writeArrayHeader(arguments.count)
     for argument in arguments { writeBulk(argument) }
@@ -159,10 +159,10 @@ extension Array where Element == UInt8 {
   }
 }
 
-/// A type, a sign, 19 digits, and the line's end.
+/// Enough room for a type byte, a sign, 19 digits and CR LF.
 let numberLineBytesMax = 24
 
-/// Writes a line with a number from its end on; returns where it begins.
+/// Writes a type byte, a number and CR LF backward from `end`. Returns the line's start offset.
 func putNumberLine(
   _ type: UInt8, _ value: Int64, in buffer: UnsafeMutableRawBufferPointer, endingAt end: Int
 ) -> Int {

@@ -1,35 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A view of one request's arguments inside its frame, no copies. Index 0 is the command's name.
+/// A zero-copy view of a request's arguments. Index 0 is the command name.
 ///
-/// Valid only while the frame's bytes and the ranges stay where they are.
+/// The view is valid only while the memory of the frame and of the ranges is.
 public struct RequestArguments {
   /// The whole encoded request.
   @usableFromInline package let frame: UnsafeRawBufferPointer
   @usableFromInline let ranges: UnsafeBufferPointer<ArgumentRange>
 
-  /// A view of the arguments at `ranges`, which are relative to the start of `frame` and inside it.
+  /// Creates a view of the arguments at `ranges`, which must be relative to `frame` and within it.
   @inlinable
   public init(frame: UnsafeRawBufferPointer, ranges: UnsafeBufferPointer<ArgumentRange>) {
     self.frame = frame
     self.ranges = ranges
   }
 
-  /// Number of arguments, the name included.
+  /// The number of arguments, including the command name.
   @inlinable
   public var count: Int { ranges.count }
 
   /// The bytes of an argument. `index` must be below ``count``.
   @inlinable
   public subscript(_ index: Int) -> UnsafeRawBufferPointer {
-    // Checked in release builds too: the number of arguments is the client's choice.
+    // Checked in release builds too, because the client controls the number of arguments.
     precondition(index >= 0 && index < ranges.count, "no such argument")
     let range = ranges[index]
     let start = Int(range.start)
     return UnsafeRawBufferPointer(rebasing: frame[start..<start + Int(range.count)])
   }
 
-  /// The bytes of an argument; nil where there are fewer arguments.
+  /// Returns the bytes of an argument, or nil if `index` is out of range.
   @inlinable
   public func argument(_ index: Int) -> UnsafeRawBufferPointer? {
     index >= 0 && index < ranges.count ? self[index] : nil

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// One request's extent.
+/// The size and form of one scanned request.
 @frozen
 public struct Request: Sendable {
-  /// The bytes that the request takes from its start.
+  /// The request's length in bytes.
   public let byteCount: Int
-  /// It is an inline command; `RequestScanner.rewritten` has the equal array.
+  /// Whether it is an inline command. `RequestScanner.rewritten` then holds the equivalent array.
   public let isInline: Bool
-  /// A blank line, or an array without elements: to be consumed, and answered with nothing.
+  /// Whether it is a blank line or an empty array, which must be consumed but gets no reply.
   public let isEmpty: Bool
 }
 
-/// Where an argument's bytes are.
+/// The position of an argument's bytes.
 @frozen
 public struct ArgumentRange: Equatable, Sendable {
   @usableFromInline let storedStart: UInt32
@@ -27,17 +27,17 @@ public struct ArgumentRange: Equatable, Sendable {
   @inlinable public var start: Int { Int(storedStart) }
   /// The number of bytes.
   @inlinable public var count: Int { Int(storedCount) }
-  /// The offset behind the last byte.
+  /// The offset just past the last byte.
   @inlinable public var end: Int { start &+ count }
 }
 
-/// Finds requests in a stream of bytes: arrays of bulk strings, and inline commands.
+/// Finds requests in a byte stream: arrays of bulk strings, and inline commands.
 ///
-/// Memory is constant except for the argument ranges, and the time is linear however the stream is
-/// split. After an error the scanner is of no use until `reset()`.
+/// It uses constant memory apart from the argument ranges, and linear time regardless of how the
+/// stream is split. After an error, the scanner is unusable until `reset()` is called.
 public struct RequestScanner: Sendable {
   /// The arguments of the last request, as offsets from its start, or into `rewritten` if it was
-  /// inline. Valid until the next call of `next`; the storage is used again.
+  /// inline. Valid until the next call of `next`, which reuses the storage.
   public private(set) var arguments: [ArgumentRange] = []
   /// The last request as an array of bulk strings, if it was inline. Valid as long as `arguments`.
   public private(set) var rewritten: [UInt8] = []
@@ -51,28 +51,28 @@ public struct RequestScanner: Sendable {
 
   private struct State {
     var phase = Phase.start
-    /// The next byte to look at, from the request's start.
+    /// The offset of the next byte to scan, from the request's start.
     var offset = 0
     var number = DecimalLine()
     var argumentsDue = 0
     var bodyCount = 0
   }
 
-  /// More of it is given back before the next request, so that one huge request does not cost its
-  /// client that memory forever.
+  /// Storage for more arguments than this is freed before the next request, so that one huge
+  /// request does not tie up memory for the life of the connection.
   private static let storageKept = 1024
 
-  /// A scanner at the beginning of a stream.
+  /// Creates a scanner for the start of a stream.
   public init(limits: ScanLimits) {
     self.limits = limits.clamped
   }
 
-  /// Sets other limits, which count from the next length on.
+  /// Replaces the limits. They apply from the next length or count that is read.
   public mutating func setLimits(_ limits: ScanLimits) { self.limits = limits.clamped }
 
-  /// How many bytes the incomplete request needs at least, from its start; 0 if that is not known.
+  /// The minimum total length of the incomplete request, or 0 if it is unknown.
   ///
-  /// A peer announces this number: it may never send as much.
+  /// This is based on a length that the peer declared. The peer may never send that much.
   public var bytesNeeded: Int {
     state.phase == .body ? state.offset + state.bodyCount + 2 : 0
   }
@@ -80,21 +80,21 @@ public struct RequestScanner: Sendable {
   /// How many bytes of the incomplete request will not be scanned again; tests rely on it.
   var scannedByteCount: Int { state.offset }
 
-  /// Memory that ``arguments`` takes, in bytes.
+  /// The memory used by ``arguments``, in bytes.
   public var argumentBytes: Int { arguments.count * MemoryLayout<ArgumentRange>.stride }
 
-  /// Forget a request that was begun.
+  /// Discards the state of a partly scanned request.
   public mutating func reset() {
     state = State()
     arguments = []
     rewritten = []
   }
 
-  /// Continue the request that begins at `start` of `bytes`, or begin the next one.
+  /// Scans the request that begins at `start` in `bytes`, resuming an incomplete one.
   ///
-  /// Nil if it needs more bytes. Call again then with the same request's beginning, wherever that
-  /// is by now, and more bytes behind it.
-  /// - Throws: `ProtocolError` if the bytes cannot become a request, or one that exceeds a limit.
+  /// - Returns: The request, or nil if more bytes are needed. In that case, call again with more
+  ///   bytes and with `start` at the beginning of the same request, which may have moved.
+  /// - Throws: `ProtocolError` if the request is malformed or exceeds a limit.
   public mutating func next(
     in bytes: UnsafeRawBufferPointer, from start: Int
   ) throws(ProtocolError) -> Request? {
@@ -184,7 +184,7 @@ public struct RequestScanner: Sendable {
     return nil
   }
 
-  /// The line behind `*`. False if it is incomplete.
+  /// Reads the argument count after `*`. Returns false if the line is incomplete.
   @inline(__always)
   private func readCount(
     _ bytes: UnsafeRawBufferPointer, _ start: Int, _ cursor: inout Int, _ state: inout State
@@ -202,7 +202,7 @@ public struct RequestScanner: Sendable {
     return true
   }
 
-  /// The line behind `$`. False if it is incomplete.
+  /// Reads the bulk length after `$`. Returns false if the line is incomplete.
   @inline(__always)
   private func readLength(
     _ bytes: UnsafeRawBufferPointer, _ start: Int, _ cursor: inout Int, _ state: inout State
@@ -243,7 +243,7 @@ public struct RequestScanner: Sendable {
     return end &+ 2
   }
 
-  /// The bytes of an inline request without its LF. Nil if it is incomplete.
+  /// Returns an inline request's line without its LF, or nil if the line is incomplete.
   private func readLine(
     _ bytes: UnsafeRawBufferPointer, _ start: Int, _ cursor: inout Int
   ) throws(ProtocolError) -> UnsafeRawBufferPointer? {
@@ -257,7 +257,7 @@ public struct RequestScanner: Sendable {
     return UnsafeRawBufferPointer(rebasing: bytes[start..<end])
   }
 
-  /// Write an inline request as an array. True if it is blank.
+  /// Encodes an inline request as an array in `rewritten`. Returns true if the line is blank.
   private mutating func rewrite(_ line: UnsafeRawBufferPointer) throws(ProtocolError) -> Bool {
     guard let words = splitInline(line) else { throw .inlineQuotes }
     guard words.count <= limits.elementsMax else { throw .inlineTooBig }

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Writes a request into room that is there from the start: what the daemon itself sends most is
-/// made this way.
+/// Encodes requests into a preallocated buffer. The daemon uses it for the requests that it
+/// generates most often.
 public struct RequestWriter {
   private let room: UnsafeMutableRawBufferPointer
   private var count = 0
   private var argumentsDue: Int
 
-  /// A request of `argumentCount` arguments, which have at most `byteCount` bytes together. `write`
-  /// writes all of them: one more or one less, or more bytes than there is room for, would be the
-  /// caller's mistake, and is a trap.
+  /// Encodes a request of `argumentCount` arguments that total at most `byteCount` bytes.
+  ///
+  /// `write` must write exactly that many arguments. A different number, or overflowing the buffer,
+  /// is a programming error and traps.
   public static func request(
     argumentCount: Int, byteCount: Int, _ write: (inout RequestWriter) -> Void
   ) -> [UInt8] {
@@ -23,8 +24,10 @@ public struct RequestWriter {
     }
   }
 
-  /// Some requests behind each other, each begun by ``begin(encoded:argumentsDue:)``. `headCount`:
-  /// at least as many as there are arguments that are not written as they are sent.
+  /// Encodes consecutive requests, each started with ``begin(encoded:argumentsDue:)``.
+  ///
+  /// `headCount` must be at least the number of arguments that are not already encoded, because
+  /// each of them needs room for a bulk header.
   public static func requests(
     headCount: Int, byteCount: Int, _ write: (inout RequestWriter) -> Void
   ) -> [UInt8] {
@@ -37,7 +40,8 @@ public struct RequestWriter {
     }
   }
 
-  /// Begins a request with its head and first arguments as they are sent. Returns where it begins.
+  /// Starts a request with its already encoded array header and first arguments. Returns the
+  /// request's offset.
   @discardableResult
   public mutating func begin(encoded head: [UInt8], argumentsDue: Int) -> Int {
     precondition(self.argumentsDue == 0, "the argument count does not match the header")
@@ -53,14 +57,14 @@ public struct RequestWriter {
     self.argumentsDue = argumentsDue
   }
 
-  /// The next argument.
+  /// Writes the next argument.
   public mutating func write(_ argument: [UInt8]) {
     beginArgument(byteCount: argument.count)
     copy(argument)
     endArgument()
   }
 
-  /// The next argument, from three parts: nothing is allocated to put them together.
+  /// Writes the concatenation of three parts as the next argument, without allocating.
   public mutating func write(_ head: [UInt8], _ middle: [UInt8], _ tail: [UInt8]) {
     beginArgument(byteCount: head.count + middle.count + tail.count)
     copy(head)
@@ -81,7 +85,7 @@ public struct RequestWriter {
     argumentsDue -= 1
   }
 
-  /// So many arguments as they are sent: each with its head and its end.
+  /// Writes `argumentCount` arguments that are already encoded as bulk strings.
   public mutating func write(encoded arguments: [UInt8], count argumentCount: Int) {
     precondition(arguments.count <= room.count - count, "too little room")
     copy(arguments)
