@@ -3,30 +3,30 @@ import NIOCore
 import RESP
 import Synchronization
 
-/// Why a request has no reply.
+/// The reason that a request got no reply.
 package enum RequestFailure: Error, Sendable {
-  /// No reply came in time. The connection is closed: a late reply must never answer the next
-  /// request.
+  /// The request timed out. The connection is closed, so that a late reply cannot be mistaken for
+  /// the next request's.
   case timedOut
-  /// So many requests wait on this connection already. This one was not sent.
+  /// The request was not sent, because this many requests are already waiting on the connection.
   case tooMany(Int)
-  /// What came is no reply; the connection is closed.
+  /// The server sent invalid RESP. The connection is closed.
   case malformed(String)
   /// The connection is closed.
   ///
   /// - Parameters:
   ///   - cause: The connection's error, or nil if the peer closed it.
-  ///   - last: The last of the request's replies that did come.
-  ///   - wasSent: Whether the request was sent; if not, it cannot have been executed.
+  ///   - last: The last reply to this request that did arrive.
+  ///   - wasSent: Whether the request was sent. If not, it cannot have been executed.
   case closed(cause: (any Error)?, last: RESPValue?, wasSent: Bool)
 }
 
-/// A connection that sends requests as they come. Replies answer them in the same order.
+/// A connection that sends each request immediately and matches replies to requests in order.
 package struct PipelinedClient: Sendable {
   private let channel: any Channel
   private let cause: ConnectionCause
 
-  /// The client of a channel that `setup` has prepared.
+  /// Creates a client for a channel that `setup` has prepared.
   package init(_ channel: any Channel, _ setup: PipelineSetup) {
     self.channel = channel
     cause = setup.cause
@@ -46,14 +46,15 @@ package struct PipelinedClient: Sendable {
   }
 
   /// Like ``ask(_:replies:timeoutMilliseconds:)``, but throws `CancellationError` as soon as the
-  /// task is cancelled. What was sent may be executed all the same; its reply is dropped.
+  /// task is cancelled. A request that was already sent may still be executed; its reply is
+  /// dropped.
   package func askOrLeave(
     _ request: [UInt8], timeoutMilliseconds: Int64? = nil
   ) async throws -> RESPValue {
     try Task.checkCancellation()
     let answer = channel.eventLoop.makePromise(of: [RESPValue].self)
     submit(request, replies: 1, timeoutMilliseconds: timeoutMilliseconds).cascade(to: answer)
-    // Of two outcomes a promise keeps the first.
+    // If the reply and the cancellation race, the promise keeps whichever comes first.
     return try await withTaskCancellationHandler {
       try await answer.futureResult.get()[0]
     } onCancel: {
@@ -79,16 +80,18 @@ package struct PipelinedClient: Sendable {
     return promise.futureResult
   }
 
-  /// Sends without waiting. While no request waits, what comes back counts as pushed.
+  /// Sends without waiting for a reply. A reply that arrives while no request is waiting is treated
+  /// as a push.
   package func send(_ request: [UInt8]) {
     channel.writeAndFlush(PipelineRequest(bytes: request, waiter: nil), promise: nil)
   }
 
-  /// Closes the connection; harmless when it is closed already.
+  /// Closes the connection. Does nothing if it is already closed.
   package func close() { channel.close(promise: nil) }
 }
 
-/// Makes channels clients: one for each attempt to connect, of which one is used.
+/// Prepares channels for a ``PipelinedClient``. Connecting may create one channel per attempt, of
+/// which only one is used.
 package struct PipelineSetup: Sendable {
   let limits: ScanLimits
   let waitingMax: Int
@@ -97,10 +100,10 @@ package struct PipelineSetup: Sendable {
   let cause = ConnectionCause()
 
   /// - Parameters:
-  ///   - limits: The sizes of replies.
-  ///   - waitingMax: Requests that may wait for replies at one time.
-  ///   - onPush: Takes what answers no request, and says whether there was room; if not, the
-  ///     connection is closed.
+  ///   - limits: The size limits for replies.
+  ///   - waitingMax: The maximum number of requests that can wait for replies at a time.
+  ///   - onPush: Receives each push or unsolicited reply. It returns false if it has no room for
+  ///     the value, which closes the connection.
   ///   - onClose: Called once the connection is closed, after the last push.
   package init(
     limits: ScanLimits, waitingMax: Int,
@@ -113,14 +116,14 @@ package struct PipelineSetup: Sendable {
     self.onClose = onClose
   }
 
-  /// Prepares a channel; to be called last in the channel's initializer.
+  /// Adds the client's handler. Call this last in the channel's initializer.
   package func prepare(_ channel: any Channel) throws {
     try channel.pipeline.syncOperations.addHandler(PipelineHandler(self))
   }
 }
 
-/// What went wrong first on a connection. A handshake may fail before the first request, which
-/// would only hear of a closed connection.
+/// Remembers a connection's first error. A handshake can fail before the first request, which would
+/// otherwise report only a closed connection.
 final class ConnectionCause: Sendable {
   private let noted = Mutex<(any Error)?>(nil)
 
@@ -129,7 +132,7 @@ final class ConnectionCause: Sendable {
   func note(_ error: any Error) { noted.withLock { if $0 == nil { $0 = error } } }
 }
 
-/// Commands on their way to the handler.
+/// Encoded commands, passed from the client to its channel handler.
 struct PipelineRequest: Sendable {
   struct Waiter: Sendable {
     let repliesDue: Int
@@ -142,7 +145,7 @@ struct PipelineRequest: Sendable {
   let waiter: Waiter?
 }
 
-/// The end of the pipeline: gives each reply to the request that it answers.
+/// The last handler in the channel pipeline. It matches each reply to its request.
 final class PipelineHandler: ChannelDuplexHandler {
   typealias InboundIn = ByteBuffer
   typealias OutboundIn = PipelineRequest
@@ -158,7 +161,7 @@ final class PipelineHandler: ChannelDuplexHandler {
   private let setup: PipelineSetup
   private var reader: ReplyReader
   private var waiters = CircularBuffer<Waiter>()
-  /// The connection is closed, or is being closed: no reply will come.
+  /// Whether the connection is closed or closing, so that no more replies will arrive.
   private var isEnded = false
 
   init(_ setup: PipelineSetup) {
@@ -168,10 +171,10 @@ final class PipelineHandler: ChannelDuplexHandler {
 
   func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
     let request = unwrapOutboundIn(data)
-    // From here on the waiter hears of the reply, or of its absence.
+    // From here on, the waiter's promise reports both success and failure.
     promise?.succeed()
     if let waiter = request.waiter {
-      // The connection may have been open a moment ago, when this was asked.
+      // The connection may have closed since the request was submitted.
       guard !isEnded else {
         return waiter.promise.fail(
           RequestFailure.closed(cause: setup.cause.first, last: nil, wasSent: false))
@@ -205,7 +208,7 @@ final class PipelineHandler: ChannelDuplexHandler {
       if !setup.onPush(value) { context.close(promise: nil) }
       return
     }
-    // The subscript would copy all earlier replies of a long pipeline.
+    // Mutating through the subscript would copy all earlier replies of a long pipeline.
     waiters.modify(waiters.startIndex) { (waiter: inout Waiter) in
       waiter.replies.append(value)
       waiter.repliesDue -= 1
@@ -228,8 +231,8 @@ final class PipelineHandler: ChannelDuplexHandler {
     end(context) { .closed(cause: error, last: $0, wasSent: true) }
   }
 
-  /// Closes the connection, then fails all requests that wait: a new attempt must not get this
-  /// connection.
+  /// Closes the connection, then fails all waiting requests. In this order, a retry cannot pick up
+  /// the same connection.
   private func end(
     _ context: ChannelHandlerContext, _ failure: (_ last: RESPValue?) -> RequestFailure
   ) {
