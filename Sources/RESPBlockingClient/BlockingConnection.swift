@@ -2,18 +2,17 @@
 import Glibc
 import RESP
 
-/// A connection that blocks its caller, for command lines and load threads. Threads must not share
-/// it.
+/// A blocking connection, for command-line tools and load generators. It is not thread-safe.
 ///
-/// It never sends a request again and never reconnects.
+/// It never retries a request and never reconnects.
 package final class BlockingConnection {
-  /// Why a call has failed.
+  /// The reason that a call failed.
   package enum Failure: Error, Sendable {
-    /// Nothing came, or nothing could be sent, within the time.
+    /// Sending or receiving timed out.
     case timedOut
-    /// The connection is closed; `errno` of the failed call, or 0 after an orderly end.
+    /// The connection is closed. `errno` is that of the failed call, or 0 after an orderly close.
     case closed(errno: CInt)
-    /// What came is no reply.
+    /// The server sent invalid RESP.
     case malformed(ProtocolError)
   }
 
@@ -22,7 +21,7 @@ package final class BlockingConnection {
   private var reader: ReplyReader
   private var chunk = [UInt8](repeating: 0, count: 65_536)
 
-  /// Takes over a connected socket, and closes it in the end.
+  /// Takes ownership of a connected socket, and closes it on deinitialization.
   package init(descriptor: CInt, limits: ScanLimits = ScanLimits()) {
     self.descriptor = descriptor
     reader = ReplyReader(limits: limits)
@@ -44,7 +43,7 @@ package final class BlockingConnection {
     }
   }
 
-  /// The next reply or push.
+  /// Waits for the next reply or push.
   package func receive(timeoutMilliseconds: Int) throws(Failure) -> RESPValue {
     let deadline = ContinuousClock.now + .milliseconds(timeoutMilliseconds)
     while true {
@@ -57,7 +56,7 @@ package final class BlockingConnection {
     }
   }
 
-  /// Bytes as they come, at least one and at most `count`; none at the end of the stream.
+  /// Reads between 1 and `count` raw bytes. Returns an empty array at the end of the stream.
   package func read(atMost count: Int, timeoutMilliseconds: Int) throws(Failure) -> [UInt8] {
     let deadline = ContinuousClock.now + .milliseconds(timeoutMilliseconds)
     if reader.isEmpty { _ = try fill(until: deadline) }
@@ -77,8 +76,7 @@ package final class BlockingConnection {
     }
   }
 
-  /// Called after a system call that did nothing. Waits until the next try can succeed, or throws
-  /// the call's error.
+  /// Handles a failed system call. Waits until a retry can succeed, or throws the call's error.
   private func waitAfterFailure(
     for events: CInt, until deadline: ContinuousClock.Instant
   ) throws(Failure) {
@@ -88,8 +86,7 @@ package final class BlockingConnection {
     guard Self.wait(descriptor, for: events, until: deadline) else { throw .timedOut }
   }
 
-  /// Waits until a descriptor is ready for one of these events of poll(2). Returns false where it
-  /// is not ready in time.
+  /// Waits until the descriptor is ready for one of the poll(2) `events`. Returns false on timeout.
   package static func wait(
     _ descriptor: CInt, for events: CInt, until deadline: ContinuousClock.Instant
   ) -> Bool {
@@ -97,7 +94,7 @@ package final class BlockingConnection {
       let left = deadline - .now
       let milliseconds = left.components.seconds * 1000 + left.components.attoseconds / Int64(1e15)
       var entry = pollfd(fd: descriptor, events: Int16(events), revents: 0)
-      // Rounded up, as a part of a millisecond may be left.
+      // Round up, because a fraction of a millisecond may remain.
       let count = poll(&entry, 1, CInt(clamping: max(0, milliseconds + (left > .zero ? 1 : 0))))
       if count > 0 { return true }
       if count == 0 || errno != EINTR { return false }
