@@ -2,12 +2,12 @@
 import RESP
 
 extension Topology {
-  /// Waits until every node and sentinel that answers sees the same: one master, all other nodes
-  /// its linked replicas, all sentinels connected to each other.
+  /// Waits until all answering nodes and sentinels agree: there is one master, all other nodes are
+  /// its connected replicas, and all sentinels are connected to each other.
   ///
   /// Sentinel's timers are shortened meanwhile, unless ``TopologyOptions/keepsSentinelTimers`` is
   /// set.
-  /// - Throws: `LabError.timeout`, with what did not agree last.
+  /// - Throws: `LabError.timeout`, with the last disagreement.
   package func waitUntilAgreed(timeoutMilliseconds: Int = 90_000) async throws {
     let timers = options.keepsSentinelTimers ? nil : ConvergenceTimers(self)
     do {
@@ -41,12 +41,12 @@ extension Topology {
     }
   }
 
-  /// Sends the replicas a command that changes no data, and returns the offset behind it.
+  /// Replicates a command that changes no data, and returns the replication offset after it.
   ///
-  /// A replica says "connected" up to a second before the master streams to it: where its first
-  /// acknowledgement came before the end of the process that wrote the RDB was noticed, the next
-  /// one is waited for (`replication.c`, `repl_start_cmd_stream_on_ack`). Promoted in that second
-  /// it would lack all of it.
+  /// A replica reports "connected" up to a second before the master streams to it. If its first
+  /// acknowledgment arrives before the master notices that the RDB child has exited, the master
+  /// waits for the next one (`replication.c`, `repl_start_cmd_stream_on_ack`). A replica promoted
+  /// in that second would lack all writes since the snapshot.
   private func advance(_ master: Node) async throws -> Int64 {
     let published = try await master.query(["PUBLISH", "lab:agreement", ""])
     let role = try await role(of: master)
@@ -60,7 +60,7 @@ extension Topology {
     guard try await self.master(by: sentinel) === master else {
       throw LabError.failed("\(sentinel) does not name \(master)")
     }
-    // A healthy sentinel or replica has only its kind as a flag.
+    // The only flag of a healthy instance is its role.
     let entries = try await [
       list(sentinel, "SENTINELS"), list(sentinel, "REPLICAS"),
       [sentinel.query(["SENTINEL", "MASTER", options.masterName])],
@@ -73,7 +73,7 @@ extension Topology {
       seen.insert(Int(port))
       // Nodes that were stopped need not agree.
       guard let other = node(port: Int(port)), other.isAnswering else { continue }
-      // Valkey 9 keeps a sentinel's opinion of the former master.
+      // Valkey 9 keeps a sentinel's `master_down` flag from the former master.
       let flags = (fields["flags"]?.text ?? "").split(separator: ",").filter { $0 != "master_down" }
         .joined(separator: ",")
       let link = fields["master-link-status"]?.text ?? "ok"

@@ -3,15 +3,13 @@ import Glibc
 import RESP
 import RESPBlockingClient
 
-/// A small RESP client on a blocking socket, for load threads; not shared between threads.
+/// A small blocking RESP client, for load generators. It is not thread-safe.
 ///
-/// It never retries and never reconnects: what happens on the wire is what a test
-/// sees.
+/// It never retries or reconnects, so a test sees exactly what happens on the wire.
 package final class BlockingClient {
-  /// More than the 15 s for which a daemon waits for a master.
+  /// Longer than the 15 s that the daemon waits for a master.
   package static let defaultTimeoutMilliseconds = 30_000
 
-  /// The server's address.
   package let endpoint: Endpoint
   private let connection: BlockingConnection
   var descriptor: Int32 { connection.descriptor }
@@ -24,7 +22,7 @@ package final class BlockingClient {
       descriptor: try Sockets.connect(endpoint, timeoutMilliseconds: timeoutMilliseconds))
   }
 
-  /// Sends one command and waits for its reply; an error reply is a value, not thrown.
+  /// Sends one command and waits for its reply. An error reply is returned, not thrown.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
   package func command(
     _ arguments: [String], timeoutMilliseconds: Int = defaultTimeoutMilliseconds
@@ -42,8 +40,8 @@ package final class BlockingClient {
     return try receive(timeoutMilliseconds: timeoutMilliseconds)
   }
 
-  /// Sends commands of binary arguments in one piece and waits for the replies of all.
-  /// - Throws: as ``command(_:timeoutMilliseconds:)-([String],_)``.
+  /// Sends commands with binary arguments in one write and waits for all replies.
+  /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
   package func pipeline(_ commands: [[[UInt8]]]) throws -> [RESPValue] {
     var bytes: [UInt8] = []
     for command in commands { bytes.writeCommand(command) }
@@ -65,7 +63,7 @@ package final class BlockingClient {
     try write(bytes)
   }
 
-  /// The next reply.
+  /// Waits for the next reply.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
   package func receive(
     timeoutMilliseconds: Int = defaultTimeoutMilliseconds
@@ -77,8 +75,8 @@ package final class BlockingClient {
     }
   }
 
-  /// Writes raw bytes, all of them.
-  /// - Throws: `LabError.timeout` where the other side does not read for that long, or `.closed`.
+  /// Writes all of `bytes`, unencoded.
+  /// - Throws: `LabError.timeout` if the peer does not read them in time, or `.closed`.
   package func write(
     _ bytes: [UInt8], timeoutMilliseconds: Int = defaultTimeoutMilliseconds
   ) throws {
@@ -89,7 +87,7 @@ package final class BlockingClient {
     }
   }
 
-  /// Raw bytes, at least one and at most `count`; empty at the end of the stream.
+  /// Reads between 1 and `count` raw bytes. Returns an empty array at the end of the stream.
   /// - Throws: `LabError.timeout`, or `.closed` after a reset.
   package func read(
     atMost count: Int = 65_536, timeoutMilliseconds: Int = defaultTimeoutMilliseconds
@@ -101,8 +99,7 @@ package final class BlockingClient {
     }
   }
 
-  /// Whether the other side closes (or resets) within the time given; what it still sends is
-  /// dropped.
+  /// Returns whether the peer closes or resets the connection in time. Discards any incoming data.
   package func isClosed(within timeoutMilliseconds: Int) -> Bool {
     let deadline = ContinuousClock.now + .milliseconds(timeoutMilliseconds)
     while true {
@@ -117,10 +114,10 @@ package final class BlockingClient {
     }
   }
 
-  /// Ends the sending direction: the other side reads an end of stream.
+  /// Half-closes the connection, so that the peer reads the end of the stream.
   package func shutdownWrite() { shutdown(descriptor, Int32(SHUT_WR)) }
 
-  /// Makes the close at deinit a reset.
+  /// Makes the client reset the connection when it is deinitialized.
   package func resetOnClose() { Sockets.lingerZero(descriptor) }
 
   private func labError(_ failure: BlockingConnection.Failure, _ wait: String) -> any Error {

@@ -2,7 +2,7 @@
 import Glibc
 
 extension ChildProcess {
-  /// The numbers of `epoll_wait` and `epoll_pwait`.
+  /// The system call numbers of `epoll_wait` and `epoll_pwait`.
   #if arch(x86_64)
     private static let waitingCalls: Set<Substring> = ["232", "281"]
   #else

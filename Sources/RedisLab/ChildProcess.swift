@@ -10,22 +10,21 @@ package enum ExitStatus: Equatable, Sendable {
   case signalled(Int32)
 }
 
-/// One child of this process, in a separate process group (Ctrl-C at a terminal does not reach
-/// it).
+/// A child process in its own process group, so that Ctrl-C at a terminal does not reach it.
 ///
-/// `posix_spawn` rather than a scoped subprocess API: these children outlive the call that starts
-/// them, are stopped and continued, and are waited for from plain threads as well.
+/// This uses `posix_spawn` rather than a scoped subprocess API, because the children outlive the
+/// call that starts them, are stopped and continued, and are also waited for from plain threads.
 package final class ChildProcess: Sendable {
-  /// The process id; stays reserved until the child was waited for.
+  /// The process id. It cannot be reused until the child has been reaped.
   package let pid: pid_t
   private let status = Mutex<ExitStatus?>(nil)
 
   private init(pid: pid_t) { self.pid = pid }
 
-  /// Starts `executable` with `arguments` (the first is its name); output is appended to `logFile`.
+  /// Starts `executable` and appends its output to `logFile`. `arguments` includes `argv[0]`.
   ///
-  /// The child inherits no descriptor but the given `input` (or /dev/null) and the log.
-  /// - Throws: `LabError.system` where it cannot be started.
+  /// The child inherits only `input` (or /dev/null) and the log file.
+  /// - Throws: `LabError.system` if it cannot be started.
   package static func start(
     _ executable: String, arguments: [String], environment: [String: String] = [:],
     logFile: String = "/dev/null", input: Int32? = nil, watched: Bool = true
@@ -40,13 +39,13 @@ package final class ChildProcess: Sendable {
     }
     posix_spawn_file_actions_addopen(&actions, 1, logFile, O_WRONLY | O_CREAT | O_APPEND, 0o600)
     posix_spawn_file_actions_adddup2(&actions, 1, 2)
-    // This process' own descriptors are closed on exec; those that it inherited may not be.
+    // Descriptors that this process opened are close-on-exec, but inherited ones may not be.
     for descriptor in Int32(3)..<256 { posix_spawn_file_actions_addclose(&actions, descriptor) }
 
     var attributes = posix_spawnattr_t()
     posix_spawnattr_init(&attributes)
     defer { posix_spawnattr_destroy(&attributes) }
-    // The child gets the default handling of signals, whatever this process ignores or blocks.
+    // Give the child default signal handling, even for signals that this process ignores or blocks.
     var none = sigset_t()
     var all = sigset_t()
     sigemptyset(&none)
@@ -70,7 +69,7 @@ package final class ChildProcess: Sendable {
     return ChildProcess(pid: pid)
   }
 
-  /// Runs a short command to its end and returns how it ended.
+  /// Runs a short command to completion and returns its exit status.
   @discardableResult
   static func run(_ executable: String, _ arguments: [String]) throws -> ExitStatus {
     let child = try start(executable, arguments: arguments)
@@ -80,7 +79,7 @@ package final class ChildProcess: Sendable {
     }
   }
 
-  /// How it ended; nil while it runs. Collects the zombie, so this never blocks.
+  /// The exit status, or nil while the process runs. Reaps the child without blocking.
   package var exitStatus: ExitStatus? {
     status.withLock { status in
       if status != nil { return status }
@@ -93,11 +92,12 @@ package final class ChildProcess: Sendable {
     }
   }
 
-  /// Whether it still runs (a stopped process does).
+  /// Whether the process is alive. A stopped process counts as alive.
   package var isRunning: Bool { exitStatus == nil }
 
-  /// Sends a signal; false where the process has ended. Its id cannot have been reused. After
-  /// SIGSTOP every thread of the process has stopped.
+  /// Sends a signal, never to a reused process id. Returns false if the process has exited.
+  ///
+  /// For SIGSTOP, this waits until all threads of the process have stopped.
   @discardableResult
   package func signal(_ signal: Int32) -> Bool {
     guard isRunning else { return false }
@@ -111,7 +111,7 @@ package final class ChildProcess: Sendable {
     }
   }
 
-  /// Waits for the end.
+  /// Waits for the process to exit.
   /// - Throws: `LabError.timeout` after `timeoutMilliseconds`.
   package func wait(timeoutMilliseconds: Int = 60_000) async throws -> ExitStatus {
     try await eventually("end of process \(pid)", within: timeoutMilliseconds, every: 2) {
@@ -119,14 +119,15 @@ package final class ChildProcess: Sendable {
     }
   }
 
-  /// SIGKILL, and waits until it is gone; works on stopped processes too.
+  /// Sends SIGKILL and waits for the process to exit. This also works on a stopped process.
   package func kill() async {
     signal(SIGKILL)
     _ = await Task.detached { try? await self.wait() }.value
   }
 }
 
-/// This process' environment with `changes` over it, as `NAME=value`.
+/// This process's environment as `NAME=value`, with `changes` applied and without the lab's own
+/// variables.
 private func merged(_ changes: [String: String]) -> [String] {
   var lines: [String] = []
   var entry = environ
@@ -141,7 +142,7 @@ private func merged(_ changes: [String: String]) -> [String] {
   return lines + changes.map { "\($0.key)=\($0.value)" }
 }
 
-/// A null-terminated array of C strings for the time of the call.
+/// Calls `body` with a null-terminated array of C strings, valid only during the call.
 private func withCStrings<R>(
   _ strings: [String], _ body: ([UnsafeMutablePointer<CChar>?]) -> R
 ) -> R {

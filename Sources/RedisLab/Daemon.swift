@@ -3,7 +3,7 @@ import Glibc
 import RESP
 import Synchronization
 
-/// A `holdfastd` process of the lab's own.
+/// A `holdfastd` process that the lab started.
 package final class Daemon: Sendable {
   /// Its Unix-domain socket.
   package let socketPath: String
@@ -25,12 +25,12 @@ package final class Daemon: Sendable {
     running = Mutex(try launch())
   }
 
-  /// Starts the daemon for a topology's sentinels (or its only Redis) and waits until its socket
-  /// answers `PING`.
+  /// Starts the daemon for a topology and waits until it answers `PING`. If the topology has no
+  /// sentinels, `arguments` or `configuration` must name the server.
   /// - Parameters:
-  ///   - configuration: the text of a configuration file, given with `--config`.
-  ///   - arguments: more arguments, after those made here.
-  ///   - executable: the program; by default found as ``find()`` says.
+  ///   - configuration: The text of a configuration file to pass with `--config`.
+  ///   - arguments: Arguments to append to the generated ones.
+  ///   - executable: The path of `holdfastd`. Defaults to the result of ``find()``.
   package static func start(
     for topology: Topology, configuration: String? = nil, arguments: [String] = [],
     environment: [String: String] = [:], executable: String? = nil
@@ -54,10 +54,10 @@ package final class Daemon: Sendable {
       executable: executable)
   }
 
-  /// Starts the daemon with these arguments; `--listen` with a private socket, and `--config`
-  /// where `configuration` is given, are put before them.
-  /// - Throws: `LabError.failed` with the end of its log where it exits, `LabError.timeout` where
-  ///   its socket does not answer `PING` in time.
+  /// Starts the daemon on a private socket. `arguments` follow the generated `--listen` option, and
+  /// `--config` if there is a `configuration`.
+  /// - Throws: `LabError.failed` with the tail of the log if the daemon exits, or
+  ///   `LabError.timeout` if it does not answer `PING` in time.
   package static func start(
     arguments: [String], configuration: String? = nil, environment: [String: String] = [:],
     executable: String? = nil, readyTimeoutMilliseconds: Int = 60_000
@@ -91,46 +91,43 @@ package final class Daemon: Sendable {
     }
   }
 
-  /// The program: `HOLDFAST_DAEMON`, else as ``Program/find(_:)``.
+  /// Returns the executable named by `HOLDFAST_DAEMON`, or else the one from ``Program/find(_:)``.
   /// - Throws: `LabError.failed`, which says how to build it.
   package static func find() throws -> String {
     if let path = environmentValue("HOLDFAST_DAEMON") { return path }
     return try Program.find("holdfastd")
   }
 
-  /// The process id.
   package var pid: pid_t { process.pid }
-  /// Whether it runs.
   package var isRunning: Bool { process.isRunning }
-  /// How it ended; nil while it runs.
+  /// The exit status, or nil while the daemon runs.
   package var exitStatus: ExitStatus? { process.exitStatus }
-  /// All that it has written so far (at most 1 MiB).
+  /// The daemon's output so far, up to about 1 MiB.
   package var log: String { readFile(logFile) ?? "" }
   /// The address of its socket.
   package var endpoint: Endpoint { .unix(socketPath) }
 
-  /// A new connection to its socket.
+  /// Opens a new connection to the daemon's socket.
   package func connect() async throws -> LabClient { try await .connect(endpoint) }
 
-  /// SIGKILL; returns when it is gone.
+  /// Sends SIGKILL and waits for the daemon to exit.
   package func kill() async { await process.kill() }
-  /// SIGTERM, without waiting; see ``wait(timeoutMilliseconds:)``.
+  /// Sends SIGTERM without waiting; see ``wait(timeoutMilliseconds:)``.
   package func terminate() { process.signal(SIGTERM) }
-  /// SIGSTOP.
+  /// Sends SIGSTOP.
   package func freeze() { process.signal(SIGSTOP) }
-  /// SIGCONT.
+  /// Sends SIGCONT.
   package func thaw() { process.signal(SIGCONT) }
-  /// Sends any signal.
   package func signal(_ signal: Int32) { process.signal(signal) }
-  /// Waits for its end.
+  /// Waits for the daemon to exit.
   /// - Throws: `LabError.timeout`.
   package func wait(timeoutMilliseconds: Int = 60_000) async throws -> ExitStatus {
     try await process.wait(timeoutMilliseconds: timeoutMilliseconds)
   }
 
-  /// Stops it with SIGTERM or SIGKILL, and starts it as before; returns when it answers.
-  /// - Throws: as
-  ///   ``start(arguments:configuration:environment:executable:readyTimeoutMilliseconds:)``.
+  /// Stops the daemon with SIGTERM or SIGKILL, starts it with the same arguments, and waits until
+  /// it answers.
+  /// - Throws: `LabError.failed` if the new process exits, or `LabError.timeout`.
   package func restart(isGraceful: Bool = true) async throws {
     if isGraceful {
       terminate()
@@ -143,16 +140,16 @@ package final class Daemon: Sendable {
     try await waitUntilReady(timeoutMilliseconds: 60_000)
   }
 
-  /// Kills it where it still runs and removes its folder. May be called twice.
+  /// Kills the daemon if it is still running, and removes its directory. Safe to call twice.
   package func stop() async {
     await kill()
     LabLogs.keep("holdfastd", logFile)
     folder.remove()
   }
 
-  /// Memory that is resident, in KiB; nil once it ended.
+  /// The resident memory in KiB; nil after the daemon has exited.
   package var rssKiB: Int? { memoryKiB("VmRSS:") }
-  /// The highest resident memory so far, in KiB; nil once it ended.
+  /// The peak resident memory in KiB; nil after the daemon has exited.
   package var peakKiB: Int? { memoryKiB("VmHWM:") }
 
   private func memoryKiB(_ name: String) -> Int? {
@@ -162,7 +159,7 @@ package final class Daemon: Sendable {
       .flatMap { Int($0) }
   }
 
-  /// How many descriptors it has open; nil once it ended.
+  /// The number of open file descriptors; nil after the daemon has exited.
   package var openDescriptors: Int? {
     guard let folder = opendir("/proc/\(pid)/fd") else { return nil }
     defer { closedir(folder) }

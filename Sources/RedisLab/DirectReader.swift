@@ -4,7 +4,7 @@ import RESP
 /// Returns the master that holds a key.
 package typealias KeyOwner = @Sendable (_ key: String) throws -> Node
 
-/// Reads keys from their masters, bypassing the daemon. It blocks, and belongs to one thread.
+/// Reads keys from their masters, bypassing the daemon. It blocks, and is not thread-safe.
 package final class DirectReader {
   private let owner: KeyOwner
   private var clients: [Int: BlockingClient] = [:]

@@ -15,9 +15,9 @@ package struct SentinelEvent: Equatable, Sendable {
   package let payload: String
 }
 
-/// Records all events of all sentinels; reconnects to those that come back.
+/// Records the events of all sentinels, and reconnects to a sentinel that comes back.
 package final class EventRecorder: Sendable {
-  /// Time zero of ``SentinelEvent/milliseconds``.
+  /// The instant that ``SentinelEvent/milliseconds`` is relative to.
   package let start = ContinuousClock.now
 
   private struct State {
@@ -51,18 +51,18 @@ package final class EventRecorder: Sendable {
     }
   }
 
-  /// All events so far, in the order in which they came.
+  /// All events so far, in order of arrival.
   package var events: [SentinelEvent] { state.withLock { $0.events } }
 
   /// Milliseconds since the start.
   package var now: Double { (ContinuousClock.now - start).inMilliseconds }
 
-  /// The first event of a channel at or after a time.
+  /// Returns the first event on `channel` at or after the given time.
   package func first(_ channel: String, after milliseconds: Double = 0) -> SentinelEvent? {
     events.first { $0.channel == channel && $0.milliseconds >= milliseconds }
   }
 
-  /// As ``first(_:after:)``, waiting for it.
+  /// Like ``first(_:after:)``, but waits for the event.
   /// - Throws: `LabError.timeout`.
   @discardableResult
   package func wait(
@@ -73,7 +73,7 @@ package final class EventRecorder: Sendable {
     }
   }
 
-  /// Ends recording; what was recorded stays.
+  /// Stops recording. The recorded events remain available.
   package func stop() { state.withLock { $0.isStopped = true } }
 
   private var isStopped: Bool { state.withLock { $0.isStopped } }
@@ -91,7 +91,7 @@ package final class EventRecorder: Sendable {
           }
         }
       } catch {
-        // The sentinel is down or cut off: tries again until it is back or the recording ends.
+        // The sentinel is down or unreachable. Retry until it is back or recording stops.
         state.withLock { _ = $0.subscribed.remove(index) }
         usleep(20_000)
       }

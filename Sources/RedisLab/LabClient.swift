@@ -4,10 +4,9 @@ import Glibc
 import RESP
 import Synchronization
 
-/// ``BlockingClient`` for async code: calls run one after another on a queue of the client's own,
-/// so that waiting for a reply never blocks the cooperative pool.
+/// An async wrapper around ``BlockingClient``. Calls run on the client's own serial queue, so that
+/// waiting for a reply never blocks the cooperative thread pool.
 package final class LabClient: Sendable {
-  /// The server's address.
   package let endpoint: Endpoint
   private let client: Mutex<BlockingClient>
   private let descriptor: Int32
@@ -29,7 +28,7 @@ package final class LabClient: Sendable {
     }
   }
 
-  /// Sends one command and waits for its reply; an error reply is a value, not thrown.
+  /// Sends one command and waits for its reply. An error reply is returned, not thrown.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
   @discardableResult
   package func command(
@@ -68,13 +67,13 @@ package final class LabClient: Sendable {
     try await run { try $0.send(arguments) }
   }
 
-  /// Sends a short command without suspending. On a busy machine a suspended test resumes late,
-  /// and the daemon has noticed the fault that the command was to meet.
+  /// Sends a short command without suspending. On a busy machine, a suspended test may resume only
+  /// after the daemon has detected the fault that the command was meant to run into.
   package func sendAtOnce(_ arguments: [String]) throws {
     try client.withLock { try $0.send(arguments) }
   }
 
-  /// The next reply or push.
+  /// Waits for the next reply or push.
   /// - Throws: `LabError.timeout`, `.closed`, or RESP's `ProtocolError`.
   package func receive(
     timeoutMilliseconds: Int = BlockingClient.defaultTimeoutMilliseconds
@@ -82,7 +81,7 @@ package final class LabClient: Sendable {
     try await run { try $0.receive(timeoutMilliseconds: timeoutMilliseconds) }
   }
 
-  /// Writes raw bytes, all of them.
+  /// Writes all of `bytes`, unencoded.
   package func write(_ bytes: [UInt8]) async throws {
     try await run { try $0.write(bytes) }
   }
@@ -90,7 +89,7 @@ package final class LabClient: Sendable {
   /// Writes raw text.
   package func write(_ text: String) async throws { try await write(Array(text.utf8)) }
 
-  /// Raw bytes, at least one and at most `count`; empty at the end of the stream.
+  /// Reads between 1 and `count` raw bytes. Returns an empty array at the end of the stream.
   package func read(
     atMost count: Int = 65_536,
     timeoutMilliseconds: Int = BlockingClient.defaultTimeoutMilliseconds
@@ -98,15 +97,15 @@ package final class LabClient: Sendable {
     try await run { try $0.read(atMost: count, timeoutMilliseconds: timeoutMilliseconds) }
   }
 
-  /// Whether the other side closes within the time given; what it still sends is dropped.
+  /// Returns whether the peer closes the connection in time. Discards any incoming data.
   package func isClosed(within timeoutMilliseconds: Int) async throws -> Bool {
     try await run { $0.isClosed(within: timeoutMilliseconds) }
   }
 
-  /// Ends the sending direction: the other side reads an end of stream.
+  /// Half-closes the connection, so that the peer reads the end of the stream.
   package func shutdownWrite() { shutdown(descriptor, Int32(SHUT_WR)) }
 
-  /// The connection ends with a reset once the last reference to this client is gone.
+  /// Makes the client reset the connection when it is deinitialized.
   package func resetOnClose() { Sockets.lingerZero(descriptor) }
 
   /// Closes immediately, even during a call; later calls throw `LabError.closed`.

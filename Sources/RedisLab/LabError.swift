@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// What went wrong in the lab.
+/// An error in the lab.
 package enum LabError: Error, Equatable, Sendable, CustomStringConvertible {
-  /// Nothing came within the time given; the text says what was waited for.
+  /// A wait timed out. The text says what was awaited.
   case timeout(String)
-  /// The other side closed the connection, or it was cut.
+  /// The peer closed or reset the connection.
   case closed(String)
-  /// A call to the system failed.
+  /// A system call failed.
   case system(call: String, errno: Int32)
-  /// Anything else, in words.
+  /// Any other failure, with its message.
   case failed(String)
 
-  /// The error in words, with what to do where that is known.
   package var description: String {
     switch self {
     case .timeout(let what): "timed out: \(what)"
@@ -22,6 +21,6 @@ package enum LabError: Error, Equatable, Sendable, CustomStringConvertible {
     }
   }
 
-  /// The last system error of this thread.
+  /// Returns an error for this thread's current `errno`.
   static func last(_ call: String) -> LabError { .system(call: call, errno: errno) }
 }

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import Synchronization
 
-/// The logs of the processes that a test ran, for the case that it fails: their folder is gone by
-/// then.
+/// Collects the logs of a test's processes. Their directories are already removed by the time a
+/// failure is reported.
 package final class LabLogs: Sendable {
   /// The running test's collector; nil if logs are not collected.
   @TaskLocal package static var current: LabLogs?
 
   private let kept = Mutex<[(name: String, text: String)]>([])
 
-  /// Nothing is kept yet.
   package init() {}
 
-  /// Each process' name and log, in the order of their ends.
+  /// Each process's name and log, in the order in which they were stopped.
   package var all: [(name: String, text: String)] { kept.withLock { $0 } }
 
-  /// Takes a process' log over, where a test wants to know; once the file is gone, nothing.
+  /// Saves a process's log in the current collector. Does nothing if there is no collector, or if
+  /// the file is missing or empty.
   static func keep(_ name: String, _ file: String) {
     guard let current, let text = readFile(file), !text.isEmpty else { return }
     current.kept.withLock { $0.append((name, text)) }

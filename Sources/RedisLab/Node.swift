@@ -3,33 +3,31 @@ import Glibc
 import RESP
 import Synchronization
 
-/// Where a process listens.
+/// The ports that a process listens on, and its relay if it has one.
 struct Place {
-  /// Without TLS.
+  /// The unencrypted port.
   let port: Int
   let tlsPort: Int?
   let relay: Relay?
 
-  /// What everyone but the lab knows it by.
+  /// The announced port, which clients and other nodes use.
   var knownPort: Int { relay?.port ?? tlsPort ?? port }
 }
 
 /// One Redis or Sentinel process of a topology.
 package final class Node: Sendable, CustomStringConvertible {
-  /// `redis0`, `sentinel2`…
+  /// A name such as `redis0` or `sentinel2`.
   package let name: String
-  /// The port that everyone else knows: the relay's where there is one, the one with TLS where that
-  /// is spoken.
+  /// The announced port: the relay's if there is one, or else the TLS port if TLS is enabled.
   package let port: Int
   /// The port that the process itself listens on, without TLS.
   package let serverPort: Int
-  /// Output of all its lives.
+  /// The file that collects the process's output across restarts.
   package let logFile: String
-  /// What stands in front of it, in a topology with ``TopologyOptions/relayed``.
+  /// The relay in front of the process, in a topology with ``TopologyOptions/relayed``.
   package let relay: Relay?
-  /// The address that its own connections come from, where it has a relay.
+  /// The source address of the process's outgoing connections; nil if it has no relay.
   package let source: String?
-  /// Whether it is a Sentinel.
   package let isSentinel: Bool
 
   private struct State {
@@ -44,8 +42,8 @@ package final class Node: Sendable, CustomStringConvertible {
   private let password: String?
   private var configurationFile: String { "\(folder).conf" }
 
-  /// `configuration` without port and folder; the file belongs to the process once it started,
-  /// which rewrites it as roles change.
+  /// `configuration` omits the port and the directory. Once started, the process owns the
+  /// configuration file and rewrites it when roles change.
   init(
     name: String, isSentinel: Bool, place: Place, tls: TLSFiles?, source: String?, folder: TemporaryDirectory,
     server: RedisServer, password: String?, configuration: [String]
@@ -64,27 +62,26 @@ package final class Node: Sendable, CustomStringConvertible {
     guard mkdir(self.folder, 0o700) == 0 else { throw LabError.last("mkdir \(self.folder)") }
     var common = ["bind 127.0.0.1", "port \(serverPort)", "dir \(self.folder)", "daemonize no"]
     if let tls, let tlsPort { common += tls.configuration(port: tlsPort) }
-    // Relays tell the nodes apart by it (Redis 7.0 on).
+    // Relays identify nodes by their source address. This option requires Redis 7.0.
     let own = self.source.map { ["bind-source-addr \($0)"] } ?? []
     self.configuration = (common + own + configuration).joined(separator: "\n") + "\n"
     try writeFile(configurationFile, self.configuration)
   }
 
-  /// Name and port.
   package var description: String { "\(name):\(port)" }
-  /// Where clients find it.
+  /// The address that clients connect to.
   package var endpoint: Endpoint { .tcp("127.0.0.1", port) }
   /// The process id; nil while it is down.
   package var pid: pid_t? { state.withLock { $0.process.flatMap { $0.isRunning ? $0.pid : nil } } }
-  /// Whether the process lives; a frozen one does.
+  /// Whether the process is alive. A frozen process counts as alive.
   package var isRunning: Bool { pid != nil }
-  /// Whether it can answer.
+  /// Whether the process is alive and not frozen.
   package var isAnswering: Bool { isRunning && state.withLock { !$0.isFrozen } }
 
-  /// SIGKILL; returns when the process is gone.
+  /// Sends SIGKILL and waits for the process to exit.
   package func kill() async { await end(SIGKILL) }
 
-  /// SIGTERM (Redis saves what it is configured to save); returns when the process is gone.
+  /// Sends SIGTERM and waits for the process to exit. Redis saves its data if configured to.
   package func terminate() async { await end(SIGTERM) }
 
   /// Sends SIGKILL from any thread, without waiting.
@@ -102,7 +99,7 @@ package final class Node: Sendable, CustomStringConvertible {
     }
   }
 
-  /// SIGCONT: it goes on where it stopped, with all it had not read.
+  /// Sends SIGCONT. The process resumes and reads the input that arrived while it was frozen.
   package func thaw() {
     state.withLock { state in
       state.process?.signal(SIGCONT)
@@ -110,13 +107,13 @@ package final class Node: Sendable, CustomStringConvertible {
     }
   }
 
-  /// Starts the process (again); returns when it answers and has its data.
+  /// Kills the process if it is running, starts it, and waits until it has loaded its data.
   ///
-  /// Redis comes back in the role it had last, as its rewritten configuration says; data comes back
-  /// as far as it was persisted (``TopologyOptions/appendOnly``, or `SAVE`).
+  /// Redis returns in its last role, according to its rewritten configuration file. Only persisted
+  /// data survives (``TopologyOptions/appendOnly``, or `SAVE`).
   /// - Parameters:
-  ///   - empty: as after a lost disk: no data.
-  ///   - isLoaded: false to return while it may still answer `LOADING`.
+  ///   - empty: Whether to delete the data first, as if the disk had been lost.
+  ///   - isLoaded: Pass false to return while Redis may still answer `LOADING`.
   package func restart(empty: Bool = false, isLoaded: Bool = true) async throws {
     await kill()
     if empty {
@@ -126,8 +123,8 @@ package final class Node: Sendable, CustomStringConvertible {
     try await start(isLoaded: isLoaded)
   }
 
-  /// One command on a new connection, as the configured user.
-  /// - Throws: `LabError`; an error reply is a value.
+  /// Runs one command on a new, authenticated connection.
+  /// - Throws: `LabError`. An error reply is returned, not thrown.
   @discardableResult
   package func query(
     _ arguments: [String], timeoutMilliseconds: Int = 5000
@@ -137,16 +134,16 @@ package final class Node: Sendable, CustomStringConvertible {
     }
   }
 
-  /// ``query(_:timeoutMilliseconds:)`` for threads.
+  /// The blocking form of ``query(_:timeoutMilliseconds:)``.
   package func queryBlocking(
     _ arguments: [String], timeoutMilliseconds: Int = 5000
   ) throws -> RESPValue {
-    // Straight to the process: what a relay does to others must not blind the lab.
+    // Bypass the relay, so that injected network faults do not affect the lab's own checks.
     let client = try connectBlocking(timeoutMilliseconds: timeoutMilliseconds)
     return try client.command(arguments, timeoutMilliseconds: timeoutMilliseconds)
   }
 
-  /// A connection straight to the process, authenticated.
+  /// Opens an authenticated connection that bypasses the relay.
   package func connectBlocking(timeoutMilliseconds: Int = 2000) throws -> BlockingClient {
     let client = try BlockingClient(
       .tcp("127.0.0.1", serverPort), timeoutMilliseconds: timeoutMilliseconds)
@@ -170,15 +167,15 @@ package final class Node: Sendable, CustomStringConvertible {
     return fields
   }
 
-  /// `CLIENT PAUSE`: clients' commands (or writes alone) wait for that long.
+  /// Sends `CLIENT PAUSE`, which delays all client commands, or only writes.
   package func pauseClients(milliseconds: Int, writesOnly: Bool = false) async throws {
     let mode = writesOnly ? "WRITE" : "ALL"
     let reply = try await query(["CLIENT", "PAUSE", "\(milliseconds)", mode])
     guard reply == .simple("OK") else { throw LabError.failed("\(name): CLIENT PAUSE: \(reply)") }
   }
 
-  /// Restarts it with the configuration that an operator once wrote, and nothing that it learned
-  /// since: a sentinel begins with epoch 0, a new identity, the first master and no peers.
+  /// Restarts the process with its original configuration, discarding all learned state. A sentinel
+  /// starts with epoch 0, a new id, the initial master and no peers.
   package func restartForgetful() async throws {
     await kill()
     let learned = ["sentinel myid ", "sentinel known-"]
@@ -189,7 +186,7 @@ package final class Node: Sendable, CustomStringConvertible {
     try await start()
   }
 
-  /// Ends it as an operator does, and starts it again with another version's program.
+  /// Shuts the process down gracefully and restarts it with another version's executable.
   package func upgrade(to next: RedisServer) async throws {
     await terminate()
     server.withLock { $0 = next }
@@ -204,9 +201,9 @@ package final class Node: Sendable, CustomStringConvertible {
     state.withLock { $0 = State(process: process) }
     try await eventually("answer of \(self)") {
       guard process.isRunning else { return true }
-      // Ours, and no other process that took the port.
+      // Make sure that the reply is not from another process that took the port.
       guard try await self.info("server")["process_id"] == "\(process.pid)" else { return false }
-      // Redis answers INFO while it loads, and nothing else. A sentinel has no such field.
+      // Redis answers `INFO` while loading, but no data commands. A sentinel lacks this field.
       guard isLoaded else { return true }
       return try await self.info("persistence")["loading"] != "1"
     }
@@ -232,7 +229,7 @@ package final class Node: Sendable, CustomStringConvertible {
     guard let process else { return }
     process.signal(signal)
     process.signal(SIGCONT)
-    // Not cut short by a cancelled task: what was started here must be gone afterwards.
+    // The task is detached so that cancellation cannot leave the process running.
     await Task.detached {
       if (try? await process.wait(timeoutMilliseconds: 30_000)) == nil { await process.kill() }
     }.value

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension Topology {
-  /// The address that clients of the relays come from, the daemon among them.
+  /// The source address of all clients of the relays, including the daemon.
   package static let clientSource = "127.0.0.1"
 
-  /// Cuts the network in two: what is in `side` reaches only each other, and so do the others.
-  /// Takes back what an earlier cut did. Needs ``TopologyOptions/relayed``.
-  /// - Parameter clients: who reaches the clients, the daemon among them: only this part.
+  /// Partitions the network into `side` and the remaining nodes, replacing any earlier partition.
+  /// Requires ``TopologyOptions/relayed``.
+  /// - Parameter clients: The part that clients, including the daemon, can still reach.
   package func partition(_ side: [Node], clients: Reach) {
     for node in nodes + sentinels {
       let isInside = side.contains { $0 === node }
@@ -23,18 +23,18 @@ extension Topology {
     }
   }
 
-  /// Which part of a cut network clients reach.
+  /// The part of a partitioned network that clients can reach.
   package enum Reach: Sendable {
     /// Both parts.
     case all
-    /// The part that was named.
+    /// Only the nodes passed as `side`.
     case side
-    /// The rest.
+    /// Only the remaining nodes.
     case others
   }
 
-  /// Cuts clients alone off from some nodes; the nodes see each other. Takes back what an earlier
-  /// cut did.
+  /// Cuts clients off from some nodes, replacing any earlier partition. The nodes still reach each
+  /// other.
   package func cutClients(from cut: [Node]) {
     for node in nodes + sentinels {
       node.relay?.cutSources = cut.contains { $0 === node } ? [Self.clientSource] : []

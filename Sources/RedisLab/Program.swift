@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// Programs that this package builds.
+/// Locates the executables that this package builds.
 package enum Program {
   /// Finds an executable next to the running one, or else in this package's `.build`.
   /// - Throws: `LabError.failed`, which says how to build it.

@@ -2,13 +2,14 @@
 import Glibc
 import Synchronization
 
-/// Ends what the lab started even when the lab itself is killed.
+/// Cleans up the lab's processes and directories, even if the lab itself is killed.
 ///
-/// A small shell holds the read end of a pipe whose only write end is here. It notes process ids
-/// and folders; when the pipe ends, for whatever reason, it kills and removes what is still noted.
-/// (A death signal would not do: the kernel ties it to the thread that forked, not to the process.)
+/// A small shell script reads process ids and directories from a pipe whose only write end is in
+/// this process. When the pipe closes for any reason, the script kills and removes those that are
+/// still registered. A parent-death signal would not work, because the kernel ties it to the thread
+/// that forked, not to the process.
 final class Reaper: Sendable {
-  /// The one of this process; nil where it could not be started.
+  /// This process's reaper; nil if it could not be started.
   static let shared = try? Reaper()
 
   private static let script = """
@@ -36,24 +37,24 @@ final class Reaper: Sendable {
     defer { close(ends[0]) }
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
     pipe = ends[1]
-    // A write to a reaper that is gone must be an error, not the end of this process.
+    // If the reaper has died, a write to it must fail instead of killing this process.
     signal(SIGPIPE, SIG_IGN)
     _ = try ChildProcess.start(
       "/bin/sh", arguments: ["sh", "-c", Self.script, "redis-lab-reaper"], input: ends[0],
       watched: false)
   }
 
-  /// This process dies with the lab.
+  /// Registers a process to kill when the lab exits.
   func watch(_ pid: pid_t) { tell("watch \(pid)") }
 
-  /// This process was waited for; its id may belong to another one from now on.
+  /// Unregisters a process that has been reaped, because its id may now be reused.
   func forget(_ pid: pid_t) { tell("forget \(pid)") }
 
-  /// This folder goes with the lab. Paths of the lab's own making: no spaces in them.
+  /// Registers a directory to remove when the lab exits. The path must not contain spaces.
   func remove(folder: String) { tell("folder \(folder)") }
 
   private func tell(_ line: String) {
-    // One write below PIPE_BUF is atomic; the lock keeps the order of watch and forget.
+    // A write smaller than `PIPE_BUF` is atomic. The lock keeps `watch` and `forget` in order.
     writing.withLock { _ in
       let bytes = Array("\(line)\n".utf8)
       _ = write(pipe, bytes, bytes.count)

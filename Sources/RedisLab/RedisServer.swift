@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// The server program: an installed one, or the one that Debian's redis-tools hides.
+/// A server executable: an installed server, or the `redis-check-rdb` of Debian's redis-tools,
+/// which is the same binary.
 package struct RedisServer: Equatable, Sendable {
-  /// The file that is run.
+  /// The path of the executable.
   package let executable: String
-  /// The name it is run under. `redis-check-rdb` is the same binary as `redis-server` and decides
-  /// by its own name what to be.
+  /// The `argv[0]` to run it with. `redis-check-rdb` and `redis-server` are one binary, which
+  /// chooses its behavior by this name.
   package let name: String
 
-  /// They name programs. For the lab alone: a daemon would take them for settings that it does not
-  /// know.
+  /// Variables that name server executables. Child processes do not inherit them, because the
+  /// daemon would treat them as unknown settings.
   private static let variable = "HOLDFAST_REDIS_SERVER"
   private static let nextVariable = "HOLDFAST_NEXT_REDIS_SERVER"
   static let variables = [variable, nextVariable]
@@ -20,9 +21,9 @@ package struct RedisServer: Equatable, Sendable {
     environmentValue(nextVariable).map { RedisServer(executable: $0, name: name(of: $0)) }
   }
 
-  /// `HOLDFAST_REDIS_SERVER`, else `redis-server` or `valkey-server` in PATH, else
-  /// `redis-check-rdb`.
-  /// - Throws: `LabError.failed`, which names what to install.
+  /// Returns the server named by `HOLDFAST_REDIS_SERVER`, or else `redis-server`, `valkey-server`
+  /// or their `check-rdb` binaries from `PATH`.
+  /// - Throws: `LabError.failed`, which says what to install.
   package static func find() throws -> RedisServer {
     if let path = environmentValue(variable) {
       guard access(path, X_OK) == 0 else {

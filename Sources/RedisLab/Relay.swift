@@ -2,34 +2,35 @@
 import Glibc
 import Synchronization
 
-/// A TCP relay in front of a server, which can do to connections what networks do.
+/// A TCP proxy in front of a server, which injects network faults.
 package final class Relay: Sendable {
-  /// What happens to connections; a change takes effect on those that are open as well.
+  /// The fault to inject. A change also applies to open connections.
   package enum Mode: Equatable, Sendable {
-    /// Everything passes.
+    /// All data is forwarded.
     case pass
-    /// Half-open: connections stay open and new ones are accepted, but nothing moves. What got
-    /// stuck arrives late when the mode changes, as it does in TCP.
+    /// Connections stay open and new ones are accepted, but no data is forwarded. As in TCP, the
+    /// held data arrives late, when the mode changes.
     case drop
-    /// New connections are refused; open ones go on (see ``Relay/cutAll()``).
+    /// New connections are refused. Open ones keep working (see ``Relay/cutAll()``).
     case refuse
     /// Open connections are reset; new ones are accepted and immediately reset.
     case reset
-    /// Each piece of data, in each direction, arrives this many milliseconds late.
+    /// Each chunk of data is delayed by this many milliseconds, in both directions.
     case delay(Int)
-    /// Data passes one byte a packet.
+    /// Data is forwarded one byte per packet.
     case fragment
-    /// The first request that contains the text passes and is answered, but the connection is reset
-    /// in place of its reply: executed, and the client cannot know. Then the mode is `pass` again.
+    /// The first request that contains the text is forwarded, but the connection is reset instead
+    /// of delivering the reply. The client cannot tell that the command was executed. The mode then
+    /// returns to `pass`.
     case cutReply(containing: String)
-    /// The first request that contains the text is not passed on and its connection is reset: not
-    /// executed, and the client cannot know. Then the mode is `pass` again.
+    /// The first request that contains the text is dropped, and its connection is reset. The client
+    /// cannot tell that the command was not executed. The mode then returns to `pass`.
     case cutRequest(containing: String)
   }
 
-  /// Where clients connect.
+  /// The port that clients connect to.
   package let port: Int
-  /// The servers that it connects to.
+  /// The servers that it forwards to.
   private let targets: [Endpoint]
 
   private struct State {
@@ -39,13 +40,13 @@ package final class Relay: Sendable {
     var connections: [Int: RelayConnection] = [:]
     var count = 0
     var accepted = 0
-    /// Addresses from which nothing arrives.
+    /// The source addresses whose traffic is held back.
     var cutSources: Set<String> = []
     var beforeCut: (@Sendable () -> Void)?
 
     mutating func closeListener() {
       guard listener >= 0 else { return }
-      // A close alone would leave it listening for as long as the accepting thread polls it.
+      // With only `close`, the socket would keep listening while the accepting thread polls it.
       shutdown(listener, Int32(SHUT_RDWR))
       close(listener)
       listener = -1
@@ -53,8 +54,7 @@ package final class Relay: Sendable {
   }
   private let state = Mutex(State())
 
-  /// Starts a relay on a free port. Before several servers it is a balanced address: each
-  /// connection goes to the next of them.
+  /// Starts a relay on a free port. With several targets, it acts as a round-robin load balancer.
   package init(to targets: Endpoint...) throws {
     self.targets = targets
     port = try Ports.take()
@@ -62,13 +62,13 @@ package final class Relay: Sendable {
     try LabThread.start { [self] in acceptLoop() }
   }
 
-  /// Where clients connect.
+  /// The address that clients connect to.
   package var endpoint: Endpoint { .tcp("127.0.0.1", port) }
 
-  /// Connections that are open now.
+  /// The number of open connections.
   package var openConnections: Int { state.withLock { $0.connections.count } }
 
-  /// The treatment of all connections.
+  /// The fault that applies to all connections.
   package var mode: Mode {
     get { state.withLock { $0.mode } }
     set {
@@ -81,25 +81,26 @@ package final class Relay: Sendable {
     }
   }
 
-  /// The addresses of clients that are cut off: for their connections, open and new, all is as with
-  /// ``Mode/drop``, whatever the mode.
+  /// The source addresses that are partitioned away. Their open and new connections behave as in
+  /// ``Mode/drop``, regardless of the mode.
   package var cutSources: Set<String> {
     get { state.withLock { $0.cutSources } }
     set { state.withLock { $0.cutSources = newValue } }
   }
 
-  /// Runs where ``Mode/cutReply(containing:)`` has a reply in hand, before the connection is reset.
+  /// Called in ``Mode/cutReply(containing:)`` after the reply arrives and before the connection is
+  /// reset.
   package var beforeCut: (@Sendable () -> Void)? {
     get { state.withLock { $0.beforeCut } }
     set { state.withLock { $0.beforeCut = newValue } }
   }
 
-  /// Resets all open connections once; the mode stays.
+  /// Resets all open connections, without changing the mode.
   package func cutAll() {
     for connection in state.withLock({ Array($0.connections.values) }) { connection.cut() }
   }
 
-  /// Ends the relay and its connections.
+  /// Stops the relay and resets its connections.
   package func stop() {
     let wasStopped = state.withLock { state in
       defer { state.isStopped = true }
@@ -122,12 +123,12 @@ package final class Relay: Sendable {
     while true {
       let (listener, isStopped) = state.withLock { ($0.listener, $0.isStopped) }
       if isStopped { return }
-      // A short wait: the listener may be closed under us by a change of mode.
+      // Poll only briefly, because a mode change on another thread may close the listener.
       if listener < 0 || !Sockets.wait(listener, for: POLLIN, milliseconds: 5) {
         usleep(2000)
         continue
       }
-      // Under the lock, so that the descriptor is still the listener's.
+      // Accept under the lock, so that the descriptor cannot have been closed and reused.
       let client = state.withLock { state in
         state.listener < 0 ? -1 : accept(state.listener, nil, nil)
       }
@@ -170,7 +171,7 @@ package final class Relay: Sendable {
       beforeCut: { [self] in beforeCut?() }, done: done)
   }
 
-  /// Takes a one-time mode back; false where another connection was first.
+  /// Returns a one-shot mode to `pass`. Returns false if another connection triggered it first.
   private func fire(_ mode: Mode) -> Bool {
     state.withLock { state in
       guard state.mode == mode else { return false }

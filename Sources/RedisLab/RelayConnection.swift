@@ -2,8 +2,8 @@
 import Glibc
 import Synchronization
 
-/// One relayed connection: a thread for each direction. The last one to end closes both sockets, so
-/// that no descriptor is closed under the other.
+/// A relayed connection, with one thread per direction. The last thread to finish closes both
+/// sockets, so that neither closes a descriptor that the other is using.
 final class RelayConnection: Sendable {
   private enum Direction {
     case request, reply
@@ -12,13 +12,13 @@ final class RelayConnection: Sendable {
   private struct State {
     var pumps = 2
     var isCut = false
-    /// Whether a request was passed on whose reply must be dropped.
+    /// Whether the reply to a forwarded request must be dropped.
     var awaitsCut = false
   }
 
   private let client: Int32
   private let server: Int32
-  /// The ends of a pipe: a byte in it wakes both directions, and stays there.
+  /// The ends of a pipe. A byte written to it is never read, so it wakes both threads.
   private let wake: Int32
   private let waker: Int32
   private let state = Mutex(State())
@@ -34,7 +34,7 @@ final class RelayConnection: Sendable {
     self.server = server
   }
 
-  /// Resets the connection, seen from the client.
+  /// Ends the connection. The client sees a reset.
   func cut() {
     state.withLock { state in
       guard state.pumps > 0 else { return }
@@ -43,7 +43,7 @@ final class RelayConnection: Sendable {
     }
   }
 
-  /// `fired` takes a one-time mode back and says whether it was still due.
+  /// Starts both threads. `fired` consumes a one-shot mode and returns whether it was still set.
   func run(
     mode: @escaping @Sendable () -> Relay.Mode,
     fired: @escaping @Sendable (Relay.Mode) -> Bool, beforeCut: @escaping @Sendable () -> Void,
@@ -83,7 +83,7 @@ final class RelayConnection: Sendable {
   ) {
     let (source, target) = direction == .request ? (client, server) : (server, client)
     var buffer = [UInt8](repeating: 0, count: 65_536)
-    // The last bytes seen, for a text that two reads share.
+    // The end of the earlier data, to match a text that spans two reads.
     var tail: [UInt8] = []
     while wait(source, POLLIN, mode) {
       let count = recv(source, &buffer, buffer.count, 0)
@@ -116,7 +116,7 @@ final class RelayConnection: Sendable {
     }
   }
 
-  /// Writes all bytes; false where the connection was cut or the other side is gone.
+  /// Writes all bytes. Returns false if the connection was cut or the peer is gone.
   private func pass(
     _ data: [UInt8], to target: Int32, piece: Int, _ mode: () -> Relay.Mode
   ) -> Bool {
@@ -137,8 +137,8 @@ final class RelayConnection: Sendable {
     return true
   }
 
-  /// Waits until the descriptor is ready and the mode lets data through; false once the connection
-  /// is cut.
+  /// Waits until the descriptor is ready and the mode lets data through. Returns false if the
+  /// connection is cut.
   private func wait(_ descriptor: Int32, _ events: Int32, _ mode: () -> Relay.Mode) -> Bool {
     while true {
       if state.withLock({ $0.isCut }) { return false }
@@ -150,7 +150,8 @@ final class RelayConnection: Sendable {
         pollfd(fd: descriptor, events: Int16(events), revents: 0),
         pollfd(fd: wake, events: Int16(POLLIN), revents: 0),
       ]
-      // Bounded, so that a change to `drop` counts before the data that arrives after it.
+      // Check the mode again after polling, so that `drop` holds back all data that arrives after
+      // the change.
       let count = poll(&entries, 2, 1000)
       if count > 0, entries[1].revents == 0, mode() != .drop { return true }
     }

@@ -4,7 +4,7 @@ import RESPBlockingClient
 
 /// The address of a server.
 package enum Endpoint: Equatable, Sendable, CustomStringConvertible {
-  /// An IPv4 address in numbers (or `localhost`) and a port.
+  /// A numeric IPv4 address (or `localhost`) and a port.
   case tcp(String, Int)
   /// The path of a Unix-domain socket.
   case unix(String)
@@ -18,9 +18,9 @@ package enum Endpoint: Equatable, Sendable, CustomStringConvertible {
   }
 }
 
-/// The few socket calls that the lab needs; all descriptors are closed on exec.
+/// The socket calls that the lab needs. All descriptors are close-on-exec.
 enum Sockets {
-  /// Connects within the time given.
+  /// Connects and returns a non-blocking descriptor.
   static func connect(_ endpoint: Endpoint, timeoutMilliseconds: Int = 2000) throws -> Int32 {
     let family: Int32
     switch endpoint {
@@ -52,7 +52,7 @@ enum Sockets {
     }
   }
 
-  /// A listening socket on 127.0.0.1, non-blocking.
+  /// Returns a non-blocking socket that listens on 127.0.0.1.
   static func listen(port: Int) throws -> Int32 {
     let descriptor = try bind(port: port)
     guard Glibc.listen(descriptor, 1024) == 0 else {
@@ -62,8 +62,8 @@ enum Sockets {
     return descriptor
   }
 
-  /// A socket with this port of 127.0.0.1, non-blocking, which does not listen; while it is open
-  /// others can take the port all the same.
+  /// Returns a non-blocking socket bound to this port of 127.0.0.1. It does not listen, so other
+  /// sockets can still bind to the port.
   /// - Throws: If the address is in use.
   static func bind(port: Int) throws -> Int32 {
     let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
@@ -80,7 +80,7 @@ enum Sockets {
     }
   }
 
-  /// The IPv4 address of the other side, in numbers; empty where it has none.
+  /// Returns the peer's numeric IPv4 address, or an empty string if it is unavailable.
   static func peerAddress(_ descriptor: Int32) -> String {
     var address = sockaddr_in()
     var size = socklen_t(MemoryLayout<sockaddr_in>.size)
@@ -94,7 +94,7 @@ enum Sockets {
     return [24, 16, 8, 0].map { "\(number >> $0 & 0xff)" }.joined(separator: ".")
   }
 
-  /// A pipe, its read end first, that children do not inherit.
+  /// Creates a non-blocking pipe that child processes do not inherit.
   static func makePipe() throws -> (read: Int32, write: Int32) {
     var ends: [Int32] = [-1, -1]
     guard pipe(&ends) == 0 else { throw LabError.last("pipe") }
@@ -102,13 +102,13 @@ enum Sockets {
     return (ends[0], ends[1])
   }
 
-  /// Makes a descriptor close on exec, and never block.
+  /// Makes a descriptor close-on-exec and non-blocking.
   static func makePrivate(_ descriptor: Int32) {
     _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
     _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK)
   }
 
-  /// Waits for an event of one descriptor; false after the time given.
+  /// Waits for poll(2) events on a descriptor. Returns false on timeout.
   static func wait(_ descriptor: Int32, for events: Int32, milliseconds: Int) -> Bool {
     BlockingConnection.wait(descriptor, for: events, until: .now + .milliseconds(milliseconds))
   }
@@ -118,7 +118,7 @@ enum Sockets {
     setsockopt(descriptor, level, option, &value, socklen_t(MemoryLayout<Int32>.size))
   }
 
-  /// Makes the close a reset, and discards what was not sent.
+  /// Makes `close` reset the connection and discard unsent data.
   static func lingerZero(_ descriptor: Int32) {
     var value = linger(l_onoff: 1, l_linger: 0)
     setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &value, socklen_t(MemoryLayout<linger>.size))

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 
-/// A temporary folder that only this user can read; removed with the lab.
+/// A temporary directory that only this user can read. It is removed when the lab exits.
 struct TemporaryDirectory: Sendable {
   let path: String
 
-  /// `HOLDFAST_LAB_KEEP=1` leaves folders behind, to read their logs.
+  /// `HOLDFAST_LAB_KEEP=1` keeps the directories, so that their logs can be inspected.
   static let keep = environmentValue("HOLDFAST_LAB_KEEP") == "1"
 
-  /// Makes a new one under the system's temporary folder.
+  /// Creates a directory under `TMPDIR`, or under /tmp if that is unset or contains a space.
   init(_ name: String) throws {
     let base = environmentValue("TMPDIR").flatMap { $0.contains(" ") ? nil : $0 } ?? "/tmp"
     var template = Array("\(base)/holdfast-\(name)-XXXXXX".utf8CString)
@@ -19,14 +19,14 @@ struct TemporaryDirectory: Sendable {
     if !Self.keep { Reaper.shared?.remove(folder: path) }
   }
 
-  /// Removes it with all its content.
+  /// Removes the directory and its contents.
   func remove() {
     guard !Self.keep, path.contains("/holdfast-") else { return }
     _ = try? ChildProcess.run("/bin/rm", ["rm", "-rf", "--", path])
   }
 }
 
-/// The value of an environment variable; nil where it is unset or empty.
+/// Returns the value of an environment variable, or nil if it is unset or empty.
 func environmentValue(_ name: String) -> String? {
   guard let value = getenv(name) else { return nil }
   let text = String(cString: value)
@@ -42,7 +42,7 @@ func writeFile(_ path: String, _ text: String) throws {
   guard write(file, bytes, bytes.count) == bytes.count else { throw LabError.last("write \(path)") }
 }
 
-/// A whole file as text; nil where it cannot be read.
+/// Returns a file's text, up to about `limit` bytes, or nil if it cannot be opened.
 func readFile(_ path: String, limit: Int = 1 << 20) -> String? {
   let file = open(path, O_RDONLY | O_CLOEXEC)
   guard file >= 0 else { return nil }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import Platform
 
-/// Runs a body on a dedicated thread: blocking work never sits on the cooperative pool.
+/// Runs blocking work on a dedicated thread, to keep it off the cooperative thread pool.
 package enum LabThread {
-  /// Starts a detached thread; the body must end by itself.
+  /// Starts a detached thread. It cannot be cancelled, so `body` must return by itself.
   package static func start(_ body: @escaping @Sendable () -> Void) throws {
     do {
       try DetachedThread.start(takesSignals: true, body)

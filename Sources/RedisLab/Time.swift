@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension Duration {
-  /// The duration in milliseconds, with its fraction.
+  /// The duration in fractional milliseconds.
   package var inMilliseconds: Double {
     Double(components.seconds) * 1000 + Double(components.attoseconds) / 1e15
   }
 }
 
-/// How often ``eventually(_:within:every:_:)`` asks at least: a machine that gave this process no
-/// time has shown nothing.
+/// The minimum number of attempts in ``eventually(_:within:every:_:)``. A timeout proves nothing if
+/// this process was starved of CPU time.
 private let attemptsMin = 20
 
-/// Asks again and again until the answer is there; a thrown error counts as "not yet".
+/// Polls `attempt` until it returns a value. A thrown error counts as "not yet".
 ///
-/// - Parameter timeoutMilliseconds: how long a machine under load may take; no measure of the thing
-///   that is waited for.
-/// - Throws: `LabError.timeout` with `what` and the last error seen, or `CancellationError`.
+/// - Parameter timeoutMilliseconds: A generous limit for a loaded machine. It is not an assertion
+///   about speed.
+/// - Throws: `LabError.timeout` with `what` and the last error, or `CancellationError`.
 package func eventually<T: Sendable>(
   _ what: String, within timeoutMilliseconds: Int = 60_000, every stepMilliseconds: Int = 20,
   _ attempt: @Sendable () async throws -> T?
@@ -37,7 +37,7 @@ package func eventually<T: Sendable>(
   throw LabError.timeout("\(what): not within \(timeoutMilliseconds) ms\(detail)")
 }
 
-/// As ``eventually(_:within:every:_:)``, for a plain condition.
+/// Like ``eventually(_:within:every:_:)``, but polls until a condition holds.
 package func eventually(
   _ what: String, within timeoutMilliseconds: Int = 60_000, every stepMilliseconds: Int = 20,
   holds condition: @Sendable () async throws -> Bool

@@ -2,18 +2,15 @@
 import Glibc
 import RESP
 
-/// Redis nodes and their Sentinels, on 127.0.0.1 and ports that were free, in a temporary
-/// folder. All of it ends with ``stop()``, and with this process at the latest.
+/// Redis nodes and their sentinels, on free ports of 127.0.0.1 and in a temporary directory.
+/// Everything is cleaned up by ``stop()``, or at the latest when this process exits.
 package final class Topology: Sendable {
-  /// What it was started with.
   package let options: TopologyOptions
   /// The Redis nodes; the first one started as master.
   package let nodes: [Node]
-  /// The sentinels.
   package let sentinels: [Node]
-  /// The master at the start.
   package let initialMaster: Node
-  /// The temporary folder with logs, configuration and data.
+  /// The temporary directory with logs, configuration and data.
   package var folder: String { temporary.path }
 
   private let temporary: TemporaryDirectory
@@ -54,9 +51,9 @@ package final class Topology: Sendable {
     }
   }
 
-  /// Starts all and waits until replicas are linked and all sentinels see each other and the
-  /// master.
-  /// - Throws: `LabError`, after everything was stopped again.
+  /// Starts all processes, and waits until the replicas are connected and all sentinels see each
+  /// other and the master.
+  /// - Throws: `LabError`, after stopping everything.
   package static func start(_ options: TopologyOptions = TopologyOptions()) async throws -> Topology
   {
     let folder = try TemporaryDirectory("lab")
@@ -84,15 +81,15 @@ package final class Topology: Sendable {
     }
   }
 
-  /// One Redis alone, without sentinels.
+  /// Starts a single Redis server without sentinels.
   package static func single(
     _ change: (inout TopologyOptions) -> Void = { _ in }
   ) async throws -> Topology {
     try await start(TopologyOptions(singleWith: change))
   }
 
-  /// Starts a topology, runs the body and stops it, whatever happens. Waits for a slot first:
-  /// `HOLDFAST_LAB_SLOTS` limits how many topologies run at a time.
+  /// Starts a topology, runs `body`, and stops the topology even if `body` throws. It first waits
+  /// for a slot, because `HOLDFAST_LAB_SLOTS` limits how many topologies run at a time.
   package static func with<R: Sendable>(
     _ options: TopologyOptions = TopologyOptions(),
     _ body: @Sendable (Topology) async throws -> R
@@ -110,7 +107,7 @@ package final class Topology: Sendable {
     }
   }
 
-  /// ``with(_:_:)`` for one Redis without sentinels.
+  /// Like ``with(_:_:)``, for a single Redis server without sentinels.
   package static func withSingle<R: Sendable>(
     _ change: (inout TopologyOptions) -> Void = { _ in },
     _ body: @Sendable (Topology) async throws -> R
@@ -118,7 +115,7 @@ package final class Topology: Sendable {
     try await with(TopologyOptions(singleWith: change), body)
   }
 
-  /// Kills everything, waits until it is gone and removes the folder. May be called twice.
+  /// Kills all processes, waits for them to exit, and removes the directory. Safe to call twice.
   package func stop() async {
     await withTaskGroup(of: Void.self) { group in
       for node in nodes + sentinels { group.addTask { await node.stop() } }
@@ -126,16 +123,16 @@ package final class Topology: Sendable {
     temporary.remove()
   }
 
-  /// The sentinels as `host:port,host:port`, as the daemon's `--sentinels` takes them.
+  /// The sentinels as `host:port,host:port`, for the daemon's `--sentinels`.
   package var sentinelList: String {
     sentinels.map { "127.0.0.1:\($0.port)" }.joined(separator: ",")
   }
 
-  /// The node with this (announced) port.
+  /// Returns the node or sentinel that announces this port.
   package func node(port: Int) -> Node? { (nodes + sentinels).first { $0.port == port } }
 
-  /// The node that a majority of all sentinels names.
-  /// - Throws: `LabError.failed` where no majority does.
+  /// Returns the master according to a majority of all sentinels.
+  /// - Throws: `LabError.failed` if there is no majority.
   package func currentMaster() async throws -> Node {
     guard !sentinels.isEmpty else { return initialMaster }
     let votes = await withTaskGroup(of: Int?.self) { group in
@@ -152,15 +149,15 @@ package final class Topology: Sendable {
     return node
   }
 
-  /// The node that one sentinel names.
+  /// Returns the master according to one sentinel.
   package func master(by sentinel: Node) async throws -> Node {
     let port = try await masterPort(by: sentinel)
     guard let node = node(port: port) else { throw LabError.failed("\(sentinel) names \(port)") }
     return node
   }
 
-  /// `SENTINEL FAILOVER` at one sentinel, by default the first that answers.
-  /// - Throws: `LabError.failed` where it is refused.
+  /// Sends `SENTINEL FAILOVER` to a sentinel, by default the first one that can answer.
+  /// - Throws: `LabError.failed` if the sentinel refuses.
   package func commandFailover(by sentinel: Node? = nil) async throws {
     guard let chosen = sentinel ?? sentinels.first(where: \.isAnswering) else {
       throw LabError.failed("no sentinel can start a failover")
@@ -171,7 +168,7 @@ package final class Topology: Sendable {
     }
   }
 
-  /// The master once a majority names another node than `old` and that node confirms its role.
+  /// Waits until a majority names a master other than `old` and that node confirms its role.
   @discardableResult
   package func waitForPromotion(
     insteadOf old: Node, timeoutMilliseconds: Int = 90_000
@@ -192,7 +189,7 @@ package final class Topology: Sendable {
     return Int(port)
   }
 
-  /// What `ROLE` says, at least one element.
+  /// Returns the reply to `ROLE`, which has at least one element.
   func role(of node: Node) async throws -> [RESPValue] {
     guard let role = try await node.query(["ROLE"], timeoutMilliseconds: 1000).elements,
       !role.isEmpty

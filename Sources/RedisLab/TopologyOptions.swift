@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The certificates of all servers, as files in PEM.
+/// The paths of the PEM files that all servers use.
 package struct TLSFiles: Sendable {
-  /// The certificate authority.
+  /// The CA certificate.
   package var authority: String
-  /// The certificate of all servers; it names 127.0.0.1.
+  /// The server certificate, which must be valid for 127.0.0.1.
   package var certificate: String
-  /// Its key.
+  /// The certificate's private key.
   package var key: String
 
-  /// A set of files.
   package init(authority: String, certificate: String, key: String) {
     self.authority = authority
     self.certificate = certificate
@@ -28,14 +27,14 @@ package struct TLSFiles: Sendable {
 package struct TopologyOptions: Sendable {
   /// The number of replicas.
   package var replicas = 2
-  /// Sentinels; 0 for none.
+  /// The number of sentinels, which may be 0.
   package var sentinels = 3
   /// How many sentinels must agree that the master is down.
   package var quorum = 2
-  /// Sentinel's `down-after-milliseconds`. With less, a busy machine
-  /// makes sentinels replace masters that live.
+  /// Sentinel's `down-after-milliseconds`. With less, a busy machine causes failovers of healthy
+  /// masters.
   package var downAfterMilliseconds = 1000
-  /// Sentinel's failover-timeout.
+  /// Sentinel's `failover-timeout`.
   package var failoverTimeoutMilliseconds = 5000
   /// Whether ``Topology/waitUntilAgreed(timeoutMilliseconds:)`` leaves Sentinel's timers unchanged.
   /// Set it if the test depends on when Sentinel demotes a node.
@@ -48,21 +47,21 @@ package struct TopologyOptions: Sendable {
   package var sentinelPassword: String?
   /// Whether Redis nodes write an append-only file, so that data survives a kill and a restart.
   package var appendOnly = false
-  /// Whether a ``Relay`` stands in front of each Redis node and each sentinel, and all (each other
-  /// included) know them by the relays' ports alone.
+  /// Whether each Redis node and sentinel is behind a ``Relay``. Clients and other nodes then know
+  /// only the relays' ports.
   package var relayed = false
-  /// With these all speak TLS to each other, and to clients, on the ports that they are known by.
-  /// The lab itself asks on other ports, without.
+  /// Enables TLS on the announced ports, for clients and between nodes. The lab itself uses a
+  /// second, unencrypted port.
   package var tls: TLSFiles?
-  /// More lines for the configuration of each Redis node, such as `maxmemory 10mb`.
+  /// Extra configuration lines for each Redis node, such as `maxmemory 10mb`.
   package var extraRedis: [String] = []
-  /// More lines for each sentinel's configuration.
+  /// Extra configuration lines for each sentinel.
   package var extraSentinel: [String] = []
 
   /// One master, two replicas, three sentinels.
   package init() {}
 
-  /// The defaults with changes.
+  /// Starts from the defaults and applies `change`.
   package init(_ change: (inout TopologyOptions) -> Void) {
     change(&self)
   }
@@ -70,10 +69,10 @@ package struct TopologyOptions: Sendable {
   func redisConfiguration(announcedPort: Int, replicaOf master: Int?) -> [String] {
     var lines = [
       "save \"\"", "appendonly \(appendOnly ? "yes" : "no")",
-      // By default a write may be answered before it reaches the file, while the disk is busy.
+      // By default, a write may be acknowledged before it reaches the file if the disk is busy.
       "appendfsync always", "repl-diskless-sync-delay 0",
       "tcp-backlog 511", "replica-announce-ip 127.0.0.1", "replica-announce-port \(announcedPort)",
-      // Replicas find out soon that a frozen or cut-off master is gone.
+      // Lets replicas notice quickly that their master is frozen or unreachable.
       "repl-ping-replica-period 1",
     ]
     if let password { lines += ["requirepass \(password)", "masterauth \(password)"] }
@@ -81,8 +80,7 @@ package struct TopologyOptions: Sendable {
     return lines + extraRedis
   }
 
-  /// Each sentinel gets the ids of the others, which saves the seconds in which they would find
-  /// each other.
+  /// Each sentinel is configured with its peers, which saves several seconds of discovery.
   func sentinelConfiguration(
     announcedPort: Int, id: String, others: [(id: String, port: Int)], ports: [Int]
   ) -> [String] {
