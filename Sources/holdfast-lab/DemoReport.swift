@@ -4,7 +4,7 @@
 struct DemoReport {
   let totals: Traffic.Totals
   let missing: [Traffic.Write]
-  /// On the traffic's clock.
+  /// The time of the kill, in milliseconds since the traffic started.
   let killedAt: Double
   let milestones: [Milestone]
 
@@ -52,7 +52,7 @@ struct DemoReport {
     return lines
   }
 
-  /// The write that ended the longest silence since the kill.
+  /// The time of the write that ended the longest pause after the kill.
   private var firstWriteAfter: Double? {
     let times = [killedAt] + totals.writes.map(\.acknowledged).filter { $0 >= killedAt }.sorted()
     return zip(times, times.dropFirst()).max { $0.1 - $0.0 < $1.1 - $1.0 }?.1

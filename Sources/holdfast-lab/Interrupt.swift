@@ -2,10 +2,10 @@
 import Dispatch
 import Glibc
 
-/// Ctrl-C and SIGTERM as the cancellation of a task, so that what was started is ended in order.
+/// Turns SIGINT, SIGTERM and SIGHUP into task cancellation, so that the lab shuts down cleanly.
 enum Interrupt {
-  /// Runs the body; a signal cancels it.
-  /// - Throws: `CancellationError` after a signal, or what the body throws.
+  /// Runs `body`, and cancels it when a signal arrives.
+  /// - Throws: `CancellationError` after a signal, or the error that `body` throws.
   static func race<T: Sendable>(_ body: @escaping @Sendable () async throws -> T) async throws -> T
   {
     let (signals, continuation) = AsyncStream.makeStream(of: Void.self)
@@ -25,7 +25,7 @@ enum Interrupt {
     return try await work.value
   }
 
-  /// Waits for a signal, that is, for the cancellation of the task.
+  /// Waits until a signal cancels the task.
   static func wait() async {
     while !Task.isCancelled { try? await Task.sleep(for: .seconds(3600)) }
   }

@@ -2,7 +2,7 @@
 import Glibc
 import RedisLab
 
-/// Lines with the time since the start; coloured on a terminal, plain elsewhere.
+/// Prints the demo's output, in color if standard output is a terminal.
 struct Terminal: Sendable {
   enum Tone: String {
     case plain = ""
@@ -15,13 +15,13 @@ struct Terminal: Sendable {
   private let start = ContinuousClock.now
   private let isColoured = isatty(STDOUT_FILENO) == 1 && getenv("NO_COLOR") == nil
 
-  /// A step, with the elapsed time before it.
+  /// Prints a line prefixed with the elapsed time.
   func say(_ text: String, _ tone: Tone = .plain) {
     let elapsed = seconds((ContinuousClock.now - start).inMilliseconds)
     line("\(paint("[\(padded(elapsed, 7)) s]", .dim)) \(paint(text, tone))")
   }
 
-  /// A line as it is.
+  /// Prints a line without a prefix.
   func line(_ text: String = "") {
     let bytes = Array((text + "\n").utf8)
     _ = write(STDOUT_FILENO, bytes, bytes.count)
@@ -32,7 +32,7 @@ struct Terminal: Sendable {
   }
 }
 
-/// Milliseconds as seconds with three decimals.
+/// Formats milliseconds as seconds with three decimals.
 func seconds(_ milliseconds: Double) -> String {
   let rounded = Int(milliseconds.rounded())
   let fraction = "\(abs(rounded) % 1000)"

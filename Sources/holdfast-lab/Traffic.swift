@@ -4,17 +4,17 @@ import RESP
 import RedisLab
 import Synchronization
 
-/// What a website's workers do to their session store, each in a thread with one connection.
+/// Simulates a website's session traffic, with one thread and one connection per client.
 ///
-/// They never retry, so every failure is counted.
+/// The clients never retry, so every failure is counted.
 final class Traffic: Sendable {
-  /// A write that was answered, to be found again at the end.
+  /// An acknowledged write, which is verified at the end.
   struct Write: Sendable {
     let key: String
     let value: String
-    /// Whether it is the field `user` of a hash.
+    /// Whether the value is in the `user` field of a hash.
     let isHash: Bool
-    /// When it was answered, since the start, in milliseconds.
+    /// When the write was acknowledged, in milliseconds since the start.
     let acknowledged: Double
   }
 
@@ -37,7 +37,7 @@ final class Traffic: Sendable {
   private let stopping = Atomic(false)
   private let running = Atomic(0)
 
-  /// Starts the workers.
+  /// Starts the client threads.
   init(to endpoint: Endpoint) throws {
     self.endpoint = endpoint
     for worker in 0..<Self.workers {
@@ -56,7 +56,7 @@ final class Traffic: Sendable {
 
   var acknowledgedWrites: Int { totals.withLock { $0.writes.count } }
 
-  /// Ends the workers after the request each is in; then all totals.
+  /// Stops the clients after their current page view, and returns the final totals.
   func stop() async throws -> Totals {
     stopping.store(true, ordering: .sequentiallyConsistent)
     try await eventually("end of the workers", within: 60_000) {
@@ -65,10 +65,10 @@ final class Traffic: Sendable {
     return snapshot
   }
 
-  /// Ends the workers without waiting.
+  /// Tells the clients to stop, without waiting for them.
   func stopSoon() { stopping.store(true, ordering: .sequentiallyConsistent) }
 
-  /// Waits until writes were answered in each tenth of a second, for that long.
+  /// Waits until every 100 ms interval has had an acknowledged write for `duration` milliseconds.
   func waitUntilSteady(forMilliseconds duration: Int) async throws {
     var steady = 0
     var last = acknowledgedWrites
@@ -105,7 +105,8 @@ final class Traffic: Sendable {
     }
   }
 
-  /// One page view: a session is written and an earlier one read; now and then a hash is used.
+  /// Simulates a page view: writes a session and reads an earlier one. Every tenth view also writes
+  /// a hash.
   private func visit(
     _ round: Int, of worker: Int, on client: BlockingClient, _ mine: inout [Write]
   ) throws {
