@@ -9,9 +9,9 @@ package final class FakeClient {
   package var isClosed = false
   package var wasAborted = false
   package var isReading = true
-  /// Whether the kernel holds something that it has sent.
+  /// Whether the socket buffer holds input from this client that the worker has not read.
   package var hasUnreadInput = false
-  /// Whether the kernel takes what is written to it.
+  /// Whether the socket accepts writes. If not, they accumulate in `unsentBytes`.
   package var isTaking = true
   package var unsentBytes = 0
   var logIndex = 0
@@ -21,8 +21,8 @@ package final class FakeClient {
     self.id = id
   }
 
-  /// Replies since the last call, as short texts: `+OK`, `:1`, `-ERR …`, `a`, `nil`, `[a b]`,
-  /// `>[a b]`.
+  /// Returns the replies since the last call in a short notation: `+OK`, `:1`, `-ERR …`, `a`,
+  /// `nil`, `[a b]` or `>[a b]`.
   package func replies() -> [String] { values().map(FakeClient.text) }
 
   /// Replies since the last call.
@@ -38,7 +38,7 @@ package final class FakeClient {
     return values
   }
 
-  /// Whether all that was received is whole replies that were taken.
+  /// Whether all received bytes have been consumed as complete replies.
   package var isAtFrameEnd: Bool { taken == received.count }
 
   package static func text(_ value: RESPValue) -> String {

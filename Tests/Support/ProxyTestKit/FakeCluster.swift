@@ -57,7 +57,7 @@ package final class FakeCluster {
     rig.pump()
   }
 
-  /// Gives the worker the current view, and lets nothing else happen.
+  /// Gives the worker the current view without running the event loop.
   package func announce() {
     var shards = masters.enumerated().map { shard, master in
       MasterView(

@@ -2,7 +2,7 @@
 import Proxy
 import RESP
 
-/// What a cluster node believes about one slot. Nodes are named by their ports.
+/// A cluster node's view of one slot. Nodes are identified by their ports.
 package enum SlotRoute {
   case owned(migratingTo: Int?)
   case foreign(owner: Int, isImporting: Bool)

@@ -2,27 +2,27 @@
 import Proxy
 import RESP
 
-/// A connection as Redis sees it.
+/// The server's side of a connection to a fake Redis.
 package final class FakeConnection {
   package let id: Int64
   package unowned let master: FakeMaster
   package var inbox: [UInt8] = []
   package var outbox: [UInt8] = []
-  /// Redis has closed it, or `CLIENT KILL` did.
+  /// Whether the server has closed the connection, possibly through `CLIENT KILL`.
   package var isGone = false
-  /// Its other end is closed; what it has sent is executed all the same.
+  /// Whether the worker has closed its end. Commands that it already sent are still executed.
   package var isAbandoned = false
   package var database = 0
   package var version = RESPVersion.two
   package var isAuthenticated = false
   package var channels: Set<String> = []
-  /// Channels by pattern, and of shards.
+  /// Pattern subscriptions under the key "P", and sharded ones under "S".
   package var otherChannels: [String: Set<String>] = [:]
   package var queued: [[String]]?
   package var isDirty = false
   package var watched: [String: Int] = [:]
   package var blockedOn: String?
-  /// The request that is being handled, without the loss of decoding it.
+  /// The raw bytes of the current request, because decoding it as UTF-8 can lose data.
   private(set) var request: [UInt8] = []
   /// On a cluster node: whether `ASKING` applies, and the keys of the open transaction.
   var isAsking = false
@@ -34,7 +34,7 @@ package final class FakeConnection {
     self.master = master
   }
 
-  /// Executes up to `limit` commands of what has arrived; returns how many.
+  /// Executes up to `limit` received commands and returns their number.
   @discardableResult package func run(limit: Int = .max) -> Int {
     var count = 0
     while count < limit, !isGone, !master.isFrozen, blockedOn == nil, let command = takeCommand() {
@@ -91,14 +91,14 @@ package final class FakeConnection {
     return arity >= 0 ? command.count == arity : command.count >= -arity
   }
 
-  /// Closed by Redis; what it has said still arrives.
+  /// Closes the connection from the server's side. Pending replies are still delivered.
   package func close() {
     isGone = true
     inbox = []
     master.connections[id] = nil
   }
 
-  /// Closed by Redis: nothing it still had to say arrives.
+  /// Resets the connection from the server's side. Pending replies are lost.
   package func end() {
     isGone = true
     outbox = []
@@ -248,7 +248,8 @@ package final class FakeConnection {
     !channels.isEmpty || otherChannels.values.contains { !$0.isEmpty }
   }
 
-  /// One message for each name; without names for each that there is, and one where there is none.
+  /// Sends one confirmation per channel. A command without arguments applies to all current
+  /// channels, and gets a single confirmation if there are none.
   private func subscribe(_ name: String, _ command: [String]) {
     let kind = name.hasPrefix("P") ? "P" : name.hasPrefix("S") && name != "SUBSCRIBE" ? "S" : ""
     var names = kind == "" ? channels : otherChannels[kind] ?? []

@@ -34,7 +34,7 @@ extension FakeConnection {
     case "MGET":
       outbox.writeArrayHeader(command.count - 1)
       for name in command.dropFirst() { write(name == "sessions:layout" ? "braces" : self[name]) }
-    // There are no sorted sets here.
+    // The fake has no sorted sets.
     case "ZREM", "UNLINK": outbox.writeInteger(0)
     case "ZRANGE": outbox.writeArrayHeader(0)
     case "TIME": outbox.write(.array([.text("1800000000"), .text("0")]), version)
@@ -96,7 +96,7 @@ extension FakeConnection {
         outbox.writeBulk(name)
         outbox.writeBulk(value)
       }
-    // Redis quotes as much of a name (`server.c`, `rejectCommandFormat`).
+    // Redis also quotes at most 128 bytes of the name (`server.c`, `rejectCommandFormat`).
     default: outbox.writeError("ERR unknown command '\(command[0].prefix(128))'")
     }
   }
@@ -113,7 +113,7 @@ extension FakeConnection {
   private func executeList(_ name: String, _ key: String, _ command: [String]) {
     if name == "BLPOP" {
       guard let value = self[key] else {
-        // "0" blocks; anything else has timed out at once, unless the test says otherwise.
+        // A timeout of "0" blocks. Any other expires immediately, unless `isPatient` is set.
         if command.last == "0" || master.isPatient {
           blockedOn = key
         } else {
@@ -137,7 +137,7 @@ extension FakeConnection {
     outbox.writeBulk(value)
   }
 
-  /// Two keys a step; the cursor is how many were given.
+  /// Returns two keys per call. The cursor is the number of keys returned so far.
   private func scan(_ command: [String]) {
     let keys = (master.store.values[database] ?? [:]).keys.sorted()
     let start = min(max(Int(command[1]) ?? 0, 0), keys.count)
@@ -148,7 +148,8 @@ extension FakeConnection {
     for key in keys[start..<end] { outbox.writeBulk(key) }
   }
 
-  /// A script's digest is its text, padded; it sets its first key to that text.
+  /// Fakes scripting. By default, a script's digest is its padded text, and `EVALSHA` sets the
+  /// first key to "scripted".
   private func executeScript(_ name: String, _ command: [String]) {
     if name == "SCRIPT" {
       let digest = master.digest(command[2])

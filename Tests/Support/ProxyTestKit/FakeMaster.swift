@@ -1,24 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// What a Redis process holds. A replica that took over without loss shares it with the old master.
+/// A fake server's data. A replica that was promoted without data loss shares it with the old
+/// master.
 package final class FakeStore {
-  /// By database.
+  /// The keys and values of each database.
   package var values: [Int: [String: String]] = [:]
-  /// How often each key was changed, for `WATCH`.
+  /// How many times each key has been changed, for `WATCH`.
   package var changes: [String: Int] = [:]
-  /// Every command that reached the data, in order.
+  /// Every data command that was executed, in order.
   package var executed: [String] = []
 
   package init() {}
 }
 
-/// What a fake Redis does with a command instead of what it should.
+/// A fault that replaces a fake Redis' normal handling of a command.
 package enum Fault {
   case error(String)
-  /// The connection is reset; the command was, or was not, executed.
+  /// The connection is reset before or after the command is executed.
   case dropBefore, dropAfter
-  /// These bytes are the answer, whatever they are; behind the last ones the connection is closed.
+  /// These bytes are sent as the reply. If `isLast` is true, the connection is then closed.
   case bytes([UInt8], isLast: Bool)
 }
 
@@ -30,7 +31,7 @@ package protocol FakeCommands: AnyObject {
   func execute(_ command: [String], on connection: FakeConnection) -> Bool
 }
 
-/// A Redis process in memory: as much of it as the data path can tell apart.
+/// An in-memory Redis server that implements only the behavior that the data path depends on.
 package final class FakeMaster {
   package let port: Int
   package var runID: String
@@ -40,19 +41,19 @@ package final class FakeMaster {
   package var scripts: Set<String> = []
   /// `notify-keyspace-events`.
   package var keyspaceEvents = ""
-  /// Other settings.
+  /// Other settings that `CONFIG GET` returns.
   package var settings: [(name: String, value: String)] = []
-  /// What `INFO` says, but for the section that links ask for.
+  /// The reply to `INFO`, except for the `server` section that links request.
   package var info = ""
-  /// A script runs that does not end by itself.
+  /// Whether a script is running that only `SCRIPT KILL` will end.
   package var isBusy = false
-  /// How scripts are named.
+  /// Computes a script's digest.
   package var digest: (String) -> String = FakeConnection.digest
-  /// What an `EVALSHA` of a loaded script answers, as bytes; nil: as always.
+  /// Returns the raw reply to `EVALSHA` of a loaded script, or nil for the default reply.
   package var scriptAnswer: ((_ command: [String]) -> [UInt8]?)?
-  /// Replicas that have everything.
+  /// The number of up-to-date replicas, which `WAIT` returns.
   package var replicaCount = 2
-  /// `WAIT` is not answered until this ends.
+  /// While this is true, replies to `WAIT` are held back.
   package var isHoldingWaits = false {
     didSet {
       guard !isHoldingWaits else { return }
@@ -62,21 +63,21 @@ package final class FakeMaster {
       }
     }
   }
-  /// Pops with a timeout wait without end, as those without one do.
+  /// Whether a blocking pop ignores its timeout and waits indefinitely.
   package var isPatient = false
-  /// It reads nothing, as a stopped process.
+  /// Whether the server reads nothing, like a stopped process.
   package var isFrozen = false
-  /// It executes but its replies stay on the way.
+  /// Whether commands are executed but their replies are not delivered.
   package var isHoldingReplies = false
   package var fault: ((_ command: String, _ connection: FakeConnection) -> Fault?)?
   package weak var commands: (any FakeCommands)?
   package var connections: [Int64: FakeConnection] = [:] { didSet { sortedCache = nil } }
   private var sortedCache: [FakeConnection]?
-  /// Every command that arrived, the daemon's own too.
+  /// Every command received, including the daemon's own.
   package var log: [String] = []
   package var databasesMax = 16
-  /// Commands with too few or too many arguments are refused, as by Redis; else they must have as
-  /// many as they need.
+  /// Whether a wrong number of arguments is rejected, as in Redis. If false, a command with too few
+  /// arguments may trap.
   package var checksArity = false
   private var connectionCount: Int64 = 0
 

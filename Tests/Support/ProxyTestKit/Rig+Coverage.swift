@@ -4,7 +4,7 @@ import Proxy
 import TestSupport
 
 extension Rig {
-  /// What the worker has been through so far, by its own statistics.
+  /// The outcomes that the worker has reached so far, according to its own statistics.
   package var coverage: Coverage {
     var coverage = Coverage()
     let statistics = worker.statistics

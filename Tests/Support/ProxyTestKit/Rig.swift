@@ -5,67 +5,68 @@ import RESP
 import Sessions
 import Testing
 
-/// The I/O layer of a worker, in memory and with a clock that stands still unless it is moved.
+/// An in-memory I/O layer for one worker, with a clock that advances only when the test moves it.
 package final class Rig {
   package let worker: Worker
   package var now: Int64 = 10_000 { didSet { worker.nowMicroseconds = now * 1000 } }
   package var masters: [Int: FakeMaster] = [:]
   package var connections: [LinkID: FakeConnection] = [:] { didSet { sortedCache = nil } }
-  /// Every turn walks the connections, and sorting them is slow in a debug build.
+  /// Every iteration visits the connections in order, and sorting is slow in a debug build.
   private var sortedCache: [(LinkID, FakeConnection)]?
   package var clients: [ClientID: FakeClient] = [:]
   package var reports: [LinkEvent] = []
-  /// What other workers would be told to deny.
+  /// The revocations that would be broadcast to other workers.
   package var denied: [PendingRevocation] = []
   package var notes: [SessionNote] = []
   package var notesLeftOut = 0
-  /// What the queue of locks would be asked and told.
+  /// The requests that would go to the host's lock queue or to the console.
   package var asks: [HostAsk] = []
   package var workerNotes: [WorkerNote] = []
-  /// Databases that Redis refuses, and no longer.
+  /// Reports that Redis refuses a database, or accepts it again if `refusal` is nil.
   package var databaseNews: [(number: Int, refusal: String?)] = []
   package var callAnswers: [(UInt64, String)] = []
   package var endings: [Action] = []
-  /// Clients that the next daemon has.
+  /// The clients that were handed over to the new process.
   package var handedOver: [(id: ClientID, state: ConnectionState)] = []
-  /// Positions of the last answers that clients with locks have not read.
+  /// The positions of the last replies that clients holding locks left unread.
   package var unread: [UInt64] = []
-  /// Told of every action before it is carried out.
+  /// Called with each action before it is carried out.
   package var onAction: ((Action) -> Void)?
-  /// Told what links see.
+  /// Called with each link report.
   package var onReport: ((LinkReport) -> Void)?
   package var onClusterReport: ((ClusterReport) -> Void)?
   /// Whether a node accepts connections, by its port.
   package var isReachable: (Int) -> Bool = { _ in true }
-  /// Commands handed to connections of another generation than the present one.
+  /// The number of writes to connections of an outdated master generation.
   package var staleSends = 0
   package var failovers = FailoverReports()
-  /// Whether data wait to be compressed.
+  /// Whether compression jobs are held until ``pack()`` is called.
   package var isPackingHeld = false
   package var heldPacks: [(ClientID, UInt64, [UInt8])] = []
-  /// What went wrong in the rig's own doings.
+  /// Problems that the rig itself detected, such as a reused link id.
   package private(set) var complaints: [String] = []
   package var failoverNumber: UInt64 = 0
   package var credentials: Credentials?
-  /// Connections are refused.
+  /// Whether all connection attempts are refused.
   package var isRefusing = false
-  /// Connections are attempted, without an outcome.
+  /// Whether connection attempts are left pending in `heldConnects`.
   package var isConnectHeld = false
   package var heldConnects: [(LinkID, NodeAddress)] = []
   package var connectCount = 0
-  /// Every id that was ever given to a connection.
+  /// Every id that has been assigned to a connection.
   package var usedLinkIDs: Set<LinkID> = []
   private var generation: UInt64 = 0
-  /// The generations to which a connection was ready.
+  /// The master generations for which a link became ready.
   private(set) var readyGenerations: Set<UInt64> = []
-  /// All that the worker has said and asked for, in order, for tests that compare two runs; nil: not
-  /// kept.
+  /// The worker's output and actions in order, for tests that compare two runs. Not recorded if
+  /// nil.
   package var transcript: [String]?
-  /// All bytes for each client, in the order of their connections. Not recorded if nil.
+  /// All bytes sent to each client, in the order in which they connected. Not recorded if nil.
   package var replyLog: [[UInt8]]?
   private var digest = TranscriptDigest()
 
-  /// Nothing but the events decides what such a worker does.
+  /// Seeds the worker's randomness and ties its wall clock to `now`, so that its behavior depends
+  /// only on its input.
   package func makeDeterministic(seed: UInt64) {
     worker.host.random = RandomSource(SimulationRandom(state: seed))
     worker.host.wallClockMicroseconds = { [unowned self] in now * 1000 }
@@ -94,7 +95,7 @@ package final class Rig {
 
   // MARK: Control plane
 
-  /// A master is verified: another generation.
+  /// Announces `master` as the verified master of a new generation.
   package func serve(_ master: FakeMaster, isPumping: Bool = true) {
     generation += 1
     masters[master.port] = master
@@ -116,7 +117,7 @@ package final class Rig {
       nowMilliseconds: now)
   }
 
-  /// A failover may be replacing the master: writes wait.
+  /// Fences writes, as when a failover may be replacing the master.
   package func fence(coveredMilliseconds: Int64 = .min) {
     announce(
       .serving(isProvisional: false),
@@ -126,7 +127,7 @@ package final class Rig {
     pump()
   }
 
-  /// It was given up.
+  /// Lifts the fence, as when the failover is aborted.
   package func liftFence() {
     announce(.serving(isProvisional: false))
     pump()
@@ -143,14 +144,15 @@ package final class Rig {
     return client
   }
 
-  /// Sends commands, one a line, words divided by spaces; then everything happens that can.
+  /// Sends one command per line, with arguments separated by spaces. Then runs until idle and
+  /// returns the new replies.
   @discardableResult package func send(_ client: FakeClient, _ lines: String...) -> [String] {
     push(client, Rig.bytes(lines))
     pump()
     return client.replies()
   }
 
-  /// Sends commands and lets nothing else happen.
+  /// Passes commands to the worker without running the event loop.
   package func push(_ client: FakeClient, _ lines: String...) { push(client, Rig.bytes(lines)) }
 
   package func push(_ client: FakeClient, _ bytes: [UInt8]) {
@@ -172,14 +174,14 @@ package final class Rig {
 
   // MARK: Links
 
-  /// The process ends its connections, or the network does.
+  /// Closes one link, as the server or the network would.
   package func drop(_ connection: FakeConnection, event: LinkEvent = .closed) {
     guard let id = connections.first(where: { $0.value === connection })?.key else { return }
     connections[id] = nil
     worker.linkClosed(id, event: event, nowMilliseconds: now)
   }
 
-  /// All connections to a master are reset; what they had sent is lost with them.
+  /// Resets all connections to a master. Data in flight is lost.
   package func cut(_ master: FakeMaster) {
     for connection in master.readyConnections {
       connection.end()
@@ -202,9 +204,9 @@ package final class Rig {
     worker.sharedLink.flatMap { connections[$0] }
   }
 
-  // MARK: Turns
+  // MARK: Event loop
 
-  /// One turn of the event loop.
+  /// Finishes one event-loop iteration: collects the worker's output and carries out its actions.
   package func endTurn() {
     if worker.hasNextTurn { worker.takeNextTurn(nowMilliseconds: now) }
     worker.takeClientOutput { id, bytes in
@@ -282,7 +284,7 @@ package final class Rig {
     }
   }
 
-  /// What was held so far is compressed.
+  /// Completes the held compression jobs.
   package func pack() {
     let held = heldPacks
     heldPacks = []
@@ -291,7 +293,7 @@ package final class Rig {
     }
   }
 
-  /// What a connection has to say arrives, up to so many bytes.
+  /// Delivers up to `limit` bytes of a connection's pending output to the worker.
   package func deliver(_ id: LinkID, _ connection: FakeConnection, limit: Int = .max) {
     let bytes = Array(connection.outbox.prefix(limit))
     connection.outbox.removeFirst(bytes.count)
@@ -307,7 +309,7 @@ package final class Rig {
     return sorted
   }
 
-  /// Lets everything happen that needs no time.
+  /// Runs the worker and the fake servers until they are idle, without advancing the clock.
   package func pump() {
     for _ in 0..<10_000 {
       endTurn()
@@ -339,7 +341,7 @@ package final class Rig {
     Issue.record("\(text)")
   }
 
-  /// Time passes in steps of the worker's own clock.
+  /// Advances the clock in steps, ticking the worker and running until idle after each step.
   package func advance(_ milliseconds: Int64, step: Int64 = 20) {
     let end = now + milliseconds
     while now < end {
@@ -349,7 +351,7 @@ package final class Rig {
     }
   }
 
-  /// Nothing is held for anyone.
+  /// Expects that the worker has no leftover state for any client or request.
   package func expectNothingHeld(
     _ comment: Comment = "", sourceLocation: SourceLocation = #_sourceLocation
   ) {

@@ -13,13 +13,13 @@ package final class SimulatedCluster {
     package var startCount = 0
     package var offset: UInt64 = 1000
     package var currentEpoch: UInt64
-    /// What it believes about every node, including itself.
+    /// This node's view of every node, including itself.
     package var lines: [ClusterNode]
     /// The failure that hosts see although the node is running.
     package var hostFailure: ProbeFailure?
     /// Whether it receives no gossip.
     package var isStale = false
-    /// How often its replication link was closed.
+    /// How many times its replication link has been closed.
     var reconnectCount = 0
   }
 
@@ -28,11 +28,11 @@ package final class SimulatedCluster {
   package var random: SeededGenerator
   package var gossipMilliseconds = 1..<5
   package var nodeTimeoutMilliseconds: Int64 = 2000
-  /// After how long the other nodes flag a stopped node as `fail?`.
+  /// The delay before the other nodes flag a stopped node as `fail?`.
   package var suspicionMilliseconds = Int64.max
-  /// Nil if the maintenance key's master cannot tell, as while its slot migrates.
+  /// Nil if the maintenance key cannot be read, as while its slot is migrating.
   package var maintenance: Maintenance? = Maintenance.none
-  /// Promotions that the old master did not agree to.
+  /// The number of promotions without the old master's consent.
   package private(set) var failoverCount = 0
   private var timers: [Int64: [() -> Void]] = [:]
 
@@ -58,7 +58,7 @@ package final class SimulatedCluster {
     nodes = lines.map { _ in Node(currentEpoch: UInt64(shardCount), lines: lines) }
   }
 
-  /// What a node says about itself.
+  /// A node's own line in its `CLUSTER NODES` reply.
   package subscript(index: Int) -> ClusterNode {
     get { nodes[index].lines[index] }
     set { nodes[index].lines[index] = newValue }
@@ -78,7 +78,7 @@ package final class SimulatedCluster {
     nodes.indices.filter { self.master(of: $0) == master }
   }
 
-  /// The claimant with the highest epoch.
+  /// Returns the node that claims the slot with the highest epoch.
   package func owner(of slot: Int) -> Int? {
     nodes.indices.filter { self[$0].slots.contains(slot) }.max { self[$0].epoch < self[$1].epoch }
   }
@@ -117,13 +117,13 @@ package final class SimulatedCluster {
     }
   }
 
-  /// Lets a node hear from all others.
+  /// Makes a node receive gossip from all the others.
   package func catchUp(_ index: Int) {
     nodes[index].isStale = false
     for other in nodes.indices { gossip(from: other, to: index) }
   }
 
-  /// `CLUSTER FAILOVER`, or the end of an election.
+  /// Promotes a replica, as `CLUSTER FAILOVER` or a won election does.
   package func promote(_ index: Int) {
     guard let master = master(of: index) else { return }
     let slots = self[master].slots
@@ -133,7 +133,7 @@ package final class SimulatedCluster {
     broadcast(index)
   }
 
-  /// `CLUSTER SETSLOT NODE` on the target and then on the source.
+  /// Simulates `CLUSTER SETSLOT NODE` on the target and then on the source.
   package func move(_ slots: Range<Int>, from source: Int, to target: Int, raisesEpoch: Bool = true)
   {
     for observer in [target, source] {
@@ -159,7 +159,7 @@ package final class SimulatedCluster {
     return index
   }
 
-  /// The guard script. Returns whether it started an election.
+  /// Simulates the guard script of a forced failover. Returns whether it started an election.
   package func force(_ request: ForcedFailover) -> Bool {
     guard let index = index(of: request.replica), nodes[index].condition == .running,
       nodes[index].currentEpoch == request.currentEpoch, self[index].masterID == request.masterID,

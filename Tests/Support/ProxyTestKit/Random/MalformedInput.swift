@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-// Values and bytes as no honest server or client would send them.
+// Generates values and bytes that no well-behaved server or client would send.
 extension SimulationRandom {
-  /// A number at an edge of what can be calculated with, or any.
+  /// Returns a boundary value that is likely to cause an overflow, or a random integer.
   package mutating func oddInteger() -> Int64 {
     if chance(60) { return pick(Self.edges) }
     if chance(40) { return Int64(number(-1000...100_000)) }
@@ -15,7 +15,7 @@ extension SimulationRandom {
     -0x8000_0000, 0x1_0000_0000, 0x20_0000_0000_0000, 0x20_0000_0000_0001, -0x20_0000_0000_0000,
   ]
 
-  /// A plausible number, now and then an odd one.
+  /// Returns a plausible integer, or an extreme one with a probability of `percent`.
   package mutating func integer(odd percent: Double) -> Int64 {
     chance(percent) ? oddInteger() : pick([0, 1, 1, 2, 3, 100, 5000, 2_000_000_000_000] as [Int64])
   }
@@ -38,7 +38,7 @@ extension SimulationRandom {
     }
   }
 
-  /// Any value at all, of a few levels.
+  /// Returns an arbitrary value, nested a few levels deep at most.
   package mutating func oddValue(depth: Int = 0) -> RESPValue {
     let kinds = depth < 4 ? 16 : 11
     switch number(0...kinds) {
@@ -72,7 +72,7 @@ extension SimulationRandom {
     }
   }
 
-  /// An error as Redis, a sentinel or nobody says it.
+  /// Returns an error message from Redis or Sentinel, or an invented one.
   package mutating func errorText() -> String {
     pick([
       "ERR unknown command", "ERR", "", "WRONGTYPE Operation against a key", "OOM command not",
@@ -92,7 +92,7 @@ extension SimulationRandom {
     ])
   }
 
-  /// The value as it travels, mostly unharmed; else it is no protocol any more, or ends too early.
+  /// Encodes the value, and corrupts or truncates the bytes with a probability of `percent`.
   package mutating func encoded(
     _ value: RESPValue, _ version: RESPVersion, harmed percent: Double
   ) -> [UInt8] {
@@ -135,7 +135,8 @@ extension SimulationRandom {
     return Array(text.utf8)
   }
 
-  /// What a reader makes of a value that has travelled; nil where it refuses it.
+  /// Encodes the value, occasionally corrupts it, and parses it again. Returns nil if parsing
+  /// fails.
   package mutating func travelled(_ value: RESPValue) -> RESPValue? {
     let bytes = encoded(value, chance(50) ? .two : .three, harmed: 2)
     return bytes.withUnsafeBytes { buffer in

@@ -2,15 +2,15 @@
 import RESP
 import TestSupport
 
-/// What a Redis says that is none: nearly right answers, wrong ones, broken ones, none.
+/// Makes a fake Redis misbehave, with nearly correct, wrong, malformed or missing replies.
 package final class MalformedRedisReplies {
-  /// How much of what it says is nonsense.
+  /// The percentage of replies that are faulty.
   package var percent: Double
-  /// How much of that is no protocol.
+  /// The percentage of generated replies whose encoding is corrupted.
   private let harmPercent: Double
   private var random: SimulationRandom
   private var scanSteps = 0
-  /// The kinds of nonsense so far.
+  /// The kinds of faulty replies generated so far.
   package private(set) var coverage = Coverage()
 
   package init(_ random: inout SimulationRandom) {
@@ -19,8 +19,8 @@ package final class MalformedRedisReplies {
     self.random = SimulationRandom(state: random.next())
   }
 
-  /// What becomes of the last command in the master's log; nil: what should. `scriptReply`: what a
-  /// script might answer.
+  /// Returns a fault for the last command in the master's log, or nil to execute it normally.
+  /// `scriptReply` generates a plausible reply to a script.
   package func fault(
     for connection: FakeConnection,
     scriptReply: (_ command: [String], inout SimulationRandom) -> RESPValue? = { _, _ in nil }
@@ -62,7 +62,7 @@ package final class MalformedRedisReplies {
     return .error(parts.prefix(random.chance(90) ? 3 : random.number(1...2)).joined(separator: " "))
   }
 
-  /// Nearly right.
+  /// Returns a reply of the right shape with implausible contents.
   private func answer(to command: [String], _ connection: FakeConnection) -> RESPValue {
     switch command.first ?? "" {
     case "CLIENT", "WAIT", "PUBLISH": return .integer(random.oddInteger())
@@ -97,7 +97,8 @@ package final class MalformedRedisReplies {
     ])
   }
 
-  /// A walk that never ends is a question of time; it ends here after some steps.
+  /// Returns a faulty `SCAN` reply. The scan ends after about 40 steps, because an endless one
+  /// would only run into a timeout.
   private func scan(_ connection: FakeConnection) -> [UInt8] {
     scanSteps += 1
     let isOver = scanSteps > 40

@@ -2,16 +2,15 @@
 import Failover
 import RESP
 
-/// What sentinels and nodes say of themselves and of each other: right in form, and odd in some of
-/// its fields.
+/// Generates replies from sentinels and nodes that have the right shape but some invalid fields.
 package struct MalformedSentinelReplies {
   package var random: SimulationRandom
-  /// How many fields are odd, in percent.
+  /// The percentage of fields that are invalid.
   package var odd: Double
   package let masterName: String
   package let sentinels: [NodeAddress]
   package let nodes: [NodeAddress]
-  /// Where nobody is.
+  /// Addresses that belong to no known node.
   package var strangers = ["10.0.0.9", "::1", "name", "10.0.1.1"].map {
     NodeAddress(host: $0, port: 1)
   }
@@ -27,7 +26,7 @@ package struct MalformedSentinelReplies {
     self.nodes = nodes
   }
 
-  /// What a poll asks for, as it arrives.
+  /// Returns the replies to a poll of a sentinel, as the daemon would parse them.
   package mutating func pollReplies() -> [RESPValue] {
     let master = random.chance(80) ? nodes[0] : address()
     var replies = [
@@ -44,7 +43,7 @@ package struct MalformedSentinelReplies {
     return replies.compactMap { random.travelled($0) }
   }
 
-  /// What a probe asks a node for, as it arrives.
+  /// Returns the replies to a probe of a node, as the daemon would parse them.
   package mutating func probeReplies(of address: NodeAddress) -> [RESPValue] {
     let runID = random.chance(85) ? "run-\(address.host)" : "run-\(random.number(0...3))"
     let server = RESPValue.text("run_id:\(runID)\r\nredis_version:7.0.15\r\n")
@@ -74,7 +73,7 @@ package struct MalformedSentinelReplies {
     random.chance(90) ? random.pick(nodes) : random.pick(strangers)
   }
 
-  /// Names and values by turns, or a map; some odd, some missing, some there twice.
+  /// Returns the fields as a map or a flat array. Some may be invalid, missing or extra.
   package mutating func fields(_ fields: [(String, [UInt8])]) -> RESPValue {
     var pairs = fields.map { name, value in
       RESPValue.Pair(
@@ -152,7 +151,7 @@ package struct MalformedSentinelReplies {
     "__sentinel__:hello",
   ]
 
-  /// An event about a master, and what it says.
+  /// Returns the name and payload of a Sentinel event about a master.
   package mutating func announcement(of address: NodeAddress) -> (name: String, payload: String) {
     let node = self.address()
     let master = random.chance(80) ? address : self.address()

@@ -3,10 +3,9 @@ import Proxy
 import RESP
 import Sessions
 
-// Requests as an app may send them: of every command, with options and sizes that it may or may not
-// take.
+// Generates requests for every command, with both valid and invalid options and sizes.
 extension SimulationRandom {
-  /// A request of any command, whole and well-formed.
+  /// Returns a request for any command. It is valid RESP, but its arguments may be invalid.
   package mutating func request() -> [[UInt8]] {
     switch number(0...99) {
     case ..<40: knownRequest()
@@ -18,12 +17,12 @@ extension SimulationRandom {
     }
   }
 
-  /// A request of the daemon's own commands.
+  /// Returns a request for one of the daemon's own commands.
   package mutating func requestOfOurs() -> [[UInt8]] {
     chance(70) ? sessionRequest() : holdfastRequest()
   }
 
-  // MARK: Redis' own
+  // MARK: Redis commands
 
   private mutating func knownRequest() -> [[UInt8]] {
     let spec = pick(CommandTable.standard.specs)
@@ -34,7 +33,7 @@ extension SimulationRandom {
     return names.map { anyCase($0) } + (0..<count).map { _ in argument() }
   }
 
-  /// What apps mostly send.
+  /// Returns a request that apps commonly send.
   private mutating func usualRequest() -> [[UInt8]] {
     let line = pick([
       "GET k1", "SET k1 v", "SET k1 v EX 100", "INCR n1", "APPEND k2 x", "DEL k1 k2",
@@ -54,7 +53,7 @@ extension SimulationRandom {
     return line.split(separator: " ").map { Array($0.utf8) }
   }
 
-  /// What changes the connection.
+  /// Returns a request that changes the connection's state.
   private mutating func stateRequest() -> [[UInt8]] {
     let line = pick([
       "MULTI", "EXEC", "DISCARD", "WATCH k1", "UNWATCH", "MULTI", "EXEC", "EXEC x", "SUBSCRIBE c d",
@@ -83,7 +82,7 @@ extension SimulationRandom {
     }
   }
 
-  /// A word that is an option somewhere.
+  /// Returns a keyword that some command accepts as an option.
   private mutating func word() -> [UInt8] { anyCase(Array(pick(Self.options).utf8)) }
 
   private static let options = [
@@ -104,13 +103,13 @@ extension SimulationRandom {
     "HOLDFAST.NONE", "POST", "Host:", "SENTINEL",
   ]
 
-  // MARK: The daemon's own
+  // MARK: Holdfast commands
 
   private static let holdfastNames = CommandTable.standard.specs.map(\.name)
     .filter { $0.hasPrefix("HOLDFAST.") }
 
   private mutating func holdfastRequest() -> [[UInt8]] {
-    // One in three asks for what is in flight.
+    // A third of the requests list the current locks.
     let name = chance(33) ? "HOLDFAST.LOCKS" : pick(Self.holdfastNames)
     return [anyCase(Array(name.utf8))] + (0..<pick([0, 0, 0, 1, 2, 2, 4])).map { _ in argument() }
   }
@@ -124,7 +123,7 @@ extension SimulationRandom {
     return [anyCase(Array(command.name.utf8))] + words
   }
 
-  /// What a word in small letters stands for in a command's usage.
+  /// Returns a value for a lowercase placeholder in a command's usage string.
   mutating func sessionValue(_ name: Substring) -> [UInt8] {
     if chance(8) { return oddText() }
     switch name {
@@ -150,13 +149,13 @@ extension SimulationRandom {
   }
 }
 
-/// Sessions that fuzzers name, by their ids.
+/// The session ids that the fuzzers use.
 package enum FuzzSessions {
   package static let ids = (1...4).map { String(repeating: "\($0)", count: 64) }
 }
 
-/// A usage as `SESSION.HELP` shows it, to be filled in: `[ ]` may be left out, ` | ` is one of both
-/// sides, `a|b` one of two words.
+/// Generates arguments from a usage string of `SESSION.HELP`. `[ ]` marks an optional part, ` | `
+/// separates alternative sequences, and `a|b` separates alternative arguments.
 struct UsagePattern {
   private indirect enum Part {
     case literal(Substring)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import TestSupport
 
-/// The choices of a simulation, by a seed, so that a failure can be had again.
+/// A seeded source of a simulation's random choices, so that a failure can be reproduced.
 package struct SimulationRandom: RandomNumberGenerator {
   private var generator: SeededGenerator
 
