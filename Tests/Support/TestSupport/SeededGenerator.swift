@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// SplitMix64: the same choices for the same seed, on every machine.
+/// SplitMix64, which produces the same sequence for a seed on every machine.
 package struct SeededGenerator: RandomNumberGenerator, Sendable {
   private var state: UInt64
 
@@ -14,10 +14,11 @@ package struct SeededGenerator: RandomNumberGenerator, Sendable {
     return mixed ^ mixed >> 31
   }
 
-  /// True once in so many times.
+  /// Returns true with a probability of 1 in `count`.
   package mutating func oneIn(_ count: Int) -> Bool { number(in: 0..<count) == 0 }
 
-  /// Multiplication instead of division: no bias that matters here, and cheap in a debug build.
+  /// Uses multiplication instead of division, which is cheap in a debug build. The bias is
+  /// negligible here.
   package mutating func number(in range: Range<Int>) -> Int {
     range.lowerBound + Int(next().multipliedFullWidth(by: UInt64(range.count)).high)
   }

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import Foundation
 
-/// A folder of one test's own. All of them are removed when the tests end: processes may still use
-/// them after the test.
+/// A temporary directory for one test. All of them are removed only when the test process exits,
+/// because child processes may still use them after their test.
 package struct TestDirectory: Sendable {
-  /// Where it is.
   package let path: String
 
   private static let all: String = {
@@ -14,21 +13,20 @@ package struct TestDirectory: Sendable {
     return path
   }()
 
-  /// A new one, empty.
+  /// Creates an empty directory.
   package init() throws {
-    // Short: the path of a socket has 107 bytes.
+    // Keep the name short, because a Unix socket's path is limited to 107 bytes.
     path = "\(Self.all)/\(UUID().uuidString.prefix(8))"
     try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
   }
 
-  /// Writes a file as an editor would: the new one takes the old one's place at once. Returns its
-  /// path.
+  /// Writes a file and atomically replaces any old one, as an editor would. Returns its path.
   @discardableResult
   package func write(_ name: String, _ text: String, mode: mode_t = 0o600) throws -> String {
     try write(name, bytes: Array(text.utf8), mode: mode)
   }
 
-  /// The same with any bytes.
+  /// Like ``write(_:_:mode:)``, for binary contents.
   @discardableResult
   package func write(_ name: String, bytes: [UInt8], mode: mode_t = 0o600) throws -> String {
     let target = "\(path)/\(name)"
@@ -39,7 +37,7 @@ package struct TestDirectory: Sendable {
     return target
   }
 
-  /// What stands in a file; nothing where there is none.
+  /// Returns a file's text, or an empty string if the file does not exist.
   package func read(_ name: String) -> String {
     (FileManager.default.contents(atPath: "\(path)/\(name)")).map {
       String(decoding: $0, as: UTF8.self)
