@@ -2,37 +2,37 @@
 import RESP
 
 /// The static description of a session command.
-package final class SessionCommand: Sendable {
+public final class SessionCommand: Sendable {
   /// The commands, in the order of `SESSION.HELP`.
-  package enum Kind: UInt8, Sendable, CaseIterable {
+  public enum Kind: UInt8, Sendable, CaseIterable {
     case create, get, set, touch, regenerate, destroy, bind
     case list, kill, logoutAll, attach, `import`, login, stats, sweep
     case lock, extend, unlock, help
   }
 
   /// The command that this value describes.
-  package let kind: Kind
+  public let kind: Kind
   /// Its name in upper case.
-  package let name: String
+  public let name: String
   /// Its arguments, as `SESSION.HELP` shows them.
-  package let usage: String
+  public let usage: String
   /// Its effect, reply and errors, as `SESSION.HELP` shows them.
-  package let summary: String
+  public let summary: String
   /// The allowed number of arguments, including the command name.
-  package let arity: ClosedRange<Int>
+  public let arity: ClosedRange<Int>
   /// Whether it may write.
-  package let isWrite: Bool
+  public let isWrite: Bool
 
   /// The argument index of the framework key that the command deletes, or attaches for a later
   /// logout to delete. Nil if the command takes no such key.
-  package var keyPlace: Int? { kind == .attach ? 2 : kind == .import ? 1 : nil }
+  public var keyPlace: Int? { kind == .attach ? 2 : kind == .import ? 1 : nil }
   /// Whether that key's data can be read afterwards.
-  package var revealsKey: Bool { kind == .import }
+  public var revealsKey: Bool { kind == .import }
 
   /// Whether the command sends its normal reply even if no replica confirms the write in time. That
   /// reply has a new id, without which the session would be lost, or reports a `pending`
   /// revocation.
-  package var answersUnconfirmed: Bool {
+  public var answersUnconfirmed: Bool {
     switch kind {
     case .create, .import, .regenerate, .destroy, .kill, .logoutAll: true
     case .get, .set, .touch, .bind, .list, .attach, .login, .stats, .sweep, .lock, .extend, .unlock,
@@ -45,15 +45,15 @@ package final class SessionCommand: Sendable {
   package var isRevocation: Bool { kind == .destroy || kind == .kill || kind == .logoutAll }
 
   /// The command of this kind.
-  package static func of(_ kind: Kind) -> SessionCommand { all[Int(kind.rawValue)] }
+  public static func of(_ kind: Kind) -> SessionCommand { all[Int(kind.rawValue)] }
 
   /// The command of this name, in any case; nil for an unknown one.
-  package static func named(_ name: UnsafeRawBufferPointer) -> SessionCommand? {
+  public static func named(_ name: UnsafeRawBufferPointer) -> SessionCommand? {
     all.first { $0.nameBytes.withUnsafeBytes { name.isKeyword($0) } }
   }
 
   /// The command of this name, in any case; nil for an unknown one.
-  package static func named(_ name: [UInt8]) -> SessionCommand? {
+  public static func named(_ name: [UInt8]) -> SessionCommand? {
     name.withUnsafeBytes { named($0) }
   }
 
@@ -77,7 +77,7 @@ package final class SessionCommand: Sendable {
     + "[LIMIT n EVICT|REJECT]"
 
   /// All session commands, in the order of `SESSION.HELP`.
-  package static let all = [
+  public static let all = [
     SessionCommand(
       .create, "data [ID id] [LOGIN] [IFNOTREVOKED] " + createOptions, 2...22, writes: true,
       "Creates a session. Returns its id, its version, the handles of evicted sessions and "
@@ -187,7 +187,7 @@ package final class SessionCommand: Sendable {
   ]
 
   /// The argument that selects all users.
-  package static let everybody = "*"
+  public static let everybody = "*"
 
   /// Usage and summary.
   var help: String { "\(name)\(usage.isEmpty ? "" : " ")\(usage)\n    \(summary)\n" }
