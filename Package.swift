@@ -174,7 +174,8 @@ let package = Package(
     .executableTarget(
       name: "holdfast",
       dependencies: [
-        "BuildInfo", "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient", "Setup",
+        "BuildInfo", "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient",
+        "Setup",
         "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],

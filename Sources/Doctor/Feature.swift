@@ -109,7 +109,9 @@ extension DeploymentFacts {
   /// What the servers refuse of a feature's commands.
   package func deniedPermissions(of feature: Feature) -> [DeniedPermission] {
     let needed = feature.permissions(in: kind)
-    return (sentinels + nodes).flatMap(\.deniedPermissions).filter { needed.contains($0.permission) }
+    return (sentinels + nodes).flatMap(\.deniedPermissions).filter {
+      needed.contains($0.permission)
+    }
   }
 
   /// The lowest number of connected replicas that could replace a master.

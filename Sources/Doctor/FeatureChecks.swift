@@ -15,14 +15,19 @@ extension Doctor {
         let deniedPermissions = server.deniedPermissions.filter {
           needed.contains($0.permission) && !reported.contains($0.permission.name)
         }
-        return deniedPermissions.isEmpty ? nil : finding(feature, deniedPermissions, at: server, facts)
+        return deniedPermissions.isEmpty
+          ? nil : finding(feature, deniedPermissions, at: server, facts)
       }
     }
   }
 
   private static let deniedPause: Check = { facts in
     facts.nodes.compactMap { node in
-      guard let deniedPermission = node.deniedPermissions.first(where: { $0.permission == .replicaPause }) else {
+      guard
+        let deniedPermission = node.deniedPermissions.first(where: {
+          $0.permission == .replicaPause
+        })
+      else {
         return nil
       }
       return Finding(
@@ -49,7 +54,8 @@ extension Doctor {
     let polling = "Holdfast must keep polling the other servers to renew its write lease."
     var advice = [stopsWrites ? "No write can be confirmed." : lacksBarrier ? polling : effect]
     if !deniedPermissions.absentCommands.isEmpty {
-      advice.append("Remove rename-command for \(deniedPermissions.absentCommands.joined(separator: ", ")).")
+      advice.append(
+        "Remove rename-command for \(deniedPermissions.absentCommands.joined(separator: ", ")).")
     }
     if !deniedPermissions.rules.isEmpty {
       advice.append(grant(deniedPermissions.rules, at: server))
@@ -104,7 +110,8 @@ extension Doctor {
   }
 
   private static let hostLossOff: Check = { facts in
-    guard facts.usesFastFailover, !facts.features.contains(.hostLoss), let timeout = facts.serverTimeout
+    guard facts.usesFastFailover, !facts.features.contains(.hostLoss),
+      let timeout = facts.serverTimeout
     else { return [] }
     return [
       Finding(

@@ -353,7 +353,9 @@ extension Doctor {
   }
 
   private static let fastFailoverMargin: Check = { facts in
-    guard facts.usesFastFailover, let value = facts.timeoutTooShortForFastFailover else { return [] }
+    guard facts.usesFastFailover, let value = facts.timeoutTooShortForFastFailover else {
+      return []
+    }
     return [
       Finding(
         .warning, "fast-failover-ineffective", deployment,

@@ -77,7 +77,7 @@ struct Connection: Sendable {
   /// Sends a command and returns its reply, even an error reply. `wait` extends the reply timeout.
   func send(_ words: [[UInt8]], waiting wait: Duration = .zero) async throws -> RESPValue {
     try await answered(words, wait) {
-      try await client.askOrLeave($0, timeoutMilliseconds: $1)
+      try await client.askCancellably($0, timeoutMilliseconds: $1)
     }
   }
 

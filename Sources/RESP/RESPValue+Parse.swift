@@ -69,7 +69,7 @@ private struct ValueBuilder {
     var elements: [RESPValue] = []
     elements.reserveCapacity(min(isPaired ? 2 * count : count, 16))
     for _ in 0..<(isPaired ? 2 * count : count) { elements.append(try readValue(depth: depth + 1)) }
-    if isPaired { return .map(RESPValue.pairs(byTurns: elements) ?? []) }
+    if isPaired { return .map(RESPValue.pairs(alternating: elements) ?? []) }
     if type == ReplyType.set { return .set(elements) }
     return type == ReplyType.push ? .push(elements) : .array(elements)
   }

@@ -96,7 +96,7 @@ extension RESPValue {
     case .map(let pairs):
       return Self.dictionary(of: pairs)
     case .array(let elements):
-      return Self.dictionary(of: Self.pairs(byTurns: elements))
+      return Self.dictionary(of: Self.pairs(alternating: elements))
         ?? Self.dictionary(of: Self.pairs(ofArrays: elements))
     case .simple, .error, .integer, .bulk, .null, .set, .double, .boolean, .bigNumber, .verbatim,
       .push:
@@ -104,7 +104,7 @@ extension RESPValue {
     }
   }
 
-  static func pairs(byTurns elements: [RESPValue]) -> [Pair]? {
+  static func pairs(alternating elements: [RESPValue]) -> [Pair]? {
     guard elements.count.isMultiple(of: 2) else { return nil }
     return stride(from: 0, to: elements.count, by: 2).map {
       Pair(key: elements[$0], value: elements[$0 + 1])

@@ -45,7 +45,7 @@ public struct RequestWriter {
   @discardableResult
   public mutating func begin(encoded head: [UInt8], argumentsDue: Int) -> Int {
     precondition(self.argumentsDue == 0, "the argument count does not match the header")
-    precondition(head.count <= room.count - count, "too little room")
+    precondition(head.count <= room.count - count, "the buffer is too small")
     defer { self.argumentsDue = argumentsDue }
     let start = count
     copy(head)
@@ -74,7 +74,8 @@ public struct RequestWriter {
   }
 
   private mutating func beginArgument(byteCount: Int) {
-    precondition(byteCount <= room.count - count - numberLineBytesMax - 2, "too little room")
+    precondition(
+      byteCount <= room.count - count - numberLineBytesMax - 2, "the buffer is too small")
     writeLine(ReplyType.bulk, byteCount)
   }
 
@@ -87,7 +88,7 @@ public struct RequestWriter {
 
   /// Writes `argumentCount` arguments that are already encoded as bulk strings.
   public mutating func write(encoded arguments: [UInt8], count argumentCount: Int) {
-    precondition(arguments.count <= room.count - count, "too little room")
+    precondition(arguments.count <= room.count - count, "the buffer is too small")
     copy(arguments)
     argumentsDue -= argumentCount
   }

@@ -48,7 +48,7 @@ package struct PipelinedClient: Sendable {
   /// Like ``ask(_:replies:timeoutMilliseconds:)``, but throws `CancellationError` as soon as the
   /// task is cancelled. A request that was already sent may still be executed; its reply is
   /// dropped.
-  package func askOrLeave(
+  package func askCancellably(
     _ request: [UInt8], timeoutMilliseconds: Int64? = nil
   ) async throws -> RESPValue {
     try Task.checkCancellation()

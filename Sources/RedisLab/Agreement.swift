@@ -11,7 +11,9 @@ extension Topology {
   package func waitUntilAgreed(timeoutMilliseconds: Int = 90_000) async throws {
     let timers = options.keepsSentinelTimers ? nil : ConvergenceTimers(self)
     do {
-      try await eventually("agreement of all", within: timeoutMilliseconds, every: 100) {
+      try await eventually(
+        "all nodes and sentinels to agree", within: timeoutMilliseconds, every: 100
+      ) {
         try await timers?.update()
         try await self.checkAgreement()
         return true

@@ -69,7 +69,7 @@ package final class LabClient: Sendable {
 
   /// Sends a short command without suspending. On a busy machine, a suspended test may resume only
   /// after the daemon has detected the fault that the command was meant to run into.
-  package func sendAtOnce(_ arguments: [String]) throws {
+  package func sendImmediately(_ arguments: [String]) throws {
     try client.withLock { try $0.send(arguments) }
   }
 

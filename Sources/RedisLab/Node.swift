@@ -11,7 +11,7 @@ struct Place {
   let relay: Relay?
 
   /// The announced port, which clients and other nodes use.
-  var knownPort: Int { relay?.port ?? tlsPort ?? port }
+  var announcedPort: Int { relay?.port ?? tlsPort ?? port }
 }
 
 /// One Redis or Sentinel process of a topology.
@@ -45,7 +45,8 @@ package final class Node: Sendable, CustomStringConvertible {
   /// `configuration` omits the port and the directory. Once started, the process owns the
   /// configuration file and rewrites it when roles change.
   init(
-    name: String, isSentinel: Bool, place: Place, tls: TLSFiles?, source: String?, folder: TemporaryDirectory,
+    name: String, isSentinel: Bool, place: Place, tls: TLSFiles?, source: String?,
+    folder: TemporaryDirectory,
     server: RedisServer, password: String?, configuration: [String]
   ) throws {
     self.name = name
@@ -56,7 +57,7 @@ package final class Node: Sendable, CustomStringConvertible {
     self.source = place.relay == nil ? nil : source
     self.server = Mutex(server)
     self.password = password
-    port = place.knownPort
+    port = place.announcedPort
     self.folder = "\(folder.path)/\(name)"
     logFile = "\(folder.path)/\(name).log"
     guard mkdir(self.folder, 0o700) == 0 else { throw LabError.last("mkdir \(self.folder)") }
@@ -176,7 +177,7 @@ package final class Node: Sendable, CustomStringConvertible {
 
   /// Restarts the process with its original configuration, discarding all learned state. A sentinel
   /// starts with epoch 0, a new id, the initial master and no peers.
-  package func restartForgetful() async throws {
+  package func restartWithOriginalConfiguration() async throws {
     await kill()
     let learned = ["sentinel myid ", "sentinel known-"]
     let lines = configuration.split(separator: "\n").filter { line in

@@ -134,7 +134,7 @@ enum Sockets {
       address.sin_port = in_port_t(truncatingIfNeeded: port).bigEndian
       let numeric = host == "localhost" ? "127.0.0.1" : host
       guard inet_pton(AF_INET, numeric, &address.sin_addr) == 1 else {
-        throw LabError.failed("the lab takes IPv4 addresses in numbers, not \(host)")
+        throw LabError.failed("the lab requires a numeric IPv4 address, not \(host)")
       }
       return withUnsafePointer(to: address) { pointer in
         pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {

@@ -27,7 +27,7 @@ package final class Topology: Sendable {
     }
 
     let places = try (0...options.replicas).map { _ in try place() }
-    let ports = places.map(\.knownPort)
+    let ports = places.map(\.announcedPort)
     nodes = try places.enumerated().map { index, place in
       try Node(
         name: "redis\(index)", isSentinel: false, place: place, tls: options.tls,
@@ -38,7 +38,7 @@ package final class Topology: Sendable {
     initialMaster = nodes[0]
 
     let watchers = try (0..<options.sentinels).map { _ in (id: sentinelID(), place: try place()) }
-    let known = watchers.map { (id: $0.id, port: $0.place.knownPort) }
+    let known = watchers.map { (id: $0.id, port: $0.place.announcedPort) }
     sentinels = try watchers.enumerated().map { index, watcher in
       let (id, place) = watcher
       return try Node(

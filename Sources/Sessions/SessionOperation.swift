@@ -156,7 +156,9 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
 
   /// Reports that the session has a pending revocation, and returns the reply. If it returns nil,
   /// the command continues to read the reason from Redis, but never returns the session.
-  package mutating func markRevoked() -> SessionReply? { work.continuesIfRevoked() ? nil : revokedReply }
+  package mutating func markRevoked() -> SessionReply? {
+    work.continuesIfRevoked() ? nil : revokedReply
+  }
 
   /// Whether the command's purpose is to write. It then does not start during a write fence, even
   /// if its first step is a read, and it completes if its client disconnects.

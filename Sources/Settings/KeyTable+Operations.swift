@@ -169,7 +169,7 @@ extension KeyTable {
 
   static let log: [Field<Settings>] = [
     Field(
-      "level", \.leastPriority,
+      "level", \.minimumPriority,
       .one(of: [
         ("debug", .debug), ("info", .info), ("notice", .notice), ("warning", .warning),
         ("error", .error),

@@ -54,7 +54,7 @@ package struct Settings: Sendable {
   /// How long requests in flight may take to finish when the daemon stops.
   package var drainMilliseconds: Int64 = 5000
   /// The least important level that is logged.
-  package var leastPriority = Priority.info
+  package var minimumPriority = Priority.info
   /// The log format outside the systemd journal.
   package var logFormat = LogFormat.text
 

@@ -62,7 +62,8 @@ package struct Recommendation {
   private static func obstacle(to feature: Feature, _ facts: DeploymentFacts) -> String? {
     if feature == .durability, let obstacle = facts.inSyncObstacle { return obstacle }
     let deniedPermissions = facts.deniedPermissions(of: feature)
-    let absent = deniedPermissions.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
+    let absent =
+      deniedPermissions.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
     guard absent.isEmpty else {
       return "it needs \(absent.joined(separator: ", ")), which is renamed or disabled"
     }
@@ -97,7 +98,8 @@ package struct Recommendation {
     if facts.cluster != nil, facts.nodes.allSatisfy({ $0.failure != nil }) {
       warnings.append("No node answers at the address that it announces. \(AddressMap.hint)")
     }
-    let denied = servers.flatMap(\.deniedPermissions).filter { $0.cause != .absent }.map(\.permission.name)
+    let denied = servers.flatMap(\.deniedPermissions).filter { $0.cause != .absent }.map(
+      \.permission.name)
     if !denied.isEmpty {
       warnings.append(
         "Holdfast's ACL user cannot run \(denied.withoutDuplicates.joined(separator: ", ")). "

@@ -84,7 +84,9 @@ struct Survey: Sendable {
         for (key, value) in reply.dictionary ?? [:] { server.settings[key] = value.text }
       }
       server.info["acl-user"] = prober.user
-      server.deniedPermissions = try await PermissionTrials.deniedPermissions(of: permissions, user: prober.user) {
+      server.deniedPermissions = try await PermissionTrials.deniedPermissions(
+        of: permissions, user: prober.user
+      ) {
         (commands) async throws(SetupError) in try await prober.ask(commands, at: address).replies
       }
     } catch {

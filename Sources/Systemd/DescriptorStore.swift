@@ -29,7 +29,7 @@ package final class DescriptorStore: Sendable {
   /// The maximum number of descriptors per message. Linux allows 253 (`SCM_MAX_FD`).
   private static let messageMax = 200
 
-  private let kept = Mutex<[KeptConnection]>([])
+  private let kept = Mutex<[StoredConnection]>([])
 
   package init() {}
 
@@ -37,7 +37,7 @@ package final class DescriptorStore: Sendable {
   ///
   /// - Parameter state: The connection's state, for the new process.
   package func add(_ descriptor: CInt, state: RESPValue) {
-    kept.withLock { $0.append(KeptConnection(descriptor: descriptor, state: state)) }
+    kept.withLock { $0.append(StoredConnection(descriptor: descriptor, state: state)) }
   }
 
   /// Passes all connections to the service manager and returns their number. Waits up to two
@@ -75,7 +75,7 @@ package final class DescriptorStore: Sendable {
   // MARK: State file
 
   /// Writes the connections' state to an in-memory file and returns its descriptor; nil on failure.
-  static func write(_ connections: [KeptConnection]) -> CInt? {
+  static func write(_ connections: [StoredConnection]) -> CInt? {
     var bytes: [UInt8] = []
     let entries = connections.map { connection in
       RESPValue.array([.integer(cookie(of: connection.descriptor)), connection.state])
@@ -91,7 +91,7 @@ package final class DescriptorStore: Sendable {
   }
 
   /// Returns the descriptors whose state is recorded in `file`. Closes the others, and the file.
-  static func read(_ file: CInt?, _ descriptors: [CInt]) -> [KeptConnection] {
+  static func read(_ file: CInt?, _ descriptors: [CInt]) -> [StoredConnection] {
     var states: [Int64: RESPValue] = [:]
     if let file {
       for entry in contents(of: file)?.elements ?? [] {
@@ -107,7 +107,7 @@ package final class DescriptorStore: Sendable {
         close(descriptor)
         return nil
       }
-      return KeptConnection(descriptor: descriptor, state: state)
+      return StoredConnection(descriptor: descriptor, state: state)
     }
   }
 
@@ -128,7 +128,7 @@ package final class DescriptorStore: Sendable {
 }
 
 /// A client connection that the old process handed over.
-package struct KeptConnection: Sendable, Equatable {
+package struct StoredConnection: Sendable, Equatable {
   /// Close-on-exec; the receiver closes it.
   package let descriptor: CInt
   /// The connection's state, as the old process saved it.

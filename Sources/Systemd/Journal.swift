@@ -12,22 +12,22 @@ import Platform
 /// dropped, and their number is logged once there is room.
 package final class Journal: Sendable {
   private let queue: EventQueue
-  private let leastPriority: Atomic<Int>
+  private let minimumPriority: Atomic<Int>
 
   /// Starts the writer thread, which exits when the journal is deallocated.
   ///
-  /// Events less severe than `leastPriority` are ignored. At most `capacity` events are queued.
+  /// Events less severe than `minimumPriority` are ignored. At most `capacity` events are queued.
   package convenience init(
-    leastPriority: Priority = .info, format: LogFormat = .text, capacity: Int = 1024
+    minimumPriority: Priority = .info, format: LogFormat = .text, capacity: Int = 1024
   ) {
     let output = JournalOutput.detected(format)
-    self.init(leastPriority: leastPriority, capacity: capacity) { output.write($0) }
+    self.init(minimumPriority: minimumPriority, capacity: capacity) { output.write($0) }
   }
 
   init(
-    leastPriority: Priority, capacity: Int, write: @escaping @Sendable (JournalEvent) -> Void
+    minimumPriority: Priority, capacity: Int, write: @escaping @Sendable (JournalEvent) -> Void
   ) {
-    self.leastPriority = Atomic(leastPriority.rawValue)
+    self.minimumPriority = Atomic(minimumPriority.rawValue)
     let queue = EventQueue(capacity: capacity)
     self.queue = queue
     // If the thread cannot start, the queue fills up and later events are counted as dropped.
@@ -37,8 +37,8 @@ package final class Journal: Sendable {
   deinit { queue.close() }
 
   /// Ignores events less severe than `priority` from now on.
-  package func setLeastPriority(_ priority: Priority) {
-    leastPriority.store(priority.rawValue, ordering: .relaxed)
+  package func setMinimumPriority(_ priority: Priority) {
+    minimumPriority.store(priority.rawValue, ordering: .relaxed)
   }
 
   /// The total number of events dropped because the queue was full.
@@ -46,7 +46,7 @@ package final class Journal: Sendable {
 
   /// Queues the event, or counts it as dropped. Safe to call from any thread.
   package func post(_ event: JournalEvent) {
-    guard event.priority.rawValue <= leastPriority.load(ordering: .relaxed) else { return }
+    guard event.priority.rawValue <= minimumPriority.load(ordering: .relaxed) else { return }
     queue.post(event)
   }
 

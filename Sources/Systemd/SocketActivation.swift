@@ -27,7 +27,7 @@ package enum SocketActivation {
   ///
   /// Throws a ``SocketActivationError`` if any other descriptor is not a listening stream socket.
   package static func sockets() throws(SocketActivationError) -> (
-    listeners: [ActivatedSocket], connections: [KeptConnection]
+    listeners: [ActivatedSocket], connections: [StoredConnection]
   ) {
     var names: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?
     let count = sd_listen_fds_with_names(1, &names)

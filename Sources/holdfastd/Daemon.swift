@@ -29,7 +29,7 @@ struct Daemon {
     prepareProcess()
     let wiring = try Wiring(settings: settings)
     let events = EventLog(
-      Journal(leastPriority: wiring.leastPriority, format: settings.logFormat))
+      Journal(minimumPriority: wiring.minimumPriority, format: settings.logFormat))
     Self.logWarnings(of: settings, events)
     let troubles = Troubles()
     let names = NameResolver(note: { events.tell($0, troubles) })
@@ -47,7 +47,7 @@ struct Daemon {
     let relayLoops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let webLoops =
       settings.metrics.listen == nil ? nil : MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    let console = ConsolePlace()
+    let console = ConsoleHolder()
     let store = DescriptorStore()
 
     let reports = AsyncStream.makeStream(
@@ -71,7 +71,7 @@ struct Daemon {
     watched.commandCount = { gateway.recentCommandCount }
     watched.areWritesReplicated = { [live] in live.current.durability.mode == .replicated }
     watched.onRepointed = { events.post(JournalEvent($0)) }
-    watched.connectionName = Surroundings.connectionName
+    watched.connectionName = HostEnvironment.connectionName
     if settings.cluster.isEnabled {
       var cluster = ClusterWatch(
         seeds: settings.cluster.addresses, onView: { gateway.publish($0) },
@@ -96,7 +96,7 @@ struct Daemon {
       Task { await listeners.renew() }
       gateway.reconfigure(completed(wiring.gateway))
       monitor.reconfigure(waitMilliseconds: wiring.gateway.proxy.waitMilliseconds)
-      events.journal.setLeastPriority(wiring.leastPriority)
+      events.journal.setMinimumPriority(wiring.minimumPriority)
       Self.logWarnings(of: settings, events)
     }
     let daemon = RunningDaemon(
@@ -158,14 +158,14 @@ struct Daemon {
 
   /// Adds the runtime dependencies and callbacks that do not come from the settings.
   private func complete(
-    _ configuration: GatewayConfiguration, _ events: EventLog, _ console: ConsolePlace,
+    _ configuration: GatewayConfiguration, _ events: EventLog, _ console: ConsoleHolder,
     _ names: NameResolver, _ store: DescriptorStore
   ) -> GatewayConfiguration {
     var configuration = configuration
     configuration.names = names
     configuration.reservesDescriptors = true
-    configuration.stateDirectory = Surroundings.stateDirectory
-    configuration.proxy.connectionName = "\(Surroundings.connectionName):link"
+    configuration.stateDirectory = HostEnvironment.stateDirectory
+    configuration.proxy.connectionName = "\(HostEnvironment.connectionName):link"
     configuration.note = { events.post(JournalEvent($0)) }
     configuration.console = { await console.answer($0) }
     configuration.handOversMax = DescriptorStore.countMax
@@ -249,7 +249,7 @@ private struct GatewayService: Service {
   let events: EventLog
   let live: LiveSettings
   /// Client connections that the old process handed over.
-  let kept: [KeptConnection]
+  let kept: [StoredConnection]
 
   func run() async throws {
     takeOver()
@@ -278,7 +278,7 @@ private struct GatewayService: Service {
 }
 
 /// Information from the host and the service manager.
-enum Surroundings {
+enum HostEnvironment {
   /// The prefix of the client names of connections to Redis and to sentinels. Each connection
   /// appends its purpose.
   static var connectionName: String { "holdfast:\(hostName)" }

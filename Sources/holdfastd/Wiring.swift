@@ -20,7 +20,7 @@ struct WiringError: Error, CustomStringConvertible {
 struct Wiring {
   let gateway: GatewayConfiguration
   let monitor: MonitorConfiguration
-  let leastPriority: Priority
+  let minimumPriority: Priority
   let secrets: SecretFiles
 
   /// - Parameter secrets: The secrets in use, or nil to read them from their files.
@@ -57,11 +57,11 @@ struct Wiring {
       },
       timings: timings, earlyCutOver: settings.earlyCutOver,
       fastFailover: settings.fastFailover, whenHopeless: settings.whenHopeless)
-    leastPriority = settings.leastPriority
+    minimumPriority = settings.minimumPriority
   }
 
   private static func credentials(
-    _ username: String?, _ password: KeptFiles<String>?
+    _ username: String?, _ password: ReloadingFiles<String>?
   ) -> @Sendable () -> Credentials? {
     { password.map { Credentials(username: username, password: $0.value) } }
   }

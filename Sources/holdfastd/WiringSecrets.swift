@@ -6,17 +6,17 @@ import Settings
 /// The password and certificate files. Each is reread when its contents change, but changing a path
 /// requires a restart.
 struct SecretFiles: Sendable {
-  let redisPassword: KeptFiles<String>?
-  let sentinelPassword: KeptFiles<String>?
-  let socketPassword: KeptFiles<String>?
-  let tcpPassword: KeptFiles<String>?
-  let redisTLS: KeptFiles<NIOSSLContext>?
-  let sentinelTLS: KeptFiles<NIOSSLContext>?
+  let redisPassword: ReloadingFiles<String>?
+  let sentinelPassword: ReloadingFiles<String>?
+  let socketPassword: ReloadingFiles<String>?
+  let tcpPassword: ReloadingFiles<String>?
+  let redisTLS: ReloadingFiles<NIOSSLContext>?
+  let sentinelTLS: ReloadingFiles<NIOSSLContext>?
   /// The TCP listener's TLS context; nil for plain TCP.
-  let tcpTLS: KeptFiles<NIOSSLContext>?
-  let metricsPassword: KeptFiles<String>?
+  let tcpTLS: ReloadingFiles<NIOSSLContext>?
+  let metricsPassword: ReloadingFiles<String>?
   /// The TLS context of `metrics.listen`; nil for plain HTTP.
-  let metricsTLS: KeptFiles<NIOSSLContext>?
+  let metricsTLS: ReloadingFiles<NIOSSLContext>?
 
   /// Reads all files; throws an `UnusableFile` if one cannot be used.
   init(_ settings: Settings) throws {
@@ -50,19 +50,19 @@ struct SecretFiles: Sendable {
 
   /// The file is checked each time the password is needed, so that a new password applies
   /// immediately.
-  private static func password(_ path: String?, key: String) throws -> KeptFiles<String>? {
+  private static func password(_ path: String?, key: String) throws -> ReloadingFiles<String>? {
     guard let path else { return nil }
     let file = SecretFile(path)
-    return try KeptFiles(key: key, files: [path], lookEvery: .zero) { try file.read() }
+    return try ReloadingFiles(key: key, files: [path], checkInterval: .zero) { try file.read() }
   }
 
   private static func client(
     _ tls: Settings.TLS, key: String
-  ) throws -> KeptFiles<NIOSSLContext>? {
+  ) throws -> ReloadingFiles<NIOSSLContext>? {
     guard tls.enabled else { return nil }
     let authorities = tls.caFile.map { [$0] } ?? systemAuthorities
     let files = authorities + [tls.certificateFile, tls.keyFile].compactMap { $0 }
-    return try KeptFiles(key: key, files: files, lookEvery: .seconds(1)) {
+    return try ReloadingFiles(key: key, files: files, checkInterval: .seconds(1)) {
       try naming(key) {
         try TLSContext.client(
           caFile: tls.caFile, certificateFile: tls.certificateFile, keyFile: tls.keyFile,
@@ -79,10 +79,10 @@ struct SecretFiles: Sendable {
   /// A listener's TLS context; nil if it has no certificate.
   private static func server(
     _ certificateFile: String?, _ keyFile: String?, key: String
-  ) throws -> KeptFiles<NIOSSLContext>? {
+  ) throws -> ReloadingFiles<NIOSSLContext>? {
     guard let certificateFile, let keyFile else { return nil }
     let files = [certificateFile, keyFile]
-    return try KeptFiles(key: "\(key).tls", files: files, lookEvery: .seconds(1)) {
+    return try ReloadingFiles(key: "\(key).tls", files: files, checkInterval: .seconds(1)) {
       try naming(key) { try TLSContext.server(certificateFile: certificateFile, keyFile: keyFile) }
     }
   }

@@ -39,7 +39,9 @@ struct FeatureTests {
     let key = findings { $0.nodes[0].deniedPermissions = [DeniedPermission(exists, .keyOrChannel)] }
     #expect(key.map(\.code) == ["fast-failover-denied"])
     #expect(key.first?.advice.hasSuffix("USER ~holdfast:maintenance on every node.") == true)
-    let renamed = findings { $0.nodes[0].deniedPermissions = [DeniedPermission(replicaOf, .absent)] }
+    let renamed = findings {
+      $0.nodes[0].deniedPermissions = [DeniedPermission(replicaOf, .absent)]
+    }
     #expect(renamed.map(\.code) == ["repoint-denied"])
     #expect(renamed.first?.advice.hasSuffix("Remove rename-command for REPLICAOF.") == true)
   }
@@ -48,7 +50,9 @@ struct FeatureTests {
     #expect([Feature.hostLoss, .durability].permissions(in: .sentinel).contains(.replicaPause))
     #expect(![Feature.hostLoss].permissions(in: .sentinel).contains(.replicaPause))
     #expect(!Feature.allCases.permissions(in: .cluster).contains(.replicaPause))
-    let found = findings { $0.nodes[1].deniedPermissions = [DeniedPermission(.replicaPause, .command)] }
+    let found = findings {
+      $0.nodes[1].deniedPermissions = [DeniedPermission(.replicaPause, .command)]
+    }
     #expect(found.map(\.advice) == ["Run ACL SETUSER USER +client|pause on every node."])
   }
 
@@ -101,13 +105,21 @@ struct FeatureTests {
     #expect(pause { $0.repointsReplicas = false } == [1500, 2000, 7500])
     #expect(pause { $0.isDurabilityReplicated = true } == [700, 1200, 7500])
     let unpaused = pause {
-      ($0.isDurabilityReplicated, $0.nodes[1].deniedPermissions) = (true, [DeniedPermission(.replicaPause, .command)])
+      ($0.isDurabilityReplicated, $0.nodes[1].deniedPermissions) = (
+        true, [DeniedPermission(.replicaPause, .command)]
+      )
     }
     #expect(unpaused == [1500, 2000, 7500])
     #expect(pause { $0.hostLossMilliseconds = 0 } == [500, 7500, 7500])
-    #expect(pause { $0.nodes[1].deniedPermissions = [DeniedPermission(list, .command)] } == [500, 7500, 7500])
+    #expect(
+      pause { $0.nodes[1].deniedPermissions = [DeniedPermission(list, .command)] } == [
+        500, 7500, 7500,
+      ])
     #expect(pause { $0.usesFastFailover = false } == [6500, 7500, 7500])
-    #expect(pause { $0.sentinels[0].deniedPermissions = [DeniedPermission(failover, .command)] } == [6500, 7500, 7500])
+    #expect(
+      pause { $0.sentinels[0].deniedPermissions = [DeniedPermission(failover, .command)] } == [
+        6500, 7500, 7500,
+      ])
     #expect(pause { $0.sentinels[0].settings["down-after-milliseconds"] = "2000" }?[0] == 6500)
     #expect(pause { $0.nodes.removeLast(2) } == nil)
     #expect(pause { ($0.masterName, $0.sentinels) = (nil, []) } == nil)

@@ -57,7 +57,8 @@ struct ErrorClassificationTests {
   }
 
   @Test(
-    "A rejected command, script or function takes effect once", arguments: RejectedCommandTests.refusals)
+    "A rejected command, script or function takes effect once",
+    arguments: RejectedCommandTests.refusals)
   func rejected(_ refusal: RejectedCommandTests.Refusal) async throws {
     let settings = setting("pool.shards=1", "failover.waitMilliseconds=60000")
     try await RejectedCommandTests.withRedis(arguments: settings) { node, daemon in
@@ -81,8 +82,8 @@ struct ErrorClassificationTests {
         try await node.query(refusal.refusesReads ? ["GET", "k"] : ["DEL", "k"]).errorWord
           == refusal.name
       }
-      for (client, form) in zip(clients, forms) { try client.sendAtOnce(form.command) }
-      try session.sendAtOnce(["SESSION.CREATE", "{}", "USER", "bob"])
+      for (client, form) in zip(clients, forms) { try client.sendImmediately(form.command) }
+      try session.sendImmediately(["SESSION.CREATE", "{}", "USER", "bob"])
       try await Self.checkClassification(of: forms.filter { !$0.mayFail }, refusal, at: node)
       // Each round proves that both processes have run, however busy the machine is.
       for _ in 0..<12 {

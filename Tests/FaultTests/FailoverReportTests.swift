@@ -17,7 +17,7 @@ struct FailoverReportTests {
         let client = try await daemon.connect()
         #expect(try await client.command("GET", "mine") == .null)
         old.freeze()
-        try client.sendAtOnce(["INCR", "mine"])
+        try client.sendImmediately(["INCR", "mine"])
         _ = try await daemon.info()
         await old.kill()
         #expect(try await client.receive().errorWord == "UNCERTAIN")

@@ -78,7 +78,8 @@ struct LeaderLossTimingTests {
   private static let unnoticed = Duration.milliseconds(750 + 400)
 
   private static func verify(
-    _ history: History, of daemon: Daemon, at master: Node, _ lag: [TimeSpan], _ struck: RecordedTime,
+    _ history: History, of daemon: Daemon, at master: Node, _ lag: [TimeSpan],
+    _ struck: RecordedTime,
     _ gone: RecordedTime
   ) async throws {
     let lost = try await history.lostWrites(at: master).map(\.write.acknowledged).filter { time in
@@ -100,7 +101,8 @@ struct LeaderLossTimingTests {
   }
 
   private static func failOver(
-    _ lab: Topology, _ loss: Loss, _ recorder: EventRecorder, _ struck: RecordedTime, _ gone: RecordedTime
+    _ lab: Topology, _ loss: Loss, _ recorder: EventRecorder, _ struck: RecordedTime,
+    _ gone: RecordedTime
   ) async throws {
     struck.mark()
     if loss.isCrash { await lab.initialMaster.kill() } else { try await lab.commandFailover() }

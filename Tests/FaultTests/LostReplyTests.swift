@@ -116,8 +116,8 @@ struct LostReplyTests {
       let start = ContinuousClock.now
       relay.mode = .drop
       // Both at once: the connection is soon known to be silent, and nothing more is sent then.
-      try counter.sendAtOnce(["INCR", "n"])
-      try client.sendAtOnce(["SET", "k", "after"])
+      try counter.sendImmediately(["INCR", "n"])
+      try client.sendImmediately(["SET", "k", "after"])
       // Its own link, perhaps: its fate is known once that is given up.
       #expect(try await counter.receive().errorWord == "UNCERTAIN")
       #expect(ContinuousClock.now - start > .milliseconds(700))
@@ -143,8 +143,8 @@ struct LostReplyTests {
         #expect(try await client.command("SET", "k", "old") == .simple("OK"))
         #expect(try await other.command("SET", "n", "1") == .simple("OK"))
         relay.stick()
-        try other.sendAtOnce(["INCR", "n"])
-        try client.sendAtOnce(["SET", "k", "stale"])
+        try other.sendImmediately(["INCR", "n"])
+        try client.sendImmediately(["SET", "k", "stale"])
         // Sent again on a connection that passes, while the first may still execute.
         #expect(try await client.receive() == .simple("OK"))
         #expect(try await other.receive().errorWord == "UNCERTAIN")

@@ -126,7 +126,7 @@ struct MalformedTrafficTests {
     for _ in 0..<random.number(1...60) {
       var bytes: [UInt8] = []
       for _ in 0..<random.pick([1, 1, 3, 40]) {
-        let request = isOurs ? random.requestOfOurs() : random.request()
+        let request = isOurs ? random.daemonRequest() : random.request()
         if isStorm(request) { continue }
         coverage.count("request sent")
         bytes.writeCommand(request)

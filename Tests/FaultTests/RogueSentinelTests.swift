@@ -172,7 +172,7 @@ struct RogueSentinelTests {
       try await daemon.waitUntilServing(promoted)
       try await lab.waitUntilAgreed()
       let history = try await Load.on(daemon) { load in
-        try await lab.sentinels[0].restartForgetful()
+        try await lab.sentinels[0].restartWithOriginalConfiguration()
         try await load.waitForProgress(400)
         try await lab.waitUntilAgreed()
       }

@@ -35,7 +35,7 @@ struct StaleConnectionFaultTests {
     }
     master.freeze()
     for (index, client) in clients.enumerated() {
-      try client.sendAtOnce(["INCRBY", "k\(round):\(index)", "7"])
+      try client.sendImmediately(["INCRBY", "k\(round):\(index)", "7"])
     }
     for client in clients {
       #expect(try await client.receive().errorWord == "UNCERTAIN")
@@ -88,8 +88,8 @@ struct StaleConnectionFaultTests {
         try await Self.waitForReplicas(of: old)
         old.freeze()
         frozen.mark()
-        try once.sendAtOnce(["INCRBY", "n", "7"])
-        try absolute.sendAtOnce(["SET", "k", "stale"])
+        try once.sendImmediately(["INCRBY", "n", "7"])
+        try absolute.sendImmediately(["SET", "k", "stale"])
         #expect(try await once.receive().errorWord == "UNCERTAIN")
         #expect(try await absolute.receive() == .simple("OK"))
         try await lab.waitForPromotion(insteadOf: old)

@@ -58,7 +58,7 @@ final class ClientFuzz {
   private func step() {
     switch random.number(0...99) {
     case ..<35: talk()
-    case ..<50: host.endTurn()
+    case ..<50: host.endIteration()
     case ..<65: withConnection { $1.run(limit: random.number(1...10)) }
     case ..<85:
       let limit = random.chance(60) ? Int.max : random.number(1...60)

@@ -102,8 +102,8 @@ final class FuzzHost {
 
   // MARK: Turns
 
-  func endTurn() {
-    rig.endTurn()
+  func endIteration() {
+    rig.endIteration()
     work()
   }
 
@@ -114,7 +114,7 @@ final class FuzzHost {
       guard !due.isEmpty || rig.worker.hasWork else { return }
       work()
     }
-    problems.append("the host never comes to rest")
+    problems.append("the host never becomes idle")
   }
 
   func tick(_ milliseconds: Int64) {

@@ -50,7 +50,7 @@ final class RedisFuzz {
   private func step() {
     switch random.number(0...99) {
     case ..<30: talk()
-    case ..<42: host.endTurn()
+    case ..<42: host.endIteration()
     case ..<62: withConnection { $1.run(limit: random.number(1...6)) }
     case ..<84:
       let limit = random.chance(50) ? Int.max : random.number(1...40)

@@ -212,7 +212,7 @@ final class SentinelFuzz {
       let value = name == "role" ? random.pick(["master", "slave", "sentinel"]) : text()
       return "\(name):\(value)"
     }
-    let reply = random.travelled(.text(lines.joined(separator: "\r\n"))) ?? .null
+    let reply = random.roundTripped(.text(lines.joined(separator: "\r\n"))) ?? .null
     server.readInfo(reply, asked: 1_700_000_000_000, now: 1_700_000_000_002)
     for name in Self.settings where random.chance(80) { server.settings[name] = text() }
     if random.chance(10) { server.failure = "no answer" }

@@ -178,7 +178,9 @@ import Testing
         tasks.addTask {
           for number in 0..<500 {
             revocations.add(Self.revocation(thread * 1000 + number), from: thread)
-            if number % 2 == 0 { revocations.remove(Self.revocation(thread * 1000 + number), from: thread) }
+            if number % 2 == 0 {
+              revocations.remove(Self.revocation(thread * 1000 + number), from: thread)
+            }
           }
         }
       }

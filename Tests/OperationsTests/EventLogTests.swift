@@ -8,7 +8,7 @@ import Testing
 
 struct EventLogTests {
   private static func log() -> EventLog {
-    EventLog(Journal(leastPriority: .debug, capacity: 10_000) { _ in })
+    EventLog(Journal(minimumPriority: .debug, capacity: 10_000) { _ in })
   }
 
   @Test func eventsAreNumberedWithoutAGap() {

@@ -18,9 +18,12 @@ struct PermissionTrialTests {
       ([noDryRun, .error("NOPERM No permissions to access a key")], .keyOrChannel),
       ([noDryRun, .error("ERR unknown command 'REPLICAOF'")], .absent),
     ] as [([RESPValue], DeniedPermission.Cause?)])
-  func theTrialIsSentOnlyWithoutADryRun(replies: [RESPValue], cause: DeniedPermission.Cause?) async {
+  func theTrialIsSentOnlyWithoutADryRun(replies: [RESPValue], cause: DeniedPermission.Cause?) async
+  {
     var (remaining, sent) = (replies[...], [String]())
-    let deniedPermissions = await PermissionTrials.deniedPermissions(of: Self.permissions, user: "u") { commands in
+    let deniedPermissions = await PermissionTrials.deniedPermissions(
+      of: Self.permissions, user: "u"
+    ) { commands in
       sent += commands.compactMap(\.first)
       return remaining.popFirst().map { [$0] } ?? []
     }
@@ -31,7 +34,9 @@ struct PermissionTrialTests {
   @Test func anUnansweredTrialThrows() async {
     struct Timeout: Error {}
     await #expect(throws: Timeout.self) {
-      try await PermissionTrials.deniedPermissions(of: Self.permissions, user: "u") { _ in throw Timeout() }
+      try await PermissionTrials.deniedPermissions(of: Self.permissions, user: "u") { _ in
+        throw Timeout()
+      }
     }
   }
 }

@@ -16,7 +16,7 @@ struct ReloaderTests {
   private struct Rig {
     let folder: TestDirectory
     let live: LiveSettings
-    let events = EventLog(Journal(leastPriority: .debug, capacity: 100) { _ in })
+    let events = EventLog(Journal(minimumPriority: .debug, capacity: 100) { _ in })
     let troubles = Troubles()
     let applied = Applied()
 
@@ -136,7 +136,9 @@ struct ReloaderTests {
   @Test func aRenewedPasswordIsReadAndNamed() async throws {
     let rig = try Rig("")
     let path = try rig.folder.write("password", "first")
-    let password = try KeptFiles(key: "redis.passwordFile", files: [path], lookEvery: .zero) {
+    let password = try ReloadingFiles(
+      key: "redis.passwordFile", files: [path], checkInterval: .zero
+    ) {
       [folder = rig.folder] in folder.read("password")
     }
     let reloader = rig.reloader([password])
@@ -150,7 +152,7 @@ struct ReloaderTests {
   @Test func aFileThatCannotBeUsedIsRefusedAndTheOldOneKept() async throws {
     let folder = try TestDirectory()
     let path = try folder.write("certificate", "first")
-    let kept = try KeptFiles(key: "redis.tls", files: [path], lookEvery: .zero) {
+    let kept = try ReloadingFiles(key: "redis.tls", files: [path], checkInterval: .zero) {
       let text = folder.read("certificate")
       guard text != "" else { throw UnusableFile(description: "empty") }
       return text
@@ -161,7 +163,8 @@ struct ReloaderTests {
     try folder.write("certificate", "second")
     #expect(kept.value == "second")
     #expect(throws: UnusableFile.self) {
-      _ = try KeptFiles(key: "redis.tls", files: [path], lookEvery: .zero) { () -> String in
+      _ = try ReloadingFiles(key: "redis.tls", files: [path], checkInterval: .zero) {
+        () -> String in
         throw UnusableFile(description: "never")
       }
     }

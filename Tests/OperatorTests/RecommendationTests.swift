@@ -28,7 +28,9 @@ struct RecommendationTests {
     return Recommendation(facts, request: request, usesTLS: false)
   }
 
-  private func deniedPermission(_ name: String, _ cause: DeniedPermission.Cause) throws -> DeniedPermission {
+  private func deniedPermission(_ name: String, _ cause: DeniedPermission.Cause) throws
+    -> DeniedPermission
+  {
     DeniedPermission(
       try #require(Feature.allCases.permissions(in: .sentinel).first { $0.name == name }), cause)
   }
@@ -73,7 +75,9 @@ struct RecommendationTests {
   }
 
   @Test func aRenamedCommandTurnsItsFeaturesOff() throws {
-    let (replicaOf, exists) = (try deniedPermission("REPLICAOF", .absent), try deniedPermission("EXISTS", .absent))
+    let (replicaOf, exists) = (
+      try deniedPermission("REPLICAOF", .absent), try deniedPermission("EXISTS", .absent)
+    )
     let result = recommend { $0.nodes[0].deniedPermissions = [replicaOf, exists] }
     #expect(result.features == [.durability] && result.serverCommands.isEmpty)
   }

@@ -43,7 +43,7 @@ import Testing
     let master = Self.master()
     let rig = Rig.serving(master) { $0.linksPerGroup = links }
     let visitors = Self.visit(rig, count: clients)
-    rig.endTurn()
+    rig.endIteration()
     #expect(master.readyConnections.count { !$0.inbox.isEmpty } == min(clients, links))
     rig.pump()
     #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })
@@ -91,7 +91,7 @@ import Testing
       refusals -= 1
       return .bytes(Array("-NOSCRIPT No matching script\r\n".utf8), isLast: false)
     }
-    rig.endTurn()
+    rig.endIteration()
     rig.push(rig.connect(), "SESSION.CREATE later")
     rig.advance(500)
     #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })

@@ -82,7 +82,7 @@ import Testing
     let rig = rig(64)
     let known = authenticated(rig)
     let crowd = (0..<10_000).map { _ in
-      defer { rig.endTurn() }
+      defer { rig.endIteration() }
       return rig.connect(nil, .tcp)
     }
     #expect(crowd.filter { !$0.isClosed }.count == 16, "a part of all places")

@@ -44,11 +44,11 @@ import Testing
     let (id, connection) = (try #require(rig.worker.sharedLink), try #require(rig.shared(master)))
     for limit in 1...30 {
       rig.push(client, "GET a", "GET b", "GET c", "GET a")
-      rig.endTurn()
+      rig.endIteration()
       connection.run()
       rig.now += 1
       while !connection.outbox.isEmpty { rig.deliver(id, connection, limit: limit) }
-      rig.endTurn()
+      rig.endIteration()
       #expect(client.replies() == ["1", "22", "nil", "1"])
     }
     let reads = rig.worker.traffic.classes[Int(TrafficClass.read.rawValue)]
@@ -79,7 +79,7 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.push(client, "SET a 1", "SET b 2", "SET c 3")
-    rig.endTurn()
+    rig.endIteration()
     rig.fence()
     #expect(master.log.contains("SET c 3") && client.replies().isEmpty)
     rig.liftFence()

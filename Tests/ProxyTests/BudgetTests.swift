@@ -58,7 +58,7 @@ import Testing
     rig.push(client, "GET a", "GET big", "GET a")
     var most = 0
     for _ in 0..<20 {
-      rig.endTurn()
+      rig.endIteration()
       for (id, connection) in rig.sortedConnections {
         connection.run()
         // As it comes from a socket.
@@ -137,7 +137,7 @@ import Testing
     #expect(rig.worker.hasNextTurn)
     let other = rig.connect()
     rig.push(other, "PING")
-    rig.endTurn()
+    rig.endIteration()
     #expect(other.replies() == ["+PONG"])
     #expect(greedy.replies().count < 20)
     rig.pump()

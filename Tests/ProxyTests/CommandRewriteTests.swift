@@ -28,13 +28,22 @@ import Testing
     ("SET sess:a 1 KEEPTTL", nil), ("SET sess:a 1 NX", nil), ("SET sess:a 1 XX", nil),
     ("SET sess:a 1 GET", nil), ("SET sess:a 1 NONSENSE", nil),
     ("SET other 1", nil), ("SETEX sess:a 5 1", nil), ("DEL sess:a", nil), ("GET php:a", nil),
-    ("SET php:a 1", "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a OK SET 1"),
     (
-      "SETEX php:a 5 1", "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a OK SETEX 5 1"
+      "SET php:a 1", "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a OK SET 1"
     ),
-    ("HSET php:a f 1", "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a 0 HSET f 1"),
+    (
+      "SETEX php:a 5 1",
+      "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a OK SETEX 5 1"
+    ),
+    (
+      "HSET php:a f 1",
+      "EVAL \(script(CommandRewrites.write)) 2 php:a holdfast:deleted:php:a 0 HSET f 1"
+    ),
     ("SET php:a 1 NX", nil), ("HSET php:a", nil),
-    ("DEL php:a", "EVAL \(script(CommandRewrites.deletion)) 2 php:a holdfast:deleted:php:a DEL 1 5000"),
+    (
+      "DEL php:a",
+      "EVAL \(script(CommandRewrites.deletion)) 2 php:a holdfast:deleted:php:a DEL 1 5000"
+    ),
     (
       "unlink x php:a",
       "EVAL \(script(CommandRewrites.deletion)) 3 x php:a holdfast:deleted:php:a UNLINK 2 5000"
@@ -82,7 +91,7 @@ import Testing
     let rig = Rig.serving(master, Self.configure)
     let client = rig.connect()
     rig.push(client, line)
-    rig.endTurn()
+    rig.endIteration()
     rig.cut(master)
     rig.advance(200)
     #expect(client.replies().first?.hasPrefix(answer) == true)

@@ -88,7 +88,7 @@ import Testing
       #expect(rig.send(client, "GET a") == [Self.outOfRange])
     }
     #expect(rig.connectCount < 10, "\(rig.connectCount) connections in 4 s")
-    #expect(rig.databaseNews.map(\.number) == [3] && rig.databaseNews[0].refusal != nil)
+    #expect(rig.databaseReports.map(\.number) == [3] && rig.databaseReports[0].refusal != nil)
     #expect(rig.reports.allSatisfy { $0 == .ready }, "the node is well")
     #expect(rig.send(client, "HOLDFAST.PING") == ["+WAITING"])
     // Others are served.
@@ -96,7 +96,7 @@ import Testing
 
     master.databasesMax = 16
     rig.advance(6_000)
-    #expect(rig.databaseNews.map { $0.refusal == nil } == [false, true])
+    #expect(rig.databaseReports.map { $0.refusal == nil } == [false, true])
     #expect(rig.send(client, "SELECT 3", "GET a", "HOLDFAST.PING") == ["+OK", "nil", "+READY"])
     rig.expectNothingHeld()
   }
@@ -112,7 +112,7 @@ import Testing
       rig.send(client, "SET a 1", "SELECT 1", "SELECT 0", "GET a") == [
         "+OK", "-\(Self.noPermission)", "+OK", "1",
       ])
-    #expect(rig.databaseNews.map(\.number) == [1], "sessions live there")
+    #expect(rig.databaseReports.map(\.number) == [1], "sessions live there")
     let count = rig.connectCount
     for _ in 0..<50 {
       rig.advance(80)
@@ -121,7 +121,7 @@ import Testing
     #expect(rig.connectCount - count < 5)
     master.fault = nil
     rig.advance(6_000)
-    #expect(rig.databaseNews.last?.refusal == nil, "without anybody's asking")
+    #expect(rig.databaseReports.last?.refusal == nil, "without anybody's asking")
     #expect(rig.send(client, "SELECT 1", "GET a") == ["+OK", "nil"])
   }
 

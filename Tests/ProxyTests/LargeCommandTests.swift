@@ -84,7 +84,7 @@ import Testing
     pushLarge(rig, greedy)
     rig.push(behind, "SET a 1", "SET b 2")
     if isLinkLost {
-      rig.endTurn()
+      rig.endIteration()
       rig.cut(master)
     }
     rig.advance(200)

@@ -28,7 +28,7 @@ import Testing
 
   /// As a socket gives a large reply.
   private func deliverInPieces(_ rig: Rig) {
-    rig.endTurn()
+    rig.endIteration()
     for (id, connection) in rig.sortedConnections {
       connection.run()
       if !connection.outbox.isEmpty { rig.deliver(id, connection, limit: 100_000) }
@@ -55,7 +55,8 @@ import Testing
     tick(rig, after: 550)
     #expect(readCount == before + 2)
     for reader in readers { #expect(reader.replies().map { $0.prefix(7) } == ["-TOOBIG", "nil"]) }
-    #expect(rig.workerNotes.contains(.clientSlowed(limit: "limits.largeReadBytesPerSecond", pid: 0)))
+    #expect(
+      rig.workerNotes.contains(.clientSlowed(limit: "limits.largeReadBytesPerSecond", pid: 0)))
     rig.expectNothingHeld()
   }
 

@@ -300,7 +300,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.send(client, "WATCH w")
     master.isFrozen = true
     rig.push(client, "SET a 1")
-    rig.endTurn()
+    rig.endIteration()
     let zombie = master.readyConnections.first { !$0.inbox.isEmpty }
     let held = zombie?.inbox ?? []
     zombie?.inbox = []
@@ -323,7 +323,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.send(client, "WATCH w")
     old.isFrozen = true
     rig.push(client, "SET a 1")
-    rig.endTurn()
+    rig.endIteration()
     for connection in old.readyConnections where !connection.inbox.isEmpty { rig.drop(connection) }
     // The order to end it has not left yet.
     let next = FakeMaster(port: 6380, runID: "run-b", store: store)

@@ -18,7 +18,7 @@ private func words(_ replies: [String]) -> [String] {
     let other = rig.connect()
     master.isFrozen = true
     rig.push(client, Rig.bytes((0..<2_000).map { "ECHO.NOT \($0)" }))
-    rig.endTurn()
+    rig.endIteration()
     #expect(rig.worker.context.budget.commands == 10)
     #expect(!client.isReading, "the rest stays with the kernel")
     master.isFrozen = false
@@ -36,7 +36,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     let value = String(repeating: "v", count: 300)
     rig.push(client, Rig.bytes((0..<20).map { "SET k\($0) \(value)" }))
-    rig.endTurn()
+    rig.endIteration()
     #expect(rig.worker.context.budget.commandBytes <= 1_000)
     master.isFrozen = false
     rig.pump()
@@ -56,7 +56,7 @@ private func words(_ replies: [String]) -> [String] {
       master.isFrozen = true
       rig.push(greedy, Rig.bytes((0..<1_000).map { "GET \($0)" }))
       rig.push(modest, Rig.bytes(modestly))
-      rig.endTurn()
+      rig.endIteration()
       defer {
         master.isFrozen = false
         rig.pump()
@@ -88,9 +88,9 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     rig.push(modest, "GET first")
     rig.push(greedy, Rig.bytes((0..<100).map { "GET \($0)" }))
-    rig.endTurn()
+    rig.endIteration()
     rig.push(modest, "GET second")
-    rig.endTurn()
+    rig.endIteration()
     #expect(link(greedy) === link(modest), "its first reply is due there")
     master.isFrozen = false
     rig.pump()
@@ -99,7 +99,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     rig.push(greedy, Rig.bytes((0..<100).map { "GET \($0)" }))
     rig.push(modest, "GET third")
-    rig.endTurn()
+    rig.endIteration()
     #expect(link(greedy) !== link(modest))
     #expect(link(modest)?.queue.replyCount == 1)
     master.isFrozen = false
@@ -114,7 +114,7 @@ private func words(_ replies: [String]) -> [String] {
     let client = rig.connect()
     master.isFrozen = true
     rig.push(client, Rig.bytes(["GET a"] + (0..<100).map { "ECHO \($0)" }))
-    rig.endTurn()
+    rig.endIteration()
     #expect(rig.worker.clients[client.id]?.order.outstanding == 10)
     master.isFrozen = false
     rig.pump()
@@ -129,7 +129,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = true
     let text = String(repeating: "t", count: 300)
     rig.push(client, Rig.bytes(["GET a"] + (0..<5).map { _ in "ECHO \(text)" }))
-    rig.endTurn()
+    rig.endIteration()
     #expect(client.wasAborted)
     master.isFrozen = false
     rig.pump()
@@ -142,7 +142,7 @@ private func words(_ replies: [String]) -> [String] {
     let clients = (0..<3).map { _ in rig.connect() }
     master.isFrozen = true
     for client in clients { rig.push(client, "SET a 1", "INCR a") }
-    rig.endTurn()
+    rig.endIteration()
     #expect(rig.worker.context.budget.commands == 3)
     master.isFrozen = false
     rig.pump()
@@ -292,7 +292,7 @@ private func words(_ replies: [String]) -> [String] {
     let rig = Rig.serving(master)
     let first = rig.connect()
     rig.push(first, "SET a 1", "GET a")
-    rig.endTurn()
+    rig.endIteration()
     rig.isRefusing = true
     rig.cut(master)
     rig.leave(first)

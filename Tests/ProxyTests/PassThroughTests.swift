@@ -67,7 +67,7 @@ import Testing
     for (id, connection) in rig.sortedConnections {
       while !connection.outbox.isEmpty {
         rig.deliver(id, connection, limit: 1)
-        rig.endTurn()
+        rig.endIteration()
       }
     }
     #expect(client.replies() == ["+OK", "+PONG", "12"])

@@ -68,7 +68,7 @@ import Testing
     master.fault = { line, _ in line.hasPrefix("PING") ? nil : .error(Self.noReplicas) }
     if !isNewMaster { rig.send(rig.connect(), "SET other 1") }
     rig.push(client, call)
-    rig.endTurn()
+    rig.endIteration()
     rig.shared(master)?.run()
     master.fault = { line, _ in line == call ? .bytes(Array(":1\r\n".utf8), isLast: false) : nil }
     rig.advance(2_500)

@@ -55,7 +55,7 @@ import Testing
     rig.advance(200)
     master.fault = nil
     #expect(client.replies().isEmpty)
-    rig.endTurn()
+    rig.endIteration()
     master.isHoldingReplies = true
     rig.advance(200)
     master.isHoldingReplies = false
@@ -204,7 +204,7 @@ import Testing
     rig.send(client, "PING")
     master.fault = { line, _ in line.hasPrefix("WAIT") ? .dropBefore : nil }
     rig.push(client, command)
-    rig.endTurn()
+    rig.endIteration()
     rig.pump()
     #expect(client.replies().isEmpty)
     rig.serve(FakeMaster(port: 6380, runID: "run-b"))

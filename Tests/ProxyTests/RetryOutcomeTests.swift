@@ -99,7 +99,7 @@ import Testing
       return line == "HSET k f v" ? .bytes([], isLast: true) : nil
     }
     rig.push(client, "EXPIRE k 9", "HSET k f v")
-    rig.endTurn()
+    rig.endIteration()
     rig.shared(master)?.run()
     master.fault = nil
     rig.advance(1_000)
@@ -117,7 +117,7 @@ import Testing
     master.isHoldingWaits = true
     #expect(rig.send(client, "EXPIRE k 9").isEmpty)
     rig.push(client, later)
-    rig.endTurn()
+    rig.endIteration()
     rig.isRefusing = true
     rig.cut(master)
     rig.pump()
@@ -146,7 +146,7 @@ import Testing
     let rig = Rig.serving(master) { $0.rewrites = rewrites }
     let client = rig.connect()
     rig.push(client, "SETEX k 9 a", "SETEX k 9 b", "DEL k")
-    rig.endTurn()
+    rig.endIteration()
     rig.cut(master)
     rig.advance(1_000)
     #expect(client.replies() == ["+OK", "+OK", "+OK"])

@@ -47,7 +47,7 @@ import Testing
     master.scripts = []
     let (link, connection) = (try #require(rig.worker.sharedLink), try #require(rig.shared(master)))
     rig.push(first, "EVALSHA \(Self.digest) 0")
-    rig.endTurn()
+    rig.endIteration()
     connection.run()
     rig.deliver(link, connection)
     rig.push(second, "EVALSHA \(Self.digest) 0")

@@ -190,11 +190,11 @@ import Testing
     let client = rig.connect()
     let other = rig.connect()
     rig.send(client, "PING")
-    rig.isPackingHeld = true
+    rig.isCompressionHeld = true
     let data = String(repeating: "x", count: 100_000)
     rig.push(client, "SESSION.SET \(Self.id) \(data)", "PING")
     rig.pump()
-    #expect(client.replies().isEmpty && rig.heldPacks.count == 1)
+    #expect(client.replies().isEmpty && rig.heldCompressions.count == 1)
     #expect(rig.send(other, "PING") == ["+PONG"])
     rig.fence()
     rig.pack()
@@ -202,7 +202,7 @@ import Testing
     #expect(client.replies().isEmpty)
     rig.liftFence()
     #expect(client.replies() == [":2", "+PONG"])
-    #expect(rig.heldPacks.isEmpty, "not again after the wait")
+    #expect(rig.heldCompressions.isEmpty, "not again after the wait")
     rig.expectNothingHeld()
   }
 
@@ -217,13 +217,13 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.send(client, "PING")
-    rig.isPackingHeld = true
+    rig.isCompressionHeld = true
     let (first, second) = (
       String(repeating: "x", count: 20_000), String(repeating: "y", count: 20_000)
     )
     rig.push(client, "SESSION.SET \(Self.id) \(first)", "SESSION.SET \(Self.id) \(second)")
     rig.pump()
-    let twice = rig.heldPacks
+    let twice = rig.heldCompressions
     rig.pack()
     rig.pump()
     // The first one's data come again, while the second one's are still being compressed.
@@ -245,11 +245,11 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.send(client, "WATCH w", "GET x")
-    rig.isPackingHeld = true
+    rig.isCompressionHeld = true
     master.isHoldingReplies = true
     rig.push(client, "GET x", "SESSION.SET \(Self.id) \(String(repeating: "x", count: 100_000))")
     rig.pump()
-    #expect(rig.heldPacks.count == 1)
+    #expect(rig.heldCompressions.count == 1)
     rig.cut(master)
     master.isHoldingReplies = false
     rig.pump()
@@ -264,7 +264,7 @@ import Testing
   @Test func withoutAMasterNothingIsCompressedForNothing() {
     let rig = Rig { $0.waitMilliseconds = 500 }
     let client = rig.connect()
-    rig.isPackingHeld = true
+    rig.isCompressionHeld = true
     let data = String(repeating: "x", count: 20_000)
     for _ in 0..<3 { rig.push(client, "SESSION.SET \(Self.id) \(data)") }
     rig.pump()
@@ -277,7 +277,7 @@ import Testing
   @Test func whoLeavesNeedsNoData() {
     let rig = Rig.serving(Self.master())
     let client = rig.connect()
-    rig.isPackingHeld = true
+    rig.isCompressionHeld = true
     rig.push(client, "SESSION.CREATE \(String(repeating: "x", count: 100_000))")
     rig.pump()
     rig.leave(client)

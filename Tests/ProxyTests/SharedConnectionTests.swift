@@ -16,7 +16,7 @@ import Testing
     let (reader, greedy, counter) = (rig.connect(), rig.connect(), rig.connect())
     rig.push(reader, "GET small")
     rig.push(greedy, "GET large")
-    rig.endTurn()
+    rig.endIteration()
     for round in 0..<2 {
       if round > 0 { rig.push(greedy, "GET large") }
       for _ in 0..<40 {
@@ -39,7 +39,7 @@ import Testing
     let (greedy, counter) = (rig.connect(), rig.connect())
     rig.push(greedy, "EVAL x 0")
     rig.push(counter, "INCR n")
-    rig.endTurn()
+    rig.endIteration()
     let connection = try #require(rig.shared(master))
     let id = try #require(rig.worker.sharedLink)
     connection.run()

@@ -72,7 +72,7 @@ final class Simulation {
   private func step() {
     switch Double.random(in: 0..<100, using: &random) {
     case ..<38: talk()
-    case ..<56: rig.endTurn()
+    case ..<56: rig.endIteration()
     case ..<74: withConnection { $1.run(limit: Int.random(in: 1...6, using: &random)) }
     case ..<92:
       let limit = random.chance(50) ? Int.max : Int.random(in: 1...40, using: &random)
@@ -169,7 +169,7 @@ final class Simulation {
     clientCount += 1
     let connection = rig.connect()
     if random.chance(30) { rig.push(connection, "HELLO 3") }
-    rig.endTurn()
+    rig.endIteration()
     _ = connection.replies()
     let client = SimulatedClient(
       clientCount, connection, usesLeases: usesLeases, usesHashTag: cluster != nil && usesLeases)

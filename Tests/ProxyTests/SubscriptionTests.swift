@@ -104,7 +104,7 @@ import Testing
     let client = rig.connect()
     #expect(rig.send(client, "HELLO 3", "CLIENT TRACKING ON").last == "+OK")
     rig.push(client, "GET a")
-    rig.endTurn()
+    rig.endIteration()
     rig.cut(master)
     rig.pump()
     #expect(client.replies().last == ">[invalidate nil]")

@@ -43,7 +43,7 @@ import Testing
   @Test func aReadIsRetriedAfterItsConnectionIsReset() {
     connectSlowly {
       rig.push(client, "GET a")
-      rig.endTurn()
+      rig.endIteration()
       rig.cut(master)
     }
     #expect(client.replies() == ["nil"])

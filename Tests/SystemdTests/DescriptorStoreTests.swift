@@ -28,7 +28,7 @@ private final class Pair {
     let file = try #require(
       DescriptorStore.write(
         pairs.enumerated().map {
-          KeptConnection(descriptor: $1.ends[0], state: .array([.count($0), .null]))
+          StoredConnection(descriptor: $1.ends[0], state: .array([.count($0), .null]))
         }))
     let copies = pairs.reversed().map { $0.copy() }
     let read = DescriptorStore.read(file, copies)
@@ -40,7 +40,7 @@ private final class Pair {
   /// The client finds the end, and connects again.
   @Test func aConnectionOfWhichNothingIsKnownIsClosed() throws {
     let (known, unknown) = (Pair(), Pair())
-    let file = DescriptorStore.write([KeptConnection(descriptor: known.ends[0], state: .null)])
+    let file = DescriptorStore.write([StoredConnection(descriptor: known.ends[0], state: .null)])
     let copy = unknown.copy()
     #expect(DescriptorStore.read(file, [copy]).isEmpty)
     #expect(fcntl(copy, F_GETFD) == -1)

@@ -18,7 +18,7 @@ struct JournalTests {
 
   @Test func eventsAreWrittenInOrder() {
     let written = Written()
-    let journal = Journal(leastPriority: .debug, capacity: 1000) { event in
+    let journal = Journal(minimumPriority: .debug, capacity: 1000) { event in
       written.events.withLock { $0.append(event) }
     }
     for number in 0..<1000 { journal.post(JournalEvent(.started, "\(number)", priority: .info)) }
@@ -28,7 +28,7 @@ struct JournalTests {
 
   @Test func aStuckOutputBlocksNobodyAndDropsAreReported() {
     let written = Written()
-    let journal = Journal(leastPriority: .info, capacity: 4) { event in
+    let journal = Journal(minimumPriority: .info, capacity: 4) { event in
       written.entered.signal()
       written.gate.wait()
       written.events.withLock { $0.append(event) }
@@ -48,7 +48,7 @@ struct JournalTests {
 
   @Test func lessGraveEventsAreIgnored() {
     let written = Written()
-    let journal = Journal(leastPriority: .warning, capacity: 10) { event in
+    let journal = Journal(minimumPriority: .warning, capacity: 10) { event in
       written.events.withLock { $0.append(event) }
     }
     for priority in Priority.allCases {

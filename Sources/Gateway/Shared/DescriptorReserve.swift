@@ -28,7 +28,8 @@ struct DescriptorReserve: Sendable {
     // TLS adds a socket pair to each connection.
     let perWorker = Self.adminCount + links * (configuration.tls == nil ? 1 : 3)
     wantedCount =
-      configuration.reservesDescriptors ? Self.fixedCount + configuration.workerCount * perWorker : 0
+      configuration.reservesDescriptors
+      ? Self.fixedCount + configuration.workerCount * perWorker : 0
   }
 
   /// Whether a client must not keep this descriptor, except for administration.

@@ -74,7 +74,9 @@ final class HostRevocations: Sendable {
       revocation.hasPlainIDs = hasPlainIDs
       return revocation
     }
-    _ = change(from: 0) { list in for revocation in left { list.add(revocation, countMax: countMax) } }
+    _ = change(from: 0) { list in
+      for revocation in left { list.add(revocation, countMax: countMax) }
+    }
     return left
   }
 

@@ -36,7 +36,8 @@ struct SharedParts: Sendable {
     let locks = HostLocks(configuration.locks, sessions: configuration.proxy.sessions)
     locks.requireReplicas(configuration.proxy.replicasNeededToWrite)
     reports = HostReports(directory)
-    revocations = HostRevocations(directory, countMax: configuration.proxy.pendingRevocationsMax, note: note)
+    revocations = HostRevocations(
+      directory, countMax: configuration.proxy.pendingRevocationsMax, note: note)
     self.locks = locks
     descriptors = DescriptorReserve(configuration)
     processes = ProcessWatch(countMax: configuration.processesMax, reserve: descriptors) {

@@ -29,8 +29,12 @@ package enum PermissionTrials {
     guard !unanswered.isEmpty else { return deniedPermissions }
     for (permission, reply) in zip(unanswered, try await ask(unanswered.map(\.trial))) {
       guard case .error(let text) = reply else { continue }
-      if text.hasPrefix("NOPERM") { deniedPermissions.append(DeniedPermission(permission, cause(text))) }
-      if text.hasPrefix("ERR unknown command") { deniedPermissions.append(DeniedPermission(permission, .absent)) }
+      if text.hasPrefix("NOPERM") {
+        deniedPermissions.append(DeniedPermission(permission, cause(text)))
+      }
+      if text.hasPrefix("ERR unknown command") {
+        deniedPermissions.append(DeniedPermission(permission, .absent))
+      }
     }
     return deniedPermissions
   }

@@ -128,7 +128,7 @@ package struct Console: Sendable {
 
 /// Stands in for the console while the daemon starts: the console needs a running gateway, and the
 /// gateway needs a console.
-package final class ConsolePlace: Sendable {
+package final class ConsoleHolder: Sendable {
   private let console = Mutex<Console?>(nil)
 
   package init() {}

@@ -121,7 +121,9 @@ struct InfoCommands: WorkerComponent {
     ]
   }
 
-  private func holdfastLines(_ statistics: WorkerStatistics, _ upstream: Upstream) -> [(String, Any)] {
+  private func holdfastLines(_ statistics: WorkerStatistics, _ upstream: Upstream) -> [(
+    String, Any
+  )] {
     let process = upstream.answers.processFacts(at: now, context.host.processFacts)
     return [
       ("holdfast_version", configuration.version),

@@ -48,7 +48,8 @@ struct RevocationRetries {
     if isApplied, revocation.delayMilliseconds == 0 {
       confirming.append(revocation)
     } else {
-      pending.append(Unapplied(revocation: revocation, failures: failures, dueMilliseconds: now + pause))
+      pending.append(
+        Unapplied(revocation: revocation, failures: failures, dueMilliseconds: now + pause))
     }
     guard pending.count + confirming.count > countMax else { return nil }
     let (applied, unapplied) = (
@@ -121,7 +122,8 @@ struct RevocationRetries {
     }
     pending += confirming.map { Unapplied(revocation: $0, failures: 0, dueMilliseconds: now) }
     // Logouts of a user or of everyone go first, because they affect many sessions.
-    pending = pending.filter { $0.revocation.epoch != nil } + pending.filter { $0.revocation.epoch == nil }
+    pending =
+      pending.filter { $0.revocation.epoch != nil } + pending.filter { $0.revocation.epoch == nil }
     leftCount += UInt64(confirming.count)
     confirming = []
     (probe.failures, probe.dueMilliseconds) = (0, .min)

@@ -99,7 +99,8 @@ extension SessionRunner {
       queueActivation(activation, of: client)
     }
     // These depend on what they find. The other revocations are repeated as pending ones.
-    let isSearch = clusterCalls != nil && (kind == .kill || kind == .logoutAll && !operation.isKeyspaceScan)
+    let isSearch =
+      clusterCalls != nil && (kind == .kill || kind == .logoutAll && !operation.isKeyspaceScan)
     begin(
       client, operation, step, .client(isSilent: context.consumeReplyMode(client)), scope,
       keeping: keptBytes, on: link,

@@ -79,7 +79,8 @@ final class SessionRunner: WorkerComponent {
   ) {
     let upstream = route(client)
     // The handle is a hash, so it is computed only while there are revoked sessions.
-    if backlog.hasRevokedSessions, let operation = run.operation, let handle = operation.sessionHandle,
+    if backlog.hasRevokedSessions, let operation = run.operation,
+      let handle = operation.sessionHandle,
       backlog.isRevoked(handle, at: now), let reply = run.operation?.markRevoked()
     {
       return finishRun(client, position, run, reply)
@@ -255,11 +256,13 @@ final class SessionRunner: WorkerComponent {
     case .end(let attempt):
       let isConfirmed = SessionOperation.isConfirmed(answer)
       if isConfirmed == true {
-        let revocations = backlog.revocationRetries.confirmed(attempt, isSharded: clusterCalls != nil)
+        let revocations = backlog.revocationRetries.confirmed(
+          attempt, isSharded: clusterCalls != nil)
         for revocation in revocations { stopRetrying(revocation) }
       } else {
         let oldest = backlog.revocationRetries.failed(
-          attempt, isWritten: isConfirmed != nil, countMax: configuration.pendingRevocationsMax, at: now)
+          attempt, isWritten: isConfirmed != nil, countMax: configuration.pendingRevocationsMax,
+          at: now)
         if let oldest { stopRetrying(oldest) }
       }
     case .asked(let isSilent):

@@ -190,7 +190,7 @@ package final class RedisCluster: Sendable {
   }
 
   private func configuration(place: Place, busRelay: Relay?) -> [String] {
-    let port = place.knownPort
+    let port = place.announcedPort
     var lines = TopologyOptions { $0.password = options.password }
       .redisConfiguration(announcedPort: port, replicaOf: nil)
     lines += [

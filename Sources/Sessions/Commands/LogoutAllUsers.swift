@@ -64,8 +64,9 @@ struct EverybodyLogout: ScanningProcedure {
     scan = Self.scan(context)
   }
 
-  init(_ context: SessionContext, retrying epoch: PendingRevocation.Epoch, after earlier: Set<[UInt8]>)
-  {
+  init(
+    _ context: SessionContext, retrying epoch: PendingRevocation.Epoch, after earlier: Set<[UInt8]>
+  ) {
     self.init(context, nonce: epoch.current)
     retried = epoch
     earlierEpochs = earlier
@@ -102,7 +103,8 @@ struct EverybodyLogout: ScanningProcedure {
       ],
       [nonce, Self.onceMilliseconds, context.events.allUsers])
     return run(call) { work, answer in
-      let epoch = PendingRevocation.Epoch(user: [], former: answer.bytes(0) ?? [], current: work.nonce)
+      let epoch = PendingRevocation.Epoch(
+        user: [], former: answer.bytes(0) ?? [], current: work.nonce)
       work.revocation = PendingRevocation(members: [], epoch: epoch)
       return work.send([.command("UNLINK", [work.keys.active], .background)]) { work, _ in
         work.scanAfterEpochSpreads()

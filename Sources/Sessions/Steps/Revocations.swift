@@ -72,14 +72,18 @@ struct RevocationRetry: Procedure {
   private let revocation: PendingRevocation
   private let earlierEpochs: Set<[UInt8]>
 
-  init(_ revocation: PendingRevocation, _ context: SessionContext, after earlierEpochs: Set<[UInt8]>) {
+  init(
+    _ revocation: PendingRevocation, _ context: SessionContext, after earlierEpochs: Set<[UInt8]>
+  ) {
     self.earlierEpochs = earlierEpochs
     flow = Flow(context)
     self.revocation = revocation
   }
 
   mutating func begin() -> SessionStep {
-    guard let epoch = revocation.epoch, !epoch.current.isEmpty else { return revokeMembers(from: 0) }
+    guard let epoch = revocation.epoch, !epoch.current.isEmpty else {
+      return revokeMembers(from: 0)
+    }
     return restoreMarker(of: epoch) { work in
       guard !epoch.former.isEmpty else { return work.revokeMembers(from: 0) }
       let key = work.keys.epoch(ofUser: epoch.user)

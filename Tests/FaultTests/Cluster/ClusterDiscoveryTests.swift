@@ -59,7 +59,8 @@ struct ClusterDiscoveryTests {
       let refusal = try await daemon.connect().command("HOLDFAST.CLUSTER", "ACCEPT", "unknown")
       #expect(refusal.errorWord == "ERR")
       let accept = ["cluster", "accept", "--yes", "--socket", daemon.socketPath]
-      let output = try await runProgram(Program.find("holdfast"), accept, in: TestDirectory()).output
+      let output = try await runProgram(Program.find("holdfast"), accept, in: TestDirectory())
+        .output
       #expect(output.contains("Accepted.") && output.contains(String(repeating: "a", count: 40)))
       try await write(keys, through: daemon)
       try await eventually("the saved seed") {

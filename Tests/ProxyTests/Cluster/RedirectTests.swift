@@ -302,7 +302,7 @@ import Testing
       case 13: cluster.publish()
       case 14: rig.advance(20)
       default:
-        rig.endTurn()
+        rig.endIteration()
         guard let (id, connection) = rig.sortedConnections.randomElement(using: &random) else {
           continue
         }

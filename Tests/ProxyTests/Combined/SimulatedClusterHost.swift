@@ -43,7 +43,7 @@ final class SimulatedClusterHost {
       nextWorkerTick = model.now + (rig.worker.isRestless ? 20 : 100)
       rig.worker.tick(nowMilliseconds: model.now)
     }
-    rig.endTurn()
+    rig.endIteration()
     for (id, connection) in rig.sortedConnections where rig.connections[id] === connection {
       guard node(at: connection.master.port).hostFailure == nil else { continue }
       connection.run()
@@ -58,7 +58,7 @@ final class SimulatedClusterHost {
         connection.end()
       }
     }
-    rig.endTurn()
+    rig.endIteration()
   }
 
   private func node(at port: Int) -> SimulatedCluster.Node { model.nodes[port - 7000] }

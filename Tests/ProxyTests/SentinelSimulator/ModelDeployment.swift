@@ -284,7 +284,7 @@ final class ModelDeployment {
   // MARK: The network
 
   private func network() {
-    rig.endTurn()
+    rig.endIteration()
     for (id, connection) in rig.sortedConnections where rig.connections[id] === connection {
       let port = connection.master.port
       guard !cutOff.contains(port) else { continue }
@@ -306,7 +306,7 @@ final class ModelDeployment {
         rig.deliver(id, connection, limit: limit)
       }
     }
-    rig.endTurn()
+    rig.endIteration()
   }
 
   private func replicate() {

@@ -223,7 +223,9 @@ final class ModelSentinel {
 
   /// `SLAVEOF`, which waits at a node that is frozen.
   private func command(_ port: Int, toFollow master: Int?) {
-    guard let node = deployment.nodes.first(where: { $0.port == port }), node.isAlive else { return }
+    guard let node = deployment.nodes.first(where: { $0.port == port }), node.isAlive else {
+      return
+    }
     deployment.after(0...2) { [self] in
       node.whenResponsive {
         self.deployment.note("\(port) told by \(self.number) to follow \(master ?? 0)")
@@ -277,7 +279,9 @@ final class ModelSentinel {
     if vote?.epoch ?? 0 < epoch, currentEpoch <= epoch {
       vote = (candidate, epoch)
       // Who votes for another leaves it time before it tries itself.
-      if candidate != number { startedAt = now + Int64.random(in: 0...999, using: &deployment.random) }
+      if candidate != number {
+        startedAt = now + Int64.random(in: 0...999, using: &deployment.random)
+      }
     }
     return vote
   }

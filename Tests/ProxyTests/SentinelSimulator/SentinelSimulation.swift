@@ -58,7 +58,8 @@ final class SentinelSimulation {
   }
 
   var coverage: Coverage {
-    ([deployment.coverage, deployment.rig.coverage] + clients.map(\.coverage)).reduce(into: faults, +=)
+    ([deployment.coverage, deployment.rig.coverage] + clients.map(\.coverage)).reduce(
+      into: faults, +=)
   }
 
   /// What a promoted replica has acknowledged before it was given up is lost; nothing else is.
@@ -164,7 +165,9 @@ final class SentinelSimulation {
       master.kill()
       deployment.after(4_000...6_000) { master.restart() }
       deployment.after(1_000...3_000) {
-        guard let leader = self.deployment.sentinels.first(where: { $0.step != nil }) else { return }
+        guard let leader = self.deployment.sentinels.first(where: { $0.step != nil }) else {
+          return
+        }
         if fault == .crashAndLeaderDies { self.rest(leader) } else { self.pause(leader) }
       }
     case .twoLeaders:
@@ -186,7 +189,8 @@ final class SentinelSimulation {
       }
     case .clog:
       for (id, _) in deployment.rig.sortedConnections {
-        deployment.clogged[id] = deployment.now + Int64.random(in: 50...3_000, using: &deployment.random)
+        deployment.clogged[id] =
+          deployment.now + Int64.random(in: 50...3_000, using: &deployment.random)
       }
     case .cutOff:
       deployment.cutOff.insert(master.port)
@@ -227,7 +231,9 @@ final class SentinelSimulation {
     for client in shard.clients.all where client.order.outstanding > 31 {
       deployment.complain("\(client.order.outstanding) in flight for one client")
     }
-    if deployment.rig.staleSends > 0 { deployment.complain("sent to a link of an older generation") }
+    if deployment.rig.staleSends > 0 {
+      deployment.complain("sent to a link of an older generation")
+    }
     // The status is expensive, and most steps leave the tracker unchanged.
     guard checkedEventCount != deployment.eventCount else { return }
     checkedEventCount = deployment.eventCount
@@ -264,7 +270,8 @@ final class SentinelSimulation {
     for client in clients where !client.isOwedNothing {
       deployment.complain("client \(client.number): \(client.awaited.count) never answered")
     }
-    guard let master = deployment.master, deployment.rig.worker.view.address == master.address else {
+    guard let master = deployment.master, deployment.rig.worker.view.address == master.address
+    else {
       let words = deployment.sentinels.map { "\($0.named) by \($0.configEpoch)" }
       let status = deployment.tracker.status
       return deployment.complain(
@@ -325,11 +332,14 @@ final class SentinelSimulation {
 
   /// Sentinel waits for 5 s, the requests for half of one.
   @Test(arguments: TestRun.seeds(1...6)) func aDeadMasterIsReplacedAtOnce(seed: UInt64) {
-    let deployment = ModelDeployment(seed: seed, lagMilliseconds: 0, fastFailover: .refused) { _ in }
+    let deployment = ModelDeployment(seed: seed, lagMilliseconds: 0, fastFailover: .refused) { _ in
+    }
     while deployment.now < 13_000 { deployment.step() }
     deployment.master?.kill()
     let killed = deployment.now
-    while deployment.now < killed + 2_000, deployment.tracker.view.generation == 1 { deployment.step() }
+    while deployment.now < killed + 2_000, deployment.tracker.view.generation == 1 {
+      deployment.step()
+    }
     #expect(deployment.now - killed < 600)
     #expect(deployment.tracker.view.isServing)
   }

@@ -23,7 +23,7 @@ package final class Rig {
   package var asks: [HostAsk] = []
   package var workerNotes: [WorkerNote] = []
   /// Reports that Redis refuses a database, or accepts it again if `refusal` is nil.
-  package var databaseNews: [(number: Int, refusal: String?)] = []
+  package var databaseReports: [(number: Int, refusal: String?)] = []
   package var callAnswers: [(UInt64, String)] = []
   package var endings: [Action] = []
   /// The clients that were handed over to the new process.
@@ -41,8 +41,8 @@ package final class Rig {
   package var staleSends = 0
   package var failovers = FailoverReports()
   /// Whether compression jobs are held until ``pack()`` is called.
-  package var isPackingHeld = false
-  package var heldPacks: [(ClientID, UInt64, [UInt8])] = []
+  package var isCompressionHeld = false
+  package var heldCompressions: [(ClientID, UInt64, [UInt8])] = []
   /// Problems that the rig itself detected, such as a reused link id.
   package private(set) var complaints: [String] = []
   package var failoverNumber: UInt64 = 0
@@ -207,7 +207,7 @@ package final class Rig {
   // MARK: Event loop
 
   /// Finishes one event-loop iteration: collects the worker's output and carries out its actions.
-  package func endTurn() {
+  package func endIteration() {
     if worker.hasNextTurn { worker.takeNextTurn(nowMilliseconds: now) }
     worker.takeClientOutput { id, bytes in
       transcript?.append("client \(id.slot): \(String(decoding: bytes, as: UTF8.self))")
@@ -260,14 +260,14 @@ package final class Rig {
     case .deny(let revocation): denied.append(revocation)
     case .allow(let revocation): denied.removeAll { $0 == revocation }
     case .pack(let id, let command, let data):
-      if isPackingHeld {
-        heldPacks.append((id, command, data))
+      if isCompressionHeld {
+        heldCompressions.append((id, command, data))
       } else {
         worker.packed(id, command: command, StoredData(packing: data), nowMilliseconds: now)
       }
     case .lock(let ask), .console(let ask): asks.append(ask)
     case .note(let note): workerNotes.append(note)
-    case .database(let number, let refusal): databaseNews.append((number, refusal))
+    case .database(let number, let refusal): databaseReports.append((number, refusal))
     case .driverLock, .handedOverLock, .driverFreed: endings.append(action)
     case .callAnswered(let ticket, let reply): callAnswers.append((ticket, FakeClient.text(reply)))
     case .answerUnread(_, let position): unread.append(position)
@@ -286,8 +286,8 @@ package final class Rig {
 
   /// Completes the held compression jobs.
   package func pack() {
-    let held = heldPacks
-    heldPacks = []
+    let held = heldCompressions
+    heldCompressions = []
     for (id, command, data) in held {
       worker.packed(id, command: command, StoredData(packing: data), nowMilliseconds: now)
     }
@@ -312,7 +312,7 @@ package final class Rig {
   /// Runs the worker and the fake servers until they are idle, without advancing the clock.
   package func pump() {
     for _ in 0..<10_000 {
-      endTurn()
+      endIteration()
       var hasMoved = false
       for (id, connection) in sortedConnections where connections[id] === connection {
         if connection.run() > 0 { hasMoved = true }
@@ -333,7 +333,7 @@ package final class Rig {
       if !hasMoved && !worker.hasWork && !worker.hasNextTurn { return }
     }
     let last = masters.values.flatMap { $0.log.suffix(12) }.map { $0.prefix(80) }
-    complain("the shard never comes to rest: \(last.joined(separator: "; "))")
+    complain("the worker never becomes idle: \(last.joined(separator: "; "))")
   }
 
   private func complain(_ text: String) {

@@ -137,7 +137,7 @@ extension SimulationRandom {
 
   /// Encodes the value, occasionally corrupts it, and parses it again. Returns nil if parsing
   /// fails.
-  package mutating func travelled(_ value: RESPValue) -> RESPValue? {
+  package mutating func roundTripped(_ value: RESPValue) -> RESPValue? {
     let bytes = encoded(value, chance(50) ? .two : .three, harmed: 2)
     return bytes.withUnsafeBytes { buffer in
       (try? RESPValue.parse(buffer, from: 0, limits: ScanLimits()))??.value

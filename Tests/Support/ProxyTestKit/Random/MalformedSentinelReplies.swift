@@ -40,7 +40,7 @@ package struct MalformedSentinelReplies {
     }
     if random.chance(odd / 2) { replies[random.number(0...replies.count - 1)] = random.oddValue() }
     if random.chance(odd / 4) { replies.removeLast(random.number(0...replies.count)) }
-    return replies.compactMap { random.travelled($0) }
+    return replies.compactMap { random.roundTripped($0) }
   }
 
   /// Returns the replies to a probe of a node, as the daemon would parse them.
@@ -49,7 +49,7 @@ package struct MalformedSentinelReplies {
     let server = RESPValue.text("run_id:\(runID)\r\nredis_version:7.0.15\r\n")
     var replies = [server, .text(replicationInfo())]
     if random.chance(odd / 2) { replies[random.number(0...1)] = random.oddValue() }
-    return replies.compactMap { random.travelled($0) }
+    return replies.compactMap { random.roundTripped($0) }
   }
 
   package mutating func replicationInfo() -> String {

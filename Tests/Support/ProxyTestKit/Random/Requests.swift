@@ -18,7 +18,7 @@ extension SimulationRandom {
   }
 
   /// Returns a request for one of the daemon's own commands.
-  package mutating func requestOfOurs() -> [[UInt8]] {
+  package mutating func daemonRequest() -> [[UInt8]] {
     chance(70) ? sessionRequest() : holdfastRequest()
   }
 

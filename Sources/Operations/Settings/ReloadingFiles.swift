@@ -8,7 +8,7 @@ import Synchronization
 /// If the files are unusable, the old value is kept. The failure is reported only after it has
 /// lasted a second, because a certificate and its key are not replaced atomically, and an editor
 /// may truncate a file before writing it.
-package final class KeptFiles<Value: Sendable>: WatchedFiles {
+package final class ReloadingFiles<Value: Sendable>: WatchedFiles {
   private struct Refusal {
     let state: FileSet.State
     let error: UnusableFile
@@ -32,19 +32,19 @@ package final class KeptFiles<Value: Sendable>: WatchedFiles {
 
   package let key: String
   package let files: FileSet
-  private let lookEvery: Duration
+  private let checkInterval: Duration
   private let make: @Sendable () throws -> Value
   private let state: Mutex<State>
 
-  /// Reads the files for the first time; throws if they cannot be used. `lookEvery` is the least
+  /// Reads the files for the first time; throws if they cannot be used. `checkInterval` is the least
   /// time between two checks of their state.
   package init(
-    key: String, files: [String], lookEvery: Duration,
+    key: String, files: [String], checkInterval: Duration,
     _ make: @escaping @Sendable () throws -> Value
   ) throws {
     self.key = key
     self.files = FileSet(files)
-    self.lookEvery = lookEvery
+    self.checkInterval = checkInterval
     self.make = make
     let used = self.files.state
     do {
@@ -82,7 +82,7 @@ package final class KeptFiles<Value: Sendable>: WatchedFiles {
 
   package func look() {
     let (news, tell) = state.withLock { state in
-      let isDue = state.lookedAt.duration(to: .now) >= lookEvery
+      let isDue = state.lookedAt.duration(to: .now) >= checkInterval
       return (isDue ? look(&state) : nil, state.tell)
     }
     if let news { tell(news) }
@@ -130,7 +130,7 @@ package final class KeptFiles<Value: Sendable>: WatchedFiles {
   }
 }
 
-/// ``KeptFiles`` with any value.
+/// ``ReloadingFiles`` with any value.
 package protocol WatchedFiles: Sendable {
   /// The key that names the files, such as `redis.tls`.
   var key: String { get }
