@@ -12,7 +12,7 @@ struct Holdfast: AsyncParsableCommand {
     discussion: """
       On a new host, start with 'holdfast init'. When something is wrong, run 'holdfast status', \
       then 'holdfast doctor'. Most commands require root, the daemon's user, or membership in the \
-      group holdfast-admin.
+      groups holdfast-clients and holdfast-admin.
 
       Exit status: 0 on success, 1 if the command failed or found a problem, 2 if the daemon is \
       unreachable, 64 for a usage error.

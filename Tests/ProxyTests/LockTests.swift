@@ -13,7 +13,7 @@ extension Rig {
     let client = connect()
     send(client, "SESSION.LOCK \(SessionCommandTests.id) SCOPE CONNECTION")
     let ask = try #require(asks.last)
-    shard.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: now)
+    worker.answerAsk(client.id, ask.position, .value(.integer(3)), nowMilliseconds: now)
     pump()
     return client
   }

@@ -502,7 +502,7 @@ import Testing
 extension Rig {
   func storedMember(of id: String) -> [UInt8]? {
     SessionID(Array(id.utf8)).map {
-      IndexMember.session($0.stored(as: shard.configuration.sessions.idStorage))
+      IndexMember.session($0.stored(as: worker.configuration.sessions.idStorage))
     }
   }
 }

@@ -258,7 +258,7 @@ import Testing
         return
       }
       #expect(operation.sessionHandle == handle)
-      #expect(operation.revocation.word == word)
+      #expect(operation.revokedReply.word == word)
       var dumped = "\(operation)"
       dump(operation, to: &dumped)
       #expect(!dumped.contains(text(id.text)) && !dumped.contains("sha"))

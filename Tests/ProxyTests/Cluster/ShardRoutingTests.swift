@@ -172,7 +172,7 @@ import Testing
     for master in cluster.masters { master.fault = nil }
     #expect(cluster.rig.send(client, "SETEX s:1 10 a") == ["+OK"])
     let slots = CommandReader().withArguments(.command(["DEL", "s:1"])) { arguments in
-      rewrites?.repaired("DEL", arguments).map { script in
+      rewrites?.rewritten("DEL", arguments).map { script in
         CommandReader().withArguments(script) { [HashSlot(key: $0[3]), HashSlot(key: $0[4])] }
       }
     }
