@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The host loss labs as an operator has them: services that can be restarted, and a file from `holdfast init`."""
+import os
+import re
+import socket
+from pathlib import Path
+from unittest import mock
+
+from hostlab.cluster_lab import ClusterLab
+from hostlab.lab import HostLab, Setup
+from hostlab.sentinel_lab import SentinelLab
+
+import apps
+import deployment
+import topology
+from pages import NODES
+from process_lab import Proxy, poll
+from terminal import Terminal
+
+STOP_SECONDS = 30
+RECOMMENDED = ("fastFailover: true", "hostLossMilliseconds: 600", "mode: replicated", "replicas: in-sync")
+
+
+def expect(what, actual, expected):
+    if actual != expected:
+        raise RuntimeError(f"{what}: expected {expected!r}, got {actual!r}")
+
+
+class OperatedLab(HostLab):
+    def __init__(self, setup):
+        super().__init__(setup)
+        self.terminal = Terminal(self)
+        self.config = f"{self.folder}/holdfastd.yaml"
+        self.password_file = self.write("password", deployment.PASSWORD)
+        # The executable that a server runs after its next start, if that has changed.
+        self.programs = {}
+
+    @property
+    def app_host(self):
+        """The first app host. Its daemon runs as under systemd, and the operator's `holdfast` talks to it."""
+        return self.app_hosts[0]
+
+    def conf_of(self, server):
+        return f"{self.folder}/{server.name}.conf"
+
+    def directory_of(self, server):
+        return Path(self.folder, server.name)
+
+    def state_of(self, name):
+        """Gives the daemons that the block starts this state directory."""
+        directory = Path(self.folder, f"{name}.state")
+        directory.mkdir(0o700, exist_ok=True)
+        return mock.patch.dict(os.environ, STATE_DIRECTORY=str(directory))
+
+    def daemon_command(self, name, settings=()):
+        return [topology.holdfastd_program(), "--config", self.config, "--listen", self.socket_of(name),
+                *(word for setting in settings for word in ("--set", setting))]
+
+    def start_holdfastd(self, name="holdfastd", settings=()):
+        with self.state_of(name):
+            if self.front:
+                return self.start_proxy(name, self.daemon_command(name, settings))
+            self.command = [topology.holdfastd_program(), "--config", self.config]
+            self.listener = socket.socket(socket.AF_UNIX)
+            self.listener.bind(self.socket)
+            self.listener.listen()
+            self._serve()
+        poll("a write through holdfastd", lambda: topology.ask(self.socket, "SETEX", "ready", 60, 1), 0.05)
+        return Proxy(self.socket, self.front)
+
+    def start_app(self):
+        """Sets up the first app host with `holdfast init`."""
+        seeds = [shard[0] for shard in self.shards] if self.setup.is_cluster else self.sentinels
+        logins = [f"--{section}-username holdfast --{section}-password-file {self.password_file}"
+                  for section in self.sections]
+        self.terminal.run(" ".join(["holdfast init", *(seed.address for seed in seeds), *logins,
+                                    "--output", self.config, "--listen", self.socket]), seeds[0].host)
+        written = Path(self.config).read_text()
+        expect("recommended settings that init left out",
+               [line for line in RECOMMENDED if not re.search(rf"(?m)^ +{line}", written)], [])
+        return apps.App(self, ())
+
+    def install(self, server):
+        """Writes a new server's configuration, without starting it."""
+        self.directory_of(server).mkdir()
+        server.set("dir", self.directory_of(server))
+        self.write(f"{server.name}.conf", "\n".join([*server.lines, ""]))
+
+    def systemctl(self, action, service):
+        """`service` is a server, or the first app host's App."""
+        if isinstance(service, apps.App):
+            expect("the action for holdfastd", action, "restart")
+            with self.network.inside(service.host), self.state_of(service.name):
+                self.restart_holdfastd()
+            return
+        if action in ("stop", "restart"):
+            service.process.terminate()
+            expect(f"the exit status of {service.name}", service.process.wait(STOP_SECONDS), 0)
+        if action in ("start", "restart"):
+            options = ["--sentinel"] if service in self.sentinels else []
+            with self.network.inside(service.host):
+                service.process = self.run(service.name, self.programs.get(service, topology.server_program()),
+                                           ["redis-server", self.conf_of(service), *options])
+            poll(f"a reply from {service.name}", lambda: not service.is_running or service.ask("PING"), 0.02)
+            if not service.is_running:
+                raise RuntimeError(f"{service.name} did not start:\n{self.log_of(service.name)}")
+
+    def on_node(self, node, block, /, **variables):
+        return self.terminal.run(block, node.host, {"redis-server": node}, **variables)
+
+    def on_sentinel(self, sentinel, block):
+        return self.terminal.run(block, sentinel.host, {"redis-sentinel": sentinel})
+
+    def master(self, shard=0):
+        return poll("a master that all other nodes follow", lambda: self.settled_master(shard))
+
+    def lists_as_replicating(self, status, node):
+        """Reads the output of `holdfast status` as the pages tell the operator to."""
+        address = re.escape(node.address)
+        if self.setup.is_cluster:
+            return bool(re.search(rf"{address}\b(?! \(not replicating)", status))
+        return bool(re.search(rf"(?m)^ +{address} +yes +yes ", status))
+
+    def wait_until_replicating(self, node):
+        self.terminal.repeat(NODES.check_replica, self.app_host,
+                             lambda status: self.lists_as_replicating(status, node), node=node.address)
+
+    def promote(self, node):
+        """Makes a cluster's replica the master of its shard."""
+        expect("CLUSTER FAILOVER", self.terminal.run(NODES.promote, self.app_host, node=node.address), "OK\n")
+        shard = next(index for index, nodes in enumerate(self.shards) if node in nodes)
+        poll(f"the promotion of {node.name}", lambda: self.settled_master(shard) is node)
+
+    def wait_until_healthy(self):
+        return self.terminal.repeat(NODES.check_health, self.app_host)
+
+    def expect_undisturbed(self, app):
+        """Stops the app's clients, which must have had no error and lost no write."""
+        apps.wait_for_writes([app])
+        expect("lost writes", apps.stop_and_find_lost(self, [app]), [])
+        expect("failed requests", apps.errors_since([app], 0), [])
+
+
+class OperatedSentinelLab(OperatedLab, SentinelLab):
+    pass
+
+
+class OperatedClusterLab(OperatedLab, ClusterLab):
+    def register(self, node, shard):
+        """Records a node that the operator has added."""
+        shard.append(node)
+        self._addresses_by_id[node.ask("CLUSTER", "MYID")] = node.host, node.port
+
+
+def create(is_cluster):
+    setup = Setup(is_cluster, timeout_milliseconds=5000, uses_acls=True)
+    return OperatedClusterLab(setup) if is_cluster else OperatedSentinelLab(setup)

@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The runbooks' shell blocks, by name. A block that is added to a page fails the tests until it has a name here."""
+import re
+import textwrap
+from pathlib import Path
+from types import SimpleNamespace
+
+import topology
+
+
+def _blocks(page, names):
+    text = Path(topology.PROJECT, "Sources/Documentation/guides", page).read_text(encoding="utf-8")
+    blocks = [textwrap.dedent(block) for block in re.findall(r"(?ms)^ *```\w+\n(.*?)^ *```$", text)]
+    if len(blocks) != len(names.split()):
+        raise RuntimeError(f"{page} has {len(blocks)} blocks, but {__file__} names {len(names.split())}")
+    return SimpleNamespace(**dict(zip(names.split(), blocks, strict=True)))
+
+
+BACKUP = _blocks("backup.md", """
+    back_up_master back_up_cluster stop_sentinel stop_and_lock_out install_snapshot start_node start_sentinel
+    temporary_daemon temporary_status delete_plain_sessions log_out_everybody let_in""")
+NODES = _blocks("nodes.md", """
+    start_new_host reset_sentinel check_sentinel list_nodes forget_node add_node promote replace_seed check_health
+    restart_node switch_master switch_shard restart_sentinel check_replica""")

@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An operator's shell on the lab's hosts. It runs blocks unchanged, with its own `sudo` and `systemctl` in PATH."""
+import os
+import select
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+import deployment
+import topology
+from process_lab import poll
+
+BLOCK_SECONDS = 90
+STAND_INS = {
+    "sudo": 'exec "$@"',
+    # The lab owns the processes, so this passes the request on and waits for it to be done.
+    "systemctl": 'echo "$*" >&"$LAB_DESCRIPTOR" && read -r _ <&"$LAB_DESCRIPTOR"',
+}
+
+
+class Terminal:
+    def __init__(self, lab):
+        self.lab = lab
+        stand_ins = Path(lab.folder, "bin")
+        stand_ins.mkdir()
+        for name, script in STAND_INS.items():
+            (stand_ins / name).write_text(f"#!/bin/bash\n{script}\n")
+            (stand_ins / name).chmod(0o755)
+        self.environment = {
+            **os.environ, "REDISCLI_AUTH": deployment.PASSWORD, "HOLDFAST_SOCKET": lab.socket,
+            "PATH": os.pathsep.join([str(stand_ins), os.path.dirname(topology.holdfastd_program()), os.environ["PATH"]])}
+
+    def start(self, name, block, host, descriptors=(), **variables):
+        """Starts a block whose output goes to the log `name`. Any failing command ends it."""
+        with self.lab.network.inside(host):
+            return self.lab.run(name, "bash", ["bash", "-euo", "pipefail", "-c", block], pass_fds=descriptors,
+                                env={**self.environment, **{key: str(value) for key, value in variables.items()}})
+
+    def attempt(self, block, host, services=None, **variables):
+        """Returns the exit status and the output. `services` maps unit names to what the lab's `systemctl` takes."""
+        log = Path(self.lab.folder, "terminal.log")
+        with log.open("a") as file:
+            file.write(f"\n--- {time.strftime('%T')} on {host} with {variables}\n{block}\n")
+        start, deadline = log.stat().st_size, time.monotonic() + BLOCK_SECONDS
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            shell = self.start("terminal", block, host, [theirs.fileno()], LAB_DESCRIPTOR=theirs.fileno(), **variables)
+            while shell.poll() is None:
+                if time.monotonic() > deadline:
+                    raise subprocess.TimeoutExpired(block, BLOCK_SECONDS)
+                if select.select([ours], [], [], 0.02)[0]:
+                    action, *units = ours.recv(1024).decode().split()
+                    for unit in units:
+                        self.lab.systemctl(action, services[unit])
+                    ours.sendall(b"\n")
+        return shell.returncode, log.read_bytes()[start:].decode(errors="replace")
+
+    def run(self, block, host, services=None, **variables):
+        status, output = self.attempt(block, host, services, **variables)
+        if status != 0:
+            raise RuntimeError(f"exit status {status} from:\n{block}{output}")
+        return output
+
+    def repeat(self, block, host, until=lambda _: True, **variables):
+        """Repeats a block until it succeeds with an output that `until` accepts."""
+        outputs = []
+
+        def is_done():
+            status, output = self.attempt(block, host, **variables)
+            outputs.append(output)
+            return status == 0 and until(output)
+
+        try:
+            poll("success", is_done, 0.5, 60)
+        except RuntimeError as error:
+            raise RuntimeError(f"{error} of:\n{block}{outputs[-1]}") from None
+        return outputs[-1]

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Upgrades every node and sentinel under load."""
+import re
+import subprocess
+
+import apps
+from operated_lab import expect
+from pages import NODES
+
+
+def version(program):
+    output = subprocess.run(["redis-server", "--version"], executable=program, capture_output=True, text=True,
+                            check=True).stdout
+    return re.findall(r"v=(\S+)", output)[0]
+
+
+def check(lab, program):
+    app = lab.start_app()
+    lab.wait_until_healthy()
+    app.start_writing()
+    servers = [*lab.nodes, *lab.sentinels]
+    old_processes = [server.process for server in servers]
+
+    def upgrade_node(node):
+        lab.programs[node] = program
+        lab.on_node(node, NODES.restart_node)
+        lab.wait_until_replicating(node)
+
+    apps.wait_for_writes([app])
+    for master, *replicas in lab.shards:
+        for replica in replicas:
+            upgrade_node(replica)
+        switchover = NODES.switch_shard if lab.setup.is_cluster else NODES.switch_master
+        lab.terminal.run(f"exec <<<y\n{switchover}", lab.app_host, node=master.address)
+        upgrade_node(master)
+    if lab.setup.is_cluster:
+        for master, *_ in lab.shards:
+            lab.promote(master)
+    for sentinel in lab.sentinels:
+        lab.programs[sentinel] = program
+        lab.on_sentinel(sentinel, NODES.restart_sentinel)
+        lab.terminal.repeat("holdfast status", lab.app_host, lambda status: "3 of 3 reachable" in status)
+    lab.wait_until_healthy()
+    lab.expect_undisturbed(app)
+    expect("old processes that still run", [process for process in old_processes if process.poll() is None], [])
+    expect("servers with another version",
+           [server.name for server in servers
+            if f"_version:{version(program)}\r" not in server.ask("INFO", "server").decode()], [])
