@@ -32,7 +32,8 @@ import restore
 import topology
 import upgrade
 
-QUICK = ("sentinel: replace a host", "cluster: upgrade", "sentinel: restore", "cluster: restore")
+QUICK = ("sentinel: upgrade", "sentinel: restore", "cluster: restore", "sentinel: replace a host",
+         "cluster: replace a host", "cluster: upgrade")
 JOBS = 3
 LOGS = Path(topology.PROJECT, ".build/fault-logs")
 
@@ -84,7 +85,7 @@ def main():
     os.environ.update(HOLDFAST_DAEMON=os.path.abspath(topology.holdfastd_program()),
                       HOLDFAST_REDIS_SERVER=os.path.abspath(topology.server_program()),
                       HOLDFAST_NEXT_REDIS_SERVER=next_server)
-    print(f"Upgrades go from {upgrade.version(topology.server_program())} to {upgrade.version(next_server)}.", flush=True)
+    print("Upgrades go from", upgrade.version(topology.server_program()), "to", upgrade.version(next_server))
     launcher, began, failed = network.launcher(), time.monotonic(), 0
     commands = [[*launcher, sys.executable, __file__, "--single", name] for name in names]
     for index, output in children.run_concurrently(commands, JOBS):

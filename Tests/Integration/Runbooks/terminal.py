@@ -14,8 +14,8 @@ from process_lab import poll
 BLOCK_SECONDS = 90
 STAND_INS = {
     "sudo": 'exec "$@"',
-    # The lab owns the processes, so this passes the request on and waits for it to be done.
-    "systemctl": 'echo "$*" >&"$LAB_DESCRIPTOR" && read -r _ <&"$LAB_DESCRIPTOR"',
+    # The lab owns the processes, so this passes the request on and waits. Doctor's queries fail, as without systemd.
+    "systemctl": '[[ $1 =~ ^(start|stop|restart)$ ]] && echo "$*" >&"$LAB_DESCRIPTOR" && read -r <&"$LAB_DESCRIPTOR"',
 }
 
 
@@ -27,9 +27,9 @@ class Terminal:
         for name, script in STAND_INS.items():
             (stand_ins / name).write_text(f"#!/bin/bash\n{script}\n")
             (stand_ins / name).chmod(0o755)
-        self.environment = {
-            **os.environ, "REDISCLI_AUTH": deployment.PASSWORD, "HOLDFAST_SOCKET": lab.socket,
-            "PATH": os.pathsep.join([str(stand_ins), os.path.dirname(topology.holdfastd_program()), os.environ["PATH"]])}
+        path = [str(stand_ins), os.path.dirname(topology.holdfastd_program()), os.environ["PATH"]]
+        self.environment = {**os.environ, "PATH": os.pathsep.join(path), "REDISCLI_AUTH": deployment.PASSWORD,
+                            "HOLDFAST_SOCKET": lab.socket}
 
     def start(self, name, block, host, descriptors=(), **variables):
         """Starts a block whose output goes to the log `name`. Any failing command ends it."""
@@ -72,7 +72,7 @@ class Terminal:
             return status == 0 and until(output)
 
         try:
-            poll("success", is_done, 0.5, 60)
+            poll("success", is_done, 0.5, 45)
         except RuntimeError as error:
             raise RuntimeError(f"{error} of:\n{block}{outputs[-1]}") from None
         return outputs[-1]
