@@ -10,7 +10,8 @@ services:
     network_mode: none
     restart: always
   holdfast:
-    build: {context: ../.., dockerfile: systemd/container/Dockerfile}
+    image: holdfast:1.0.0
+    build: {context: ../.., dockerfile: systemd/container/Dockerfile, args: [BUILD_VERSION, BUILD_COMMIT]}
     pid: "service:pause"
     depends_on: [pause]
     environment:
@@ -20,6 +21,8 @@ services:
       HOLDFAST_LOG_FORMAT: json
     secrets: [redis-password]
     volumes: ["socket:/run/holdfast", "state:/var/lib/holdfast"]
+    # Repeats the Dockerfile's HEALTHCHECK, which the OCI format that Podman builds by default cannot store.
+    healthcheck: {test: [CMD, holdfast, ping, --live], interval: 10s, timeout: 5s}
     stop_grace_period: 20s
     restart: always
   app:
@@ -28,7 +31,7 @@ services:
     group_add: ["2001"]
     pid: "service:pause"
     volumes: ["socket:/run/holdfast"]
-    # The image's health check passes once Holdfast accepts connections.
+    # The health check passes once Holdfast accepts connections.
     depends_on: {holdfast: {condition: service_healthy}}
     restart: always
 volumes:

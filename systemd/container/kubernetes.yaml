@@ -18,7 +18,7 @@ spec:
       initContainers:
         # A native sidecar: it starts before the app and stops after it.
         - name: holdfast
-          image: holdfast:0.1.0
+          image: holdfast:1.0.0
           restartPolicy: Always
           env:
             - {name: HOLDFAST_SENTINEL_ADDRESSES, value: "sentinel-0.sentinel:26379,sentinel-1.sentinel:26379,sentinel-2.sentinel:26379"}
@@ -31,9 +31,10 @@ spec:
             - {name: HOLDFAST_METRICS_KEY_FILE, value: /run/secrets/metrics/tls.key}
             - {name: HOLDFAST_LOG_FORMAT, value: json}
           ports: [{name: metrics, containerPort: 9736}]
-          # These probes pass whenever Holdfast accepts connections, even without a master.
+          # Both probes pass without a master, because a restart would not help. The first delays the app until the
+          # socket exists. There is no readinessProbe on /readyz: a Redis outage would fail it on every pod.
           startupProbe: {exec: {command: [holdfast, ping, --live]}, periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 30}
-          livenessProbe: {exec: {command: [holdfast, ping, --live]}, periodSeconds: 10, timeoutSeconds: 5}
+          livenessProbe: {httpGet: {scheme: HTTPS, port: metrics, path: /livez}, periodSeconds: 10, timeoutSeconds: 5}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 512Mi}}
           volumeMounts:
@@ -44,10 +45,13 @@ spec:
       containers:
         - name: app
           image: your-app
-          volumeMounts: [{name: socket, mountPath: /run/holdfast}]
+          # The app can connect through a read-only mount, but cannot remove the socket.
+          volumeMounts: [{name: socket, mountPath: /run/holdfast, readOnly: true}]
       volumes:
-        - {name: socket, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
+        # Not "medium: Memory", which Podman does not share between containers.
+        - {name: socket, emptyDir: {sizeLimit: 1Mi}}
         - {name: state, emptyDir: {sizeLimit: 32Mi}}
+        # kubectl create secret generic redis --from-file=redis-password
         - {name: secrets, secret: {secretName: redis, defaultMode: 0440}}
         # kubectl create secret generic holdfast-metrics --from-file=password --from-file=tls.crt --from-file=tls.key
         - {name: metrics, secret: {secretName: holdfast-metrics, defaultMode: 0440}}
