@@ -24,6 +24,8 @@ struct ClusterLoop: ControlLoop {
   }
 
   private static let nodeIdleMilliseconds: Int64 = 60_000
+  /// How long a migration still counts after its source has stopped reporting it.
+  private static let migrationMemoryMilliseconds: Int64 = 60_000
   private static let stableTickMilliseconds: Int64 = 1000
 
   private let watch: ClusterWatch
@@ -36,8 +38,8 @@ struct ClusterLoop: ControlLoop {
   private var availability = Availability()
   private var nodes: [NodeAddress: Node] = [:]
   private var hostLoss: HostLossWorkers
-  /// Once every shard has had a master, the tracker follows open slots through later failovers.
   private var hasSeenAllMasters = false
+  private var migrationSeenAt = Int64.min / 2
 
   init(
     watch: ClusterWatch, configuration: MonitorConfiguration, group: any EventLoopGroup,
@@ -143,7 +145,11 @@ struct ClusterLoop: ControlLoop {
     }
     nodes[address]?.usedAt = now
     var probe = probe
-    probe.searchesStrayKeys = !hasSeenAllMasters
+    if !tracker.view.migrationTargets.isEmpty { migrationSeenAt = now }
+    // Every host would search a new master at once, so that needs a reason: this host cannot know
+    // what its predecessor was importing, or a migration was in progress.
+    probe.searchesStrayKeys =
+      !hasSeenAllMasters || now - migrationSeenAt < Self.migrationMemoryMilliseconds
     nodes[address]?.requests.yield(probe)
     guard probe.checksName else { return }
     tasks.addTask { [configuration, group, inbox] in

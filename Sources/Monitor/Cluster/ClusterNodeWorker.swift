@@ -72,6 +72,8 @@ struct ClusterNodeWorker {
       answer = try await query(extended)
     }
     guard var reply = answer else { throw ConnectionError(failure: .malformed("no node ID")) }
+    // A replica that is promoted again may have inherited another import.
+    if !reply.identity.isMaster { strayKeys = StrayKeyCheck() }
     lastNode = (reply.identity.runID, reply.nodeID)
     reply.identity = try await restart.complete(
       reply.identity, on: &connection, timeoutMilliseconds: timeoutMilliseconds)

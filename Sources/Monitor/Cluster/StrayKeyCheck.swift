@@ -5,8 +5,8 @@ import RESP
 
 /// Finds the slots in which a master has keys although it neither owns nor imports them.
 ///
-/// A Redis replica inherits the keys of an unfinished import, but not the open slot. A daemon that
-/// started after that failover has no other way to learn that the slot is half open.
+/// A Redis replica inherits the keys of an unfinished import, but not the open slot. After its
+/// promotion, these keys are the only sign that the slot can become half open.
 struct StrayKeyCheck {
   /// Returns the candidate slots that have keys. `ARGV` is the number of bounds of the owned slot
   /// ranges, those bounds, and then the bounds of the candidates.
@@ -31,24 +31,39 @@ struct StrayKeyCheck {
 
     """
 
-  private var searchedRunID: String?
+  /// A search that keeps timing out must not keep the node from being used.
+  private static let attemptsMax = 3
+
+  private enum Search {
+    case notRequested
+    case due(attemptsLeft: Int)
+    case finished
+  }
+
+  /// The process that the state below describes.
+  private var runID: String?
+  private var search = Search.notRequested
   private var slots = SlotSet()
 
   /// Returns the stray slots of a master. Known ones are checked again until their keys are gone.
   ///
-  /// - Parameter maySearch: Whether to search all slots, if this process has not been searched yet.
+  /// - Parameter maySearch: Whether to search all slots, unless this process was searched already.
   mutating func update(
     _ master: ClusterNode, runID: String, maySearch: Bool, on connection: inout KeptConnection,
     timeoutMilliseconds: Int64
   ) async throws(ConnectionError) -> SlotSet {
-    let isSearch = maySearch && searchedRunID != runID
+    if runID != self.runID { (self.runID, search) = (runID, .notRequested) }
+    if maySearch, case .notRequested = search { search = .due(attemptsLeft: Self.attemptsMax) }
+    var isSearch = false
+    if case .due(let attemptsLeft) = search {
+      isSearch = true
+      search = attemptsLeft > 1 ? .due(attemptsLeft: attemptsLeft - 1) : .finished
+    }
     let candidates = (isSearch ? SlotSet(0..<HashSlot.count) : slots).subtracting(master.slots)
     guard !candidates.isEmpty else {
       slots = SlotSet()
       return slots
     }
-    // This is set first, so that a script which times out cannot keep the node from being used.
-    if isSearch { searchedRunID = runID }
     let owned = isSearch ? Self.bounds(master.slots) : []
     let script = isSearch ? Self.countOwned + Self.search : Self.search
     // Unlike `EVAL`, this also runs while writes are paused.
@@ -56,6 +71,7 @@ struct StrayKeyCheck {
     let reply = try await connection.ask([command], timeoutMilliseconds: timeoutMilliseconds).last
     // Redis 6.2 lacks the command, and an ACL may deny it.
     guard let found = reply?.elements else { return slots.subtracting(master.slots) }
+    if isSearch { search = .finished }
     slots = SlotSet()
     for case .integer(let number) in found {
       guard let slot = Int(exactly: number), candidates.contains(slot) else { continue }

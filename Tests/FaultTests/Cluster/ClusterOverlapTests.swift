@@ -64,8 +64,8 @@ struct ClusterOverlapTests {
     }
   }
 
-  @Test("A daemon that starts after both migrating masters have failed over finds the slot")
-  func halfOpenSlotOfTwoFailovers() async throws {
+  @Test("A slot is found after both migrating masters have failed over", arguments: [false, true])
+  func halfOpenSlotOfTwoFailovers(startsAfterward: Bool) async throws {
     let arguments = setting("sessions.idStorage=plain", "sessions.confirmationMilliseconds=300")
     try await ClusterRig.with(arguments: arguments) { rig in
       let (source, target) = (rig.shards[0], rig.shards[2])
@@ -74,21 +74,21 @@ struct ClusterOverlapTests {
       try await app.createSession(id, user: user)
       let row = try await app.elements("SESSION.LIST \(user)").last?.elements?.first
       let handle = try #require(row?.elements?.first?.text)
-      await rig.daemon.kill()
+      if startsAfterward { await rig.daemon.kill() }
 
       let slot = HashSlot(key: id.utf8)
       let migration = try await rig.cluster.openSlots([slot], to: target.master)
       let keys = try await source.master.query(["CLUSTER", "GETKEYSINSLOT", "\(slot)", "100"])
       try await migration.move(keys: keys.elements?.compactMap(\.text) ?? [])
       try await rig.cluster.waitUntilConverged()
-      for shard in [source, target] {
+      for shard in [target, source] {
         try await rig.cluster.failOver(to: shard.replica)
         // Valkey's replicas inherit the open slots.
         try await shard.replica.query(["CLUSTER", "SETSLOT", "\(slot)", "STABLE"])
         try await rig.cluster.waitUntilConverged()
       }
 
-      try await rig.daemon.restart(isGraceful: false)
+      if startsAfterward { try await rig.daemon.restart(isGraceful: false) }
       let late = try await rig.connect()
       try await Self.awaitHalfOpenSlot(late)
       #expect(try await late.elements("SESSION.KILL \(user) \(handle)").last?.text == "pending")
