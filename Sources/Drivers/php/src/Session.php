@@ -29,8 +29,10 @@ final class Session
     public int $idle;
     /** A lookup reads a session that is not the visitor's own, so it neither locks nor extends it. */
     public bool $isLookup = false;
-    /** Only for a lookup whose id does not come from the current request's cookie. */
+    /** Only for a job. In a request, the visitor may have sent the id in a header or the body. */
     public bool $ignoresBinding = false;
+    /** The session of the request that makes a lookup. Its users' other devices are exempt from the binding. */
+    public ?Session $viewer = null;
     /** Whether concurrent changes are merged even if the setting `lock` is off. */
     public bool $alwaysMerges = false;
     public SessionLock $lock;
@@ -303,6 +305,12 @@ final class Session
 
     private function read(#[\SensitiveParameter] string $id): Record|string
     {
+        if ($this->viewer?->anyUser() !== null) {
+            $record = $this->backend->get($id, $this->visitor->ip, false, true);
+            if (!$record instanceof Record || ($record->user !== null && $this->viewer->idFor($record->user))) {
+                return $record;
+            }
+        }
         return $this->backend->get($id, $this->visitor->ip, !$this->isLookup, $this->ignoresBinding);
     }
 

@@ -30,6 +30,7 @@ final class Handler implements SessionHandlerInterface
     {
         $session = new Session($this->backend, $this->settings, $this->format, $visitor);
         [$session->alwaysMerges, $session->isLookup] = [true, !$visitor->isRequest];
+        $session->ignoresBinding = !$visitor->isRequest && self::isJob();
         // The provider sees every request end, also under Octane, which does not count as the console.
         $session->lock->isRenewed = !app()->runningInConsole();
         $session->lock->waitSeconds = self::LOCK_WAIT_SECONDS;
@@ -74,13 +75,22 @@ final class Handler implements SessionHandlerInterface
         return 0;
     }
 
+    /** Laravel binds a placeholder request in the console, and some web servers run there too. */
+    private static function isJob(): bool
+    {
+        return app()->runningInConsole() && LaravelSessions::openStore() === null
+            && (!app()->bound('request') || request()->route() === null);
+    }
+
     private function sessionOf(string $id): Session
     {
         if ($id === $this->id && $this->session !== null) {
             return $this->session;
         }
-        $lookup = $this->newSession(new Visitor($this->session?->visitor->ip, null, false));
-        $lookup->ignoresBinding = !app()->bound('request') || !in_array($id, request()->cookies->all(), true);
+        $ip = self::isJob() || !app()->bound('request') ? null : request()->ip();
+        $lookup = $this->newSession(new Visitor($ip, null, false));
+        // Outside the middleware, a long-lived worker may still hold the previous visitor's session.
+        $lookup->viewer = LaravelSessions::openStore()?->session();
         return $lookup;
     }
 }

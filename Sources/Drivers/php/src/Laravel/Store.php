@@ -103,8 +103,6 @@ final class Store extends BaseStore
         if ($this->handler->session === null) {
             $visitor = new Visitor($this->request?->ip(), $this->request?->userAgent(), $this->request !== null);
             $this->handler->session = $this->handler->newSession($visitor);
-            // In a web process, the id may come from a cookie even without the session middleware.
-            $this->handler->session->ignoresBinding = $this->request === null && app()->runningInConsole();
             $this->configuredMinutes = config('session.lifetime');
             $this->resetIdleTimeout();
         }

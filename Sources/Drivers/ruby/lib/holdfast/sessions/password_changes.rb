@@ -6,8 +6,6 @@ module Holdfast
     # Revokes a Devise user's other sessions once a new password is committed. Devise rejects them only at their next
     # request, so they would stay in the device list and keep their sockets.
     module PasswordChanges
-      ENV_KEY = :holdfast_sessions_env
-
       # Devise calls this hook when a model declares its modules.
       module Declaration
         def devise_modules_hook!
@@ -22,19 +20,10 @@ module Holdfast
       end
 
       class << self
-        # Tells the models which request they are running in.
-        def during(env)
-          outer = Thread.current[ENV_KEY]
-          Thread.current[ENV_KEY] = env
-          yield
-        ensure
-          Thread.current[ENV_KEY] = outer
-        end
-
         def revoke(user)
           return unless indexed?(user)
 
-          env = Thread.current[ENV_KEY]
+          env = CurrentRequest.env
           visit = env&.[](Visit::KEY)
           is_own = visit&.users&.intersect?(UserNames.of(user, visit.settings))
           HoldfastSession.logout_everywhere(user, but: (env if is_own))

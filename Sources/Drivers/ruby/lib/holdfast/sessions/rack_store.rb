@@ -33,7 +33,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     visit = Holdfast::Sessions::Visit.new(@client, request, lifetime) { generate_sid.public_id }
     request.set_header(Holdfast::Sessions::Visit::KEY, visit)
     Holdfast::Sessions::Subscription.resume(@client)
-    Holdfast::Sessions::PasswordChanges.during(request.env) { respond(request, app, visit) }
+    Holdfast::Sessions::CurrentRequest.during(request.env) { respond(request, app, visit) }
   ensure
     visit&.finish
   end
@@ -71,13 +71,10 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
 
   def public_id(session_id) = session_id.respond_to?(:public_id) ? session_id.public_id : session_id
 
-  # The binding applies only if the request's own cookie names the session.
+  # Apps often pass nil as the request even while they serve one.
   def look_up(request, id)
-    ip = Holdfast::Sessions::Origin.ip(request) if request
-    is_own = request && request.cookies[key] == id
-    Holdfast::Sessions::Record.look_up(id, @client.settings) do |each_id|
-      is_own ? @client.get(each_id, ip:, notouch: true) : @client.look_up(each_id, ip:)
-    end
+    env = Holdfast::Sessions::CurrentRequest.env
+    Holdfast::Sessions::Lookup.new(@client, request || (make_request(env) if env)).data(id)
   end
 
   def load_session(request)

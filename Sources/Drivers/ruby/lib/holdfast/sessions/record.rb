@@ -11,13 +11,6 @@ module Holdfast
       # `user` is the one that Holdfast has recorded, and `text` the JSON from which `data` was parsed.
       attr_reader :id, :user, :text, :data
 
-      # Returns a session's data, or nil. The block reads a session by its id.
-      def self.look_up(id, settings, &read)
-        stored = read.call(id)
-        data = Payload.parse(stored.data) if stored.is_a?(Client::Stored)
-        data.except(*Payload::OWN_KEYS) if data && !LinkedLogins.refusal(data, settings, &read)
-      end
-
       # The state is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
       def initialize(client, id)
         @client = client

@@ -270,9 +270,38 @@ runTests([
             $id = $worker(null, fn () => Auth::guard('admin')->loginUsingId($admin))->id;
             $who = fn () => Auth::guard('admin')->id();
             $read = fn ($session) => str_contains($session->getHandler()->read($id), $admin);
-            same([true, false], [$worker(null, $read, '192.0.2.1')->result, $worker($id, $read, '192.0.2.1')->result]);
+            same([false, false], array_map(fn ($cookie) => $worker($cookie, $read, '192.0.2.1')->result, [null, $id]));
             same([null, $admin], [$worker($id, $who, '192.0.2.1')->result, $worker($id, $who)->result]);
         }
+    },
+    'in a request, a lookup skips the binding only for the devices of the current user' => function (): void {
+        foreach ([getenv('APP_URL'), 'memory://'] as $url) {
+            foreach (['web', 'admin'] as $guard) {
+                $worker = worker(SECOND_GUARD + ['holdfast.bind' => 'enforce', 'holdfast.url' => $url]);
+                $logIn = fn (string $name, string $ip): string
+                    => $worker(null, fn () => Auth::guard($guard)->loginUsingId($name), $ip)->id;
+                $id = $logIn($user = newName(), '127.0.0.1');
+                // The app may have taken the id from a header or the body.
+                $read = fn ($session) => str_contains($session->getHandler()->read($id), $user);
+                $cookies = [null, $logIn(newName(), '192.0.2.1'), $logIn($user, '192.0.2.1')];
+                same([false, false, true], array_map(fn ($own) => $worker($own, $read, '192.0.2.1')->result, $cookies));
+                same(true, $worker(null, $read)->result);
+            }
+        }
+    },
+    'a route without the session middleware checks the binding of a lookup, and a job does not' => function (): void {
+        $id = logIn(worker(['holdfast.bind' => 'enforce']), $user = newName());
+        $read = fn () => json_encode(str_contains(app('session')->driver()->getHandler()->read($id), $user));
+        foreach ([null, Closure::fromCallable('leaveConsole')] as $boot) {
+            worker([], $boot);
+            app('router')->get('/api', $read);
+            same(['true', 'false'], array_map(fn (string $ip) => app(Kernel::class)->handle(
+                Request::create('/api', 'GET', [], [], [], ['REMOTE_ADDR' => $ip])
+            )->getContent(), ['127.0.0.1', '192.0.2.1']));
+        }
+        worker();
+        request()->server->set('REMOTE_ADDR', '192.0.2.1');
+        same('true', $read());
     },
     'a lookup hides a session with a revoked guard, but does not destroy it' => function (): void {
         [$worker, $admin] = [worker(SECOND_GUARD), newName()];

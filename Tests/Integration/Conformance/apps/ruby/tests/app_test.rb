@@ -193,7 +193,7 @@ class RackAppTest < Minitest::Test
     assert_empty other.data
   end
 
-  def test_only_a_lookup_of_another_session_ignores_the_binding
+  def test_a_lookup_in_a_job_ignores_the_binding
     [ENV.fetch('APP_URL'), 'memory://'].each do |url|
       browser = log_in(visitor(url:, bind: :enforce), user: unique, admin: admin = unique)
       store = store_class.new(nil, url:, key: 'sid')
@@ -202,6 +202,28 @@ class RackAppTest < Minitest::Test
       HoldfastSession.logout_everywhere("admin:#{admin}")
       assert_empty store.find_session(nil, browser.id).last
     end
+  end
+
+  # The app may have taken the id from a header or the body.
+  def test_a_lookup_in_a_request_ignores_the_binding_only_for_the_devices_of_the_current_user
+    elsewhere = { 'REMOTE_ADDR' => '192.0.2.1' }
+    [ENV.fetch('APP_URL'), 'memory://'].product([true, false]) do |url, passes_request|
+      id = logged_in(user = unique, url:, bind: :enforce).id
+      store = store_class.new(nil, url:, key: 'sid')
+      look = ->(_, env) { store.find_session((Rack::Request.new(env) if passes_request), id).last.size }
+      viewers = [nil, unique, user].map do |name|
+        visitor(url:, bind: :enforce).tap { _1.visit(elsewhere) { |_, env| env['warden'].set_user(name) if name } }
+      end
+      assert_equal([0, 0, 1], viewers.map { _1.visit(elsewhere, &look).value })
+      assert_equal 1, viewers.first.visit(&look).value
+    end
+  end
+
+  def test_a_lookup_for_a_request_outside_the_middleware_checks_the_binding
+    id = logged_in(unique, bind: :enforce).id
+    store = store_class.new(nil, url: ENV.fetch('APP_URL'), key: 'sid')
+    requests = %w[127.0.0.1 192.0.2.1].map { Rack::Request.new('REMOTE_ADDR' => _1) }
+    assert_equal([1, 0], requests.map { store.find_session(_1, id).last.size })
   end
 
   def test_a_lookup_works_with_an_older_daemon
