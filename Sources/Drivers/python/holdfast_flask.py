@@ -421,10 +421,14 @@ class Holdfast(SessionInterface):
         return configuration
 
 
-def cookie_sessions(cookie: str) -> FallbackSession | None:
-    """The `HOLDFAST_FALLBACK` for Flask's own signed cookie sessions."""
+def cookie_sessions(cookie: str, *, once_per_user: bool = False) -> FallbackSession | None:
+    """The `HOLDFAST_FALLBACK` for Flask's own signed cookie sessions.
+
+    With `once_per_user`, only one cookie of each user is adopted, so that no earlier copy can undo a logout even
+    without Flask-Login. The user's other devices log in again.
+    """
     app = flask.current_app
-    return flask_fallback.find(app, cookie, app.extensions["holdfast"]._configuration.data_format)
+    return flask_fallback.find(app, cookie, app.extensions["holdfast"]._configuration.data_format, once_per_user)
 
 
 def _find_state() -> _RequestState | None:

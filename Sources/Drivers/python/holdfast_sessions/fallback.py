@@ -2,6 +2,7 @@
 """Adopts sessions from a store outside Redis, which the app's fallback hook reads."""
 from __future__ import annotations
 
+import hashlib
 import inspect
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -11,10 +12,12 @@ import redis
 
 from .data import Data, DataFormat
 from .errors import error_code, is_unknown_option, logger
-from .operation import SESSION_ID, Command, Operation, send
+from .operation import SESSION_ID, Command, Operation, fields, send, text
 from .users import user_id
 
 _OLD_DAEMON = "the fallback setting needs SESSION.CREATE IFNOTREVOKED; upgrade holdfastd"
+# For this long, a claimed cookie whose adoption was interrupted can be presented again.
+_CLAIM_SECONDS = 3600
 
 
 @dataclass(frozen=True)
@@ -28,6 +31,8 @@ class FallbackSession:
     id: str | None = field(default=None, repr=False)
     #: Deletes the record in the previous store.
     delete: Callable[[], object] | None = None
+    #: Names the login, if it can have had several cookies with different ids. Only the first of them is adopted.
+    login: str | None = field(default=None, repr=False)
 
 
 def adopt(
@@ -42,6 +47,8 @@ def adopt(
         raise ValueError("The fallback hook must return an id of 16 to 256 printable ASCII characters.")
     user = data_format.user(found.data) if found.user is None else user_id(found.user)
     try:
+        if found.login is not None and not (yield from _claim(found.login, session_id)):
+            return session_id
         yield from send(
             "SESSION.CREATE", data_format.dumps(found.data), "ID", session_id, *(["USER", user] if user else []),
             "IFNOTREVOKED", *options(found.data), ignore=("IDTAKEN", "NOSESSION"))
@@ -55,6 +62,24 @@ def adopt(
     if found.delete:
         yield from _call(found.delete)
     return session_id
+
+
+def _claim(login: str, session_id: str) -> Operation[bool]:
+    """Returns whether this id is the first to be adopted for the login.
+
+    The daemon accepts the claim's own id only once in 30 days, and the claim's data lets concurrent requests with the
+    same cookie recognize it.
+    """
+    claim_id, claimant = _digest(f"claim {login}"), _digest(f"claimant {session_id}")
+    if (yield from send("SESSION.CREATE", claimant, "ID", claim_id, "IFNOTREVOKED", "IDLE", _CLAIM_SECONDS,
+                        "ABSOLUTE", _CLAIM_SECONDS, ignore=("IDTAKEN", "NOSESSION"))):
+        return True
+    reply = yield from send("SESSION.GET", claim_id, "NOTOUCH")
+    return bool(reply) and text(fields(reply)[0]) == claimant
+
+
+def _digest(value: str) -> str:
+    return hashlib.sha256(value.encode()).hexdigest()
 
 
 def _call(function: Callable[..., Any], *arguments: Any) -> Operation[Any]:

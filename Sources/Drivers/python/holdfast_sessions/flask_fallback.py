@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import hmac
+import json
 import secrets
 
 from flask import Flask
 from flask.sessions import SecureCookieSessionInterface
 from itsdangerous import BadData, base64_decode
 
-from .data import DataFormat
+from .data import Data, DataFormat
 from .errors import ConfigurationError
 from .fallback import FallbackSession
+from .flask_login_support import USER_KEY
 
 
-def find(app: Flask, cookie: str, data_format: DataFormat) -> FallbackSession | None:
+def find(app: Flask, cookie: str, data_format: DataFormat, once_per_user: bool) -> FallbackSession | None:
     if (serializer := SecureCookieSessionInterface().get_signing_serializer(app)) is None:
         raise ConfigurationError("The fallback for cookie sessions needs the SECRET_KEY that signed them.")
     try:
@@ -23,9 +25,20 @@ def find(app: Flask, cookie: str, data_format: DataFormat) -> FallbackSession | 
         return None
     if not isinstance(data, dict) or not data:
         return None
-    if data_format.user(data) is None:
+    if (user := data_format.user(data)) is None:
         # Visitors who stored the same data in the same second have equal cookies, but must not share a session.
         return FallbackSession(data, id=secrets.token_hex(20))
     # One signature has several Base64 spellings, which must give the same id. Unlike SECRET_KEY, it is never rotated.
     signed, _, signature = cookie.rpartition(".")
-    return FallbackSession(data, id=hmac.new(base64_decode(signature), signed.encode(), "sha256").hexdigest()[:40])
+    session_id = hmac.new(base64_decode(signature), signed.encode(), "sha256").hexdigest()[:40]
+    return FallbackSession(data, id=session_id, login=json.dumps([user]) if once_per_user else _login(user, data))
+
+
+def _login(user: str, data: Data) -> str | None:
+    """Returns what all cookies of one login have in common, or None if they cannot be told from another device's.
+
+    Flask-Login's `_id` is a hash of the login's address and user agent. Two devices can have the same, so it may refuse
+    a cookie but must not lead it to another cookie's session. A login without `_id` came from a remember-me cookie,
+    which restores it after a refusal.
+    """
+    return json.dumps([user, str(data.get("_id"))]) if USER_KEY in data else None

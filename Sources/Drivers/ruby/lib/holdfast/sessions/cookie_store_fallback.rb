@@ -7,9 +7,11 @@ module Holdfast
   module Sessions
     # The fallback hook for the encrypted cookies of Rails' CookieStore.
     class CookieStoreFallback
-      # `key` is the name of the session cookie.
-      def initialize(key)
+      # `key` is the name of the session cookie. With `once_per_user`, only one login of each user is adopted, so that
+      # no copy from before a change of Rails' session_id can undo a logout. The user's other devices log in again.
+      def initialize(key, once_per_user: false)
         @key = key.to_s
+        @once_per_user = once_per_user
       end
 
       def call(cookie, request)
@@ -19,7 +21,9 @@ module Holdfast
 
         data = JSON.parse(Payload.generate(data))
         former_id = data.delete('session_id') or return
-        { data:, id: digest(request, former_id, data) }
+        users = request.get_header(Visit::KEY).settings.users_in(data).sort
+        logins = users.map { |user| digest(request, 'login', user, (former_id unless @once_per_user)) }
+        { data:, id: id_for(request, former_id, users, data), logins: }
       end
 
       private
@@ -27,11 +31,13 @@ module Holdfast
       # Rails encrypts the cookie again for every response. All of those copies must lead to one session, or an earlier
       # copy would undo a logout. The logins are included, with Devise's password salt, so that a copy from before a
       # login or a password change does not gain the later access.
-      def digest(request, former_id, data)
-        users = request.get_header(Visit::KEY).settings.users_in(data).sort
-        logins = data.select { |key, _| WardenSupport::KEY.match?(key) }.sort
+      def id_for(request, former_id, users, data)
+        digest(request, former_id, users, data.select { |key, _| WardenSupport::KEY.match?(key) }.sort)
+      end
+
+      def digest(request, *values)
         secret = request.key_generator.generate_key('holdfast adopted session')
-        OpenSSL::HMAC.hexdigest('SHA256', secret, JSON.generate([former_id, users, logins]))[0, 32]
+        OpenSSL::HMAC.hexdigest('SHA256', secret, JSON.generate(values))[0, 32]
       end
     end
   end

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # frozen_string_literal: true
 
+require 'digest'
+
 module Holdfast
   module Sessions
     # Adopts the sessions that the hook in the option `fallback` finds in another store.
     class Fallback
+      # For this long, a claimed cookie whose adoption was interrupted can be presented again.
+      CLAIM_SECONDS = 3600
+
       def initialize(client, hook)
         @client = client
         @hook = hook
@@ -15,6 +20,8 @@ module Holdfast
         # A concurrent request may have adopted the session and deleted the old record.
         found = @hook.call(cookie, request) or return cookie
         id = found[:id] || cookie
+        return id unless Array(found[:logins]).all? { |login| claim(login, id) }
+
         user = UserNames.of(found[:user], @client.settings).first if found[:user]
         adoption = Adoption.new(@client, id, found.fetch(:data), user)
         result = adoption.store(**attributes) { |text, owner| create(text, id:, user: owner, **attributes) } or return
@@ -23,6 +30,16 @@ module Holdfast
       end
 
       private
+
+      # Returns whether this id is the first to be adopted for the login. The daemon accepts the claim's own id only
+      # once in 30 days, and the claim's data lets concurrent requests with the same cookie recognize it.
+      def claim(login, id)
+        claim_id, claimant = [['claim', login], ['claimant', id]].map { Digest::SHA256.hexdigest(JSON.generate(_1)) }
+        return true if create(claimant, id: claim_id, idle: CLAIM_SECONDS, absolute: CLAIM_SECONDS) == :created
+
+        stored = @client.get(claim_id, notouch: true)
+        stored.is_a?(Client::Stored) && stored.data == claimant
+      end
 
       # Returns nil if the data is too large, which the client has logged.
       def create(text, **options)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Adopting sessions from stores outside Redis."""
 import asyncio
+import itertools
 import unittest
 from datetime import date, datetime, timedelta, timezone
 from importlib import import_module
@@ -116,8 +117,11 @@ class DjangoTests(unittest.TestCase):
 
 
 class FlaskTests(unittest.TestCase):
+    def setUp(self):
+        self.config = {"HOLDFAST_FALLBACK": cookie_sessions, "HOLDFAST_FALLBACK_SINCE": YESTERDAY}
+
     def site(self, cookie=None, **data):
-        site = flask_site.Site(HOLDFAST_FALLBACK=cookie_sessions, HOLDFAST_FALLBACK_SINCE=YESTERDAY)
+        site = flask_site.Site(**self.config)
         with site.app.test_request_context():
             signer = SecureCookieSessionInterface().get_signing_serializer(site.app)
             site.cookies["session"] = cookie or signer.dumps(data)
@@ -137,6 +141,48 @@ class FlaskTests(unittest.TestCase):
         cookie = site.cookies["session"]
         site.text(site.holdfast.logout)
         self.assertEqual([self.site(each).text(lambda: dict(session)) for each in (cookie, cookie + "=")], ["{}"] * 2)
+
+    def test_an_earlier_cookie_of_the_same_login_does_not_undo_a_logout(self):
+        def revoke(site, user):
+            site.text(lambda: site.holdfast.revoke(user, site.holdfast.devices(user)[0]["handle"]))
+        # A login that Flask-Login has restored from a remember-me cookie has no _id.
+        for url, login, end in itertools.product(support.BACKENDS, ({"_id": "laptop"}, {}),
+                                                 (lambda site, _: site.text(site.holdfast.logout), revoke)):
+            with self.subTest(url=url, login=login, end=end.__name__):
+                self.config["HOLDFAST_URL"], user = url, support.unique()
+                earlier, latest = (self.site(_user_id=user, cart=cart, **login) for cart in (1, 2))
+                end(latest, user)
+                self.assertEqual((earlier.text(lambda: dict(session)), latest.holdfast.devices(user)), ("{}", []))
+
+    def test_an_earlier_cookie_gets_no_session_before_the_logout_either(self):
+        user = support.unique()
+        earlier, latest = (self.site(_user_id=user, _id="laptop", awaits_code=flag) for flag in (True, False))
+        self.assertEqual([site.text(lambda: session.get("awaits_code")) for site in (latest, earlier, latest)],
+                         ["False", "None", "False"])
+
+    def test_a_logout_leaves_the_other_devices_logged_in(self):
+        for key, device_key in (("_user_id", "_id"), ("user", "cart")):
+            self.config["HOLDFAST_USER_KEY"], user = key, support.unique()
+            laptop, phone = (self.site(**{key: user, device_key: device}) for device in ("laptop", "phone"))
+            laptop.text(laptop.holdfast.logout)
+            self.assertEqual(phone.text(lambda: phone.holdfast.user), user)
+
+    def test_once_per_user_needs_nothing_that_identifies_the_login(self):
+        self.config.update(HOLDFAST_FALLBACK=lambda cookie: cookie_sessions(cookie, once_per_user=True),
+                           HOLDFAST_USER_KEY="user")
+        user = support.unique()
+        earlier, latest = (self.site(user=user, cart=cart) for cart in (1, 2))
+        self.assertEqual(latest.text(lambda: (session["cart"], latest.holdfast.logout())), "(2, None)")
+        self.assertEqual(earlier.text(lambda: dict(session)), "{}")
+
+    def test_the_adopted_cookie_still_works_after_its_claim_has_expired(self):
+        relay, user = support.Relay(self), support.unique()
+        self.config["HOLDFAST_URL"] = relay.path
+        earlier, latest = (self.site(_user_id=user, _id="laptop", cart=cart) for cart in (1, 2))
+        self.assertEqual(self.site(latest.cookies["session"]).text(lambda: session["cart"]), "2")
+        claim = next(request for request in relay.requests if b"SESSION.CREATE" in request).split(b"\r\n")[8]
+        self.assertEqual(support.call("SESSION.DESTROY", claim)[0], 1)
+        self.assertEqual([site.text(lambda: session.get("cart")) for site in (earlier, latest)], ["None", "2"])
 
     def test_equal_anonymous_cookies_share_no_session(self):
         first = self.site(language="en")

@@ -3,7 +3,7 @@
 
 require_relative 'support'
 
-# The fallback hook. Tests/Integration/Apps/rails covers the hook for Rails' cookie sessions.
+# The fallback hook.
 class RackFallbackTest < Minitest::Test
   include Support
 
