@@ -466,8 +466,7 @@ async def alog_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
 
 
 def _serving(request: HttpRequest) -> contextlib.AbstractContextManager[None]:
-    inputs = [*request.META.values(), *request.COOKIES.values()]
-    return django_caller.serving(Caller(inputs, lambda: _visitor(request), request))
+    return django_caller.serving(Caller(request.META.values(), lambda: _visitor(request), request))
 
 
 def _release_lock(request: HttpRequest) -> None:

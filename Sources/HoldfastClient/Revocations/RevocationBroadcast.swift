@@ -16,6 +16,8 @@ final class RevocationBroadcast: Sendable {
 
   private let state = Mutex(State())
 
+  var isFinished: Bool { state.withLock { $0.isFinished } }
+
   /// Returns a stream that begins with `missed`, because it lacks the earlier events.
   func stream(affecting session: SessionDetails? = nil) -> AsyncStream<RevocationEvent> {
     let (stream, continuation) = AsyncStream<RevocationEvent>.makeStream(

@@ -16,7 +16,7 @@ final class RevocationSubscription: Sendable {
   private let configuration: HoldfastClient.Configuration
   private let group: any EventLoopGroup
   private let broadcast = RevocationBroadcast()
-  private let state = Mutex<(task: Task<Void, Never>?, isClosed: Bool)>((nil, false))
+  private let task = Mutex<Task<Void, Never>?>(nil)
 
   init(_ configuration: HoldfastClient.Configuration, _ group: any EventLoopGroup) {
     self.configuration = configuration
@@ -25,19 +25,16 @@ final class RevocationSubscription: Sendable {
 
   func stream(affecting session: SessionDetails?) -> AsyncStream<RevocationEvent> {
     let stream = broadcast.stream(affecting: session)
-    state.withLock { state in
-      if state.task == nil, !state.isClosed { state.task = Task { await self.run() } }
+    task.withLock { task in
+      if task == nil, !broadcast.isFinished { task = Task { await self.run() } }
     }
     return stream
   }
 
   func close() {
-    let task = state.withLock { state in
-      state.isClosed = true
-      return state.task
-    }
-    task?.cancel()
+    // In this order, a concurrent `stream` either starts no task or one that is canceled here.
     broadcast.finish()
+    task.withLock { $0 }?.cancel()
   }
 
   private func run() async {

@@ -33,8 +33,8 @@ class Migration {
     const isActive = fallback && Date.now() < new Date(fallback.since).getTime() + FALLBACK_MILLISECONDS;
     if (fallback && !isActive && !this.#hasLoggedEnd) {
       this.#hasLoggedEnd = true;
-      this.#settings.logger.error(
-        'holdfast-sessions: the fallback ended 30 days after its since date; correct the date or remove the fallback');
+      this.#client.channel.log('the fallback ended 30 days after its since date; '
+        + 'correct the date or remove the fallback');
     }
     return isActive && url !== 'memory://' ? fallback : undefined;
   }

@@ -52,8 +52,7 @@ final class LinkedLogins
     public function add(string $user, array $options): void
     {
         $this->remove($user);
-        $options['IDLE'][0] += self::MARGIN_SECONDS;
-        $this->backend->create($id = Session::generateId(), self::DATA, $options);
+        $this->backend->create($id = Session::generateId(), self::DATA, self::withMargin($options));
         $this->ids[$user] = $id;
     }
 
@@ -64,8 +63,7 @@ final class LinkedLogins
      */
     public function adopt(string $user, array $options): bool
     {
-        $options['IDLE'][0] += self::MARGIN_SECONDS;
-        $isAdmitted = $this->backend->adopt($id = Session::generateId(), self::DATA, $options);
+        $isAdmitted = $this->backend->adopt($id = Session::generateId(), self::DATA, self::withMargin($options));
         if ($isAdmitted) {
             $this->ids[$user] = $id;
         }
@@ -97,5 +95,15 @@ final class LinkedLogins
         foreach ($this->ids as $id) {
             $this->backend->setIdleTimeout($id, $seconds + self::MARGIN_SECONDS, $ip);
         }
+    }
+
+    /**
+     * @param array<string, list<string|int>> $options
+     * @return array<string, list<string|int>>
+     */
+    private static function withMargin(array $options): array
+    {
+        $options['IDLE'][0] += self::MARGIN_SECONDS;
+        return $options;
     }
 }

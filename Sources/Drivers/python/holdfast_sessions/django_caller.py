@@ -39,6 +39,8 @@ class Caller:
 
     def has_sent(self, session_key: str) -> bool:
         """Besides the cookie, libraries accept keys from headers, such as django-allauth's X-Session-Token."""
+        if self.request is not None and session_key in self.request.COOKIES.values():
+            return True
         values = [value for value in list(self.inputs) if isinstance(value, str)]
         # Escapes in a query string or a quoted cookie must not turn the visitor's own key into a lookup.
         return any(session_key in value for value in values) or any(

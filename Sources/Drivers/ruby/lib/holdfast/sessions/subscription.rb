@@ -26,7 +26,10 @@ module Holdfast
         def for(client) = @mutex.synchronize { @all[client.backend] ||= new(client) }
 
         # Restarts a subscription that this process has inherited, because threads do not survive a fork.
-        def resume(client) = @all[client.backend]&.start
+        def resume(client)
+          subscription = @all[client.backend]
+          subscription.start if subscription && !subscription.running?
+        end
 
         # Runs the app's code. The error's message is left out, because it could quote a session's id.
         def call_back(client, callback, *arguments)
@@ -41,6 +44,9 @@ module Holdfast
         @callbacks = {}
         @mutex = Mutex.new
       end
+
+      # Takes no lock, because every request asks.
+      def running? = @pid == Process.pid && @thread&.alive?
 
       def start
         @mutex.synchronize do

@@ -54,6 +54,13 @@ runTests([
         same(null, load($store, '../' . newName()));
         thrown(HoldfastException::class, fn () => load($store, newName(), ['since' => time() - 29 * 86400]));
     },
+    'an ended fallback is logged once, although each request has new settings' => function (): void {
+        $messages = new ArrayObject();
+        foreach ([1, 2, 3] as $_) {
+            load(fallback([]), newName(), ['since' => '2019-01-01', 'logger' => [$messages, 'append']]);
+        }
+        same(1, count($messages));
+    },
     'an unreadable record is left alone' => function (): void {
         $store = fallback($rows = [$id = newName() => 'a|broken']);
         same([null, $rows], [load($store, $id), $store->rows]);
