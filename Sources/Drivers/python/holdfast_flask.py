@@ -15,8 +15,8 @@ import importlib.util
 import os
 import sys
 import weakref
-from collections.abc import Callable, Iterator
-from datetime import datetime, timedelta, timezone
+from collections.abc import Callable
+from datetime import timedelta
 from typing import Any
 
 if importlib.util.find_spec("holdfast_sessions") is None:
@@ -24,9 +24,7 @@ if importlib.util.find_spec("holdfast_sessions") is None:
     sys.path.append(os.path.dirname(os.path.realpath(__file__)))
 
 import flask
-import redis
 from flask.json.tag import TaggedJSONSerializer
-from flask.sessions import SessionInterface, SessionMixin
 
 from holdfast_sessions import (
     Device, FallbackSession, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, flask_fallback,
@@ -35,13 +33,16 @@ from holdfast_sessions import (
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime
-from holdfast_sessions.errors import SessionUnavailableError, error_page, is_outage
+from holdfast_sessions.errors import SessionUnavailableError
 from holdfast_sessions.flask_migration import previous_store
-from holdfast_sessions.lifecycle import MERGES_MAX, Lifecycle
+from holdfast_sessions.flask_response import SavingInterface, finish_request, handle_error
+from holdfast_sessions.flask_state import (
+    REQUEST_ATTRIBUTE, Configuration, RequestState, Session, changeable_state, current_state, is_copy,
+)
 from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
-from holdfast_sessions.migration import PreviousStore
-from holdfast_sessions.operation import Operation, T
+from holdfast_sessions.operation import Operation
 from holdfast_sessions.options import Options
+from holdfast_sessions.session_writer import MERGES_MAX
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
@@ -49,90 +50,8 @@ __all__ = [
     "RevocationEvent", "Session", "SessionConflictError", "SessionLimitError", "cookie_sessions",
 ]
 
-_REQUEST_ATTRIBUTE = "_holdfast"
 
-
-@dataclasses.dataclass
-class _Configuration:
-    options: Options
-    client: Client
-    data_format: DataFormat
-    previous: PreviousStore | None
-    has_warned_about_remember_me: bool = False
-
-
-class _RequestState:
-    def __init__(self, configuration: _Configuration, cookie: str | None) -> None:
-        options = configuration.options
-        self.configuration = configuration
-        self.lifecycle = Lifecycle(cookie, options, configuration.data_format, configuration.previous)
-        if options.lock:
-            self.lifecycle.lock = SessionLock(
-                configuration.client.keep_alive, options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
-        self.values: Data | None = None
-        self.loaded_cookie_lifetime = _cookie_lifetime({})
-        self.failure: Exception | None = None
-        self.is_unreadable = self.has_responded = False
-
-    def run(self, operation: Operation[T]) -> T:
-        try:
-            return self.configuration.client.run(operation)
-        except redis.RedisError as error:
-            self.failure = error
-            raise
-
-    def data(self) -> Data:
-        """Only the first access reports a failed read, so that error handlers and `after_request` functions can run."""
-        if self.values is None:
-            self.values, self.is_unreadable = {}, True
-            self.values = self.run(self.lifecycle.load())
-            self.loaded_cookie_lifetime, self.is_unreadable = _cookie_lifetime(self.values), False
-        return self.values
-
-    def verified_data(self) -> Data:
-        data = self.data()
-        if self.is_unreadable:
-            raise self.failure or RuntimeError("The session could not be read; see the earlier error.")
-        return data
-
-
-class Session(SessionMixin):
-    """`flask.session`, which is read on first use. It has no public attributes that could hide keys in templates."""
-
-    def __init__(self, holdfast: Holdfast, key: str | None) -> None:
-        self._holdfast = _RequestState(holdfast._configuration, key)
-
-    def __getitem__(self, key: str) -> Any:
-        return self._holdfast.data()[key]
-
-    def __setitem__(self, key: str, value: Any) -> None:
-        self._holdfast.data()[key] = value
-
-    def __delitem__(self, key: str) -> None:
-        del self._holdfast.data()[key]
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._holdfast.data())
-
-    def __len__(self) -> int:
-        return len(self._holdfast.data())
-
-    def clear(self) -> None:
-        """Removes all data and revokes the id, unless this request has called `Holdfast.login`."""
-        self._holdfast.verified_data().clear()
-        if not self._holdfast.lifecycle.has_explicit_login:
-            self._holdfast.lifecycle.clear()
-
-    @property
-    def accessed(self) -> bool:
-        return self._holdfast.values is not None
-
-    @accessed.setter
-    def accessed(self, _: bool) -> None:
-        """Ignored: Flask sets this whenever it touches the proxy, even without reading the session."""
-
-
-class Holdfast(SessionInterface):
+class Holdfast(SavingInterface):
     """The Flask extension. Arguments take precedence over `app.config`; the package's README describes both."""
 
     def __init__(
@@ -140,8 +59,8 @@ class Holdfast(SessionInterface):
         days: float | None = None, **options: Any,
     ) -> None:
         self._overrides = {"url": socket, "lock": lock, "days": days, **options}
-        self._configurations: weakref.WeakKeyDictionary[flask.Flask, _Configuration] = weakref.WeakKeyDictionary()
-        self._latest: _Configuration | None = None
+        self._configurations: weakref.WeakKeyDictionary[flask.Flask, Configuration] = weakref.WeakKeyDictionary()
+        self._latest: Configuration | None = None
         self._serializer = TaggedJSONSerializer()
         if app is not None:
             self.init_app(app)
@@ -157,13 +76,13 @@ class Holdfast(SessionInterface):
             lifetime = custom_lifetime(data) or config["PERMANENT_SESSION_LIFETIME"]
             return lifetime.total_seconds() if isinstance(lifetime, timedelta) else float(lifetime)
         data_format = DataFormat(lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds, user_key)
-        self._latest = _Configuration(options, Client(options), data_format, previous_store(app) if migrates else None)
+        self._latest = Configuration(options, Client(options), data_format, previous_store(app) if migrates else None)
         self._configurations[app] = self._latest
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):
-            app.register_error_handler(error, _handle_error)
+            app.register_error_handler(error, handle_error)
         # In debug mode, an exception skips save_session.
-        app.teardown_request(_finish)
+        app.teardown_request(finish_request)
         flask_login_support.connect(app, self._on_flask_login, self._on_flask_logout)
 
     # For views
@@ -171,26 +90,26 @@ class Holdfast(SessionInterface):
     @property
     def user(self) -> str | None:
         """The id of the user who is logged in, or None."""
-        state = _state()
+        state = current_state()
         state.verified_data()
         return state.lifecycle.current_user
 
     def login(self, user: object) -> None:
         """Gives the session a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
-        state, name = _changeable(), flask_users.login_id(user, self._configuration.data_format)
+        state, name = changeable_state(), flask_users.login_id(user, self._configuration.data_format)
         _login(state, lambda data: state.lifecycle.login(name, data))
         state.lifecycle.has_explicit_login = True
 
     def logout(self) -> None:
         """Revokes the session and deletes remember-me cookies. Later writes start an anonymous session."""
-        state = _state()
+        state = current_state()
         state.run(state.lifecycle.logout())
         state.values, state.is_unreadable = {}, False
         flask_login_support.log_out(state.values, deletes_cookie=True)
 
     def rotate(self) -> None:
         """Gives the session a new id, and keeps its data and its user."""
-        state = _changeable()
+        state = changeable_state()
         state.verified_data()
         state.run(state.lifecycle.rotate())
 
@@ -206,7 +125,7 @@ class Holdfast(SessionInterface):
         """Lists the sessions of a user, given as an id or as Flask-Login's user object."""
         names, handle = self._ids(user), None
         if flask.has_request_context() and self.user in names:
-            handle = _state().run(_state().lifecycle.handle())
+            handle = current_state().run(current_state().lifecycle.handle())
         return [device for name in names for device in self._configuration.client.run(users.devices(name, handle))]
 
     def revoke(self, user: object, handle: str) -> Revocation:
@@ -228,14 +147,14 @@ class Holdfast(SessionInterface):
         if not names:
             return Revocation()
         if but_here and flask.has_request_context():
-            kept_user, state = flask_login_support.current_user(), _state()
+            kept_user, state = flask_login_support.current_user(), current_state()
             state.verified_data()
             state.run(state.lifecycle.settle())
             kept_id = state.lifecycle.id
         options = self._configuration.options
         users.invalidate_remember_tokens(options, user)
         if options.invalidate_remember_tokens and kept_user is not None:
-            flask_login_support.renew_token(kept_user, _state().data())
+            flask_login_support.renew_token(kept_user, current_state().data())
         return users.combine(self._configuration.client.run(users.revoke_all(name, kept_id)) for name in names)
 
     def count_failed_login(self, user: object) -> int:
@@ -256,7 +175,7 @@ class Holdfast(SessionInterface):
 
         The callback runs as that of `on_revocation` does.
         """
-        state = _state()
+        state = current_state()
         state.verified_data()
         return self._configuration.client.subscription.watch(state.lifecycle.id, callback)
 
@@ -325,77 +244,21 @@ class Holdfast(SessionInterface):
         session = Session(self, request.cookies.get(self.get_cookie_name(app)))
         session._holdfast.lifecycle.visitor = _visitor(request)
         # Flask-SocketIO replaces flask.session with a copy, but the helpers and the lock need the original.
-        setattr(request, _REQUEST_ATTRIBUTE, session._holdfast)
+        setattr(request, REQUEST_ATTRIBUTE, session._holdfast)
         return session
 
-    def save_session(self, app: flask.Flask, session: SessionMixin, response: flask.Response) -> None:
-        if not isinstance(session, Session):
-            return
-        state, resends_cookie = session._holdfast, False
-        state.has_responded = True
-        try:
-            if not session.accessed:
-                return
-            if response.status_code >= 500 and (state.failure or state.lifecycle.logs_in(state.data())):
-                state.run(state.lifecycle.discard())
-                if response.status_code == 500 and state.failure and is_outage(state.failure):
-                    _replace(response, state.failure)
-            elif not state.is_unreadable or state.values:
-                resends_cookie = self._write(app, session)
-        except Exception as error:
-            # Flask calls this method again for its error response, which must carry a new id.
-            state.failure = error
-            state.run(state.lifecycle.discard())
-            if not _replace(response, error):
-                raise
-        finally:
-            state.run(state.lifecycle.release())
-        response.vary.add("Cookie")
-        self._update_cookies(app, session, response, resends_cookie)
-
-    def get_expiration_time(self, app: flask.Flask, session: SessionMixin) -> datetime | None:
-        if not session.permanent:
-            return None
-        seconds = custom_lifetime(session)
-        return datetime.now(timezone.utc) + (timedelta(seconds=seconds) if seconds else app.permanent_session_lifetime)
-
-    def _write(self, app: flask.Flask, session: Session) -> bool:
-        """Returns whether the cookie needs a new expiry date."""
-        state = session._holdfast
-        data = state.verified_data()
-        if state.lifecycle.changes_identity(data):
-            flask_login_support.drop_unverified_user(data)
-        refreshes = bool(session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"])
-        state.run(state.lifecycle.save(data, even_if_unchanged=refreshes and not state.lifecycle.has_new_id))
-        return refreshes or _cookie_lifetime(data) != state.loaded_cookie_lifetime
-
-    def _update_cookies(self, app: flask.Flask, session: Session, response: flask.Response, resends: bool) -> None:
-        lifecycle, name = session._holdfast.lifecycle, self.get_cookie_name(app)
-        attributes: dict[str, Any] = {
-            "domain": self.get_cookie_domain(app), "path": self.get_cookie_path(app),
-            "secure": self.get_cookie_secure(app), "httponly": self.get_cookie_httponly(app),
-            "samesite": self.get_cookie_samesite(app)}
-        if hasattr(self, "get_cookie_partitioned"):  # Flask 3.1 and later.
-            attributes["partitioned"] = self.get_cookie_partitioned(app)
-        if lifecycle.is_discarded:
-            response.headers.setlist("Set-Cookie", [
-                header for header in response.headers.getlist("Set-Cookie")
-                if not lifecycle.withholds_cookie(header, flask_login_support.cookie_name())])
-        if lifecycle.deletes_cookie:
-            response.delete_cookie(name, **attributes)
-        elif lifecycle.id is not None and (resends or lifecycle.has_new_id):
-            response.set_cookie(name, lifecycle.id, expires=self.get_expiration_time(app, session), **attributes)
-        if lifecycle.deletes_remember_cookies:
-            flask_login_support.delete_cookie(response)
-            for cookie in lifecycle.options.remember_cookies:
-                if cookie in flask.request.cookies:
-                    response.delete_cookie(cookie, **attributes)
+    def _new_state(self, cookie: str | None) -> RequestState:
+        state = RequestState(configuration := self._configuration, cookie)
+        if configuration.options.lock:
+            state.lifecycle.lock = SessionLock(
+                configuration.client.keep_alive, configuration.options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+        return state
 
     def _on_flask_login(self) -> None:
         # In a streamed body, no response could carry a new id.
-        if _is_copy() or _state().has_responded:
+        if is_copy() or current_state().has_responded:
             return
-        state, configuration = _state(), self._configuration
+        state, configuration = current_state(), self._configuration
         if configuration.data_format.user(state.data()) is not None and not state.lifecycle.has_explicit_login:
             _login(state, state.lifecycle.begin_login)
         needs_warning = not (configuration.options.invalidate_remember_tokens
@@ -405,14 +268,14 @@ class Holdfast(SessionInterface):
             users.warn_about_remember_me()
 
     def _on_flask_logout(self) -> None:
-        if not _is_copy():
+        if not is_copy():
             self.logout()
 
     def _ids(self, user: object) -> list[str]:
         return [users.user_id(name) for name in flask_users.all_ids(user, self._configuration.data_format)]
 
     @property
-    def _configuration(self) -> _Configuration:
+    def _configuration(self) -> Configuration:
         """The current app's configuration, or outside of its context, that of the last `init_app`."""
         app = flask.current_app._get_current_object() if flask.has_app_context() else None  # type: ignore[attr-defined]
         configuration = self._latest if app is None else self._configurations.get(app, self._latest)
@@ -431,31 +294,7 @@ def cookie_sessions(cookie: str, *, once_per_user: bool = False) -> FallbackSess
     return flask_fallback.find(app, cookie, app.extensions["holdfast"]._configuration.data_format, once_per_user)
 
 
-def _find_state() -> _RequestState | None:
-    state = getattr(flask.session, "_holdfast", None)
-    if not isinstance(state, _RequestState):
-        state = getattr(flask.request, _REQUEST_ATTRIBUTE, None)
-    return state
-
-
-def _state() -> _RequestState:
-    if (state := _find_state()) is None:
-        raise RuntimeError("This app does not use Holdfast's sessions. Call init_app(app) after other extensions.")
-    return state
-
-
-def _is_copy() -> bool:
-    """Returns whether `flask.session` is a socket's private copy, which is never saved."""
-    return _state() is not getattr(flask.session, "_holdfast", None)
-
-
-def _changeable() -> _RequestState:
-    if _is_copy():
-        raise RuntimeError("The session id cannot change in a Socket.IO event. Use an HTTP request.")
-    return _state()
-
-
-def _login(state: _RequestState, operation: Callable[[Data], Operation[None]]) -> None:
+def _login(state: RequestState, operation: Callable[[Data], Operation[None]]) -> None:
     try:
         state.run(operation(state.verified_data()))
     except Exception as error:
@@ -464,42 +303,10 @@ def _login(state: _RequestState, operation: Callable[[Data], Operation[None]]) -
         raise
 
 
-def _finish(_: BaseException | None) -> None:
-    if state := _find_state():
-        if state.lifecycle.next_id:
-            state.run(state.lifecycle.discard())
-        state.run(state.lifecycle.release())
-
-
 def _call_serializer(method: Callable[[Any], Any], value: Any) -> Any:
     # Inside the test client's session_transaction, Flask 2.2's JSON provider fails on the hidden request context.
     return method(value) if flask.has_request_context() else contextvars.Context().run(method, value)
 
 
-def _cookie_lifetime(data: Data) -> tuple[bool, int | None]:
-    return bool(data.get("_permanent")), custom_lifetime(data)
-
-
 def _visitor(request: flask.Request) -> Visitor:
     return Visitor.from_request(request.remote_addr, request.headers.get("User-Agent"))
-
-
-def _handle_error(error: Exception) -> flask.Response:
-    response = flask.Response()
-    if not _replace(response, error):
-        raise error
-    return response
-
-
-def _replace(response: flask.Response, error: Exception) -> bool:
-    """Turns the response into the error's default page. Returns False if the error has none."""
-    if (page := error_page(error)) is None:
-        return False
-    if close := getattr(response.response, "close", None):
-        close()
-    for header in ("Content-Disposition", "Content-Encoding", "Content-Range", "ETag", "Last-Modified", "Location"):
-        response.headers.pop(header, None)
-    response.status_code, response.mimetype, response.direct_passthrough = page.status, "text/plain", False
-    response.set_data(page.text)
-    response.headers.update(page.headers)
-    return True

@@ -67,6 +67,11 @@ def serving(caller: Caller) -> Iterator[None]:
         _served.reset(token)
 
 
+def visitor_of(request: HttpRequest | None) -> Visitor:
+    meta = getattr(request, "META", {})
+    return Visitor.from_request(meta.get("REMOTE_ADDR"), meta.get("HTTP_USER_AGENT"))
+
+
 def knows_all_visitors() -> bool:
     """Returns whether every visitor passes through the driver, so that no lookup can be a visitor's own read."""
     # Even if one route has ASGIMiddleware, another may lack it.

@@ -24,7 +24,7 @@ from django_site import Browser, new_user
 
 import holdfast_django
 from holdfast_django import SessionConflictError, SessionStore
-from holdfast_sessions import lifecycle
+from holdfast_sessions import session_writer
 
 
 class PickleSerializer:
@@ -459,7 +459,7 @@ class SaveTests(unittest.TestCase):
             Browser(browser.session_id).text(lambda other: store(other, theirs=other.session.get("theirs", 0) + 1))
         browser.text(overlap)
         self.assertEqual(SessionStore(browser.session_id).load(), {"a": {1}, "mine": 1, "theirs": 1})
-        with mock.patch.object(lifecycle, "MERGES_MAX", 1):
+        with mock.patch.object(session_writer, "MERGES_MAX", 1):
             response = browser.visit(overlap)
         self.assertEqual((response.status_code, response.exc_info[0]), (500, SessionConflictError))
 

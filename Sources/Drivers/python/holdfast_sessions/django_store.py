@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Django's session engine."""
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+import redis
+from asgiref.sync import sync_to_async
+from django.contrib import auth
+from django.contrib.sessions.backends.base import SessionBase, UpdateError
+from django.http import HttpRequest
+
+from . import django_caller, django_settings
+from .data import Data, DataFormat
+from .django_caller import visitor_of
+from .django_connection import new_lock, run
+from .errors import SessionLimitError
+from .lifecycle import Lifecycle
+from .operation import Operation, T
+
+_EXPIRY_KEY = "_session_expiry"
+
+
+class SessionStore(SessionBase):
+    """The session engine. It reads on first use, and merges concurrent changes key by key."""
+
+    # Inherited methods that Django's type stubs omit.
+    _get_session: Callable[..., Data]
+    _aget_session: Callable[..., Awaitable[Data]]
+    _validate_session_key: Callable[[str | None], bool]
+
+    def __init__(self, session_key: str | None = None) -> None:
+        data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY)
+        self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store())
+        super().__init__(session_key)
+        #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
+        self.is_locking = False
+        #: The error of the last operation, if it failed.
+        self.failure: redis.RedisError | None = None
+        self._rejection: SessionLimitError | None = None
+        self._request: HttpRequest | None = None
+        self._caller = caller = django_caller.current()
+        self._state.is_lookup = caller is None or bool(session_key and not caller.has_sent(session_key))
+        if caller is None or self._state.is_lookup:
+            self._state.trusts_lookups = django_caller.knows_all_visitors()
+            self._state.viewer = self._viewer
+        elif caller.first_store is None:
+            caller.first_store = self
+        self._is_logging_in = self._has_assigned = self._has_set_expiry = False
+
+    @property
+    def session_key(self) -> str | None:
+        # Apps often create a session if there is no key, which would replace the cookie of a concurrent login.
+        return self._state.next_id or (self._state.cookie if self._state.is_detached else self._state.id)
+
+    @property
+    def _session_key(self) -> str | None:
+        return self._state.id
+
+    @_session_key.setter
+    def _session_key(self, value: str | None) -> None:
+        self._state.id = value if self._validate_session_key(value) else None
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        super().__setitem__(key, value)
+        self._has_assigned = True
+        self._has_set_expiry |= key == _EXPIRY_KEY
+        # auth.login() assigns the user first and the hash last. The login is stored when the session is saved, but
+        # user_logged_in must see the final id and must not be sent for a rejected login.
+        if key == auth.SESSION_KEY:
+            self._is_logging_in = True
+        elif key == auth.HASH_SESSION_KEY and self._is_logging_in and auth.SESSION_KEY in self:
+            self._is_logging_in = False
+            self._begin_login()
+
+    async def aset(self, key: str, value: Any) -> None:
+        if key == auth.HASH_SESSION_KEY:
+            await sync_to_async(self.__setitem__)(key, value)
+        else:
+            await self._aget_session()
+            self[key] = value
+
+    def load(self) -> Data:
+        if self.failure and self._request is not None:
+            # Another attempt could make the request wait for another timeout.
+            raise self.failure
+        if self.is_locking and not self._state.lock:
+            self._state.lock = new_lock(self._state.options)
+        data = self._run(self._state.load())
+        # A fixed expiry date must not slide with the idle timeout.
+        if data.get(_EXPIRY_KEY) and self._idle_seconds(data) <= 0:
+            self.delete()
+            self._state.forget()
+            return {}
+        return data
+
+    def save(self, must_create: bool = False) -> None:
+        data = self._get_session(no_load=must_create)
+        if not must_create and not self._run(self._state.save(data, even_if_unchanged=True)):
+            raise UpdateError
+        if must_create or self.session_key is None:
+            self._run(self._state.create(data))
+
+    def create(self) -> None:
+        self.save(must_create=True)
+        self.modified = True
+
+    def cycle_key(self) -> None:
+        data = self._get_session()
+        self._run(self._state.rotate())
+        if self.session_key is None and not self._state.is_detached:
+            self._run(self._state.create(data))
+        self.modified = True
+
+    async def acycle_key(self) -> None:
+        await sync_to_async(self.cycle_key)()
+
+    def clear(self) -> None:
+        super().clear()
+        # Outside a request, such as for a test client's session, no response would carry a new id.
+        self._state.clear(keeps_anonymous_id=self._request is None)
+
+    def flush(self) -> None:
+        self._run(self._state.logout())
+        super().clear()
+
+    async def aflush(self) -> None:
+        await sync_to_async(self.flush)()
+
+    def exists(self, session_key: str | None) -> bool:
+        return self._run(self._state.exists(session_key))
+
+    def delete(self, session_key: str | None = None) -> None:
+        if key := session_key or self.session_key:
+            # A pending login is stored under another id until the save.
+            self._run(self._state.destroy((self._state.id or key) if key == self._state.next_id else key))
+
+    def release(self) -> None:
+        """Releases the session's lock early, so that its next request can start."""
+        self.is_locking = False
+        if self._state.lock:
+            run(self._state.release())
+
+    @classmethod
+    def clear_expired(cls) -> None:
+        """Does nothing, because Redis expires sessions."""
+
+    def _viewer(self) -> str | None:
+        session = self._caller and self._caller.session
+        return session._state.user if isinstance(session, SessionStore) else None
+
+    def _begin_login(self) -> None:
+        data = self._get_session()
+        try:
+            self._run(self._state.begin_login(data))
+        except Exception:
+            for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY):
+                data.pop(key, None)
+            raise
+
+    def _settle(self) -> None:
+        self._get_session()
+        self._run(self._state.settle())
+
+    def _skip_redundant_save(self) -> None:
+        """Assigning unchanged values needs no write. `modified = True` and `set_expiry` still refresh the cookie."""
+        self._settle()
+        is_refresh = not self._state.has_new_id and (self._has_set_expiry or not self._has_assigned)
+        if not is_refresh and self._state.is_unchanged(self._get_session()):
+            self.modified = False
+
+    def _run(self, operation: Operation[T]) -> T:
+        if self._request is not None:
+            self._state.visitor = visitor_of(self._request)
+        elif self._caller is not None:
+            self._state.visitor = self._caller.visitor()
+            # An app can make any store the request's session.
+            self._state.is_lookup &= self._caller.session is not self
+        try:
+            return run(operation)
+        except redis.RedisError as error:
+            self.failure = error
+            raise
+        except SessionLimitError as error:
+            self._rejection = error
+            raise
+
+    def _dumps(self, data: Data) -> bytes:
+        return bytes(self.serializer().dumps(data))
+
+    def _loads(self, encoded: bytes) -> Any:
+        return self.serializer().loads(encoded)
+
+    def _idle_seconds(self, data: Data) -> float:
+        return float(self.get_expiry_age(expiry=data.get(_EXPIRY_KEY)))

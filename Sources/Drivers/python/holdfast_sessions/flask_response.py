@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Ends a Flask request: saves the session, sets its cookies and answers the driver's errors."""
+from __future__ import annotations
+
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+import flask
+from flask.sessions import SessionInterface, SessionMixin
+
+from . import flask_login_support
+from .data import custom_lifetime
+from .errors import error_page, is_outage
+from .flask_state import Session, cookie_lifetime, find_state
+
+
+class SavingInterface(SessionInterface):
+    def save_session(self, app: flask.Flask, session: SessionMixin, response: flask.Response) -> None:
+        if not isinstance(session, Session):
+            return
+        state, resends_cookie = session._holdfast, False
+        state.has_responded = True
+        try:
+            if not session.accessed:
+                return
+            if response.status_code >= 500 and (state.failure or state.lifecycle.logs_in(state.data())):
+                state.run(state.lifecycle.discard())
+                if response.status_code == 500 and state.failure and is_outage(state.failure):
+                    _replace(response, state.failure)
+            elif not state.is_unreadable or state.values:
+                resends_cookie = self._write(app, session)
+        except Exception as error:
+            # Flask calls this method again for its error response, which must carry a new id.
+            state.failure = error
+            state.run(state.lifecycle.discard())
+            if not _replace(response, error):
+                raise
+        finally:
+            state.run(state.lifecycle.release())
+        response.vary.add("Cookie")
+        self._update_cookies(app, session, response, resends_cookie)
+
+    def get_expiration_time(self, app: flask.Flask, session: SessionMixin) -> datetime | None:
+        if not session.permanent:
+            return None
+        seconds = custom_lifetime(session)
+        return datetime.now(timezone.utc) + (timedelta(seconds=seconds) if seconds else app.permanent_session_lifetime)
+
+    def _write(self, app: flask.Flask, session: Session) -> bool:
+        """Returns whether the cookie needs a new expiry date."""
+        state = session._holdfast
+        data = state.verified_data()
+        if state.lifecycle.changes_identity(data):
+            flask_login_support.drop_unverified_user(data)
+        refreshes = bool(session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"])
+        state.run(state.lifecycle.save(data, even_if_unchanged=refreshes and not state.lifecycle.has_new_id))
+        return refreshes or cookie_lifetime(data) != state.loaded_cookie_lifetime
+
+    def _update_cookies(self, app: flask.Flask, session: Session, response: flask.Response, resends: bool) -> None:
+        lifecycle, name = session._holdfast.lifecycle, self.get_cookie_name(app)
+        attributes: dict[str, Any] = {
+            "domain": self.get_cookie_domain(app), "path": self.get_cookie_path(app),
+            "secure": self.get_cookie_secure(app), "httponly": self.get_cookie_httponly(app),
+            "samesite": self.get_cookie_samesite(app)}
+        if hasattr(self, "get_cookie_partitioned"):  # Flask 3.1 and later.
+            attributes["partitioned"] = self.get_cookie_partitioned(app)
+        if lifecycle.is_discarded:
+            response.headers.setlist("Set-Cookie", [
+                header for header in response.headers.getlist("Set-Cookie")
+                if not lifecycle.withholds_cookie(header, flask_login_support.cookie_name())])
+        if lifecycle.deletes_cookie:
+            response.delete_cookie(name, **attributes)
+        elif lifecycle.id is not None and (resends or lifecycle.has_new_id):
+            response.set_cookie(name, lifecycle.id, expires=self.get_expiration_time(app, session), **attributes)
+        if lifecycle.deletes_remember_cookies:
+            flask_login_support.delete_cookie(response)
+            for cookie in lifecycle.options.remember_cookies:
+                if cookie in flask.request.cookies:
+                    response.delete_cookie(cookie, **attributes)
+
+
+def finish_request(_: BaseException | None) -> None:
+    if state := find_state():
+        if state.lifecycle.next_id:
+            state.run(state.lifecycle.discard())
+        state.run(state.lifecycle.release())
+
+
+def handle_error(error: Exception) -> flask.Response:
+    response = flask.Response()
+    if not _replace(response, error):
+        raise error
+    return response
+
+
+def _replace(response: flask.Response, error: Exception) -> bool:
+    """Turns the response into the error's default page. Returns False if the error has none."""
+    if (page := error_page(error)) is None:
+        return False
+    if close := getattr(response.response, "close", None):
+        close()
+    for header in ("Content-Disposition", "Content-Encoding", "Content-Range", "ETag", "Last-Modified", "Location"):
+        response.headers.pop(header, None)
+    response.status_code, response.mimetype, response.direct_passthrough = page.status, "text/plain", False
+    response.set_data(page.text)
+    response.headers.update(page.headers)
+    return True

@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What one request knows about its session, and the command options that follow from that."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from .data import Data, DataFormat
+from .errors import logger
+from .lock import SessionLock
+from .migration import PreviousStore
+from .operation import text
+from .options import Options
+from .visitor import Visitor
+
+
+class SessionState:
+    """Tracks what is stored for one session, without sending commands. The framework owns the data and passes it in."""
+
+    def __init__(
+        self, cookie: str | None, options: Options, data_format: DataFormat, previous: PreviousStore | None = None
+    ) -> None:
+        self.options = options
+        self.visitor = Visitor()
+        self.lock: SessionLock | None = None
+        self.id = self.cookie = cookie or None
+        # The user in whose index the daemon keeps the session.
+        self.user: str | None = None
+        # Another request has replaced or revoked the id, so only a login may store data or send a cookie.
+        self.is_detached = False
+        # The app has named the user, so an identity in the data does not decide who is logged in.
+        self.has_explicit_login = False
+        # The id that `begin_login` has reserved. It exists in the daemon only after the next save.
+        self.next_id: str | None = None
+        # The session is not the visitor's own, so reading it does not count as activity.
+        self.is_lookup = False
+        # Whether a lookup skips the binding check. It must not if it could be a visitor's own read after all.
+        self.trusts_lookups = False
+        # Returns the user who is logged in to the request that makes the lookup.
+        self.viewer: Callable[[], str | None] = lambda: None
+        self.is_discarded = False
+        self._format = data_format
+        self._previous = previous
+        self._is_loaded = False
+        # The id was already superseded at the first read, so this request has seen none of the session's data.
+        self._was_superseded = False
+        self._version = 0
+        # The encoded data as this request last read or wrote it, and the user whom it identifies.
+        self._base = b""
+        self._identity: str | None = None
+        # The fallback has chosen a new id. Its cookie needs a write first, which detects a concurrent login.
+        self._is_renamed = False
+        self._has_logged_in = False
+        # This request has stored data under an id that the browser does not know yet.
+        self._is_provisional = False
+        # The stored data of an anonymous session, which `discard` restores.
+        self._anonymous_data: bytes | None = None
+        self._is_clearing = False
+        self._clear_keeps_anonymous_id = False
+        self._has_ended = False
+        self._has_logged_out = False
+
+    @property
+    def has_new_id(self) -> bool:
+        return self.id is not None and self.id != self.cookie
+
+    @property
+    def current_user(self) -> str | None:
+        return None if self._is_clearing else self.user
+
+    @property
+    def deletes_cookie(self) -> bool:
+        """An unknown id keeps its cookie, because deleting it could remove the cookie of a concurrent login."""
+        return self._has_ended and self.id is None and self.cookie is not None and not self.is_detached
+
+    @property
+    def deletes_remember_cookies(self) -> bool:
+        return self._has_logged_out and self.user is None
+
+    def is_unchanged(self, data: Data) -> bool:
+        is_settled = not self._is_clearing and not self._is_renamed and self.next_id is None
+        return is_settled and self.id is not None and self._format.dumps(data) == self._base
+
+    def changes_identity(self, data: Data) -> bool:
+        return self._format.user(data) != self._identity
+
+    def logs_in(self, data: Data) -> bool:
+        """Returns whether this request has stored a login, or would do so by saving the data."""
+        return self._has_logged_in or self._needs_login(self._format.user(data))
+
+    def withholds_cookie(self, header: str, *other_names: str) -> bool:
+        """Returns whether a Set-Cookie header sets a remember-me cookie, which would repeat a discarded login."""
+        name, _, value = header.partition(";")[0].partition("=")
+        return self.is_discarded and name in (*self.options.remember_cookies, *other_names) and value not in ("", '""')
+
+    def forget(self) -> None:
+        """Treats the id as unknown."""
+        self.id = self.user = self._identity = self._anonymous_data = None
+
+    def _needs_login(self, identity: str | None) -> bool:
+        is_new = identity != self._identity or self.next_id is not None
+        return identity is not None and is_new and not self.has_explicit_login
+
+    def _note_read(self, found: list[Any], data: Data) -> None:
+        self._version, self.user = found[1], text(found[2]) or None
+        self._note_stored(data, self._format.dumps(data))
+        if not self._is_provisional:
+            self._anonymous_data = None if self.user or self._identity else self._base
+        if found[4]:
+            self._move_to(text(found[4]))
+
+    def _note_stored(self, data: Data, encoded: bytes) -> None:
+        self._base, self._identity = encoded, self._format.user(data)
+
+    def _move_to(self, session_id: str) -> None:
+        self.id = session_id
+        if self.lock:
+            self.lock.follow(session_id)
+
+    def _detach(self) -> bool:
+        self.id, self.user, self._anonymous_data, self.is_detached = None, None, None, True
+        return False
+
+    # Command options
+
+    def _idle_seconds(self, data: Data) -> int:
+        return max(1, min(int(self._format.idle_seconds(data)), self.options.absolute_seconds))
+
+    def _lifetime_arguments(self, data: Data) -> list[Any]:
+        return ["IDLE", self._idle_seconds(data), "ABSOLUTE", self.options.absolute_seconds]
+
+    def _new_session_arguments(self, data: Data) -> list[Any]:
+        return [*self._lifetime_arguments(data), *self.visitor.device_arguments]
+
+    def _adoption_arguments(self, data: Data) -> list[Any]:
+        return self._lifetime_arguments(data) if self.is_lookup else self._new_session_arguments(data)
+
+    @property
+    def _limit_arguments(self) -> list[Any]:
+        return ["LIMIT", self.options.limit, self.options.limit_policy.upper()] if self.options.limit else []
+
+    def _login_arguments(self, data: Data) -> list[Any]:
+        arguments = ["LOGIN", *self._new_session_arguments(data), *self._limit_arguments]
+        if self.options.bind and self.visitor.ip:
+            arguments += ["BIND", self.visitor.ip, self.options.bind.upper()]
+        elif self.options.bind:
+            logger.warning("Cannot bind a session because the request has no client IP address. Configure the "
+                           "framework to take the address from your proxy.")
+        return arguments

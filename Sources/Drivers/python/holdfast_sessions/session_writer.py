@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The commands that change a stored session, with their retries after a conflict."""
+from __future__ import annotations
+
+import secrets
+from typing import Any
+
+import redis
+
+from .data import Data
+from .errors import SessionConflictError, SessionLimitError, error_code
+from .operation import SESSION_ID, Operation, fields, send, text
+from .session_reader import UNKNOWN_CODES, SessionReader
+
+# The daemon merges JSON, so only other formats use these attempts. One competing request wins each of them.
+MERGES_MAX = 64
+_CONFLICT = "The session was not saved because other requests kept changing it. Enable session locking."
+
+
+def random_id() -> str:
+    # Django's session keys have at most 40 characters, and apps size their columns accordingly.
+    return secrets.token_hex(20)
+
+
+class SessionWriter(SessionReader):
+    def destroy(self, session_id: str) -> Operation[bool]:
+        """Revokes any session by its id. Returns whether it existed."""
+        if not (self._is_loaded and session_id == self.id):
+            if self._previous and SESSION_ID.fullmatch(session_id):
+                yield from self._previous.discard(session_id)
+            # The daemon refuses to adopt an id twice, which also covers stores that cannot delete.
+            session_id = yield from self._adopt(session_id)
+        if not SESSION_ID.fullmatch(session_id):
+            return False
+        return bool(fields((yield from send("SESSION.DESTROY", session_id)))[0])
+
+    def _create(self, session_id: str, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
+        encoded = self._format.dumps(data)
+        owner = ["USER", user] if user else []
+        # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
+        yield from self._admit("SESSION.CREATE", encoded, "ID", session_id, *owner, *arguments, ignore=("IDTAKEN",))
+        self.id, self._version, self.user = session_id, 1, user
+        self.is_detached, self._was_superseded, self._is_loaded = False, False, True
+        self._is_provisional = True
+        self._note_stored(data, encoded)
+
+    def _update(self, data: Data, encoded: bytes) -> Operation[bool]:
+        former_idle = self._idle_seconds(self._format.loads(self._base))
+        for _ in range(MERGES_MAX):
+            try:
+                # The version stays the one that was read: after a merge, a newer one has keys that `data` lacks.
+                yield from send("SESSION.SET", self.id, encoded, "VERSION", self._version, "MERGE", self._base,
+                                ignore=("UNREPLICATED",))
+                break
+            except redis.ResponseError as error:
+                if error_code(error) in UNKNOWN_CODES:
+                    return self._detach()
+                if error_code(error) != "CONFLICT":
+                    raise
+            if not (yield from self._rebase(data)):
+                return False
+            encoded = self._format.dumps(data)
+        else:
+            raise SessionConflictError(_CONFLICT)
+        self._note_stored(data, encoded)
+        if (idle := self._idle_seconds(data)) != former_idle:
+            yield from send("SESSION.TOUCH", self.id, "IDLE", idle, *self.visitor.ip_arguments,
+                            ignore=("UNREPLICATED",))
+        return True
+
+    def _rebase(self, data: Data) -> Operation[bool]:
+        """Merges other requests' changes into `data`. Returns False if the session is gone."""
+        reply = yield from self._peek()
+        if not reply:
+            return self._detach()
+        found = fields(reply)
+        if (stored := self._format.decode(found[0])) is None:
+            raise SessionConflictError("The session was not saved because another client has stored unreadable data.")
+        self._format.rebase(data, self._format.loads(self._base), stored)
+        self._note_read(found, stored)
+        return True
+
+    def _regenerate(self, new_id: str, data: Data, user: str, arguments: list[Any]) -> Operation[bool]:
+        """Changes the id, the data and the user in one step. Returns False if the session is gone."""
+        for _ in range(MERGES_MAX):
+            encoded = self._format.dumps(data)
+            change = ("VERSION", self._version, "DATA", encoded, "USER", user)
+            try:
+                if not (yield from self._change_id(new_id, *change, *arguments)):
+                    return False
+            except redis.ResponseError as error:
+                if error_code(error) != "CONFLICT":
+                    raise
+            else:
+                self._version, self.user = self._version + 1, user
+                self._note_stored(data, encoded)
+                return True
+            # No other request knows a new id, so a stream of writes cannot starve the next attempt.
+            if not self.has_new_id and not (yield from self._change_id(random_id(), *self.visitor.ip_arguments)):
+                return False
+            if not (yield from self._rebase(data)):
+                return False
+        raise SessionConflictError(_CONFLICT)
+
+    def _change_id(self, new_id: str, *arguments: Any) -> Operation[bool]:
+        try:
+            # Choosing the id here makes the command safe to retry after a lost reply.
+            reply = yield from self._admit("SESSION.REGENERATE", self.id, "ID", new_id, "GRACE", 0, *arguments)
+        except redis.ResponseError as error:
+            if error_code(error) not in UNKNOWN_CODES:
+                raise
+            return self._detach()
+        self._move_to(text(fields(reply)[0]))
+        return True
+
+    @staticmethod
+    def _admit(*arguments: Any, ignore: tuple[str, ...] = ()) -> Operation[Any]:
+        try:
+            return (yield from send(*arguments, ignore=ignore))
+        except redis.ResponseError as error:
+            if error_code(error) != "SESSIONLIMIT":
+                raise
+            raise SessionLimitError("The user has reached the session limit. Revoke a session first.") from None
