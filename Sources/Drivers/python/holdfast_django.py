@@ -12,7 +12,6 @@ from __future__ import annotations
 import importlib.util
 import os
 import sys
-from typing import Any
 
 if importlib.util.find_spec("holdfast_sessions") is None:
     # This file was reached through a symlink, and the package is next to its target.
@@ -22,7 +21,7 @@ from django.contrib import auth
 
 from holdfast_sessions import (
     Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, django_checks, django_connection,
-    django_helpers, django_passwords, django_settings,
+    django_helpers, django_passwords,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.data import MISSING
@@ -47,13 +46,11 @@ __all__ = [
     "revoke", "watch",
 ]
 
-
-def _redis() -> Any:
-    return django_settings.client(django_settings.options()).redis
-
-
+# As in earlier releases, replacing `_redis` or the lock times in this module takes effect.
+_redis = django_connection.backend
 django_connection.backend = lambda: _redis()
 django_connection.lock_milliseconds = lambda: (LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+
 auth.user_login_failed.connect(django_helpers.on_login_failed)
 django_passwords.connect(django_helpers.on_password_changed)
 django_checks.register()

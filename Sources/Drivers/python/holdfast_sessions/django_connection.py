@@ -2,17 +2,20 @@
 """Runs operations on the client that Django's settings describe."""
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
 from . import django_settings
-from .lock import SessionLock
+from .lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
 from .operation import Operation, T
 from .options import Options
 
-# holdfast_django assigns these, so that replacing its `_redis` or its lock times takes effect, as in earlier releases.
-backend: Callable[[], Any]
-lock_milliseconds: Callable[[], tuple[int, int]]
+
+def backend() -> Any:
+    return django_settings.client(django_settings.options()).redis
+
+
+def lock_milliseconds() -> tuple[int, int]:
+    return LOCK_MILLISECONDS, WAIT_MILLISECONDS
 
 
 def run(operation: Operation[T]) -> T:

@@ -165,7 +165,8 @@ class FlaskTests(unittest.TestCase):
             self.config["HOLDFAST_USER_KEY"], user = key, support.unique()
             laptop, phone = (self.site(**{key: user, device_key: device}) for device in ("laptop", "phone"))
             laptop.text(laptop.holdfast.logout)
-            self.assertEqual(phone.text(lambda: phone.holdfast.user), user)
+            self.assertEqual(phone.text(lambda: "phone" in session.values()), "True")
+            self.assertEqual(len(phone.holdfast.devices(user)), 1)
 
     def test_once_per_user_needs_nothing_that_identifies_the_login(self):
         self.config.update(HOLDFAST_FALLBACK=lambda cookie: cookie_sessions(cookie, once_per_user=True),
