@@ -145,7 +145,7 @@ struct ClusterLoop: ControlLoop {
     }
     nodes[address]?.usedAt = now
     var probe = probe
-    if !tracker.view.migrationTargets.isEmpty { migrationSeenAt = now }
+    if tracker.isMigrating { migrationSeenAt = now }
     // Every host would search a new master at once, so that needs a reason: this host cannot know
     // what its predecessor was importing, or a migration was in progress.
     probe.searchesStrayKeys =
