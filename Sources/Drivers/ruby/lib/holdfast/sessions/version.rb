@@ -3,6 +3,6 @@
 
 module Holdfast
   module Sessions
-    VERSION = '0.2.0'
+    VERSION = '1.0.0'
   end
 end
