@@ -9,8 +9,30 @@ permissions:
   contents: read
 
 jobs:
-  build:
+  version:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      commit: ${{ steps.commit.outputs.commit }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Check that the tag matches the version
+        run: |
+          systemd/set-version --check
+          if [ "$GITHUB_REF_NAME" != "v$(systemd/version)" ]; then
+            echo "The tag $GITHUB_REF_NAME does not match the version in Sources/Wording/Version.swift." >&2
+            exit 1
+          fi
+      # The build containers may lack git.
+      - name: Find the commit
+        id: commit
+        run: echo "commit=$(git rev-parse --short=12 HEAD)" >>"$GITHUB_OUTPUT"
+
+  packages:
     name: ${{ matrix.format }}
+    needs: version
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
@@ -26,25 +48,67 @@ jobs:
             image: swift:6.3-rhel-ubi9
             prepare: dnf install -y rpm-build systemd-devel libyaml-devel zlib-devel pkgconf-pkg-config
             script: systemd/package-rpm
+          - format: drivers
+            image: debian:bookworm
+            prepare: apt-get -q update && apt-get -q install -y --no-install-recommends ca-certificates
+            script: systemd/package-drivers
     container: ${{ matrix.image }}
+    env:
+      BUILD_COMMIT: ${{ needs.version.outputs.commit }}
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - name: Prepare the system
         run: ${{ matrix.prepare }}
-      - name: Build the package
+      - name: Build
         run: ${{ matrix.script }} .build/package
-      - name: Check that the tag matches the version
-        run: |
-          version=${GITHUB_REF_NAME#v}
-          if ! ls .build/package/holdfast[_-]"$version"[_-]*; then
-            echo "The tag $GITHUB_REF_NAME does not match the version in Sources/Wording/Version.swift." >&2
-            exit 1
-          fi
       - uses: actions/upload-artifact@v4
         with:
-          name: holdfast-${{ github.ref_name }}-${{ matrix.format }}
+          name: part-${{ matrix.format }}
+          path: .build/package/
+          include-hidden-files: true
+          if-no-files-found: error
+
+  image:
+    needs: version
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      BUILD_COMMIT: ${{ needs.version.outputs.commit }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Build
+        run: systemd/package-image .build/package
+      - name: Check the image's version
+        run: docker run --rm "holdfast:$(systemd/version)" --version | grep -F "$(systemd/version) (commit $BUILD_COMMIT)"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: part-image
+          path: .build/package/
+          include-hidden-files: true
+          if-no-files-found: error
+
+  release:
+    needs: [packages, image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: part-*
+          merge-multiple: true
+          path: .build/package
+      - name: Write the checksums
+        run: systemd/checksums .build/package
+      - uses: actions/upload-artifact@v4
+        with:
+          name: holdfast-${{ github.ref_name }}
           path: .build/package/
           include-hidden-files: true
           if-no-files-found: error
