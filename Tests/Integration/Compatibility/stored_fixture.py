@@ -11,7 +11,6 @@ import re
 import time
 
 DIRECTORY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Fixtures", "stored")
-DATABASES = (0, 1)
 DAY_MILLISECONDS = 86_400_000
 
 
@@ -62,7 +61,7 @@ class Clock:
 def dump(redis):
     """Returns every key with its database, type, TTL in ms and value."""
     keys = []
-    for database in DATABASES:
+    for database in redis.databases:
         redis("SELECT", database)
         for name in sorted(redis("KEYS", "*")):
             kind = redis("TYPE", name)

@@ -14,8 +14,9 @@ import stored_lab
 SO_COOKIE = 57
 RECORD_NAME = "holdfast-clients"
 CONNECTION_NAME = "holdfast-client"
+DATABASE = 2
 LOCKED_ID = "d" * 64
-CLIENT_INFO = ["name=web:1", "db=2", "resp=3", "lib-name=fixture", "lib-ver=1.2"]
+CLIENT_INFO = ["name=web:1", "resp=3", "lib-name=fixture", "lib-ver=1.2"]
 # The old process has read the first part of this request; the new one reads the rest.
 REQUEST_START, REQUEST_END = b"*2\r\n$4\r\nECHO\r\n$6\r\nacr", b"oss\r\n"
 
@@ -30,7 +31,7 @@ def open_client(daemon):
     client("CLIENT", "SETNAME", "web:1")
     client("CLIENT", "SETINFO", "LIB-NAME", "fixture")
     client("CLIENT", "SETINFO", "LIB-VER", "1.2")
-    client("SELECT", 2)
+    client("SELECT", DATABASE)
     client("SESSION.LOCK", LOCKED_ID, "TTL", 300_000, "SCOPE", "CONNECTION")
     client.send(b"*1\r\n$4\r\nPING\r\n" + REQUEST_START)
     client.reply()
@@ -62,7 +63,7 @@ class Inherited:
         os.write(self._record, text.replace("${COOKIE}", str(cookie)).encode("latin-1"))
         self.descriptors = [(self._record, RECORD_NAME), (self._theirs.fileno(), CONNECTION_NAME)]
 
-    def verify(self, daemon, check):
+    def verify(self, daemon, database, check):
         """Checks that the daemon continues the connection, and frees its lock when it closes."""
         os.close(self._record)
         self._theirs.close()
@@ -70,6 +71,7 @@ class Inherited:
             client.send(REQUEST_END)
             check("the request that spans the restart", client.reply(), "across")
             info = client("CLIENT", "INFO").split()
-            check("the inherited connection", [field for field in CLIENT_INFO if field in info], CLIENT_INFO)
+            expected = [*CLIENT_INFO, f"db={database}"]
+            check("the inherited connection", [field for field in expected if field in info], expected)
             check("the inherited lock", daemon.ask.attempt("SESSION.LOCK", LOCKED_ID), {"error": "LOCKBUSY"})
         stored_lab.wait_until("the release of the inherited lock", lambda: daemon.ask("SESSION.LOCK", LOCKED_ID))

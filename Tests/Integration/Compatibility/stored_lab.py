@@ -23,6 +23,8 @@ ENCRYPTION_KEY = "0123456789abcdef" * 4
 class Client(resp.Connection):
     """A connection that also reads RESP3. Text is Latin-1, so that any bytes fit in a string."""
 
+    databases = (0, 1)
+
     def __init__(self, address, protocol=3):
         super().__init__(address, timeout=TIMEOUT_SECONDS)
         if protocol == 3:
@@ -86,7 +88,7 @@ class Daemon:
             **({"STATE_DIRECTORY": state} if state else {}),
         }
         command = [program, "--config", lab.write("empty.yaml", ""), "--listen", self.path]
-        command += ["--redis", f"{topology.HOST}:{lab.port}"]
+        command += lab.backend_options()
         command += [word for setting in settings for word in ("--set", setting)]
         self.process = lab.processes.run(
             self.name,
@@ -116,9 +118,15 @@ class Lab:
         self.processes = topology.Topology(plain=True)
         self.folder = self.processes.folder
         self.daemon_count = 0
+        self.key_setting = "sessions.encryptionKeyFiles=" + self.write("session-key", ENCRYPTION_KEY)
+        self.start_servers()
+
+    def start_servers(self):
         self.port = self.processes.free_port()
         self.server = self.start_redis(self.port)
-        self.key_setting = "sessions.encryptionKeyFiles=" + self.write("session-key", ENCRYPTION_KEY)
+
+    def backend_options(self):
+        return ["--redis", f"{topology.HOST}:{self.port}"]
 
     def start_redis(self, port, *options):
         command = ["redis-server", "--bind", topology.HOST, "--port", str(port), "--save", ""]
@@ -128,18 +136,35 @@ class Lab:
         wait_until(f"Redis on port {port}", lambda: own in topology.ask((topology.HOST, port), "INFO", "server"))
         return process
 
-    def start_replica(self):
+    def restart_server(self, daemon):
+        """Gives the daemon an outage to report."""
+        self.server.kill()
+        self.server.wait()
+        wait_until("a daemon without a master", lambda: daemon.ask.attempt("HOLDFAST.PING") != "READY")
+        self.server = self.start_redis(self.port)
+        wait_until("a daemon with a master", lambda: daemon.ask("HOLDFAST.PING") == "READY")
+
+    def start_replicas(self):
+        """Gives every master a replica, and returns the replicas' processes."""
         replica = self.start_redis(self.processes.free_port(), "--replicaof", topology.HOST, str(self.port))
         with self.redis() as redis:
             wait_until("an online replica", lambda: "state=online" in redis("INFO", "replication"))
-        return replica
+        return [replica]
+
+    def remove_replicas(self, replicas):
+        for replica in replicas:
+            replica.kill()
+            replica.wait()
 
     def redis(self):
         return Client((topology.HOST, self.port), protocol=2)
 
+    def path(self, name):
+        return os.path.join(self.folder, name)
+
     def write(self, name, text):
         """Writes a private file in the lab's directory and returns its path."""
-        path = os.path.join(self.folder, name)
+        path = self.path(name)
         with open(os.open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o600), "wb") as file:
             file.write(text.encode("latin-1"))
         return path

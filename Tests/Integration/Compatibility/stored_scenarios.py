@@ -131,10 +131,27 @@ def _statistics(stock):
     stock.writes.append(["SESSION.LOGIN", "ann", "OK"])
 
 
+def _import_unless_revoked(stock, user):
+    key = f"previous-store:{user}"
+    stock.ask("SET", key, "d", "EX", 3600)
+    stock.writes += [["SESSION.IMPORT", key, "USER", user, "IFNOTREVOKED"], ["EXISTS", key]]
+
+
+def logout_markers(stock):
+    """A user's marker refuses only that user's imports. In `everything`, the global marker would hide it."""
+    stock.create("ended", "USER", "out")
+    stock.ask("SESSION.LOGOUTALL", "out")
+    stock.ask("SESSION.LOGOUTALL", "without-sessions")
+    for user in ("out", "without-sessions", "never-out"):
+        _import_unless_revoked(stock, user)
+
+
 def everything(stock):
     if stock.offers("LOGOUTALL", "| *"):
         stock.create("ended by the global epoch")
         stock.ask("SESSION.LOGOUTALL", "*")
+    if stock.offers("IMPORT", "IFNOTREVOKED"):
+        _import_unless_revoked(stock, "never-out")
     for part in (_data, users, attached_keys, _ends, _locks, _statistics):
         part(stock)
 
@@ -162,9 +179,18 @@ def revocations(stock):
     return {"sessions": sessions, "keys": [key]}, commands
 
 
+def needs_cluster(scenario):
+    return scenario.startswith("cluster-")
+
+
+TOMBSTONES = ["repairs.tombstonePrefixes=sess_", "repairs.tombstoneSeconds=300"]
 # The name of a fixture's scenario, with the function that writes it and the daemon's settings.
 SCENARIOS = {
-    "full": (everything, ["repairs.tombstonePrefixes=sess_", "repairs.tombstoneSeconds=300"]),
+    "full": (everything, TOMBSTONES),
     "framework": (attached_keys, []),
     "plain": (users, ["sessions.idStorage=plain", "sessions.prefix=sh[o]p*:"]),
+    "logouts": (logout_markers, []),
+    # The client that is handed over has selected a database.
+    "cluster-full": (everything, [*TOMBSTONES, "cluster.databases=fold"]),
+    "cluster-logouts": (logout_markers, ["sessions.prefix=shop:"]),
 }
