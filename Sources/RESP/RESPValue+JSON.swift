@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension RESPValue {
-  /// Returns the value as JSON, indented by two spaces per level, or on one line if `indent` is
-  /// nil. Invalid UTF-8 is replaced, and map keys that are not strings become empty strings.
+  /// Returns the value as JSON. Invalid UTF-8 is replaced, and map keys that are not strings become
+  /// empty strings.
+  ///
+  /// - Parameter indent: The current line's prefix, to which each level adds two spaces. Pass nil
+  ///   for a single line.
   public func json(_ indent: String? = "") -> String {
     let inner = indent.map { $0 + "  " }
     switch self {

@@ -2,7 +2,7 @@
 
 /// A zero-copy view of a request's arguments. Index 0 is the command name.
 ///
-/// The view is valid only while the memory of the frame and of the ranges is.
+/// The view must not outlive the request's bytes or the buffer of argument ranges.
 public struct RequestArguments {
   /// The whole encoded request.
   @usableFromInline package let frame: UnsafeRawBufferPointer

@@ -16,7 +16,7 @@ package enum RequestFailure: Error, Sendable {
   ///
   /// - Parameters:
   ///   - cause: The connection's error, or nil if the peer closed it.
-  ///   - last: The last reply to this request that did arrive.
+  ///   - last: For a request of several commands, the last reply received before the close.
   ///   - wasSent: Whether the request was sent. If not, it cannot have been executed.
   case closed(cause: (any Error)?, last: RESPValue?, wasSent: Bool)
 }
@@ -72,7 +72,7 @@ package struct PipelinedClient: Sendable {
     }
     let waiter = PipelineRequest.Waiter(
       repliesDue: count, promise: promise, timeoutMilliseconds: timeoutMilliseconds)
-    // The handler acknowledges the request. If that fails, the request was never sent.
+    // The write succeeds once the handler has queued the request, so a failed one was never sent.
     channel.writeAndFlush(PipelineRequest(bytes: request, waiter: waiter)).whenFailure {
       [cause] _ in
       promise.fail(RequestFailure.closed(cause: cause.first, last: nil, wasSent: false))

@@ -18,7 +18,7 @@ final class RelayConnection: Sendable {
 
   private let client: Int32
   private let server: Int32
-  /// The ends of a pipe. A byte written to it is never read, so it wakes both threads.
+  /// A pipe that both relay threads poll. Neither reads it, so one byte wakes both.
   private let wake: Int32
   private let waker: Int32
   private let state = Mutex(State())

@@ -129,7 +129,7 @@ package final class DescriptorStore: Sendable {
 
 /// A client connection that the old process handed over.
 package struct StoredConnection: Sendable, Equatable {
-  /// Close-on-exec; the receiver closes it.
+  /// The client's socket, with close-on-exec set. The caller must close it.
   package let descriptor: CInt
   /// The connection's state, as the old process saved it.
   package let state: RESPValue

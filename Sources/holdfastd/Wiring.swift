@@ -117,8 +117,8 @@ struct Wiring {
     of proxy: inout ProxyConfiguration, _ settings: Settings, _ secrets: SecretFiles
   ) {
     let (socket, tcp) = (secrets.socketPassword, secrets.tcpPassword)
-    // Skip a disabled TCP listener, because connections would be reserved for it.
     if settings.listen.passwordFile != nil { proxy.guarded.insert(.socket) }
+    // Connections are reserved for each protected listener, so a disabled one must not count.
     if settings.tcp.address != nil { proxy.guarded.insert(.tcp) }
     proxy.password = { entrance in
       switch entrance {
