@@ -149,14 +149,15 @@ package final class Gateway: Sendable {
 
   /// Gives every worker the new view of the master. Never blocks.
   package func publish(_ view: MasterView) {
-    for worker in workers { worker.eventLoop.execute { worker.value.masterChanged(view) } }
+    // The lock queue goes first, or it could refuse a lock that a worker passes on with this view.
     shared.locks.masterChanged(view)
+    for worker in workers { worker.eventLoop.execute { worker.value.masterChanged(view) } }
   }
 
   /// Gives every worker the new view of the cluster. Never blocks.
   package func publish(_ view: ClusterView) {
-    for worker in workers { worker.eventLoop.execute { worker.value.clusterChanged(view) } }
     shared.locks.clusterChanged(view)
+    for worker in workers { worker.eventLoop.execute { worker.value.clusterChanged(view) } }
   }
 
   /// Records a failover's timeline for `HOLDFAST.FAILOVERS`.

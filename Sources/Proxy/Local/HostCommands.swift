@@ -10,13 +10,19 @@ struct HostCommands: WorkerComponent {
 
   /// Passes a command to the lock queue, after the client's earlier commands and before its later
   /// ones.
-  func handleLock(_ client: Client, _ arguments: RequestArguments) -> Disposition {
+  ///
+  /// - Parameter lockUpstream: In a cluster, the lock's shard.
+  func handleLock(
+    _ client: Client, _ arguments: RequestArguments, on lockUpstream: Upstream? = nil
+  ) -> Disposition {
     let upstream = route(client)
     guard client.order.isSettled else { return .wait(.settle) }
     guard !upstream.mayStillExecute(client) else { return upstream.awaitMaster(client) }
     // Without a master, a lock without `WAIT` is refused. Right after startup the master is not
     // known yet, and clients from the old process must not notice the restart.
-    if upstream.isFirstMasterAwaited, context.waitsBriefly(client) { return .wait(.retry) }
+    if (lockUpstream ?? upstream).isFirstMasterAwaited, context.waitsBriefly(client) {
+      return .wait(.retry)
+    }
     client.hasLocks = true
     context.outbox.append(.lock(beginHostAsk(client, arguments)))
     return .doneBefore(.settle)

@@ -9,7 +9,8 @@ extension SessionRunner {
     -> Disposition
   {
     switch kind {
-    case .lock, .extend, .unlock: hostCommands.handleLock(client, arguments)
+    case .lock, .extend, .unlock:
+      hostCommands.handleLock(client, arguments, on: startingShard(ofLock: arguments))
     case .sweep where !access.maySweep(client, arguments): .done
     case .logoutAll where !access.mayLogOut(client, arguments): .done
     case .create, .get, .set, .touch, .regenerate, .destroy, .bind, .list, .kill, .logoutAll,

@@ -81,6 +81,17 @@ extension SessionRunner {
     begin(client, operation, step, .cleanup, revocation: command)
   }
 
+  /// The shard of a lock command's session. Finding it costs a hash, so this returns nil once every
+  /// shard has had a master.
+  func startingShard(ofLock arguments: RequestArguments) -> Upstream? {
+    guard let cluster = clusterCalls?.cluster,
+      cluster.router.upstreams.contains(where: \.isFirstMasterAwaited),
+      let id = arguments.argument(1).flatMap({ SessionID(Array($0)) })
+    else { return nil }
+    let key = backlog.context.keys.lock(id.stored(as: configuration.sessions.idStorage))
+    return cluster.map.view.slots[HashSlot(key: key).index].map(cluster.upstream)
+  }
+
   /// Restarts scans after slots have moved, because keys may have moved behind their cursors.
   func restartScans() {
     for client in clients.all {

@@ -34,6 +34,22 @@ import Testing
     #expect(rig.denied.isEmpty)
   }
 
+  @Test(arguments: 0..<3) func aLockWaitsForTheFirstMasterOfItsOwnShard(late: Int) throws {
+    let cluster = FakeCluster(isPublished: false) { $0.sessions.idStorage = .plain }
+    cluster.unverified = [late]
+    cluster.publish()
+    let ids = (0..<100).map { "the-session-with-number-\($0)" }
+    let delayed = try #require(ids.first { cluster.owner(of: $0) == late })
+    let served = try #require(ids.first { cluster.owner(of: $0) != late })
+    for id in [delayed, served] { cluster.rig.push(cluster.rig.connect(), "SESSION.LOCK \(id)") }
+    cluster.rig.advance(100)
+    #expect(cluster.rig.asks.map { $0.arguments[1] } == [Array(served.utf8)])
+    cluster.unverified = []
+    cluster.publish()
+    cluster.rig.advance(100)
+    #expect(cluster.rig.asks.map { $0.arguments[1] } == [served, delayed].map { Array($0.utf8) })
+  }
+
   @Test func onlyAProbeConfirmsRevocationsOnOtherShards() throws {
     var pending = RevocationRetries()
     let applied = PendingRevocation(members: [Array("s:a".utf8)])

@@ -20,6 +20,8 @@ package final class FakeCluster {
   package var lost: Set<Int> = []
   /// The shards whose last promotion was a switchover.
   package var switchedOver: Set<Int> = []
+  /// The shards whose first master has not been verified yet.
+  package var unverified: Set<Int> = []
   package var halfOpenSlots = SlotSet()
   package private(set) var reports: [ClusterReport] = []
   package private(set) var redirectCounts: [String: Int] = [:]
@@ -68,6 +70,7 @@ package final class FakeCluster {
         replicaCount: 1, heardMilliseconds: rig.now)
     }
     for shard in lost { shards[shard].state = .hopeless(reason: "shard \(shard) is lost") }
+    for shard in unverified { shards[shard] = .initial }
     for shard in switchedOver { shards[shard].isFormerMasterResponsive = true }
     var view = ClusterView(shards: shards, slots: slots)
     view.halfOpenSlots = halfOpenSlots
