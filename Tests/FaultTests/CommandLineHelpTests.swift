@@ -7,8 +7,8 @@ import Testing
 @Suite(.faultTest) struct CommandLineHelpTests {
   @Test(
     arguments: [
-      ("", 0, "SESSION SUBCOMMANDS:"), ("--socket /s --version", 0, "holdfast 0."),
-      ("version", 0, "holdfast 0."), ("help top", 0, "--interval <seconds>"),
+      ("", 0, "SESSION SUBCOMMANDS:"), ("--socket /s --version", 0, "holdfast 1."),
+      ("version", 0, "holdfast 1."), ("help top", 0, "--interval <seconds>"),
       ("sessions help list", 0, "holdfast sessions list <user>"), ("sessions", 0, "logout"),
       ("sessions list -h", 0, "holdfast sessions list <user>"), ("top -?", 0, "--once"),
       ("top --usage", 0, "--once"), ("events --count", 64, "Missing value for '--count"),
