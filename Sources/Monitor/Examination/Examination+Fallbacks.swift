@@ -13,7 +13,7 @@ extension DeploymentFacts.Server {
     settings.merge(reported.compactMapValues { $0 }) { configured, _ in configured }
   }
 
-  /// Reads one `COMMAND INFO` reply for each of `SentinelMonitor.neededCommands`.
+  /// Reads one `COMMAND INFO` reply for each of `TopologyMonitor.neededCommands`.
   mutating func readCommands(_ replies: [RESPValue]) {
     let names = TopologyMonitor.neededCommands
     guard replies.count == names.count else { return commandsNotAsked = "no answer" }
