@@ -149,7 +149,7 @@ extension Upstream {
   }
 
   /// Whether the daemon has just started and expects its first master.
-  var isFirstMasterAwaited: Bool { view.generation == 0 && !view.isHopeless }
+  var isFirstMasterAwaited: Bool { !hasServed && !view.isHopeless }
 
   var waitReason: String {
     switch view.state {

@@ -41,6 +41,8 @@ final class Upstream: WorkerComponent {
 
   /// The master as the control plane sees it.
   private(set) var view = MasterView.initial
+  /// Whether any view has been serving. A cluster's shard has a generation before that.
+  private(set) var hasServed = false
   /// False for a cluster shard without slots, which no request has to wait for.
   var ownsKeys = true
   var pool: LinkPool
@@ -119,6 +121,7 @@ final class Upstream: WorkerComponent {
       view.generation == self.view.generation + 1 && rejoin.result == .hasAllWrites
     if keepsHeldWrites { held.carryWritesOver(to: view.generation, at: now) }
     self.view = view
+    if view.isServing { hasServed = true }
     if isNewGeneration {
       pool.databases.askAgain(now: now)
       (scriptLoads, rejoin) = (ScriptLoads(), RejoinCheck())

@@ -70,7 +70,7 @@ package final class FakeCluster {
         replicaCount: 1, heardMilliseconds: rig.now)
     }
     for shard in lost { shards[shard].state = .hopeless(reason: "shard \(shard) is lost") }
-    for shard in unverified { shards[shard] = .initial }
+    for shard in unverified { shards[shard].state = .waiting(reason: "not verified yet") }
     for shard in switchedOver { shards[shard].isFormerMasterResponsive = true }
     var view = ClusterView(shards: shards, slots: slots)
     view.halfOpenSlots = halfOpenSlots
