@@ -81,8 +81,9 @@ def _with_former_names(lines):
     """A renamed type is still usable through its type alias, so its declarations also hold under that name."""
     former = {match[2]: match[1] for line in lines if (match := re.fullmatch(r"\w+: typealias (\w+) = (\w+)", line))}
     # Sessions is not a library, but Proxy's declarations use its types.
-    aliases = re.findall(r"public typealias (\w+) = (\w+)", (PROJECT / "Sources/Sessions/Deprecated.swift").read_text())
-    former |= {current: old for old, current in aliases}
+    deprecated = (PROJECT / "Sources/Sessions/Deprecated.swift").read_text()
+    for old, current in re.findall(r"public typealias (\w+) = (\w+)", deprecated):
+        lines = lines + [re.sub(rf"\b{current}\b", old, line) for line in lines]
     for line in lines:
         yield line
         if ": typealias " not in line:
