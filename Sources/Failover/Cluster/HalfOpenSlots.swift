@@ -103,8 +103,3 @@ struct HalfOpenSlots {
     }
   }
 }
-
-extension ClusterTracker {
-  /// Whether a node has reported a migrating slot, even if its target is no longer a master.
-  package var isMigrating: Bool { members.all.contains { !$0.migrationTargets.isEmpty } }
-}

@@ -24,8 +24,6 @@ struct ClusterLoop: ControlLoop {
   }
 
   private static let nodeIdleMilliseconds: Int64 = 60_000
-  /// How long a migration still counts after its source has stopped reporting it.
-  private static let migrationMemoryMilliseconds: Int64 = 60_000
   private static let stableTickMilliseconds: Int64 = 1000
 
   private let watch: ClusterWatch
@@ -38,8 +36,7 @@ struct ClusterLoop: ControlLoop {
   private var availability = Availability()
   private var nodes: [NodeAddress: Node] = [:]
   private var hostLoss: HostLossWorkers
-  private var hasSeenAllMasters = false
-  private var migrationSeenAt = Int64.min / 2
+  private var strayKeys = StrayKeySuspicion()
 
   init(
     watch: ClusterWatch, configuration: MonitorConfiguration, group: any EventLoopGroup,
@@ -122,7 +119,6 @@ struct ClusterLoop: ControlLoop {
         }
       case .queryLink(let query): hostLoss.send(query, &tasks)
       case .publish(let view):
-        if tracker.overallView.isServing { hasSeenAllMasters = true }
         watch.onView(timelines.numbered(view))
         availability.update(tracker.overallView, nowMilliseconds: now)
       case .note(let note): watch.onNote(note)
@@ -145,11 +141,7 @@ struct ClusterLoop: ControlLoop {
     }
     nodes[address]?.usedAt = now
     var probe = probe
-    if tracker.isMigrating { migrationSeenAt = now }
-    // Every host would search a new master at once, so that needs a reason: this host cannot know
-    // what its predecessor was importing, or a migration was in progress.
-    probe.searchesStrayKeys =
-      !hasSeenAllMasters || now - migrationSeenAt < Self.migrationMemoryMilliseconds
+    probe.searchesStrayKeys = strayKeys.update(tracker, at: now)
     nodes[address]?.requests.yield(probe)
     guard probe.checksName else { return }
     tasks.addTask { [configuration, group, inbox] in

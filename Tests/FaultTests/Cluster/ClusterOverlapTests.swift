@@ -85,7 +85,7 @@ struct ClusterOverlapTests {
         try await rig.cluster.failOver(to: shard.replica)
         // Valkey's replicas inherit the open slots.
         try await shard.replica.query(["CLUSTER", "SETSLOT", "\(slot)", "STABLE"])
-        try await rig.cluster.waitUntilConverged()
+        try await rig.cluster.waitUntilRolesAreStable()
       }
 
       if startsAfterward { try await rig.daemon.restart(isGraceful: false) }
