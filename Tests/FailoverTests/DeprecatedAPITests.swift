@@ -46,4 +46,13 @@ struct DeprecatedFailoverAPITests {
     let expected: [TrackerNote.Severity] = [.info, .notice, .warning, .error, .error]
     #expect(notes.map(\.severity) == expected)
   }
+
+  @available(*, deprecated)
+  @Test func fastFailoverKeepsItsFormerNames() {
+    var configuration = TrackerConfiguration(masterName: "m", seeds: [])
+    configuration.haste = Haste.refused
+    configuration.hasteDelayMilliseconds = 7
+    #expect(configuration.fastFailover == .refused)
+    #expect(configuration.fastFailoverDelayMilliseconds == 7)
+  }
 }

@@ -90,4 +90,13 @@ struct DeprecatedProxyAPITests {
     let note = SessionNote.bindingMismatch(handle: "h", address: nil, isEnforced: true)
     #expect(Action.sessionNote(note) == .sessionNote(note, leftOut: 0))
   }
+
+  @available(*, deprecated)
+  @Test func theConfigurationKeepsItsFormerNames() {
+    var configuration = ProxyConfiguration()
+    configuration.denialsMax = 7
+    configuration.repairs = Repairs()
+    #expect(configuration.pendingRevocationsMax == 7)
+    #expect(configuration.rewrites == CommandRewrites())
+  }
 }

@@ -36,8 +36,8 @@ package final class ReloadingFiles<Value: Sendable>: WatchedFiles {
   private let make: @Sendable () throws -> Value
   private let state: Mutex<State>
 
-  /// Reads the files for the first time; throws if they cannot be used. `checkInterval` is the least
-  /// time between two checks of their state.
+  /// Reads the files for the first time; throws if they cannot be used. `checkInterval` is the
+  /// least time between two checks of their state.
   package init(
     key: String, files: [String], checkInterval: Duration,
     _ make: @escaping @Sendable () throws -> Value

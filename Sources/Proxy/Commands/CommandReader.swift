@@ -158,7 +158,7 @@ struct CommandReader {
   // MARK: Retry facts
 
   /// - Parameters:
-  ///   - hasRewrites: Whether ``CommandRewrites`` are enabled, so that some scripts are the daemon's own.
+  ///   - hasRewrites: Whether some scripts are the daemon's own ``CommandRewrites``.
   ///   - call: The call, if the command belongs to a session command.
   func facts(
     _ command: [UInt8], of client: ClientID, wasSent: Bool, hasRewrites: Bool, call: RedisCall?

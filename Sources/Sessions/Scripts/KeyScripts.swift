@@ -16,7 +16,8 @@ enum KeyScript {
   static let stringLifetime = Script(
     "stringlifetime", Fragment.select + "call('STRLEN', key) return call('PTTL', key)")
 
-  /// Writes a marker that keeps a framework's late write from restoring its session. See `CommandRewrites`.
+  /// Writes a marker that keeps a framework's late write from restoring its session. See
+  /// `CommandRewrites`.
   static let mark = Script(
     "mark",
     Fragment.select + """

@@ -8,8 +8,9 @@ import Testing
 @testable import Proxy
 
 /// The real tracker and the real data path, with its fence, links and retries, in a modelled
-/// deployment where everything goes wrong that a seed can think of. Nothing that was acknowledged may
-/// be lost: replicas are up to date in a crash, and lag by less than 0.1 s in a planned failover.
+/// deployment where everything goes wrong that a seed can think of. Nothing that was acknowledged
+/// may be lost: replicas are up to date in a crash, and lag by less than 0.1 s in a planned
+/// failover.
 final class SentinelSimulation {
   enum Fault: CaseIterable {
     case planned, kill, killAndReturn, freeze, leaderDies, leaderPauses, crashAndLeaderDies
