@@ -50,6 +50,10 @@ final class Handler implements SessionHandlerInterface
         // Encryption is randomized, so only the plain text shows whether anything changed.
         $isUnchanged = $session->data() !== '' && $this->format->decrypt($session->data()) === $data;
         $session->save($id, $isUnchanged ? $session->data() : $this->format->encrypt($data));
+        if ($session !== $this->session && $session->isEnded()) {
+            $this->settings->log('a write to another session was refused, because it has ended or is bound elsewhere.');
+            return false;
+        }
         return true;
     }
 

@@ -289,6 +289,12 @@ runTests([
             }
         }
     },
+    'a write that the binding refuses is reported' => function (): void {
+        $worker = worker(['holdfast.bind' => 'enforce']);
+        $id = logIn($worker, newName());
+        $write = fn ($session) => $session->getHandler()->write($id, serialize(['changed' => true]));
+        same([false, true], [$worker(null, $write, '192.0.2.1')->result, $worker(null, $write)->result]);
+    },
     'a route without the session middleware checks the binding of a lookup, and a job does not' => function (): void {
         $id = logIn(worker(['holdfast.bind' => 'enforce']), $user = newName());
         $read = fn () => json_encode(str_contains(app('session')->driver()->getHandler()->read($id), $user));
