@@ -31,14 +31,17 @@ def find(app: Flask, cookie: str, data_format: DataFormat, once_per_user: bool) 
     # One signature has several Base64 spellings, which must give the same id. Unlike SECRET_KEY, it is never rotated.
     signed, _, signature = cookie.rpartition(".")
     session_id = hmac.new(base64_decode(signature), signed.encode(), "sha256").hexdigest()[:40]
-    return FallbackSession(data, id=session_id, login=json.dumps([user]) if once_per_user else _login(user, data))
+    login = [user] if once_per_user else _login(user, data)
+    # Apps that share users and a daemon each adopt their own cookie.
+    scope = [app.name, app.config["SESSION_COOKIE_NAME"]]
+    return FallbackSession(data, id=session_id, login=json.dumps(scope + login) if login else None)
 
 
-def _login(user: str, data: Data) -> str | None:
+def _login(user: str, data: Data) -> list[str] | None:
     """Returns what all cookies of one login have in common, or None if they cannot be told from another device's.
 
     Flask-Login's `_id` is a hash of the login's address and user agent. Two devices can have the same, so it may refuse
     a cookie but must not lead it to another cookie's session. A login without `_id` came from a remember-me cookie,
     which restores it after a refusal.
     """
-    return json.dumps([user, str(data.get("_id"))]) if USER_KEY in data else None
+    return [user, str(data.get("_id"))] if USER_KEY in data else None

@@ -160,6 +160,13 @@ class FlaskTests(unittest.TestCase):
         self.assertEqual([site.text(lambda: session.get("awaits_code")) for site in (latest, earlier, latest)],
                          ["False", "None", "False"])
 
+    def test_apps_that_share_a_user_each_adopt_their_cookie(self):
+        user = support.unique()
+        for name in ("shop", "forum"):
+            site = self.site(_user_id=user, _id="laptop", app=name)
+            site.app.name = name
+            self.assertEqual(site.text(lambda: session.get("app")), name)
+
     def test_a_logout_leaves_the_other_devices_logged_in(self):
         for key, device_key in (("_user_id", "_id"), ("user", "cart")):
             self.config["HOLDFAST_USER_KEY"], user = key, support.unique()
