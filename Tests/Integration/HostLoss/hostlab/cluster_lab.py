@@ -38,7 +38,8 @@ class ClusterLab(HostLab):
     def start_replicated(self) -> None:
         for epoch, node in enumerate(self.nodes, 1):
             node.add_node_users()
-            node.grant("+asking +cluster|info +cluster|myid +cluster|nodes +cluster|slots +cluster|countkeysinslot +cluster|failover")
+            node.grant("+asking +cluster|info +cluster|myid +cluster|nodes +cluster|slots +cluster|failover")
+            node.grant("+cluster|countkeysinslot")
             node.set("cluster-node-timeout", FORMING_TIMEOUT_MILLISECONDS)
             node.set("repl-diskless-sync-delay", 0)
             self._start_server(node, "redis-server")
