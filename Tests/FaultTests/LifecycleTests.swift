@@ -194,7 +194,7 @@ struct LifecycleTests {
 
       let version = try await runProgram(daemon, ["--version"], in: folder)
       #expect(version.status == .exited(0))
-      #expect(version.output.hasPrefix("holdfastd 0."))
+      #expect(version.output.wholeMatch(of: /holdfastd \d+\.\d+\.\d+ \(commit \w+\)\n/) != nil)
     }
   }
 
