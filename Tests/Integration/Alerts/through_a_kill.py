@@ -6,8 +6,8 @@ may fall, and each histogram must add up.
 
     python3 through_a_kill.py PROMETHEUS      the path of Prometheus' program
 
-HOLDFAST_DAEMON names the daemon; else it is the newer one of .build/debug and .build/release. Takes up to two minutes,
-and is tried again where the machine stood still.
+HOLDFAST_DAEMON names the daemon; the default is the newest build, or else the one in PATH.
+Takes up to two minutes, and is tried again where the machine stood still.
 Exit status 0 if all is right, 77 if nothing could run; with CI=true that is a failure.
 """
 import json
@@ -246,10 +246,10 @@ def run(lab, program):
     """Returns what is wrong, in a line what was seen, and whether the machine had time for it."""
     figures_address = f"{topology.HOST}:{lab.free_port()}"
     lab.settings = [f"metrics.listen={figures_address}"]
+    # The outage must be long enough to compare its measurements, and end when the new master is known.
+    lab.variation = ["--no-fast-failover", "--no-durability"]
+    lab.down_after_milliseconds = DOWN_AFTER_MILLISECONDS
     lab.start()
-    for port in lab.sentinels:
-        topology.ask((topology.HOST, port), "SENTINEL", "SET", topology.MASTER_NAME, "down-after-milliseconds",
-                     DOWN_AFTER_MILLISECONDS)
     load = Load(lab.socket)
     figures = Figures(f"http://{figures_address}/metrics")
     prometheus = Prometheus(program, lab, figures_address)

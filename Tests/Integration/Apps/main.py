@@ -15,6 +15,7 @@ import sys
 from app import topology
 from client import Failure
 from cluster_topology import ClusterTopology
+from installer import INSTALL_HELP, install_dependencies
 from scenario import Journey
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -79,12 +80,7 @@ class Run:
     def start(self):
         # Starting the apps takes all the CPU time, so the sentinels come afterward.
         self.each("start", lambda app: (app.prepare(), *map(app.start, app.deployment.sockets)))
-        deployment = self.deployment
-        # Asynchronous replication could lose the last login, which is not the driver's fault.
-        # The wait outlasts a split vote among the sentinels, but not the drivers' timeout.
-        deployment.settings = ["durability.mode=replicated", "failover.waitMilliseconds=24000"]
-        deployment.down_after_milliseconds = 3000
-        deployment.start()
+        self.deployment.start()
         self.each("start", lambda app: app.deployment.start_daemons())
         self.each("start", lambda app: app.deployment.wait_until_writable())
 
@@ -102,31 +98,19 @@ class Run:
         command = [program, "switchover", "--yes", "--socket", deployment.socket]
         if self.is_cluster:
             deployment.gather_sessions("*:")
-            deployment.wait_until_replicated()
             command += ["--master", f"{topology.HOST}:{deployment.shards[0].master}"]
         result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
         if result.returncode:
             raise RuntimeError(f"the switchover failed:\n{result.stdout}{result.stderr}")
-        if self.is_cluster:
-            deployment.wait_for_new_master()
-        else:
-            deployment.adopt_new_master()
-        deployment.wait_until_replicated(90.0)
+        deployment.adopt_new_master()
+        deployment.wait_until_redundant()
 
     def crash(self):
         deployment = self.deployment
         if self.is_cluster:
             deployment.gather_sessions("*:")
-        deployment.wait_until_replicated(90.0)
         deployment.kill_master()
-        # Replicated writes wait for the killed node, so it must return.
-        if self.is_cluster:
-            deployment.wait_for_new_master()
-            deployment.restart_killed_master()
-        else:
-            killed = deployment.master_port
-            deployment.adopt_new_master()
-            deployment.restart_node(killed)
+        deployment.adopt_new_master()
         self.each("master crash", lambda app: app.deployment.wait_until_writable())
 
     def survive(self, name, fault):
@@ -147,9 +131,12 @@ def main():
     parser.add_argument("apps", nargs="*", metavar="APP", help=", ".join(names))
     parser.add_argument("--cluster", action="store_true", help="run against a three-shard Redis Cluster")
     parser.add_argument("--no-faults", action="store_true", help="skip the switchover and the crash")
+    parser.add_argument("--install", action="store_true", help=INSTALL_HELP)
     options = parser.parse_args()
     if unknown := set(options.apps) - set(names):
         parser.error(f"unknown app {min(unknown)!r}; choose from {', '.join(names)}")
+    if options.install:
+        return install_dependencies(os.path.join(HERE, name) for name in options.apps or names)
 
     os.environ["HOLDFAST_DRIVERS_TCP"] = "0"
     run = Run(ClusterTopology() if options.cluster else topology.Topology())

@@ -26,7 +26,7 @@ class PythonApp(App):
         self._codes_used = collections.Counter()
 
     def environment(self):
-        return {"PYTHONPATH": os.path.join(self.directory, "site"), "PYTHONDONTWRITEBYTECODE": ""}
+        return {"PYTHONPATH": os.path.join(self.directory, "site")}
 
     def copy_recipe(self, heading, path):
         """Copies the first code block of a section of the framework's page into the app."""

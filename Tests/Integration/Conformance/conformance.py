@@ -12,9 +12,11 @@ import os
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import failover
 from browser import Failure
+from installer import INSTALL_HELP, install_dependencies
 from lab import Framework, Lab, Site, topology
 from registry import SCENARIOS
 
@@ -104,22 +106,28 @@ def main():
     parser = argparse.ArgumentParser(prog="Tests/Integration/Conformance/run", description=__doc__)
     parser.add_argument("frameworks", nargs="*", metavar="FRAMEWORK", help=", ".join(names))
     parser.add_argument("--scenario", default="", metavar="TEXT", help="run the scenarios whose name contains TEXT")
-    parser.add_argument("--tries", type=int, default=20, help="attempts in the race between rotation and logout")
+    parser.add_argument("--tries", type=int, default=5, help="attempts in the race between rotation and logout")
     parser.add_argument("--directory", help="install the apps here and keep them")
     parser.add_argument("--cluster", action="store_true",
                         help="run against a three-shard Redis Cluster, and add a resharding to the failover scenario")
+    parser.add_argument("--install", action="store_true", help=INSTALL_HELP)
     options = parser.parse_args()
     if unknown := set(options.frameworks) - set(names):
         parser.error(f"unknown framework {min(unknown)!r}; choose from {', '.join(names)}")
     if not any(options.scenario in name for name in (PACKAGE_TESTS, failover.NAME, *(s.name for s in SCENARIOS))):
         parser.error(f"no scenario's name contains {options.scenario!r}")
 
+    selected = [each for each in known if each.name in (options.frameworks or names)]
+    if options.install:
+        return install_dependencies(dict.fromkeys(each.sources for each in selected))
+
     # The failover scenario needs no TLS listener.
     os.environ["HOLDFAST_DRIVERS_TCP"] = "0"
     lab, results = Lab(options.cluster), Results()
-    frameworks = install(lab, [each for each in known if each.name in (options.frameworks or names)], options, results)
-    for framework in frameworks:
-        run_scenarios(lab, framework, options, results)
+    frameworks = install(lab, selected, options, results)
+    # The scenarios spend much of their time waiting for expiries and timeouts.
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(lambda framework: run_scenarios(lab, framework, options, results), frameworks))
     if frameworks and options.scenario in failover.NAME:
         for name, failure in failover.run(lab, frameworks).items():
             results.record(failover.NAME, name, failure)

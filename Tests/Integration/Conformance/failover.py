@@ -50,8 +50,6 @@ def faults(deployment, progress):
 def run(lab, frameworks):
     """Returns each framework's failure, or None."""
     deployment = ClusterTopology() if lab.is_cluster else topology.Topology()
-    # Asynchronous replication could lose the last write, which is not the driver's fault.
-    deployment.settings = ["durability.mode=replicated"]
     deployment.keeps_connections = False
     with contextlib.ExitStack() as stack:
         stack.callback(deployment.stop)

@@ -18,7 +18,7 @@ from relay import Relay
 
 
 class Lab:
-    """One Redis or one cluster with a daemon, a second daemon whose Redis is down, and two relays."""
+    """One Redis or one cluster with a daemon, a second daemon whose Redis is down, and a relay that never replies."""
 
     def __init__(self, is_cluster):
         self.is_cluster = is_cluster
@@ -30,7 +30,8 @@ class Lab:
         if is_cluster:
             self.processes.start_replicated()
             # The frameworks' previous stores select databases other than 0, which a cluster does not have.
-            addresses, settings = self.processes.seeds, ["cluster.databases=fold"]
+            addresses = self.processes.seeds
+            settings = [*self.processes.recommended_settings(), "cluster.databases=fold"]
         else:
             _, redis_port = self.processes._redis("redis")
             addresses, settings = f"127.0.0.1:{redis_port}", []
@@ -40,7 +41,6 @@ class Lab:
         topology.wait_until("the daemon", lambda: topology.ask(self.socket, "SET", "ready", 1, "EX", 60))
         self.masterless = self._daemon(
             "masterless", f"127.0.0.1:{self.processes.free_port()}", "failover.waitMilliseconds=0")
-        self.recorder = Relay(self.path("recorder.sock"), self.socket)
         self.silent = Relay(self.path("silent.sock"), self.socket, answers=False)
 
     def path(self, name):
@@ -111,6 +111,7 @@ class Site:
         self.cookie, self.traits = framework.cookie, framework.traits
         self.gates = lab.path(f"gates-{framework.name}-{secrets.token_hex(4)}")
         os.mkdir(self.gates)
+        self.recorder = Relay(f"{self.gates}.sock", lab.socket)
         self.apps = {}
         self.used = []
 

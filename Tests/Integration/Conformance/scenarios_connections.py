@@ -10,22 +10,22 @@ LOCK_COMMANDS = (b"SESSION.LOCK", b"SESSION.UNLOCK")
 
 
 def recorded_app(site):
-    return site.app(url=site.lab.recorder.path)
+    return site.app(url=site.recorder.path)
 
 
 def commands_of(site, browser, *steps):
     """The names of the commands that one request causes. Locking is neither a read nor a write of the data."""
-    site.lab.recorder.take()
+    site.recorder.take()
     browser.do(*steps)
-    names = [command[0].upper() for command in site.lab.recorder.take()]
+    names = [command[0].upper() for command in site.recorder.take()]
     return [name.decode() for name in names if name not in LOCK_COMMANDS or "locks" not in site.traits]
 
 
 def session_id(site, browser):
     """Some frameworks sign or encrypt the cookie, so this takes the id from the driver's read."""
-    site.lab.recorder.take()
+    site.recorder.take()
     browser.copy(recorded_app(site)).user()
-    return next(command[1] for command in site.lab.recorder.take() if command[0].upper() == b"SESSION.GET")
+    return next(command[1] for command in site.recorder.take() if command[0].upper() == b"SESSION.GET")
 
 
 @scenario(daemon=True)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reading, writing, login, rotation, clear, logout and expiry, one request at a time."""
 from browser import expect
-from lab import topology
+from process_lab import poll
 from registry import scenario
 
 DAY = 86_400
@@ -132,7 +132,7 @@ def a_session_expires(site):
     kept = browser.copy()
     browser.do(["expire", 2])
     # Polling the session itself would extend its idle timeout.
-    topology.wait_until("the session's expiry", lambda: len(observer.devices()) == 1, 30.0)
+    poll("the session's expiry", lambda: len(observer.devices()) == 1, seconds=30.0)
     expect(kept.user(), None, "the user of an expired session")
 
 

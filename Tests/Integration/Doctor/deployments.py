@@ -16,9 +16,12 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 import deployment
 import topology
 from faults import FAULTS, Fault
+from process_lab import poll
 
 # With time to notice, on a busy machine too.
 PATIENCE_SECONDS = 30
+# Each attempt starts `holdfast` and has the daemon survey every server.
+RETRY_SECONDS = 0.7
 FINDING = re.compile(r"^(CRITICAL|WARNING) +(.+) \[([a-z-]+)\]$", re.M)
 # A deployment mostly waits for its sentinels.
 JOBS = min(3 * len(os.sched_getaffinity(0)), 12)
@@ -36,9 +39,9 @@ def main(arguments):
     deployment.unshare_command()  # Skips the suite once, and not every case.
     topology.holdfastd_program()
     topology.server_program()
-    names = [argument for argument in arguments if argument != "--quick"]
+    names = [argument for argument in arguments if argument not in ("--quick", "--rest")]
     cases = [case for case in (QUICK if "--quick" in arguments else CASES)
-             if not names or any(name in case for name in names)]
+             if not ("--rest" in arguments and case in QUICK) and (not names or any(name in case for name in names))]
     if not cases:
         sys.exit("\n  ".join([f"no deployment matches {' '.join(names)}; the names are:", *CASES]))
     began = time.monotonic()
@@ -82,7 +85,7 @@ def examine(fault):
         fault.before(bad)
         bad.start()
         if fault.after is not Fault.after:
-            topology.wait_until("a good deployment", lambda: not doctor(bad)[0], PATIENCE_SECONDS)
+            poll("a good deployment", lambda: not doctor(bad)[0], RETRY_SECONDS, PATIENCE_SECONDS)
         fault.after(bad)
         deadline = time.monotonic() + PATIENCE_SECONDS
         while True:
@@ -90,7 +93,7 @@ def examine(fault):
             wrong = what_is_wrong(fault, status, text)
             if not wrong or time.monotonic() > deadline:
                 break
-            time.sleep(0.1)
+            time.sleep(RETRY_SECONDS)
         wrong = fault.harm(bad, doctor) or wrong
     except (RuntimeError, OSError) as error:
         wrong, text = str(error), ""

@@ -53,7 +53,7 @@ class Witness(threading.Thread):
             with connect_patiently(self.path, self.number % 2) as connection:
                 while not self.stopping.is_set():
                     self.batch(connection)
-                    time.sleep(0.002)
+                    self.stopping.wait(0.002 if explores else 0.03)
         except Exception as error:  # Whatever it is, it must not happen to this client.
             self.complaint = f"{type(error).__name__}: {error}"
 

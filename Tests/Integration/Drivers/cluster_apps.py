@@ -6,8 +6,8 @@
 --all   also the job queues that only the long tier runs
 NAME    only the apps whose name contains it
 
-Each app and its holdfastd are configured from the app's page in the manual. cluster_oracle.py judges the results.
-An app is a program in cluster_apps/, which takes one of these arguments:
+Each app and its holdfastd are configured from the app's page in the manual, on top of the recommended setup.
+cluster_oracle.py judges the results. An app is a program in cluster_apps/, which takes one of these arguments:
 
     work    run the queue's worker; a cache has none
     load    send operations until the file APP_STOP exists
@@ -17,6 +17,7 @@ Exit status: 0 if all apps passed, 1 otherwise.
 """
 import argparse
 import contextlib
+import functools
 import json
 import os
 import re
@@ -24,7 +25,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import topology
@@ -32,15 +33,18 @@ from cluster_oracle import History, Limits, Phase
 from cluster_topology import ClusterTopology
 from manual import Section
 from process_lab import Process, ProcessLab, poll
+from replica_log import ReplicaLog
 
 PROGRAMS = Path(__file__).resolve().parent / "cluster_apps"
-# The operations that each app must complete after each step of the test.
-OPERATIONS_PER_STEP = 10
+# The operations that each app must complete after each step of the test, and the seconds between two of them.
+OPERATIONS_PER_STEP, PAUSE_SECONDS = (10, 0.05) if topology.IS_LONG_TIER else (4, 0.15)
 WAIT_SECONDS = 90.0
 
 
 class Lab(ProcessLab, ClusterTopology):
-    pass
+    def __init__(self) -> None:
+        super().__init__(passwords={})
+        self.replica_log = ReplicaLog(self)
 
 
 @dataclass
@@ -94,13 +98,14 @@ def all_apps() -> list[App]:
 class RunningApp:
     def __init__(self, app: App, lab: Lab, socket: str) -> None:
         self.app, self.lab = app, lab
+        self.limits = replace(app.limits, was_replicated=functools.partial(lab.replica_log.has_job, app.name))
         self.file_name = re.sub(r"\W+", "-", app.name)
         self.events = Path(lab.write(f"{self.file_name}.events", ""))
         self.stop_file = Path(lab.folder, f"{self.file_name}.stop")
         self.environment = {
             **os.environ, **app.environment, "APP_EVENTS": str(self.events), "APP_STOP": str(self.stop_file),
             "APP_BLOCKS": json.dumps([block for section in app.sections for block in section.code_blocks(socket)]),
-            "PYTHONPATH": str(PROGRAMS), "PYTHONDONTWRITEBYTECODE": "1", "PYTHONUNBUFFERED": "1"}
+            "PYTHONPATH": str(PROGRAMS), "APP_PAUSE_SECONDS": str(PAUSE_SECONDS), "PYTHONUNBUFFERED": "1"}
         self.processes: list[Process] = []
         self.failures: list[str] = []
         self.was_restarted = False
@@ -142,12 +147,12 @@ class RunningApp:
 
     def report(self) -> None:
         history = self.history()
-        self.failures += history.violations(self.app.limits)
+        self.failures += history.violations(self.limits)
         if "CROSSSLOT" in self.log("work") or "CrossSlot" in self.log("work"):
             self.failures.append("the worker logged CROSSSLOT")
         version = "-" if self.failures else self.log("check").splitlines()[-1]
         print(f"{'FAIL' if self.failures else 'PASS':8}{self.app.name:30}{version:10}{history.summary()}"
-              + ("; the worker was restarted" if self.was_restarted else ""))
+              + ("; known issue: the worker exited on UNCERTAIN and was restarted" if self.was_restarted else ""))
         for failure in self.failures:
             print(f"   {failure}")
         for mode in ("work", "load", "check") if self.failures else ():
@@ -186,8 +191,7 @@ class Test:
             if each.load.poll() is not None:
                 each.failures.append(f"{self.phase}: the load exited with status {each.load.returncode}")
             return history.done_after(marks[each]) >= OPERATIONS_PER_STEP and not any(
-                number <= marks[each] and not each.app.limits.losable(history.phases[number])
-                for number in history.lost())
+                number <= marks[each] for number in history.lost_without_excuse(each.limits))
         self.wait_for(f"all earlier operations and {OPERATIONS_PER_STEP} new ones", has_progressed)
 
     def run_phase(self, phase: Phase, *steps: Callable[[], object]) -> None:
@@ -207,7 +211,8 @@ class Test:
         self.run_phase(Phase.START)
         if reshards:
             self.run_phase(Phase.GATHERING, lambda: lab.gather(tags))
-        self.run_phase(Phase.CRASH, lab.kill_master, lab.wait_for_new_master)
+        lab.replica_log.start()
+        self.run_phase(Phase.CRASH, lab.kill_master, lambda: lab.replica_log.stop(lab.wait_for_new_master()[1]))
         self.run_phase(Phase.RECOVERY, lab.restart_killed_master)
         if reshards:
             self.run_phase(Phase.RESHARDING, lambda: lab.reshard(tags))
@@ -215,7 +220,7 @@ class Test:
         for each in self.apps:
             each.stop_file.touch()
         self.wait_for("the end of the load", lambda each: each.load.poll() is not None)
-        self.wait_for("the remaining operations", lambda each: not each.history().violations(each.app.limits))
+        self.wait_for("the remaining operations", lambda each: not each.history().violations(each.limits))
         checks = {each: each.start("check") for each in self.healthy()}
         self.wait_for("the final check", lambda each: checks[each].poll() is not None)
         for each, check in checks.items():
@@ -226,14 +231,16 @@ class Test:
 def run(apps: list[App], reshards: bool) -> int:
     """Runs the apps on one cluster, and returns how many failed."""
     tags = [app.tag for app in apps if app.tag]
-    with Lab(passwords={}) as lab, contextlib.ExitStack() as cleanup:
+    with Lab() as lab, contextlib.ExitStack() as cleanup:
         lab.start_replicated()
         if not reshards:
             lab.gather(tags)
         # Apps share a daemon only if their pages ask for the same settings.
         daemons = {settings: f"holdfastd{number}"
                    for number, settings in enumerate(sorted({app.daemon_settings for app in apps}))}
-        sockets = {settings: lab.start_holdfastd(name, settings).socket for settings, name in daemons.items()}
+        recommended = lab.recommended_settings()
+        sockets = {settings: lab.start_holdfastd(name, [*recommended, *settings]).socket
+                   for settings, name in daemons.items()}
         running = []
         for app in apps:
             running.append(RunningApp(app, lab, sockets[app.daemon_settings]))

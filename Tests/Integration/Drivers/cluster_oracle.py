@@ -12,6 +12,7 @@ An operation is a job, or a round of cache calls. Each line is one of these:
 """
 import re
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum
 
@@ -31,15 +32,17 @@ class Phase(StrEnum):
 @dataclass(frozen=True)
 class Limits:
     """What the manual allows the faults to cost an app."""
-    # The most operations that can be in flight at the crash. So many may be lost, so many repeated, and so many fail.
+    # The most operations that can be in flight at the crash. This bounds dropped jobs, repeats and errors, each.
     in_flight: int
     # A scan can miss keys during a failover or a resharding.
     scans: bool = False
+    # Whether the promoted replica received this job, so that only its worker can have dropped it.
+    was_replicated: Callable[[int], bool] = lambda _: False
 
-    def losable(self, phase: Phase) -> float:
-        if self.scans and phase in (Phase.GATHERING, Phase.CRASH, Phase.RESHARDING):
-            return float("inf")
-        return self.in_flight if phase == Phase.CRASH else 0
+    def may_lose(self, number: int, phase: Phase) -> bool:
+        if self.scans:
+            return phase in (Phase.GATHERING, Phase.CRASH, Phase.RESHARDING)
+        return phase == Phase.CRASH and self.was_replicated(number)
 
 
 @dataclass
@@ -80,14 +83,19 @@ class History:
     def lost(self) -> list[int]:
         return sorted(self.acknowledged - self.runs.keys() - self.errors.keys())
 
+    def lost_without_excuse(self, limits: Limits) -> list[int]:
+        return [number for number in self.lost() if not limits.may_lose(number, self.phases[number])]
+
     def repeated(self) -> list[int]:
-        return sorted(number for number, count in self.runs.items() if count > 1)
+        """Lists an operation once for each run after its first."""
+        return sorted(number for number, count in self.runs.items() for _ in range(count - 1))
 
     def violations(self, limits: Limits) -> list[str]:
         found = []
         for phase in Phase:
             allowed = limits.in_flight if phase == Phase.CRASH else 0
-            for what, numbers, limit in (("lost", self.lost(), limits.losable(phase)),
+            for what, numbers, limit in (("lost", self.lost_without_excuse(limits), 0),
+                                         ("not done", [] if limits.scans else self.lost(), allowed),
                                          ("repeated", self.repeated(), allowed),
                                          ("failed", list(self.errors), allowed)):
                 affected = [number for number in numbers if self.phases[number] == phase]

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A Redis Cluster on loopback, with three shards of one master and one replica, and a holdfastd in front of it."""
+"""A Redis Cluster on loopback, with three shards of one master and two replicas, and a holdfastd in front of it."""
 import binascii
+import functools
 import itertools
 import time
 from collections.abc import Iterable
@@ -13,8 +14,6 @@ from topology import HOST
 
 SHARD_COUNT = 3
 SLOT_COUNT = 16384
-# The value in config/redis-cluster.conf.example. A failover then ends within the daemon's default request deadline.
-NODE_TIMEOUT_MILLISECONDS = 5000
 # How long each stage of a slot migration lasts. Waiting for the apps instead would deadlock, because Redis rejects
 # some multi-key commands until the migration ends.
 MIGRATION_STAGE_SECONDS = 1.0
@@ -27,25 +26,32 @@ def ask(port: int, *command: object) -> Any:
 
 @dataclass
 class Shard:
-    """The ports of a master and its replica, and the slots that they should have."""
+    """The ports of a master and its replicas, and the slots that they should have."""
     master: int
-    replica: int
+    replicas: list[int]
     slots: set[int]
 
     def slots_of(self, pattern: str) -> set[int]:
         """The slots of this shard's keys that match the pattern."""
         return {ask(self.master, "CLUSTER", "KEYSLOT", key) for key in ask(self.master, "KEYS", pattern)}
 
+    def has_replicas_online(self) -> bool:
+        return ask(self.master, "INFO", "replication").count(b"state=online") == len(self.replicas)
+
     def is_replicated(self) -> bool:
         """A replica reports a working link before its master streams to it, so only a confirmed write is proof."""
         keys = (b"replicated:%d" % number for number in itertools.count())
         key = next(key for key in keys if binascii.crc_hqx(key, 0) % SLOT_COUNT in self.slots)
         with resp.Connection((HOST, self.master), timeout=30.0) as connection:
-            return connection.pipeline([("SET", key, ""), ("DEL", key), ("WAIT", 1, 500)]) == [b"OK", 1, 1]
+            count = len(self.replicas)
+            return connection.pipeline([("SET", key, ""), ("DEL", key), ("WAIT", count, 500)]) == [b"OK", 1, count]
 
 
 class ClusterTopology(topology.Topology):
     """Replaces the Sentinel deployment of the base class. Crashes and failovers affect the first shard."""
+
+    # `holdfast init` turns on durability only with two.
+    replicas_per_shard = 2
 
     def __init__(self) -> None:
         super().__init__()
@@ -60,13 +66,13 @@ class ClusterTopology(topology.Topology):
     def start_replicated(self) -> None:
         """Starts the nodes and forms the cluster."""
         bus_ports: dict[int, int] = {}
-        for number in range(1, 2 * SHARD_COUNT + 1):
+        for number in range(1, (1 + self.replicas_per_shard) * SHARD_COUNT + 1):
             # The default bus port, 10000 above the node's own, could belong to another process.
             bus_port = self.free_port()
             _, port = self._redis(f"node{number}", [
                 "--cluster-enabled", "yes", "--cluster-port", str(bus_port),
                 "--cluster-config-file", f"node{number}.conf", "--cluster-require-full-coverage", "no",
-                "--cluster-node-timeout", str(NODE_TIMEOUT_MILLISECONDS)])
+                "--cluster-node-timeout", str(self.down_after_milliseconds)])
             # Distinct epochs spare the nodes from resolving collisions.
             ask(port, "CLUSTER", "SET-CONFIG-EPOCH", number)
             self.node_ids[port], bus_ports[port] = ask(port, "CLUSTER", "MYID").decode(), bus_port
@@ -74,19 +80,25 @@ class ClusterTopology(topology.Topology):
         for index in range(SHARD_COUNT):
             slots = range(SLOT_COUNT * index // SHARD_COUNT, SLOT_COUNT * (index + 1) // SHARD_COUNT)
             ask(ports[index], "CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
-            self.shards.append(Shard(ports[index], ports[SHARD_COUNT + index], set(slots)))
+            self.shards.append(Shard(ports[index], ports[SHARD_COUNT + index::SHARD_COUNT], set(slots)))
         for port, other in itertools.combinations(ports, 2):
             ask(port, "CLUSTER", "MEET", HOST, other, bus_ports[other])
         for shard in self.shards:
-            topology.wait_until("a replica that knows its master", lambda shard=shard: ask(
-                shard.replica, "CLUSTER", "REPLICATE", self.node_ids[shard.master]))
+            for replica in shard.replicas:
+                topology.wait_until("a replica that knows its master", functools.partial(
+                    ask, replica, "CLUSTER", "REPLICATE", self.node_ids[shard.master]))
         self.wait_until_replicated()
+
+    def wait_until_redundant(self) -> None:
+        for port in self.node_ids:
+            topology.wait_until(f"the expected roles and slots on port {port}",
+                                functools.partial(self._has_expected_view, port), 60.0)
+        for shard in self.shards:
+            topology.wait_until(f"the replicas of port {shard.master}", shard.has_replicas_online, 60.0)
 
     def wait_until_replicated(self, seconds: float = 60.0) -> None:
         """Waits until every node has the expected view of the cluster and every replica has all earlier writes."""
-        for port in self.node_ids:
-            topology.wait_until(f"the expected roles and slots on port {port}",
-                                lambda port=port: self._has_expected_view(port), seconds)
+        self.wait_until_redundant()
         for shard in self.shards:
             topology.wait_until(f"replication from port {shard.master}", shard.is_replicated, seconds)
 
@@ -97,11 +109,12 @@ class ClusterTopology(topology.Topology):
             if "fail" in flags or link != "connected":
                 return False
             bounds = [text.split("-") for text in ranges]
-            view[node_id] = master_id, {slot for each in bounds for slot in range(int(each[0]), int(each[-1]) + 1)}
+            view[node_id] = master_id, set().union(*(range(int(each[0]), int(each[-1]) + 1) for each in bounds))
         expected = {}
         for shard in self.shards:
             expected[self.node_ids[shard.master]] = "-", shard.slots
-            expected[self.node_ids[shard.replica]] = self.node_ids[shard.master], set()
+            for replica in shard.replicas:
+                expected[self.node_ids[replica]] = self.node_ids[shard.master], set()
         return view == expected and b"cluster_state:ok" in ask(port, "CLUSTER", "INFO")
 
     def backend_options(self) -> list[str]:
@@ -119,21 +132,30 @@ class ClusterTopology(topology.Topology):
     def history(self) -> str:
         return self.log_of("holdfastd", 40)
 
+    def replica_ports(self) -> list[int]:
+        return list(self.shards[0].replicas)
+
     def command_failover(self) -> None:
-        ask(self.shards[0].replica, "CLUSTER", "FAILOVER")
+        ask(self.shards[0].replicas[0], "CLUSTER", "FAILOVER")
 
     def kill_master(self) -> None:
         self.ports[self.shards[0].master].kill()
 
     def wait_for_new_master(self) -> tuple[str, int]:
+        """The former master becomes the last of its shard's replicas."""
         shard = self.shards[0]
-        topology.wait_until("a new master", lambda: ask(shard.replica, "ROLE")[0] == b"master", 60.0)
-        shard.master, shard.replica = shard.replica, shard.master
-        return HOST, shard.master
+        promoted = topology.wait_until("a new master", lambda: next(
+            (port for port in shard.replicas if ask(port, "ROLE")[0] == b"master"), None), 60.0)
+        shard.replicas = [port for port in (*shard.replicas, shard.master) if port != promoted]
+        shard.master = promoted
+        return HOST, promoted
+
+    def adopt_new_master(self) -> None:
+        self.wait_for_new_master()
 
     def restart_killed_master(self) -> None:
-        """Waits until the node has rejoined its shard as the replica."""
-        port = self.shards[0].replica
+        """Waits until the node has rejoined its shard as a replica."""
+        port = self.shards[0].replicas[-1]
         self.ports[port].wait()
         self.ports[port] = self.run(f"redis{port}", topology.server_program(), self.ports[port].args)
         self.wait_until_replicated()
@@ -183,4 +205,4 @@ class ClusterTopology(topology.Topology):
                 ask(shard.master, "CLUSTER", "SETSLOT", slot, "NODE", target_id)
         source.slots -= slots
         target.slots |= slots
-        self.wait_until_replicated()
+        self.wait_until_redundant()

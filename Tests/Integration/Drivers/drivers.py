@@ -2,12 +2,13 @@
 """Runs every client against one holdfastd: a session's work each, then all of them while the master is killed, and then
 while holdfastd is restarted. Each is set as its page in Sources/Documentation/frameworks advises.
 
-    python3 drivers.py [--plain | --table | --cluster] [--quick] [NAME ...]
+    python3 drivers.py [--plain | --table | --cluster] [--quick | --rest] [NAME ...]
 
 --cluster on a Redis Cluster, where the master of one shard is killed
 --plain   against a Redis' own Unix socket, without the kill: shows that the tests themselves are right
 --table   both, and writes what came of it into Sources/Documentation/frameworks/TESTED.md
 --quick   only a few clients from small Debian packages
+--rest    only the clients that --quick omits
 NAME      only drivers whose name contains it
 
 A client's program is called in two ways, and tells its results on standard output, line by line:
@@ -21,6 +22,8 @@ A client's program is called in two ways, and tells its results on standard outp
                                            the client did what the README says about it;
                                            lost TEXT: the connection was lost, which only a restart explains;
                                            longest MILLISECONDS: of a whole round
+
+A loop pauses for DRIVER_PAUSE_SECONDS after each round.
 """
 import os
 import re
@@ -39,15 +42,16 @@ from cluster_topology import ClusterTopology
 HERE = os.path.dirname(os.path.abspath(__file__))
 SESSION_SECONDS = 60
 BAD_INPUT_SECONDS = 90
-WARM_UP_SECONDS = 2.0  # of load before the kill
 AFTERWARDS_SECONDS = 2.0  # of load after all sentinels have agreed, and after holdfastd's restart
+# With the long tier's pause, twelve loops saturate two cores. More go in groups, each with its own master to kill.
+PAUSE_SECONDS, LOOPS_AT_ONCE = (0.003, 12) if topology.IS_LONG_TIER else (0.1, 18)
 ROUNDS_MIN = 20
 ROUNDS_AFTER_RESTART_MIN = 3
 # How drivers call a lost or refused connection.
 CONNECTION_LOST = re.compile(
     r"EPIPE|ECONNRESET|ECONNREFUSED|Broken pipe|Connection (lost|refused|reset|closed)|closed (the|by)|went away|"
     r"Socket closed|read error on connection|socket error on|Error while (reading|writing)|EOF", re.IGNORECASE)
-LOOPS_AT_ONCE = 12  # What two cores carry; more go in groups, each with its own master to kill.
+QUICK = ("redis-cli", "phpredis", "phpredis sessions", "guide's example, php")
 # The second is for the caches of Django and Laravel.
 CLUSTER_SETTINGS = ["cluster.databases=fold", "cluster.splitTransactions=true"]
 # cluster_apps.py runs the job queues with their settings for a cluster. The bad input assumes a single master, and
@@ -156,14 +160,13 @@ def all_drivers():
 
 def quick_drivers():
     """The clients for --quick. They need only redis-tools, python3-redis, php-cli and php-redis."""
-    names = ("redis-cli", "phpredis", "phpredis sessions", "guide's example, php")
     debian = Driver("redis-py, Debian's", ["/usr/bin/python3", "clients/redis_py.py"],
                     {"DRIVER_PROTOCOL": "2", "DRIVER_PARSER": "python"})
-    return [*(driver for driver in all_drivers() if driver.name in names), debian]
+    return [*(driver for driver in all_drivers() if driver.name in QUICK), debian]
 
 
 def start(driver, arguments, output, lab):
-    environment = {**os.environ, **driver.environment, **lab.environment(), "PYTHONDONTWRITEBYTECODE": "1",
+    environment = {**os.environ, **driver.environment, **lab.environment(), "DRIVER_PAUSE_SECONDS": str(PAUSE_SECONDS),
                    "PYTHONUNBUFFERED": "1", "PYTHONFAULTHANDLER": "1"}
     driver.process = subprocess.Popen(arguments, env=environment, stdin=subprocess.DEVNULL,
                                       stdout=output, stderr=subprocess.PIPE, text=True, errors="replace")
@@ -225,8 +228,7 @@ def under_load(drivers, lab):
     # The slowest starts are those of the interpreters; each must have done something before the kill.
     topology.wait_until("each driver at work", lambda: all(
         d.name == "redis-benchmark" or os.path.getsize(files[d.name]) > 200 or d.process.poll() is not None
-        for d in drivers), 30.0)
-    time.sleep(WARM_UP_SECONDS)
+        for d in drivers), 60.0)
     address = lab.master_address()
     try:
         if not lab.plain:
@@ -377,10 +379,15 @@ def start_topology(plain, cluster, tolerates_stalls=False):
     return lab
 
 
-def through(names, plain, quick, cluster):
-    """Runs the drivers so named against one kind of server; returns them and the words reported about them."""
-    drivers = [d for d in (quick_drivers() if quick else all_drivers()) if not (plain and d.needs_holdfastd)
-               and (not names or any(n in d.name for n in names))]
+def selection(options, names):
+    drivers = quick_drivers() if "--quick" in options else all_drivers()
+    return [d for d in drivers if not ("--rest" in options and d.name in QUICK)
+            and (not names or any(n in d.name for n in names))]
+
+
+def through(drivers, plain, cluster):
+    """Runs the drivers against one kind of server; returns them and the words reported about them."""
+    drivers = [d for d in drivers if not (plain and d.needs_holdfastd)]
     if cluster:
         drivers = [d for d in drivers if d.name not in NOT_ON_CLUSTER]
     print(f"== {'Plain Redis' if plain else 'holdfastd'}")
@@ -416,14 +423,14 @@ def main():
     options, names = [a for a in sys.argv[1:] if a.startswith("--")], [a for a in sys.argv[1:] if a[:2] != "--"]
     both, results, done = "--table" in options, [], {}
     quick = "--quick" in options
-    if both and (names or quick):
-        print("--table is about all drivers: give no names and no --quick")
+    if both and (names or quick or "--rest" in options):
+        print("--table is about all drivers: give no names, --quick or --rest")
         return 2
     if quick:
         os.environ["HOLDFAST_DRIVERS_TCP"] = "0"  # None of these clients uses TLS.
     try:
         for plain in (True, False) if both else ("--plain" in options,):
-            done[plain], found = through(names, plain, quick, "--cluster" in options)
+            done[plain], found = through(selection(options, names), plain, "--cluster" in options)
             results += found
     except topology.Missing as missing_program:
         print(f"SKIPPED: {missing_program}")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# Installs the clients that Tests/Integration/Drivers/run tests. Sourced after Tests/Tools/lib.sh.
+# Installs the clients that Tests/Integration/Drivers/run tests. Sourced after Tests/Tools/lib.sh and python.sh.
 # A client that cannot be installed is reported as skipped by its test; the others still run.
 
 cache=${project:?}/.build-drivers
@@ -26,11 +26,13 @@ install_wanted() {
 want_quick_clients() {
   want redis-tools
   command -v python3 >/dev/null || want python3
-  /usr/bin/python3 -c 'import redis' 2>/dev/null || want python3-redis
+  has_module redis || want python3-redis
   php -r 'exit(extension_loaded("redis") ? 0 : 1);' 2>/dev/null || want php-cli php-redis
 }
 
-has_gem() { ruby -e 'require ARGV[0]' "$1" 2>/dev/null; }
+# These do not load the library, because every run repeats them.
+has_gem() { have "ruby-$1" || gem list --installed --exact "$1" >/dev/null 2>&1; }
+has_module() { [ -d "/usr/lib/python3/dist-packages/$1" ] || /usr/bin/python3 -c "import $1" 2>/dev/null; }
 
 # Debian's packages of single PHP components do not declare all their dependencies.
 has_php_components() {
@@ -40,14 +42,15 @@ has_php_components() {
 
 want_other_clients() {
   command -v openssl >/dev/null || want openssl
-  /usr/bin/python3 -c 'import django, flask' 2>/dev/null || want python3-{django,flask}
-  python3 -c 'import ensurepip' 2>/dev/null || want python3-venv
+  has_module django || want python3-django
+  has_module flask || want python3-flask
+  python3 -c 'import pip' 2>/dev/null || want python3-pip
   [ -f /usr/share/php/Predis/autoload.php ] || want php-nrk-predis
   command -v node >/dev/null || want nodejs
   [ -d /usr/share/nodejs/redis ] || [ -d /usr/share/nodejs/@redis ] || want node-redis
   has_gem redis || want ruby ruby-redis
   has_gem rack || want ruby-rack
-  has_gem action_dispatch || want ruby-actionpack
+  has_gem actionpack || want ruby-actionpack
   has_gem sidekiq || want ruby ruby-sidekiq
   perl -MRedis -e 1 2>/dev/null || want libredis-perl
   # gccgo is a third of the size of the standard Go toolchain.
@@ -79,21 +82,11 @@ unpack_web_servers() {
 # ruby-redis-store depends on the redis-server package, which would start a service, so it is only unpacked.
 unpack_redis_rack() {
   local folder
-  has_gem redis-rack && return
+  [ ! -d "$cache/ruby/usr" ] && has_gem redis-rack && return
   [ -d "$cache/ruby/usr" ] || unpack_packages "$cache/ruby" ruby-redis-{rack,store} || say "Going on without redis-rack"
   for folder in "$cache"/ruby/usr/{lib/ruby/vendor_ruby,share/rubygems-integration/all/gems/*/lib}; do
     [ ! -d "$folder" ] || export RUBYLIB=$folder${RUBYLIB:+:$RUBYLIB}
   done
-}
-
-# install_venv FOLDER MODULES PACKAGE...: installs the packages from PyPI unless the modules can be imported.
-install_venv() {
-  local folder=$1 modules=$2
-  shift 2
-  "$folder/bin/python" -c "import $modules" 2>/dev/null && return
-  say "Installing $* from PyPI into ${folder#"$project"/}"
-  [ -x "$folder/bin/python" ] || python3 -m venv "$folder"
-  "$folder/bin/python" -m pip install -q --disable-pip-version-check "$@" || say "Going on without some of: $*"
 }
 
 install_quick_clients() {
@@ -102,16 +95,15 @@ install_quick_clients() {
   command -v redis-cli >/dev/null || say "redis-cli is not in PATH: install redis-tools"
 }
 
-install_long_tier_queues() { install_venv "$cache/venv-queues" 'bullmq, dramatiq' bullmq 'dramatiq[redis]'; }
+install_long_tier_queues() { install_venv "$cache/venv-queues" bullmq 'dramatiq[redis]'; }
 
 install_all_clients() {
-  local modules='redis, hiredis, django, django_redis, flask_session, starsessions, starlette, httpx2, rq, celery'
   want_other_clients
   install_quick_clients
-  install_venv "$venv" "$modules, packaging, gunicorn" \
+  install_venv "$venv" \
     redis hiredis Django django-redis Flask-Session starsessions starlette httpx2 rq 'celery[redis]' gunicorn &
   # arq needs an older redis-py than the others.
-  install_venv "$cache/venv-arq" arq arq
+  install_venv "$cache/venv-arq" arq
   unpack_web_servers
   unpack_redis_rack
   # Compile before any sentinel runs. If this fails, the client's test reports why.

@@ -14,7 +14,7 @@ INTRO = """\
 `Tests/Integration/Drivers/run --table` generates this page. Each client, configured as its page recommends, is tested
 against plain Redis and through Holdfast. It then runs in a loop while the master is killed and Holdfast is restarted.
 
-The run used {holdfast}, {redis} and three sentinels (`down-after-milliseconds` 1000), on
+The run used {holdfast} with the settings of `holdfast init`, {redis} and three sentinels, on
 {system} with {cores} cores. Clients come from the system's packages and PyPI.
 
 - **Errors** are failures that a user would see, and **Lost** counts acknowledged writes missing from the new master.

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A master, two replicas, three sentinels and a holdfastd in front of them, for the drivers' tests.
 
+The daemon has the settings that `holdfast init` recommends, unless `variation` turns features off.
+
 With plain=True a single Redis on a Unix socket instead: what passes there and fails through holdfastd is
 holdfastd's fault. Beside its socket, the server listens with TLS on a port, for whoever has only TCP; not so with
 HOLDFAST_DRIVERS_TCP=0, or where holdfastd does not know the setting. Everything listens on loopback or in a
@@ -23,11 +25,15 @@ import tempfile
 import threading
 import time
 
+import recommended
 import resp
 
 HOST = "127.0.0.1"
 MASTER_NAME = "mymaster"
 PROJECT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../.."))
+# down-after-milliseconds and cluster-node-timeout in config/*.conf.example.
+SERVER_TIMEOUT_MILLISECONDS = 5000
+IS_LONG_TIER = os.environ.get("HOLDFAST_LONG") == "1"
 PR_SET_PDEATHSIG = 1
 _libc = ctypes.CDLL(None)
 _port_claims = []  # Open until this process ends: see Topology.free_port.
@@ -53,12 +59,16 @@ def without_server_variable(environment):
 
 
 def holdfastd_program():
-    named = os.environ.get("HOLDFAST_DAEMON")
-    built = [os.path.join(PROJECT, ".build", kind, "holdfastd") for kind in ("debug", "release")]
-    found = [path for path in ([named] if named else built) if os.access(path, os.X_OK)]
+    """The absolute path of HOLDFAST_DAEMON, or else of the newest build, or else of the holdfastd in PATH."""
+    if named := os.environ.get("HOLDFAST_DAEMON"):
+        if not os.access(named, os.X_OK):
+            raise Missing(f"HOLDFAST_DAEMON is {named}, which is not an executable")
+        return os.path.abspath(named)
+    builds = [os.path.join(PROJECT, ".build", kind, "holdfastd") for kind in ("debug", "release")]
+    found = max(filter(shutil.which, builds), key=os.path.getmtime, default=shutil.which("holdfastd"))
     if not found:
-        raise Missing("no holdfastd found: swift build --product holdfastd, or set HOLDFAST_DAEMON")
-    return max(found, key=os.path.getmtime)
+        raise Missing("no holdfastd found: run swift build, install Holdfast, or set HOLDFAST_DAEMON")
+    return os.path.abspath(found)
 
 
 def wait_until(what, condition, seconds=20.0):
@@ -164,8 +174,9 @@ class Topology:
         self.manager = Manager(self.folder)
         self.keeps_connections = True  # False: a restart closes them, as in a container
         self.command = []  # how holdfastd is started
-        self.settings = []  # key=value, for holdfastd
-        self.down_after_milliseconds = 1000
+        self.settings = []  # key=value, for holdfastd; start() adds the recommended ones
+        self.variation = []  # options of `holdfast init`, such as --no-durability
+        self.down_after_milliseconds = SERVER_TIMEOUT_MILLISECONDS
         self.tls = None  # where TLS is spoken: its port and files, or None
         atexit.register(self.stop)
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
@@ -179,11 +190,17 @@ class Topology:
                 self.front, _ = self._redis("redis", ["--unixsocket", self.socket, *self._tls_of_redis()])
             else:
                 self.start_replicated()
+                self.settings = [*self.recommended_settings(), *self.settings]
                 self._start_holdfastd()
             wait_until("a PONG from the socket", lambda: ask(self.socket, "PING") == b"PONG")
             wait_until("a write through the socket", lambda: ask(self.socket, "SET", "ready", 1, "EX", 60))
         except RuntimeError as error:
             raise RuntimeError(f"{error}\n{self.log_of('holdfastd') if self.front else ''}") from error
+
+    def recommended_settings(self):
+        """What `holdfast init` turns on for the running servers, as key=value."""
+        seeds = [(HOST, port) for port in self.sentinels or self.ports]
+        return recommended.settings(holdfastd_program(), seeds, self.variation)
 
     def environment(self):
         """What the clients' programs are told besides the socket."""
@@ -208,9 +225,19 @@ class Topology:
         self.wait_until_replicated()
         for number in (1, 2, 3):
             self._sentinel(f"sentinel{number}")
+        self.wait_until_redundant()
+
+    def wait_until_redundant(self):
+        """Waits until either replica could be promoted. It does not wait for the replication of any write."""
+        # With its default timers, Sentinel takes ten seconds to make a former master a replica.
         with short_sentinel_timers(self.sentinels):
+            self.wait_until_replicated(90.0)
             wait_until("sentinels that know each other and both replicas", lambda: all(
-                self._knows(port) for port in self.sentinels), 30.0)
+                self._knows(port) for port in self.sentinels), 60.0)
+
+    def replica_ports(self):
+        """The replicas of the master that kill_master affects."""
+        return [port for port in self.ports if port != self.master_port]
 
     def wait_until_replicated(self, seconds=20.0):
         wait_until("two replicas online", lambda: sum(
@@ -388,7 +415,7 @@ class Topology:
             port = int(next(iter(named))[1])
             is_new = len(named) == 1 and port != self.master_port
             return port if is_new and ask((HOST, port), "ROLE")[0] == b"master" else None
-        return HOST, wait_until("a new master", agreed, 30.0)
+        return HOST, wait_until("a new master", agreed, 60.0)
 
     def master_address(self):
         """Where to look at the data without holdfastd in between."""

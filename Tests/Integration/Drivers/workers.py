@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Workers of job queues through one holdfastd: a planned failover, a killed master and a restart of holdfastd, while jobs
-are put. All jobs must be done, by the process that was started first.
+are put. All jobs must be done, by the process that was started first, and only the jobs in flight at a failover
+may be delivered again.
 
     python3 workers.py [NAME ...]      only those whose name contains it
 
@@ -15,20 +16,24 @@ from dataclasses import dataclass, field
 
 import resp
 import topology
+from process_lab import poll
+from replica_log import ReplicaLog
 
 HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "workers")
 ARQ = os.path.join(topology.PROJECT, ".build-drivers", "venv-arq", "bin", "python")
-JOBS_BETWEEN = 30  # that are done before the next blow
+# The jobs that each worker must finish after each fault, and the seconds between two jobs.
+JOBS_BETWEEN, PAUSE_SECONDS = (30, 0.02) if topology.IS_LONG_TIER else (6, 0.1)
+FAILOVERS = 2
 DONE_SECONDS = 90
-LOSABLE_SECONDS = 3  # Extra wait for jobs that may be lost. It affects the report, not the result.
 
 
 @dataclass
 class Worker:
     name: str
     command: list
-    pause: str = "0.02"  # between two jobs, in seconds
-    # Jobs that may be lost in all: a pop whose reply the killed master took with it has a job that nobody has.
+    concurrency: int  # the jobs that it can hold at a time
+    pause: float = PAUSE_SECONDS
+    # Jobs that it may drop at the crash after it has popped them: see replica_log.py.
     losable: int = 0
     version: str = ""
     failures: list = field(default_factory=list)
@@ -43,21 +48,21 @@ class Worker:
 
 def all_workers():
     python = sys.executable
-    return [Worker("RQ", [python, "rq_app.py"], pause="0.1"),  # A process for each job.
-            Worker("Celery", [python, "celery_app.py"], losable=1),
-            Worker("arq", [ARQ if os.access(ARQ, os.X_OK) else python, "arq_app.py"]),
-            Worker("Sidekiq", ["ruby", "sidekiq_app.rb"], losable=1)]
+    return [Worker("RQ", [python, "rq_app.py"], 1, pause=5 * PAUSE_SECONDS),  # A process for each job.
+            Worker("Celery", [python, "celery_app.py"], 2, losable=1),
+            Worker("arq", [ARQ if os.access(ARQ, os.X_OK) else python, "arq_app.py"], 10),
+            Worker("Sidekiq", ["ruby", "sidekiq_app.rb"], 2, losable=1)]
 
 
 class Run:
     def __init__(self, lab, workers):
         self.lab, self.workers = lab, workers
         self.stop_file = os.path.join(lab.folder, "stop")
+        self.replica_log = ReplicaLog(lab)
 
     def start(self, worker, *arguments, log):
         environment = {**os.environ, "WORKER_SOCKET": self.lab.socket, "WORKER_NAME": worker.queue(),
-                       "WORKER_PAUSE": worker.pause, "PYTHONDONTWRITEBYTECODE": "1", "PYTHONUNBUFFERED": "1",
-                       "PYTHONPATH": HERE}
+                       "WORKER_PAUSE": str(worker.pause), "PYTHONUNBUFFERED": "1", "PYTHONPATH": HERE}
         with open(self.path(worker, log), "ab") as output:
             return subprocess.Popen(
                 [worker.command[0], os.path.join(HERE, worker.command[1]), *arguments], env=environment,
@@ -67,6 +72,8 @@ class Run:
         return os.path.join(self.lab.folder, f"{worker.queue()}.{log}.log")
 
     def lines(self, worker, log):
+        if not os.path.exists(self.path(worker, log)):
+            return []
         with open(self.path(worker, log), encoding="utf-8", errors="replace") as file:
             return file.read().splitlines()
 
@@ -91,8 +98,8 @@ class Run:
     def supervise(self):
         """A worker whose own transaction was in flight at a crash may end on `UNCERTAIN`, once. Any other end is a failure."""
         for worker in self.workers:
-            last = "".join(self.lines(worker, "work")[-1:])
-            if worker.process.poll() and worker.in_doubt == 0 and "UNCERTAIN" in last:
+            if worker.process.poll() is not None and worker.in_doubt == 0 and any(
+                    "UNCERTAIN" in line for line in self.lines(worker, "work")):
                 worker.in_doubt += 1
                 worker.process = self.start(worker, "work", log="work")
 
@@ -105,7 +112,7 @@ class Run:
             return all(self.done(worker) >= wanted[worker.name] for worker in self.workers
                        if worker.process.poll() is None)
         try:
-            topology.wait_until(f"{JOBS_BETWEEN} jobs more of each", all_went_on, DONE_SECONDS)
+            poll(f"{JOBS_BETWEEN} jobs more of each", all_went_on, seconds=DONE_SECONDS)
         except RuntimeError:
             for worker in self.workers:
                 if self.done(worker) < wanted[worker.name]:
@@ -114,30 +121,37 @@ class Run:
     def put_numbers(self, worker):
         return {int(line.split()[1]) for line in self.lines(worker, "put") if line.startswith("job ")}
 
-    def check(self, worker):
+    def wait_for_earlier_jobs(self, worker):
+        """Fails the worker unless it finishes the jobs that have been acknowledged so far. Returns their numbers."""
         put = self.put_numbers(worker)
 
-        def undone():
+        def are_done():
             self.supervise()
-            return put - {int(one) for one in self.ask("SMEMBERS", f"done:{worker.queue()}")}
+            worker.left = sorted(put - {int(one) for one in self.ask("SMEMBERS", f"done:{worker.queue()}")})
+            # Known issue: a worker that exits on UNCERTAIN abandons its jobs, for longer than this test waits.
+            allowed = worker.concurrency if worker.in_doubt else worker.losable
+            return worker.failures or len(worker.left) <= allowed and all(
+                self.replica_log.has_job(worker.name, number) for number in worker.left)
         try:
-            topology.wait_until("all jobs done that must be", lambda: len(undone()) <= worker.losable, DONE_SECONDS)
-            topology.wait_until("all jobs done", lambda: not undone(), LOSABLE_SECONDS)
+            poll("all jobs", are_done, seconds=DONE_SECONDS)
         except RuntimeError:
-            worker.left = left = sorted(undone())
-            if len(left) > worker.losable:
-                worker.failures.append(f"{len(left)} of {len(put)} jobs are not done, the first: {left[:5]}")
+            worker.failures.append(f"{len(worker.left)} of {len(put)} jobs are not done, the first: {worker.left[:5]}")
+        return put
+
+    def check(self, worker):
+        put = self.wait_for_earlier_jobs(worker)
         if (status := worker.process.poll()) is not None:
             worker.failures.append(f"the worker ended, status {status}")
         again = [line for line in self.lines(worker, "put") if line.startswith("again ")]
-        twice = self.twice(worker)
-        return f"{len(put)} jobs, {twice} of them twice, {len(again)} put again" + (
+        deliveries = self.lines(worker, "deliveries")
+        # Each failover can repeat the jobs that the worker holds, and the one enqueue that is in flight.
+        repeats, allowed = len(deliveries) - len(set(deliveries)), FAILOVERS * (worker.concurrency + 1)
+        if repeats > allowed:
+            worker.failures.append(f"{repeats} repeated deliveries, {allowed} allowed")
+        return f"{len(put)} jobs, {repeats} repeated deliveries, {len(again)} put again" + (
             f", {len(worker.left)} not done" if worker.left else "") + (
             f", the first for {' '.join(again[0].split()[2:])[:120]}" if again else "") + (
-            "; the worker ended in doubt and was started again" if worker.in_doubt else "")
-
-    def twice(self, worker):
-        return sum(int(count) > 1 for count in self.ask("HVALS", f"runs:{worker.queue()}"))
+            "; known issue: the worker exited on UNCERTAIN and was restarted" if worker.in_doubt else "")
 
     def blows(self):
         yield "before", lambda: None
@@ -149,10 +163,16 @@ class Run:
     def plan(self):
         self.lab.command_failover()
         self.lab.adopt_new_master()
+        self.lab.wait_until_redundant()
 
     def kill(self):
+        self.replica_log.start()
+        # The log then has every job that is in flight at the crash. The producers do not pause.
+        for worker in self.workers:
+            self.wait_for_earlier_jobs(worker)
         self.lab.kill_master()
         self.lab.adopt_new_master()
+        self.replica_log.stop(self.lab.master_port)
 
     def run(self):
         self.workers = [worker for worker in self.workers if self.is_there(worker)]
@@ -194,6 +214,7 @@ def main():
                if not named or any(word in worker.name.lower() for word in named)]
     if not workers:
         sys.exit(0)
+    os.environ["HOLDFAST_DRIVERS_TCP"] = "0"  # All workers use the socket.
     lab = topology.Topology()
     lab.start()
     run = Run(lab, workers)

@@ -444,9 +444,8 @@ def migrate(site: Site, blocks: list[str]) -> None:
     data.check_move()
 
 
-def failures(steps: list[tuple[int, str, str]]) -> list[tuple[int, str]]:
+def failures(steps: list[tuple[int, str, str]], lab: topology.Topology) -> list[tuple[int, str]]:
     """Takes each block's line, language and text. Returns the line and the text of the first failure, if any."""
-    lab = topology.Topology()
     try:
         expect("the page's blocks", [language for _, language, _ in steps], LANGUAGES)
         migrate(Site(lab), [text for _, _, text in steps])

@@ -11,6 +11,7 @@ import subprocess
 from collections.abc import Callable, Iterable, Mapping
 
 import topology
+from process_lab import poll
 
 PAGE = "Sources/Documentation/quick-start.md"
 DIRECTORY = "/tmp/holdfast-tutorial"
@@ -65,17 +66,18 @@ class Tutorial:
         if "--sentinel &" in commands:
             self.wait("two replicas", lambda: self.ask(NODES[0], "INFO", "replication").count(b"state=online") == 2)
         elif commands.startswith("holdfast init"):
-            self.wait("the sentinels", lambda: all(self.is_ready(sentinel) for sentinel in SENTINELS))
+            ports = [self.ports[sentinel] for sentinel in SENTINELS]
+            self.wait("the sentinels' ports", lambda: all(self.ask(sentinel, "PING") for sentinel in SENTINELS))
+            with topology.short_sentinel_timers(ports):
+                self.wait("the sentinels", lambda: all(self.is_ready(sentinel) for sentinel in SENTINELS))
         elif commands.startswith("holdfast status"):
             self.wait("a healthy status", lambda: self.holdfast("status").returncode == 0)
-        elif commands.startswith("kill -9"):
-            self.wait("replication", lambda: all(self.ask(node, "GET", "greeting") for node in NODES))
         elif commands.startswith("holdfast failovers"):
             self.wait("the report", lambda: "switched" in self.holdfast("failovers", "1", "--json").stdout)
 
     @staticmethod
     def wait(what: str, condition: Callable[[], bool]) -> None:
-        topology.wait_until(what, condition, SECONDS)
+        poll(what, condition, 0.3, SECONDS)
 
     def ask(self, port: str, *command: str) -> bytes:
         reply = topology.ask((topology.HOST, self.ports[port]), *command)

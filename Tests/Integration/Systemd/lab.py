@@ -33,8 +33,9 @@ class Lab:
                 f"sentinel auth-pass {MASTER_NAME} {self.password}",
                 f"sentinel down-after-milliseconds {MASTER_NAME} 1000",
                 f"sentinel failover-timeout {MASTER_NAME} 3000"], "--sentinel")
-        wait_until("sentinels that know each other and both replicas",
-                   lambda: all(self._knows(port) for port in SENTINEL_PORTS), 30)
+        with topology.short_sentinel_timers(SENTINEL_PORTS):
+            wait_until("sentinels that know each other and both replicas",
+                       lambda: all(self._knows(port) for port in SENTINEL_PORTS), 30)
 
     def ask(self, port, *command):
         with resp.Connection((HOST, port), timeout=5) as connection:

@@ -228,7 +228,7 @@ def crowd_through_restarts():
             try:
                 with resp.Connection(PATH, timeout=45) as connection:
                     connection.call("CLIENT", "SETNAME", f"crowd:{index}")
-                    while not over.is_set():
+                    while not over.wait(0.01):
                         connection.call("SET", f"crowd{index}", counts[index])
                         counts[index] += 1
                         if index % 2:

@@ -73,7 +73,7 @@ def upgrade(package):
     over, trouble, served = threading.Event(), [], [0] * 4
 
     def client(index):
-        while not over.is_set():
+        while not over.wait(0.02):
             try:
                 with resp.Connection(PATH, timeout=45) as connection:
                     connection.call("SET", f"crowd{index}", served[index])

@@ -18,7 +18,10 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../Drivers"))
 import cluster_topology  # noqa: E402
 import topology  # noqa: E402
+from process_lab import poll  # noqa: E402
 
+# Between two loads of a page that is not in the expected state yet.
+RELOAD_SECONDS = 1.0
 # Name, width, height, and what the user prefers.
 WINDOWS = (("wide", 1100, 800, "light"), ("wide-dark", 1100, 800, "dark"), ("phone", 375, 812, "dark"),
            ("phone-light", 375, 812, "light"), ("narrow", 520, 800, "light"), ("wall", 1920, 1080, "dark"))
@@ -135,14 +138,14 @@ def check_cluster(browser):
     try:
         lab.start()
         lost = lab.shards[0]
-        for node in (lost.replica, lost.master):
+        for node in (*lost.replicas, lost.master):
             lab.ports[node].kill()
 
         def shows_outage():
             about = browser.look(url, 1100, 800, "light")
             return about["sections"][:1] == ["Shards with problems"] and "2 of 3 shards serving" in about["text"]
 
-        topology.wait_until("the page of a lost shard", shows_outage, 60.0)
+        poll("the page of a lost shard", shows_outage, RELOAD_SECONDS)
         masters = [f"{topology.HOST}:{shard.master}" for shard in lab.shards]
         yield from check_windows(browser, url, "a lost shard", [*masters, "0-5460", "10922-16383", "lag "])
     finally:
@@ -172,7 +175,7 @@ def main():
                 about = browser.look(url, 1100, 800, "light")
                 return about["headline"] in headlines and set(roles) <= set(about["nodes"])
 
-            topology.wait_until(f"the page of {situation}", has_settled, 60.0)
+            poll(f"the page of {situation}", has_settled, RELOAD_SECONDS)
             failures.extend(check_windows(browser, url, situation, mentions, roles, least_dots))
 
         old = lab.master_port
@@ -180,7 +183,7 @@ def main():
         check("all well", ["Serving"],
               [f"Master: {topology.HOST}:{old}", "None recorded.", f"Host {os.uname().nodename}",
                f"Master name {topology.MASTER_NAME}"], [*everywhere, "Master", "Replica", "Replica"], 0)
-        topology.wait_until("the rate and latency charts", charts_are_drawn, 90.0)
+        poll("the rate and latency charts", charts_are_drawn, RELOAD_SECONDS)
         lab.kill_master()
         lab.adopt_new_master()
         check("a failover", ["Serving"],

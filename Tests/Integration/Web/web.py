@@ -21,10 +21,10 @@ sys.path.insert(0, os.path.join(HERE, "../Drivers"))
 import topology  # noqa: E402
 from cluster_topology import ClusterTopology  # noqa: E402
 
-BROWSERS = 16
+BROWSERS = 16 if topology.IS_LONG_TIER else 4
 PAUSE_SECONDS = 0.15  # between two visits
-VISITS_BETWEEN = 10  # by every browser, before and after each blow
-RESTARTS = 5
+VISITS_BETWEEN = 10 if topology.IS_LONG_TIER else 5  # by every browser, before and after each blow
+RESTARTS = 5 if topology.IS_LONG_TIER else 2
 FPM = """[global]
 error_log = {folder}/fpm.error.log
 daemonize = no
@@ -130,8 +130,8 @@ class Browser(threading.Thread):
 class Web:
     def __init__(self, lab):
         self.lab, self.blow, self.is_over = lab, "nothing yet", False
-        self.environment = {**os.environ, "WEB_SOCKET": lab.socket, "PYTHONDONTWRITEBYTECODE": "1",
-                            "PYTHONUNBUFFERED": "1", "NODE_PATH": "/usr/share/nodejs"}
+        self.environment = {**os.environ, "WEB_SOCKET": lab.socket, "PYTHONUNBUFFERED": "1",
+                            "NODE_PATH": "/usr/share/nodejs"}
 
     def serve(self, name, *command):
         """A server of a stack; ends with the topology."""
@@ -222,10 +222,8 @@ def main():
 
     def fail_over():
         lab.command_failover()
-        if is_cluster:
-            lab.wait_for_new_master()
-        else:
-            lab.adopt_new_master()
+        lab.adopt_new_master()
+        lab.wait_until_redundant()
 
     def crash():
         lab.kill_master()
@@ -233,9 +231,6 @@ def main():
 
     if stacks:
         strike("a planned failover", fail_over)
-        # Until Sentinel makes the old master a replica, which takes ten seconds by default, only one can be promoted.
-        with topology.short_sentinel_timers(lab.sentinels):
-            lab.wait_until_replicated(60.0)
         strike("a killed master", crash)
         if is_cluster:
             strike("the killed node's return", lab.restart_killed_master)

@@ -175,7 +175,7 @@ async function loop(path, name, stopFile) {
         await pause(50);
       }
       longest = Math.max(longest, Date.now() - began);
-      await pause(5);
+      await pause(1000 * process.env.DRIVER_PAUSE_SECONDS);
     }
   };
   await Promise.all([worker(), worker()]);

@@ -108,7 +108,7 @@ async function loop(socketPath, name, stopFile) {
         await pause(50);
       }
       longest = Math.max(longest, Date.now() - began);
-      await pause(5);
+      await pause(1000 * process.env.DRIVER_PAUSE_SECONDS);
     }
   };
   await Promise.all([worker(1), worker(2), worker(3), worker(4)]);

@@ -93,7 +93,7 @@ sub run_loop {
             sleep 0.05;
         }
         $longest = time - $began if time - $began > $longest;
-        sleep 0.003;
+        sleep $ENV{DRIVER_PAUSE_SECONDS};
     }
     printf "longest %.0f\n", $longest * 1000;
 }

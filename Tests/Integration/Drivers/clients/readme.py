@@ -93,9 +93,10 @@ puts JSON.generate([first == again, stranger != "ab" * 32, stored(first), stored
 # Until the file STOP is there; each visit counts, and none may be lost.
 LOOPS = {
     "php": """
-for ($id = null, $count = 0; !file_exists('STOP'); $count++, usleep(3000), clearstatcache()) {
+for ($id = null, $count = 0; !file_exists('STOP'); $count++, clearstatcache()) {
   try { $id = visit($id); fwrite(STDOUT, "rounds 1\n"); }
   catch (Throwable $error) { fwrite(STDOUT, 'error ' . $error->getMessage() . "\n"); usleep(50000); $count--; }
+  usleep((int) (1e6 * getenv('DRIVER_PAUSE_SECONDS')));
 }
 $found = stored($id)['visits'];
 if ($found !== $count) fwrite(STDOUT, "error $found visits and not $count\n");
@@ -107,7 +108,7 @@ if ($found !== $count) fwrite(STDOUT, "error $found visits and not $count\n");
   while (!require('fs').existsSync('STOP')) {
     try { id = await visit(id); count += 1; console.log('rounds 1'); }
     catch (error) { console.log(`error ${error.message}`); await new Promise((done) => setTimeout(done, 50)); }
-    await new Promise((done) => setTimeout(done, 3));
+    await new Promise((done) => setTimeout(done, 1000 * process.env.DRIVER_PAUSE_SECONDS));
   }
   const { visits } = await stored(id);
   if (visits !== count) console.log(`error ${visits} visits and not ${count}`);
@@ -125,7 +126,7 @@ while not os.path.exists("STOP"):
     except Exception as error:
         print("error", error, flush=True)
         time.sleep(0.05)
-    time.sleep(0.003)
+    time.sleep(float(os.environ["DRIVER_PAUSE_SECONDS"]))
 if stored(id)["visits"] != count:
     print("error", stored(id), "and not", count)
 """,
@@ -141,7 +142,7 @@ until File.exist?("STOP")
     puts "error #{e.message}"
     sleep 0.05
   end
-  sleep 0.003
+  sleep ENV.fetch('DRIVER_PAUSE_SECONDS').to_f
 end
 found = stored(id)["visits"]
 puts "error #{found} visits and not #{count}" if found != count

@@ -146,7 +146,8 @@ func loop(socket, name, stopFile string) {
 		if took := time.Since(began); took > longest {
 			longest = took
 		}
-		time.Sleep(3 * time.Millisecond)
+		pause, _ := time.ParseDuration(os.Getenv("DRIVER_PAUSE_SECONDS") + "s")
+		time.Sleep(pause)
 	}
 	fmt.Println("longest", longest.Milliseconds())
 }

@@ -11,7 +11,9 @@ if [ "$1" != loop ]; then
     exit 77
   fi
   mkdir -p "$build"
-  GOCACHE=$(cd "$build" && pwd)/cache go build -o "$build/redigo" "$here/redigo.go" || exit 1
+  if [ ! "$build/redigo" -nt "$here/redigo.go" ]; then
+    GOCACHE=$(cd "$build" && pwd)/cache go build -o "$build/redigo" "$here/redigo.go" || exit 1
+  fi
   [ "$1" != build ] || exit 0
   DRIVER_VERSION=$(dpkg-query -W -f '${source:Upstream-Version}' golang-github-gomodule-redigo-dev 2>/dev/null)
   export DRIVER_VERSION

@@ -5,6 +5,9 @@ set -uo pipefail
 mode=$1 socket=$2 name=$3
 command -v redis-benchmark >/dev/null || { echo "apt-get install redis-tools: no redis-benchmark" >&2; exit 77; }
 
+scale=1
+[ "${HOLDFAST_LONG:-}" != 1 ] || scale=10
+
 bench() { timeout -k 1 20 redis-benchmark -s "$socket" --dbnum 1 -q "$@" 2>&1; }
 
 # Under load holdfastd is restarted: where redis-benchmark loses a connection then, it may turn round and round for ever.
@@ -20,7 +23,7 @@ complaint() { tr '\r' '\n' | grep -v -e '^ *$' -e 'rps=' -e 'requests per second
 session() {
   local found
   echo "version $(redis-benchmark --version | cut -d' ' -f2)"
-  for options in "-c 20 -n 4000 -P 1" "-c 20 -n 20000 -P 16" "-3 -c 5 -n 1000"; do
+  for options in "-c 20 -n $((400 * scale)) -P 1" "-c 20 -n $((2000 * scale)) -P 16" "-3 -c 5 -n $((100 * scale))"; do
     # shellcheck disable=SC2086 # These are several words.
     found=$(bench $options -t set,get,incr,hset,mset) || { complaint <<<"$found" >&2; exit 1; }
     found=$(complaint <<<"$found")
@@ -38,10 +41,10 @@ one() {
 
 loop() {
   while [ ! -e "$1" ] && [ "$SECONDS" -lt 90 ]; do
-    one -c 8 -P 2 -n 2000 -r 10000 SETEX "loop:$name:__rand_int__" 600 value
-    one -c 8 -n 1000 -r 10000 GET "loop:$name:__rand_int__"
+    one -c 8 -P 2 -n $((200 * scale)) -r 10000 SETEX "loop:$name:__rand_int__" 600 value
+    one -c 8 -n $((100 * scale)) -r 10000 GET "loop:$name:__rand_int__"
     echo "rounds 1"
-    sleep 0.02
+    sleep "$DRIVER_PAUSE_SECONDS"
   done
 }
 

@@ -72,7 +72,7 @@ loop() {
     fi
     took=$((${EPOCHREALTIME/./} - began)) number=$((number + 1))
     [ "$took" -gt "$longest" ] && longest=$took
-    sleep 0.02
+    sleep "$DRIVER_PAUSE_SECONDS"
   done
   echo "longest $((longest / 1000))"
 }

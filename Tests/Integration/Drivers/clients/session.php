@@ -60,7 +60,7 @@ function runLoop(string $stopFile, callable $round): void
             usleep(50000);
         }
         $longest = max($longest, microtime(true) - $began);
-        usleep(3000);
+        usleep((int) (1e6 * getenv('DRIVER_PAUSE_SECONDS')));
     }
     tell('longest ' . round($longest * 1000));
 }

@@ -61,7 +61,7 @@ def run_loop(stop_file, one_round):
             time.sleep(0.05)
         longest = max(longest, time.monotonic() - began)
         number += 1
-        time.sleep(0.003)
+        time.sleep(float(os.environ["DRIVER_PAUSE_SECONDS"]))
     print("longest", round(longest * 1000))
 
 

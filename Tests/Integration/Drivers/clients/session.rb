@@ -27,7 +27,7 @@ def run_loop(stop_file, round)
     end
     longest = [longest, now - began].max
     number += 1
-    sleep 0.003
+    sleep ENV.fetch('DRIVER_PAUSE_SECONDS').to_f
   end
   puts "longest #{(longest * 1000).round}"
 end

@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the Python programs of ../cluster_apps.py share. ../cluster_oracle.py describes the events."""
-import itertools
 import json
 import os
 import sys
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 # The code blocks of the app's page, in order, with the test's socket.
 BLOCKS: list[str] = json.loads(os.environ["APP_BLOCKS"])
+PAUSE_SECONDS = float(os.environ["APP_PAUSE_SECONDS"])
+# Without a limit, a worker on a busy machine would fall further and further behind.
+BACKLOG_MAX = 8
 
 
 def execute(*blocks: str, **names: Any) -> dict[str, Any]:
@@ -24,11 +27,19 @@ def record(*words: object) -> None:
         file.write(" ".join(map(str, words)).replace("\n", " ") + "\n")
 
 
-def load(send: Callable[[int], object], verify: Callable[[int], bool] | None = None, pause: float = 0.05) -> None:
+def backlog() -> int:
+    events = Path(os.environ["APP_EVENTS"]).read_bytes()
+    return events.count(b"\nack ") - events.count(b"\ndone ")
+
+
+def load(send: Callable[[int], object], verify: Callable[[int], bool] | None = None, slowdown: int = 1) -> None:
     """Sends each operation once. A job records its own completion; a cache's write is done if `verify` finds it."""
-    for number in itertools.count(1):
-        if os.path.exists(os.environ["APP_STOP"]):
-            return
+    number = 0
+    while not os.path.exists(os.environ["APP_STOP"]):
+        time.sleep(slowdown * PAUSE_SECONDS)
+        if not verify and backlog() >= BACKLOG_MAX:
+            continue
+        number += 1
         record("begin", number)
         try:
             send(number)
@@ -37,7 +48,6 @@ def load(send: Callable[[int], object], verify: Callable[[int], bool] | None = N
                 record("done", number)
         except Exception as error:
             record("error", number, type(error).__name__, error)
-        time.sleep(pause)
 
 
 def expect(what: str, found: object, expected: object) -> None:

@@ -34,4 +34,4 @@ def check() -> None:
 
 
 # The worker forks for each job, so it needs a longer pause.
-app.main(rq.VERSION, work=work, load=lambda: app.load(enqueue, pause=0.2), check=check)
+app.main(rq.VERSION, work=work, load=lambda: app.load(enqueue, slowdown=4), check=check)

@@ -52,7 +52,7 @@ def enqueue_jobs
   rescue StandardError => e
     record('error', number, e.class, e.message)
   ensure
-    sleep 0.05
+    sleep ENV.fetch('APP_PAUSE_SECONDS').to_f
   end
 end
 

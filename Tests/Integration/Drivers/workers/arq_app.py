@@ -20,8 +20,8 @@ SETTINGS = RedisSettings(unix_socket_path=job.SOCKET, database=job.DATABASE, con
 
 
 async def run(context, number):
+    job.record_delivery(number)
     await context["redis"].sadd(f"done:{job.NAME}", number)
-    await context["redis"].hincrby(f"runs:{job.NAME}", number, 1)
 
 
 class WorkerSettings:

@@ -20,10 +20,8 @@ class Note
   sidekiq_retry_in { 1 }
 
   def perform(number)
-    Sidekiq.redis do |client|
-      client.sadd("done:#{NAME}", number)
-      client.hincrby("runs:#{NAME}", number, 1)
-    end
+    File.write("#{NAME}.deliveries.log", "#{number}\n", mode: 'a')
+    Sidekiq.redis { |client| client.sadd("done:#{NAME}", number) }
   end
 end
 
@@ -41,7 +39,7 @@ def put_all(stop_file)
       retry
     end
     puts "job #{number}"
-    sleep ENV.fetch('WORKER_PAUSE', '0.02').to_f
+    sleep ENV.fetch('WORKER_PAUSE').to_f
   end
 end
 
