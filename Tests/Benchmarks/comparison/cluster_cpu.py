@@ -22,10 +22,10 @@ def measure(options: Options) -> Results:
     for name in sorted(peers.CLUSTER_PROXIES.keys() - found.keys()):
         progress(f"{name} is not in PATH, so it is not measured")
     with Lab(files) as single, ClusterLab(files) as cluster:
-        single.start_single()
+        single.start_replicated()
         cluster.start_replicated()
-        targets = [Target(THREE_MASTERS, cluster, cluster.start_holdfastd()),
-                   Target(ONE_MASTER, single, single.start_holdfastd())]
+        targets = [Target(THREE_MASTERS, cluster, cluster.start_recommended()),
+                   Target(ONE_MASTER, single, single.start_recommended())]
         for target in targets:
             fill(target.proxy.socket)
         targets += [Target(name, cluster, peers.CLUSTER_PROXIES[name](cluster, path)) for name, path in found.items()]

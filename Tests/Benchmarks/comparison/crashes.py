@@ -11,9 +11,8 @@ from topology import HOST
 
 from . import server_files
 from .lab import Lab, ask, info, keys_on
-from .load import Event, Load
+from .load import Load
 from .section import Options, Results, Section, progress, spread, table
-from .trial import FAST_FAILOVER, REPOINT_REPLICAS
 
 DAEMONS = 5
 # A daemon stops requesting fast failovers after two master changes in ten minutes, so the daemons are then replaced.
@@ -24,14 +23,6 @@ LAST_REPLY_SECONDS = 0.1
 PERMANENT_KEYS = {f"permanent:{number}" for number in range(100)}
 
 
-def wrongly_lost(lost: list[Event], received: set[str], crashed_at: float) -> list[Event]:
-    """The lost writes that asynchronous replication does not explain.
-
-    It explains only a write that the dead master acknowledged and that the promoted replica had not `received`.
-    """
-    return [write for write in lost if write.detail in received or write.time > crashed_at + LAST_REPLY_SECONDS]
-
-
 def fast_failovers(lab: Lab) -> int:
     return lab.sentinel_logs().count("Executing user requested FAILOVER")
 
@@ -39,12 +30,9 @@ def fast_failovers(lab: Lab) -> int:
 def crash(lab: Lab, load: Load) -> Results:
     """Kills the master, restarts it as a replica once it has been replaced, and checks the outcome."""
     old, promoted_before, fast_before = lab.master_port, collections.Counter(lab.promotions()), fast_failovers(lab)
-    survivors = [port for port in lab.ports if port != old]
     began = time.monotonic()
     lab.kill_master()
     lab.master_process.wait()
-    crashed_at = time.monotonic()
-    received = {port: poll("a replica's keys", lambda port=port: keys_on(port), 0.01) for port in survivors}
 
     # The dead node returns only after writes have resumed, or it could be the replica that lets them resume.
     load.wait_until_steady(LAST_REPLY_SECONDS)
@@ -60,10 +48,9 @@ def crash(lab: Lab, load: Load) -> Results:
     promoted = collections.Counter(lab.promotions()) - promoted_before
     stored = keys_on(lab.master_port)
     lost = [write for write in writes if write.detail not in stored]
-    wrong = wrongly_lost(lost, set().union(*(received.get(port, ()) for port in promoted)), crashed_at)
     ask(lab.master_port, "UNLINK", *(write.detail for write in writes))
     return {"pause": pause, "errors": len(load.errors_since(began)), "writes": len(writes),
-            "unreplicated": len(lost) - len(wrong), "wrongly_lost": len(wrong) + len(PERMANENT_KEYS - stored),
+            "lost": len(lost) + len(PERMANENT_KEYS - stored),
             "masters": sum(info(port, "replication")["role"] == "master" for port in lab.ports),
             "promotions": promoted.total(), "is_fast": fast_failovers(lab) > fast_before}
 
@@ -75,8 +62,7 @@ def crashes(lab: Lab, count: int) -> Iterator[Results]:
         master.call("MSET", *(word for key in PERMANENT_KEYS for word in (key, 1)))
     delays = random.Random(0)
     for first in range(0, count, CRASHES_PER_DAEMON):
-        daemons = [lab.start_holdfastd(f"holdfastd{number}", [FAST_FAILOVER, REPOINT_REPLICAS])
-                   for number in range(DAEMONS)]
+        daemons = [lab.start_recommended(f"holdfastd{number}") for number in range(DAEMONS)]
         load = Load(lab, "redis-py", DAEMONS, [daemon.socket for daemon in daemons])
         for _ in range(min(CRASHES_PER_DAEMON, count - first)):
             load.wait_until_steady(delays.uniform(0.1, 0.4))
@@ -97,9 +83,8 @@ def measure(options: Options) -> Results:
                 runs.append(run)
                 progress(f"crash {len(runs)}: pause {run['pause']:.2f} s, {run['errors']} errors"
                          + ("" if run["is_fast"] else ", no fast failover"))
-                if run["masters"] != 1 or run["wrongly_lost"]:
-                    raise RuntimeError(f"{run['masters']} masters, and {run['wrongly_lost']} writes lost that "
-                                       "replication does not explain")
+                if run["masters"] != 1 or run["lost"]:
+                    raise RuntimeError(f"{run['masters']} masters, and {run['lost']} acknowledged writes lost")
         except (RuntimeError, OSError, resp.ErrorReply) as error:
             failures.append(f"stopped after {len(runs)} of {options.crashes} crashes: {error}")
             for name in ("sentinel1", "sentinel2", "sentinel3", *(f"holdfastd{number}" for number in range(DAEMONS))):
@@ -120,8 +105,7 @@ def markdown(results: Results) -> str:
         ["Pause", spread((run["pause"] for run in runs), 2, " s")],
         ["Errors", total("errors")],
         ["Acknowledged writes", total("writes")],
-        ["Lost before they were replicated", total("unreplicated")],
-        ["Lost for any other reason", total("wrongly_lost")]])
+        ["Writes lost", total("lost")]])
 
 
 CRASHES = Section(measure, markdown)

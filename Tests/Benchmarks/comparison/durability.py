@@ -4,29 +4,35 @@ from . import server_files
 from .lab import Lab
 from .section import Options, Results, Section, paragraph, spread, table
 from .throughput import Target, Workload, interleave, ratio, values
+from .variations import ASYNCHRONOUS
 
 ROUNDS = 12
 WORKLOADS = [Workload("SET", 1), Workload("SET", 50), Workload("SET", 50, 16)]
-SETTINGS = {"async": [], "in-sync": ["durability.mode=replicated", "durability.replicas=in-sync"]}
+INIT_OPTIONS = {"async": ASYNCHRONOUS, "in-sync": ()}
 
 
 def measure(options: Options) -> Results:
     rounds = options.rounds or ROUNDS
     with Lab(server_files.minimal(30_000)) as lab:
         lab.start_replicated()
-        targets = [Target(name, lab, lab.start_holdfastd(name, settings)) for name, settings in SETTINGS.items()]
+        targets = [Target(name, lab, lab.start_recommended(name, each)) for name, each in INIT_OPTIONS.items()]
         runs = interleave(targets, WORKLOADS, rounds, options.seconds)
     return {"rounds": rounds, "seconds": options.seconds, "runs": runs}
 
 
-def markdown(results: Results) -> str:
+def _table(results: Results, title: str, key: str, scale: float) -> str:
     rows = []
     for load in dict.fromkeys(run["load"] for run in results["runs"]):
-        plain, durable = (values(results, "requests_per_second", load, name) for name in SETTINGS)
-        rows.append([load, *(spread((rate / 1000 for rate in each), 1) for each in (plain, durable)),
+        plain, durable = (values(results, key, load, name) for name in INIT_OPTIONS)
+        rows.append([load, *(spread((value * scale for value in each), 1) for each in (plain, durable)),
                      ratio(durable, plain)])
+    return table([title, "Asynchronous", "Recommended (in-sync)", "Ratio"], rows)
+
+
+def markdown(results: Results) -> str:
     return "\n\n".join([
-        table(["Thousand requests/s", *(f"`{name}`" for name in SETTINGS), "Ratio"], rows),
+        _table(results, "Thousand requests/s", "requests_per_second", 0.001),
+        _table(results, "Proxy CPU per request, µs", "cpu_microseconds", 1),
         paragraph(f"Rounds: {results['rounds']}, with runs of about {results['seconds']:g} s.")])
 
 

@@ -11,7 +11,8 @@ import children
 from . import chart, peers
 from .host_trial import PARTITION_SECONDS, HostFault
 from .section import Options, Results, Section, paragraph, progress, spread, table
-from .trial import FAST_FAILOVER, FREEZE_SECONDS, REPOINT_REPLICAS, Client, Fault, Trial
+from .trial import FREEZE_SECONDS, Client, Fault, Trial
+from .variations import ASYNCHRONOUS, DEFAULT_SETTINGS
 
 ROUNDS = 3
 FAULT_TITLES = {"kill": "Master killed", "host loss": "Master's host lost", "switchover": "Switchover",
@@ -84,8 +85,12 @@ def draw(results: Results) -> str:
         for fault, clients in _grouped(results).items()})
 
 
+HOLDFAST = {"Holdfast, recommended setup": Client(proxy="holdfastd"),
+            "Holdfast, asynchronous durability": Client(proxy="holdfastd", init_options=ASYNCHRONOUS),
+            "Holdfast, default settings": Client(proxy="holdfastd", init_options=DEFAULT_SETTINGS)}
+
 FAILOVER = Section(Comparison({
-    "Holdfast": Client(proxy="holdfastd"),
+    **HOLDFAST,
     "redis-py with Sentinel": Client(),
     "redis-py with Sentinel and retries": Client("redis-py with retries"),
     "phpredis with Sentinel": Client("phpredis"),
@@ -93,15 +98,12 @@ FAILOVER = Section(Comparison({
 }, ["freeze", "switchover", "kill"], ["redis-py", "phpredis", "HAProxy"], uses_examples=False).measure, markdown, draw)
 
 SHIPPED = Section(Comparison({
-    "Holdfast, default settings": Client(proxy="holdfastd"),
-    "Holdfast, fastFailover": Client(proxy="holdfastd", settings=(FAST_FAILOVER,)),
-    "Holdfast, fastFailover and repointReplicas": Client(proxy="holdfastd", settings=(FAST_FAILOVER, REPOINT_REPLICAS)),
+    **HOLDFAST,
     "redis-py with Sentinel and retries": Client("redis-py with retries"),
 }, ["switchover", "kill"], ["redis-py"], uses_examples=True).measure, markdown, draw)
 
 CLUSTER_FAILOVER = Section(Comparison({
-    "Holdfast, default settings": Client(proxy="holdfastd"),
-    "Holdfast, fastFailover": Client(proxy="holdfastd", settings=(FAST_FAILOVER,)),
+    **HOLDFAST,
     "redis-py in cluster mode": Client(),
     "redis-py in cluster mode with retries": Client("redis-py with retries"),
 }, ["long freeze", "kill", "switchover"], ["redis-py"], uses_examples=False, is_cluster=True).measure, markdown, draw)

@@ -51,7 +51,7 @@ def bytes_per_client(daemon: Proxy) -> float:
 def measure_daemons(count: int, idle_seconds: float) -> list[Results]:
     with Lab(server_files.minimal(5000)) as lab:
         lab.start_replicated()
-        daemons = [lab.start_holdfastd(f"holdfastd{number}") for number in range(count)]
+        daemons = [lab.start_recommended(f"holdfastd{number}") for number in range(count)]
         time.sleep(STARTUP_SECONDS)
         before = [cpu.process_seconds(daemon.process) for daemon in daemons]
         time.sleep(idle_seconds)

@@ -1,47 +1,44 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The sections `recommended`, `host-loss` and `cluster-host-loss`, whose servers and apps run on separate hosts."""
+"""The sections `host-loss` and `cluster-host-loss`, whose servers and apps run on separate hosts."""
 import dataclasses
 import json
 import sys
 
 import topology
 from hostlab import network
-from hostlab.lab import FAST_FAILOVER, HOST_LOSS, IN_SYNC
 
 from .failover import Comparison, draw, markdown
 from .host_trial import HostClient, HostFault, HostTrial
 from .section import Section
+from .variations import ASYNCHRONOUS, FAST_FAILOVER_ONLY
 
-RECOMMENDED_SETTINGS = (*HOST_LOSS, *IN_SYNC)
 SHORT_TIMEOUTS_MILLISECONDS = (1000, 500)
+
+
+def in_namespace(module: str, *arguments: str) -> list[str]:
+    """The command that runs a module of this package with the right to create hosts."""
+    try:
+        return [*network.launcher(), sys.executable, "-m", f"{__package__}.{module}", *arguments]
+    except topology.Missing as missing:
+        raise RuntimeError(missing) from None
 
 
 class HostComparison(Comparison):
     def command(self, client: HostClient, fault: HostFault, number: int) -> list[str]:
-        try:
-            launcher = network.launcher()
-        except topology.Missing as missing:
-            raise RuntimeError(missing) from None
-        trial = json.dumps(dataclasses.asdict(HostTrial(client, fault, number)))
-        return [*launcher, sys.executable, "-m", f"{__package__}.host_trial", trial]
+        return in_namespace("host_trial", json.dumps(dataclasses.asdict(HostTrial(client, fault, number))))
 
 
 def _clients(is_cluster: bool) -> dict[str, HostClient]:
     holdfast = HostClient(proxy="holdfastd", is_cluster=is_cluster)
     redis_py = HostClient("redis-py with retries", is_cluster=is_cluster)
     return {
-        "Holdfast, recommended setup": dataclasses.replace(holdfast, settings=RECOMMENDED_SETTINGS),
-        "Holdfast, asynchronous durability": dataclasses.replace(holdfast, settings=HOST_LOSS),
-        "Holdfast, no host loss detection": dataclasses.replace(holdfast, settings=FAST_FAILOVER),
+        "Holdfast, recommended setup": holdfast,
+        "Holdfast, asynchronous durability": dataclasses.replace(holdfast, init_options=ASYNCHRONOUS),
+        "Holdfast, no host loss detection": dataclasses.replace(holdfast, init_options=FAST_FAILOVER_ONLY),
         "redis-py with retries": redis_py,
         **{f"redis-py with retries, timeout {timeout}": dataclasses.replace(redis_py, timeout_milliseconds=timeout)
            for timeout in SHORT_TIMEOUTS_MILLISECONDS}}
 
-
-RECOMMENDED = Section(HostComparison({
-    "Holdfast with Sentinel": HostClient(proxy="holdfastd", settings=RECOMMENDED_SETTINGS),
-    "Holdfast on a cluster": HostClient(proxy="holdfastd", settings=RECOMMENDED_SETTINGS, is_cluster=True),
-}, ["switchover", "host loss", "kill"], []).measure, markdown)
 
 SENTINEL_HOST_LOSS = Section(HostComparison({
     **_clients(is_cluster=False),

@@ -6,23 +6,20 @@ import random
 import sys
 import time
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, Literal
 
 import topology
 from hostlab import labs
-from hostlab.cluster_lab import FIRST_SHARD_SLOT
 from hostlab.lab import MASTER_HOST, HostLab, Setup
-from process_lab import Process, poll
+from process_lab import poll
 
 from . import peers
 from .load import TIMEOUT_SECONDS, Load
 from .trial import CLIENTS, Client
 
-RECOMMENDED_TIMEOUT_MILLISECONDS = 5000
 PARTITION_SECONDS = 15
 
-HostFault = Literal["kill", "host loss", "partition", "switchover"]
+HostFault = Literal["host loss", "partition"]
 
 
 @dataclass(frozen=True)
@@ -30,7 +27,7 @@ class HostClient(Client):
     """A client, and the servers that it is measured on."""
     is_cluster: bool = False
     # down-after-milliseconds or cluster-node-timeout.
-    timeout_milliseconds: int = RECOMMENDED_TIMEOUT_MILLISECONDS
+    timeout_milliseconds: int = topology.SERVER_TIMEOUT_MILLISECONDS
 
 
 @dataclass(frozen=True)
@@ -41,9 +38,9 @@ class HostTrial:
 
     @property
     def setup(self) -> Setup:
-        # In production, too, one lost master in three takes the sentinel that fast failover asks first.
-        return Setup(self.client.is_cluster, self.client.timeout_milliseconds, seed=self.round,
-                     uses_acls=self.client.proxy == "holdfastd", has_lowest_sentinel_on_master=self.round % 3 == 2)
+        return Setup.for_round(self.round, is_cluster=self.client.is_cluster,
+                               timeout_milliseconds=self.client.timeout_milliseconds,
+                               uses_acls=self.client.proxy == "holdfastd")
 
 
 def start_app_host(lab: HostLab, client: HostClient) -> Load:
@@ -51,29 +48,20 @@ def start_app_host(lab: HostLab, client: HostClient) -> Load:
     name, sockets = f"app{len(lab.app_hosts)}", []
     with lab.network.inside(host):
         if client.proxy == "holdfastd":
-            sockets.append(lab.start_holdfastd(name, client.settings).socket)
+            sockets.append(lab.start_holdfastd(name, lab.recommended_settings(client.init_options)).socket)
         elif client.proxy == "haproxy":
             sockets.append(peers.start_haproxy(lab, name).socket)
         # A client that waits longer than the servers do would waste their short timeout.
         return Load(lab, client.library, CLIENTS, sockets, min(TIMEOUT_SECONDS, client.timeout_milliseconds / 1000))
 
 
-def inject(lab: HostLab, trial: HostTrial) -> Process | None:
-    """Causes the fault. Returns the process of `holdfast switchover`, if it started one."""
-    if trial.fault == "kill":
-        lab.kill_master()
-    elif trial.fault == "host loss":
+def inject(lab: HostLab, trial: HostTrial) -> None:
+    if trial.fault == "host loss":
         lab.isolate(MASTER_HOST)
-    elif trial.fault == "partition":
+    else:
         lab.isolate(MASTER_HOST, lab.app_hosts[-1])
         time.sleep(PARTITION_SECONDS)
         lab.heal()
-    else:
-        tool = str(Path(topology.holdfastd_program()).with_name("holdfast"))
-        shard = ["--slot", str(FIRST_SHARD_SLOT)] if trial.client.is_cluster else []
-        with lab.network.inside(lab.app_hosts[0]):
-            return lab.run("switchover", tool, [tool, "switchover", "--yes", "--socket", lab.socket_of("app1"), *shard])
-    return None
 
 
 def measure(lab: HostLab, trial: HostTrial) -> dict[str, Any]:
@@ -87,13 +75,11 @@ def measure(lab: HostLab, trial: HostTrial) -> dict[str, Any]:
         raise RuntimeError("a failover started before the fault; use fewer --jobs or an idle machine")
 
     began = time.monotonic()
-    switchover = inject(lab, trial)
+    inject(lab, trial)
     poll("a new master that all other nodes follow", lambda: lab.promotions() and lab.settled_master())
     for load in loads:
         load.wait_until_steady(1.0)
         load.stop()
-    if switchover and switchover.wait(30) != 0:
-        raise RuntimeError(f"holdfast switchover failed:\n{lab.log_of('switchover')}")
 
     stored, writes = lab.stored_keys(), [write for load in loads for write in load.writes]
     lost = [write.time for write in writes if write.detail not in stored]

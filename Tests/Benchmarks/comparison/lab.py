@@ -5,9 +5,10 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
+import recommended
 import resp
 import topology
-from process_lab import Process, ProcessLab
+from process_lab import Process, ProcessLab, Proxy
 from topology import HOST, MASTER_NAME
 
 from .server_files import ServerFiles
@@ -33,6 +34,11 @@ class Lab(ProcessLab):
     @property
     def master_ports(self) -> list[int]:
         return [self.master_port]
+
+    def start_recommended(self, name: str = "holdfastd", init_options: Iterable[str] = ()) -> Proxy:
+        """Starts a daemon with what `holdfast init` writes with these options."""
+        seeds = self.sentinel_addresses or self.node_addresses
+        return self.start_holdfastd(name, recommended.settings(topology.holdfastd_program(), seeds, init_options))
 
     def _configuration(self, name: str, port: int, text: str) -> str:
         directory = Path(self.folder, name)

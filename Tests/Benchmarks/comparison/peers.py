@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from process_lab import ProcessLab, Proxy
+from process_lab import Address, ProcessLab, Proxy
 from topology import HOST
 
 from . import CACHE
@@ -31,15 +31,16 @@ def versions(*names: str) -> list[str]:
     return [f"{name} {version(VERSION_COMMANDS[name])}" if name in VERSION_COMMANDS else name for name in names]
 
 
-def start_haproxy(lab: ProcessLab, name: str = "haproxy") -> Proxy:
-    """With several nodes, HAProxy checks every second which of them report the master role."""
+def start_haproxy(lab: ProcessLab, name: str = "haproxy", nodes: list[Address] | None = None) -> Proxy:
+    """With several nodes, by default all, HAProxy checks every second which of them report the master role."""
+    nodes = nodes or lab.node_addresses
     lines = ["global", "nbthread 1", "maxconn 1000",
              "listen redis", "mode tcp", f"bind unix@{lab.socket_of(name)}",
              "timeout connect 1s", "timeout client 5m", "timeout server 5m"]
-    if len(lab.node_addresses) > 1:
+    if len(nodes) > 1:
         lines += ["option tcp-check", r'tcp-check send "INFO replication\r\n"', "tcp-check expect string role:master",
                   "timeout check 1s", "default-server check inter 1s on-marked-down shutdown-sessions"]
-    lines += [f"server {host}-{port} {host}:{port}" for host, port in lab.node_addresses]
+    lines += [f"server {host}-{port} {host}:{port}" for host, port in nodes]
     return lab.start_proxy(name, [HAPROXY, "-db", "-f", lab.write(f"{name}.cfg", "\n".join(lines) + "\n")])
 
 

@@ -13,11 +13,14 @@ from . import peers, server_files
 from .lab import Lab, ask, info
 from .load import VALUE_BYTES
 from .section import Options, Results, Section, paragraph, progress, spread, table
+from .variations import ASYNCHRONOUS
 
 ROUNDS = 7
 KEYS = 100_000
 WARMUP_REQUESTS = 10_000
 PEERS = ["nutcracker", "HAProxy"]
+# Like the peers, this variation does not wait for the replicas.
+VARIATION = "Holdfast, asynchronous"
 
 
 class Workload(NamedTuple):
@@ -94,10 +97,12 @@ def interleave(targets: list[Target], workloads: list[Workload], rounds: int, se
 def measure(options: Options) -> Results:
     rounds = options.rounds or ROUNDS
     with Lab(server_files.minimal(30_000)) as lab:
-        lab.start_single()
+        lab.start_replicated()
         fill(lab.master_address())
-        proxies = [("Holdfast", lab.start_holdfastd()), ("nutcracker", peers.start_nutcracker(lab)),
-                   ("HAProxy", peers.start_haproxy(lab)), ("Floor", peers.start_floor(lab))]
+        proxies = [("Holdfast", lab.start_recommended()), (VARIATION, lab.start_recommended("async", ASYNCHRONOUS)),
+                   ("nutcracker", peers.start_nutcracker(lab)),
+                   ("HAProxy", peers.start_haproxy(lab, nodes=[lab.master_address()])),
+                   ("Floor", peers.start_floor(lab))]
         runs = interleave([Target(name, lab, proxy) for name, proxy in proxies], WORKLOADS, rounds, options.seconds)
     return {"rounds": rounds, "seconds": options.seconds, "peers": peers.versions(*PEERS), "runs": runs}
 
@@ -111,19 +116,19 @@ def ratio(ours: list[float], theirs: list[float]) -> str:
 
 
 def markdown(results: Results) -> str:
+    names = ["Holdfast", VARIATION, *PEERS]
     costs, rates = [], []
     for load in dict.fromkeys(run["load"] for run in results["runs"]):
-        ours, *others, floor = (values(results, "cpu_microseconds", load, name)
-                                for name in ("Holdfast", *PEERS, "Floor"))
-        costs.append([load, *(spread(each, 2) for each in (ours, *others, floor)),
+        ours, _, *others, floor = columns = [values(results, "cpu_microseconds", load, name)
+                                             for name in (*names, "Floor")]
+        costs.append([load, *(spread(each, 2) for each in columns),
                       ratio(ours, min(others, key=statistics.median)), ratio(ours, floor)])
-        ours, *others = (values(results, "requests_per_second", load, name) for name in ("Holdfast", *PEERS))
-        rates.append([load, *(spread(rate / 1000 for rate in each) for each in (ours, *others)),
+        ours, _, *others = columns = [values(results, "requests_per_second", load, name) for name in names]
+        rates.append([load, *(spread(rate / 1000 for rate in each) for each in columns),
                       ratio(ours, max(others, key=statistics.median))])
     return "\n\n".join([
-        table(["Proxy CPU per request, µs", "Holdfast", *PEERS, "Floor", "Ratio to best peer", "Ratio to floor"],
-              costs),
-        table(["Thousand requests/s", "Holdfast", *PEERS, "Ratio to best peer"], rates),
+        table(["Proxy CPU per request, µs", *names, "Floor", "Ratio to best peer", "Ratio to floor"], costs),
+        table(["Thousand requests/s", *names, "Ratio to best peer"], rates),
         paragraph(f"Rounds: {results['rounds']}, with runs of about {results['seconds']:g} s. "
                   f"Peers: {', '.join(results['peers'])}.")])
 

@@ -21,8 +21,6 @@ from .load import Library, Load
 CLIENTS = 8
 # A cluster needs up to nine seconds to replace a frozen master.
 FREEZE_SECONDS = {"freeze": 8, "long freeze": 15}
-FAST_FAILOVER = "failover.fastFailover=true"
-REPOINT_REPLICAS = "failover.repointReplicas=true"
 
 Fault = Literal["switchover", "kill", "freeze", "long freeze"]
 
@@ -31,7 +29,8 @@ Fault = Literal["switchover", "kill", "freeze", "long freeze"]
 class Client:
     library: Library = "redis-py"
     proxy: Literal["holdfastd", "haproxy"] | None = None
-    settings: tuple[str, ...] = ()
+    # For a variation of the recommended setup.
+    init_options: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -63,7 +62,7 @@ def measure(lab: Lab, trial: Trial) -> dict[str, Any]:
     lab.start_replicated()
     sockets = []
     if trial.client.proxy == "holdfastd":
-        sockets.append(lab.start_holdfastd(settings=trial.client.settings).socket)
+        sockets.append(lab.start_recommended(init_options=trial.client.init_options).socket)
     elif trial.client.proxy == "haproxy":
         sockets.append(peers.start_haproxy(lab).socket)
     load = Load(lab, trial.client.library, CLIENTS, sockets)

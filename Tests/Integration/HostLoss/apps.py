@@ -1,27 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""App hosts: each has a daemon, and clients that write new keys without ever retrying."""
-import itertools
+"""App hosts: each has a daemon, and the clients of the mixed workload."""
 import threading
 import time
 from collections.abc import Iterable
-from typing import NamedTuple
 
+from hostlab import final_state, oracle, workload
 from hostlab.cluster_lab import HASH_TAGS
 from hostlab.lab import HostLab
+from hostlab.workload import REPLY_SECONDS, Client, Request
 
 import resp
 from process_lab import poll
 
-# Longer than every wait in the daemon, so that a timeout here means a lost reply.
-REPLY_SECONDS = 40.0
-KEY_PATTERN = "*:write:*"
-
-
-class Write(NamedTuple):
-    key: str
-    sent: float
-    answered: float
-    error: str | None
+# The average time between a client's requests in the tests, which share their cores with other suites.
+INTERVAL_SECONDS = 0.3
+# How long writes flow before a fault, and after it before the result counts.
+CALM_SECONDS = 1.0
 
 
 class App:
@@ -30,56 +24,50 @@ class App:
         self.name = f"app{len(lab.app_hosts)}"
         with lab.network.inside(self.host):
             self.daemon = lab.start_holdfastd(self.name, settings)
-        # On a cluster, each client writes to another shard.
-        self._histories: dict[str, list[Write]] = {tag: [] for tag in HASH_TAGS}
-        self._numbers = itertools.count()
+        self.paced_clients = workload.clients(self.daemon.socket, self.name, HASH_TAGS)
+        self.clients = list(self.paced_clients)
         self._stopping = threading.Event()
-        self._clients: list[threading.Thread] = []
+        self._threads: list[threading.Thread] = []
 
-    @property
-    def writes(self) -> list[Write]:
-        return [write for history in self._histories.values() for write in history]
-
-    def start_writing(self, interval: float = 0.05) -> None:
-        self._clients = [threading.Thread(target=self._keep_writing, args=(tag, interval), daemon=True)
-                         for tag in HASH_TAGS]
-        for client in self._clients:
-            client.start()
+    def start_writing(self, interval: float = INTERVAL_SECONDS) -> None:
+        for client in self.paced_clients:
+            self._threads.append(threading.Thread(target=client.run, args=(interval, self._stopping), daemon=True))
+            self._threads[-1].start()
 
     def stop_writing(self) -> None:
         self._stopping.set()
-        for client in self._clients:
-            client.join()
+        for thread in self._threads:
+            thread.join(2 * REPLY_SECONDS)
 
-    def write_once(self) -> Write:
+    def write_once(self) -> Request:
         """Writes to the first shard on a new connection."""
-        with resp.Connection(self.daemon.socket, REPLY_SECONDS) as connection:
-            return self._write(connection, HASH_TAGS[0])
+        return self._add_client().step()
+
+    def write_in_background(self) -> threading.Thread:
+        self._threads.append(threading.Thread(target=self._add_client().step, daemon=True))
+        self._threads[-1].start()
+        return self._threads[-1]
 
     def has_written_since(self, moment: float) -> bool:
-        """Whether each client's latest write was sent after this moment, and succeeded."""
-        return all(history and history[-1].sent > moment and not history[-1].error
-                   for history in self._histories.values())
+        return all(client.has_written_since(moment) for client in self.paced_clients)
 
-    def _write(self, connection: resp.Connection, tag: str) -> Write:
-        key, sent, error = f"{tag}{self.name}:write:{next(self._numbers)}", time.monotonic(), None
-        try:
-            connection.call("SET", key, "x" * 300)
-        except resp.ErrorReply as reply:
-            error = str(reply)
-        write = Write(key, sent, time.monotonic(), error)
-        self._histories[tag].append(write)
-        return write
+    def _add_client(self) -> Client:
+        self.clients.append(Client(self.daemon.socket, "set", f"{HASH_TAGS[0]}{self.name}:once{len(self.clients)}"))
+        return self.clients[-1]
 
-    def _keep_writing(self, tag: str, interval: float) -> None:
-        while not self._stopping.wait(interval):
-            began = time.monotonic()
-            try:
-                with resp.Connection(self.daemon.socket, REPLY_SECONDS) as connection:
-                    while not self._stopping.wait(interval):
-                        self._write(connection, tag)
-            except OSError as error:
-                self._histories[tag].append(Write("", began, time.monotonic(), f"{type(error).__name__}: {error}"))
+
+def clients_of(apps: list[App]) -> list[Client]:
+    return [client for app in apps for client in app.clients]
+
+
+def start_apps(lab: HostLab, *settings: Iterable[str], interval: float = INTERVAL_SECONDS) -> list[App]:
+    apps = [App(lab, each) for each in settings]
+    for app in apps:
+        app.start_writing(interval)
+    wait_for_writes(apps, CALM_SECONDS)
+    if lab.failover_attempts():
+        raise RuntimeError("a failover started before any fault")
+    return apps
 
 
 def wait_for_writes(apps: list[App], after_seconds: float = 0.0, seconds: float = 45.0) -> None:
@@ -89,13 +77,16 @@ def wait_for_writes(apps: list[App], after_seconds: float = 0.0, seconds: float 
          after_seconds + seconds)
 
 
-def errors_since(apps: list[App], moment: float) -> list[str]:
-    return [write.error for app in apps for write in app.writes if write.error and write.answered > moment]
-
-
-def stop_and_find_lost(lab: HostLab, apps: list[App]) -> list[Write]:
-    """Stops the clients, and returns the acknowledged writes that the masters lack."""
+def stop_and_check(lab: HostLab, apps: list[App]) -> list[oracle.Anomaly]:
+    """Stops the clients, and compares their histories with the data once the masters have settled."""
     for app in apps:
         app.stop_writing()
-    stored = lab.stored_keys(KEY_PATTERN)
-    return [write for app in apps for write in app.writes if not write.error and write.key not in stored]
+    masters = lab.settled_masters()
+    # On the router, no cut affects this daemon.
+    witness = lab.start_holdfastd("witness")
+    with resp.Connection(witness.socket, REPLY_SECONDS) as connection:
+        # Unlike a write, a lock without WAIT fails while the daemon is still looking for a shard's master.
+        for tag in HASH_TAGS:
+            connection.call("SET", f"{tag}witness", "")
+        return [anomaly for client in clients_of(apps)
+                for anomaly in oracle.anomalies(client, final_state.read(client, masters, connection))]

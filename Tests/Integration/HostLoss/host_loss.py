@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests host loss detection and the write lease, on hosts in private network namespaces.
+"""Tests lost hosts, partitions, restarts and other routine events, on hosts in private network namespaces.
 
 HOLDFAST_DAEMON names the daemon to test; the default is the newest build. HOLDFAST_REDIS_SERVER names the server,
 which must be Redis 7 or later, or Valkey, and built with TLS.
@@ -20,13 +20,16 @@ from typing import Any
 
 # This import comes first, because it makes the shared helpers importable.
 from hostlab import labs, network
+from hostlab.lab import HostLab
 
 import children
 import resp
 import soak
 import topology
-from cases import CASES
-from starvation import Starved
+import verdict
+from cases import CASES, QUICK
+from known_issues import KNOWN_ISSUES
+from starvation import Starved, was_starved
 
 Result = dict[str, Any]
 RERUNS = 2
@@ -57,11 +60,24 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--soak cannot be combined with --quick or a case's name")
     if arguments.seed and not arguments.soak:
         parser.error("--seed needs --soak")
-    arguments.cases = [name for name, case in CASES.items() if (case.is_quick or not arguments.quick)
-                       and any(text in name for text in arguments.names or [""])]
+    arguments.cases = [name for name in (QUICK if arguments.quick else CASES)
+                       if any(text in name for text in arguments.names or [""])]
     if not arguments.cases:
         parser.error("\n  ".join(["no case matches; the names are:", *CASES]))
     return arguments
+
+
+def run_case(lab: HostLab, name: str) -> Result:
+    case, began = CASES[name], time.monotonic()
+    symptoms = case.check(lab, lab.recommended_settings(case.init_options))
+    problems, known, depends_on_timing = (
+        verdict.judge_control(symptoms, case.control_symptom) if case.control_symptom
+        else verdict.judge(symptoms, [issue for issue in KNOWN_ISSUES if name in issue.cases]))
+    result: Result = {"known": known}
+    if problems:
+        result.update(problem="; ".join(problems),
+                      is_starved=depends_on_timing and was_starved(lab, time.monotonic() - began))
+    return result
 
 
 def run_single(name: str, logs: Path) -> Result:
@@ -73,10 +89,10 @@ def run_single(name: str, logs: Path) -> Result:
         try:
             lab.start_replicated()
             if case:
-                case.check(lab, case)
+                result = run_case(lab, name)
             else:
                 soak.run(lab, plan, result)
-        except (RuntimeError, OSError, resp.ErrorReply, subprocess.CalledProcessError) as error:
+        except (RuntimeError, OSError, resp.ErrorReply, subprocess.SubprocessError) as error:
             result.update(problem=str(error), is_starved=isinstance(error, Starved))
         if "problem" in result or result.get("detected") is False or os.environ.get("HOLDFAST_LAB_KEEP") == "1":
             result["logs"] = str(logs / re.sub(r"\W+", "-", f"host-loss {name}"))
@@ -93,12 +109,14 @@ def run_all(titles: dict[str, str], arguments: argparse.Namespace, jobs: int,
     starved = {}
     for index, output in children.run_concurrently(commands, jobs):
         result = json.loads(output) if output else {"problem": "the lab crashed; see above", "seconds": 0}
-        name, verdict = names[index], "FAILED" if "problem" in result else "passed"
+        name, outcome = names[index], "FAILED" if "problem" in result else "known" if result.get("known") else "passed"
         if reruns and result.get("is_starved"):
-            starved[name], verdict = titles[name], "rerun"
-        print(f"{verdict:6}  {result['seconds']:5.1f} s  {titles[name]}")
+            starved[name], outcome = titles[name], "rerun"
+        print(f"{outcome:6}  {result['seconds']:5.1f} s  {titles[name]}")
         if result.get("detected") is False:
             print("        the real loss afterwards was left to the servers")
+        for issue in result.get("known", []):
+            print(f"        known issue: {issue}")
         for key in ("problem", "logs"):
             if key in result:
                 print(f"        {key}: {result[key]}")
@@ -106,7 +124,7 @@ def run_all(titles: dict[str, str], arguments: argparse.Namespace, jobs: int,
         if name not in starved:
             yield name, result
     if starved:
-        yield from run_all(starved, arguments, jobs, reruns - 1)
+        yield from run_all(starved, arguments, 1, reruns - 1)
 
 
 def main() -> int:
@@ -135,8 +153,9 @@ def main() -> int:
         if not failed and not any(result["detected"] for result in results.values()):
             print("FAILED: no run detected the real loss, so the absence of false failovers proves nothing")
             return 1
+    known = sum(bool(result.get("known")) for result in results.values())
     print(f"FAILED: {failed} of {len(results)} runs" if failed
-          else f"{len(results)} run(s) passed ({time.monotonic() - began:.0f} s)")
+          else f"{len(results)} run(s) passed, {known} of them with known issues ({time.monotonic() - began:.0f} s)")
     return 1 if failed else 0
 
 

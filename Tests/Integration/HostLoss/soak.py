@@ -11,17 +11,19 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from apps import App, errors_since, stop_and_find_lost, wait_for_writes
-from cases import CALM_SECONDS, SERVER_TIMEOUT_MILLISECONDS, expect
+from apps import CALM_SECONDS, App, clients_of, stop_and_check, wait_for_writes
+from cases import NO_DURABILITY, SERVER_TIMEOUT_MILLISECONDS
 from false_alarms import FALSE_ALARMS
-from hostlab.lab import HOST_LOSS, IN_SYNC, MASTER_HOST, HostLab, Setup
+from host_checks import expect
+from hostlab import oracle
+from hostlab.lab import MASTER_HOST, HostLab, Setup
 
 from process_lab import poll
 
 TLS, ACLS, LOSS, LATENCY = "TLS", "ACLs", "2% packet loss", "20 ms latency with jitter"
-FORK, BUSY, FLEET, DURABLE = "fork of a large data set", "busy app host", "20 daemons", "in-sync durability"
+FORK, BUSY, FLEET, ASYNC = "fork of a large data set", "busy app host", "20 daemons", "asynchronous durability"
 # The share of the runs that has each condition.
-CONDITIONS = {TLS: 0.5, ACLS: 0.5, LOSS: 0.4, LATENCY: 0.4, FORK: 0.25, BUSY: 0.25, FLEET: 0.2, DURABLE: 0.5}
+CONDITIONS = {TLS: 0.5, ACLS: 0.5, LOSS: 0.4, LATENCY: 0.4, FORK: 0.25, BUSY: 0.25, FLEET: 0.2, ASYNC: 0.5}
 MODES = ("sentinel", "cluster")
 LARGE_KEYS, LARGE_VALUE_BYTES = 1_000_000, 500
 CONTROL_SECONDS = 10.0
@@ -48,7 +50,7 @@ class Plan:
     @property
     def setup(self) -> Setup:
         is_cluster = self.mode == "cluster"
-        return Setup(is_cluster, SERVER_TIMEOUT_MILLISECONDS, 1 if is_cluster and DURABLE not in self.conditions else 2,
+        return Setup(is_cluster, SERVER_TIMEOUT_MILLISECONDS, 1 if is_cluster and ASYNC in self.conditions else 2,
                      uses_tls=TLS in self.conditions, uses_acls=ACLS in self.conditions, seed=self.seed)
 
 
@@ -80,16 +82,16 @@ def overloaded(lab: HostLab, app: App, seed: int) -> Iterator[None]:
 
 def run(lab: HostLab, plan: Plan, result: dict[str, Any]) -> None:
     """Adds its counts to `result`, where they remain if the run fails."""
+    settings = lab.recommended_settings(NO_DURABILITY if ASYNC in plan.conditions else ())
     if FORK in plan.conditions:
         lab.first_master.ask("DEBUG", "POPULATE", LARGE_KEYS, f"{lab.key_prefix}large", LARGE_VALUE_BYTES)
     if LOSS in plan.conditions:
         lab.network.drop_packets(2)
     if LATENCY in plan.conditions:
         lab.delay_packets(0.020, jitter=0.005)
-    settings = (*HOST_LOSS, *IN_SYNC) if DURABLE in plan.conditions else HOST_LOSS
     apps = [App(lab, settings) for _ in range(20 if FLEET in plan.conditions else 1)]
     for app in apps:
-        app.start_writing(0.2 if FLEET in plan.conditions else 0.02)
+        app.start_writing(1.0 if FLEET in plan.conditions else 0.1)
     began = time.monotonic()
     try:
         with overloaded(lab, apps[0], plan.seed) if BUSY in plan.conditions else contextlib.nullcontext():
@@ -99,10 +101,11 @@ def run(lab: HostLab, plan: Plan, result: dict[str, Any]) -> None:
             FALSE_ALARMS[plan.fault](lab)
             wait_for_writes(apps, CALM_SECONDS)
     finally:
-        result.update(failovers=lab.failover_attempts(), errors=len(errors_since(apps, began)))
+        result.update(failovers=lab.failover_attempts(), errors=len(oracle.failures(clients_of(apps), began)))
     expect(not result["failovers"], "a false failover started")
-    result["lost"] = len(stop_and_find_lost(lab, apps))
-    expect(not result["lost"], f"{result['lost']} acknowledged writes are lost")
+    found = stop_and_check(lab, apps)
+    result["lost"] = sum(anomaly.name == oracle.LOST for anomaly in found)
+    expect(not found, f"the data is wrong: {oracle.symptoms(found, [], crashes=0)}")
     result["detected"] = _detects_real_loss(lab, apps)
     expect(len(lab.promotions()) <= 1, "the real loss caused more than one promotion")
 

@@ -29,6 +29,11 @@ def _run_queue_seconds(lab: HostLab) -> dict[Path, float]:
     return waits
 
 
+def was_starved(lab: HostLab, seconds: float) -> bool:
+    """Whether, over the lab's lifetime of `seconds`, a thread waited for a CPU as often as a starved detector does."""
+    return max(_run_queue_seconds(lab).values(), default=0) / seconds >= STARVED_SECONDS / DECISION_SECONDS
+
+
 def wait_for_promotion(lab: HostLab) -> None:
     """Call it right after the cut."""
     before, deadline = _run_queue_seconds(lab), time.monotonic() + DECISION_SECONDS

@@ -6,6 +6,7 @@ import socket
 from pathlib import Path
 from unittest import mock
 
+from hostlab import oracle
 from hostlab.cluster_lab import ClusterLab
 from hostlab.lab import HostLab, Setup
 from hostlab.sentinel_lab import SentinelLab
@@ -16,9 +17,6 @@ import topology
 from pages import NODES
 from process_lab import Proxy, poll
 from terminal import Terminal
-
-STOP_SECONDS = 30
-RECOMMENDED = ("fastFailover: true", "hostLossMilliseconds: 600", "mode: replicated", "replicas: in-sync")
 
 
 def expect(what, actual, expected):
@@ -39,12 +37,6 @@ class OperatedLab(HostLab):
     def app_host(self):
         """The first app host. Its daemon runs as under systemd, and the operator's `holdfast` talks to it."""
         return self.app_hosts[0]
-
-    def conf_of(self, server):
-        return f"{self.folder}/{server.name}.conf"
-
-    def directory_of(self, server):
-        return Path(self.folder, server.name)
 
     def state_of(self, name):
         """Gives the daemons that the block starts this state directory."""
@@ -70,21 +62,11 @@ class OperatedLab(HostLab):
 
     def start_app(self):
         """Sets up the first app host with `holdfast init`."""
-        seeds = [shard[0] for shard in self.shards] if self.setup.is_cluster else self.sentinels
-        logins = [f"--{section}-username holdfast --{section}-password-file {self.password_file}"
-                  for section in self.sections]
-        self.terminal.run(" ".join(["holdfast init", *(seed.address for seed in seeds), *logins,
-                                    "--output", self.config, "--listen", self.socket]), seeds[0].host)
-        written = Path(self.config).read_text()
-        expect("recommended settings that init left out",
-               [line for line in RECOMMENDED if not re.search(rf"(?m)^ +{line}", written)], [])
+        # This fails if init would leave a feature off.
+        self.recommended_settings()
+        self.terminal.run(" ".join(["holdfast init", *(seed.address for seed in self.seeds), *self.login_options(),
+                                    "--output", self.config, "--listen", self.socket]), self.seeds[0].host)
         return apps.App(self, ())
-
-    def install(self, server):
-        """Writes a new server's configuration, without starting it."""
-        self.directory_of(server).mkdir()
-        server.set("dir", self.directory_of(server))
-        self.write(f"{server.name}.conf", "\n".join([*server.lines, ""]))
 
     def systemctl(self, action, service):
         """`service` is a server, or the first app host's App."""
@@ -94,16 +76,10 @@ class OperatedLab(HostLab):
                 self.restart_holdfastd()
             return
         if action in ("stop", "restart"):
-            service.process.terminate()
-            expect(f"the exit status of {service.name}", service.process.wait(STOP_SECONDS), 0)
+            self.shut_down(service)
         if action in ("start", "restart"):
-            options = ["--sentinel"] if service in self.sentinels else []
-            with self.network.inside(service.host):
-                service.process = self.run(service.name, self.programs.get(service, topology.server_program()),
-                                           ["redis-server", self.conf_of(service), *options])
-            poll(f"a reply from {service.name}", lambda: not service.is_running or service.ask("PING"), 0.02)
-            if not service.is_running:
-                raise RuntimeError(f"{service.name} did not start:\n{self.log_of(service.name)}")
+            self.launch(service, self.programs.get(service))
+            poll(f"the end of {service.name}'s load", lambda: service.ask("PING"), 0.02)
 
     def on_node(self, node, block, /, **variables):
         return self.terminal.run(block, node.host, {"redis-server": node}, **variables)
@@ -134,11 +110,10 @@ class OperatedLab(HostLab):
     def wait_until_healthy(self):
         return self.terminal.repeat(NODES.check_health, self.app_host)
 
-    def expect_undisturbed(self, app):
-        """Stops the app's clients, which must have had no error and lost no write."""
+    def expect_undisturbed(self, app, crashes=0):
+        """Stops the app's clients, which must have seen nothing but what the manual allows for these crashes."""
         apps.wait_for_writes([app])
-        expect("lost writes", apps.stop_and_find_lost(self, [app]), [])
-        expect("failed requests", apps.errors_since([app], 0), [])
+        expect("symptoms", oracle.symptoms(apps.stop_and_check(self, [app]), app.clients, crashes), {})
 
 
 class OperatedSentinelLab(OperatedLab, SentinelLab):
@@ -153,5 +128,5 @@ class OperatedClusterLab(OperatedLab, ClusterLab):
 
 
 def create(is_cluster):
-    setup = Setup(is_cluster, timeout_milliseconds=5000, uses_acls=True)
+    setup = Setup(is_cluster, topology.SERVER_TIMEOUT_MILLISECONDS, uses_acls=True)
     return OperatedClusterLab(setup) if is_cluster else OperatedSentinelLab(setup)

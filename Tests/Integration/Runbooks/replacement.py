@@ -2,8 +2,8 @@
 """Loses a master's host under load, replaces it at a new address, and then loses another master's host."""
 import re
 
-from hostlab.cluster_lab import FIRST_PORT
-from hostlab.lab import MASTER_HOST
+from hostlab.cluster_lab import EXAMPLE, FIRST_PORT
+from hostlab.lab import MASTER_HOST, SPARE_HOST
 from hostlab.sentinel_lab import NODE_PORT, SENTINEL_PORT
 from hostlab.server import NODE_EXAMPLE, Server
 
@@ -11,8 +11,6 @@ import apps
 import deployment
 from operated_lab import expect
 from pages import NODES
-
-NEW_HOST = "10.0.0.4"
 
 
 def check(lab):
@@ -22,15 +20,15 @@ def check(lab):
     lose(lab, app, MASTER_HOST)
     if lab.terminal.attempt(NODES.check_health, lab.app_host)[0] == 0:
         raise RuntimeError("the final check succeeds although a host is dead")
-    lab.network.add_host(NEW_HOST)
+    lab.network.add_host(SPARE_HOST)
     (replace_cluster_nodes if lab.setup.is_cluster else replace_node_and_sentinel)(lab)
     lab.terminal.run(NODES.replace_seed, app.host, {"holdfastd": app},
-                     dead_host=MASTER_HOST, new_host=NEW_HOST, config=lab.config)
+                     dead_host=MASTER_HOST, new_host=SPARE_HOST, config=lab.config)
     report = lab.wait_until_healthy()
     expect("lines about the dead host", re.findall(rf"(?m)^.*{re.escape(MASTER_HOST)}:.*", without_history(report)), [])
     # Only the new host can complete the majority, and confirm the writes afterward.
-    lose(lab, app, next(master.host for master in map(lab.master, range(len(lab.shards))) if master.host != NEW_HOST))
-    lab.expect_undisturbed(app)
+    lose(lab, app, next(master.host for master in lab.settled_masters() if master.host != SPARE_HOST))
+    lab.expect_undisturbed(app, crashes=2)
 
 
 def without_history(report):
@@ -43,20 +41,19 @@ def lose(lab, app, host):
     for server in [*lab.nodes, *lab.sentinels]:
         if server.host == host:
             server.process.kill()
-    for shard in range(len(lab.shards)):
-        lab.master(shard)
+    lab.settled_masters()
     apps.wait_for_writes([app])
 
 
 def replace_node_and_sentinel(lab):
     master, survivors = lab.master(), lab.available(lab.sentinels)
-    node = Server(NODE_EXAMPLE, "new-node", (NEW_HOST, NODE_PORT), lab.folder)
-    sentinel = Server("sentinel.conf.example", "sentinel-new", (NEW_HOST, SENTINEL_PORT), lab.folder)
+    node = Server(NODE_EXAMPLE, "new-node", (SPARE_HOST, NODE_PORT), lab.folder)
+    sentinel = Server("sentinel.conf.example", "sentinel-new", (SPARE_HOST, SENTINEL_PORT), lab.folder)
     lab.install(node)
     lab.install(sentinel)
     lab.shards[0].append(node)
     lab.sentinels.append(sentinel)
-    lab.terminal.run(NODES.start_new_host, NEW_HOST, {"redis-server": node, "redis-sentinel": sentinel},
+    lab.terminal.run(NODES.start_new_host, SPARE_HOST, {"redis-server": node, "redis-sentinel": sentinel},
                      master=master.host, conf=lab.conf_of(node), sentinel_conf=lab.conf_of(sentinel))
     lab.wait_until_replicating(node)
     for survivor in survivors:
@@ -80,7 +77,7 @@ def replace_cluster_nodes(lab):
     added = []
     for index, shard in enumerate(lab.shards):
         master = lab.master(index)
-        node = Server("redis-cluster.conf.example", f"new-node{index}", (NEW_HOST, FIRST_PORT + index), lab.folder)
+        node = Server(EXAMPLE, f"new-node{index}", (SPARE_HOST, FIRST_PORT + index), lab.folder)
         node.lines = [line for line in master.lines if not line.startswith("unixsocket ")]
         node.set("unixsocket", node.socket)
         node.set("port", node.port)

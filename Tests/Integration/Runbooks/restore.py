@@ -8,10 +8,12 @@ import threading
 from pathlib import Path
 
 from hostlab.cluster_lab import _slots
+from hostlab.server import STOP_SECONDS
+from hostlab.workload import REPLY_SECONDS
 
 import apps
 import resp
-from operated_lab import STOP_SECONDS, expect
+from operated_lab import expect
 from pages import BACKUP
 from process_lab import poll
 
@@ -45,7 +47,7 @@ class Data:
                        **{key: ("GET", key) for key in [*PLAIN_SESSIONS, "attached"]}}
 
     def call(self, *command, socket=None):
-        with resp.Connection(socket or self.socket, apps.REPLY_SECONDS, self.database) as connection:
+        with resp.Connection(socket or self.socket, REPLY_SECONDS, self.database) as connection:
             return connection.call(*command)
 
     def revoke(self):
@@ -63,7 +65,7 @@ class Data:
 
     def replies(self, socket, omitting=None):
         probes = {name: command for name, command in self.probes.items() if name != omitting}
-        with resp.Connection(socket, apps.REPLY_SECONDS) as connection:
+        with resp.Connection(socket, REPLY_SECONDS) as connection:
             _, *replies = connection.pipeline([("SELECT", self.database), *probes.values()])
         return dict(zip(probes, replies, strict=True))
 

@@ -7,6 +7,7 @@ removes them when the lab's processes have ended.
 import contextlib
 import ctypes
 import fcntl
+import functools
 import os
 import shutil
 import struct
@@ -31,9 +32,11 @@ add rule ip router transit ip daddr . ip saddr @blocked drop
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
+@functools.cache
 def launcher(needs_tun: bool = False) -> list[str]:
     """The command prefix that gives a program the right to create a Network. Raises topology.Missing."""
-    prefix = deployment.unshare_command()
+    # The mount namespace keeps a lab's small disk private.
+    prefix = [*deployment.unshare_command(), "--mount"]
     if not shutil.which("nft"):
         raise topology.Missing("nft is not in PATH; install nftables, or add /usr/sbin to PATH")
     probes = {"nftables": (["nft", "-f", "-"], RULES),

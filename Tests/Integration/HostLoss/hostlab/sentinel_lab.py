@@ -7,7 +7,7 @@ import time
 from process_lab import Address, poll
 from topology import MASTER_NAME
 
-from .lab import MASTER_HOST, SERVER_HOSTS, HostLab, Setup
+from .lab import MASTER_HOST, SERVER_HOSTS, SPARE_HOST, HostLab, Setup
 from .server import NODE_EXAMPLE, Server
 
 NODE_PORT, SENTINEL_PORT = 6379, 26379
@@ -26,6 +26,10 @@ class SentinelLab(HostLab):
     def sentinel_addresses(self) -> list[Address]:
         return self._client_order(self.sentinels)
 
+    @property
+    def seeds(self) -> list[Server]:
+        return self.sentinels
+
     def backend_options(self) -> list[str]:
         return ["--sentinels", ",".join(sentinel.address for sentinel in self.sentinels), "--master", MASTER_NAME]
 
@@ -33,15 +37,36 @@ class SentinelLab(HostLab):
         for node in self.nodes:
             if node is not self.first_master:
                 node.set("replicaof", f"{MASTER_HOST} {NODE_PORT}")
-            self._start_server(node, "redis-server")
-        self._wait_for_replicas(self.nodes, "replicated")
+            self._start_server(node)
+        self.wait_for_replicas(self.nodes, "replicated")
         generator = random.Random(self.setup.seed)
         for sentinel in self.sentinels:
             self._configure(sentinel)
-            self._start_server(sentinel, "redis-sentinel", "--sentinel")
+            self._start_server(sentinel)
             # Sentinels that start together also ping together, and would split their votes unusually often.
             time.sleep(generator.uniform(0.1, 0.6))
+        self.wait_until_ready()
+
+    def wait_until_ready(self) -> None:
         poll("sentinels that are connected to all servers", lambda: all(map(self._is_ready, self.sentinels)), 0.05)
+
+    def set_timeouts(self, milliseconds: int) -> None:
+        for sentinel in self.available(self.sentinels):
+            sentinel.ask("SENTINEL", "SET", MASTER_NAME, "down-after-milliseconds", milliseconds,
+                         "master-reboot-down-after-period", milliseconds)
+
+    def fail_over(self) -> None:
+        leader = self.sentinels[0]
+        leader.ask("SENTINEL", "FAILOVER", MASTER_NAME)
+        poll("a new master",
+             lambda: leader.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME)[0] != MASTER_HOST.encode(), 0.05)
+
+    def _join(self, settings: dict[str, object]) -> Server:
+        node = self._new_node(NODE_EXAMPLE, SPARE_HOST, NODE_PORT)
+        self._start_server(node)
+        node.configure(settings)
+        node.ask("REPLICAOF", MASTER_HOST, NODE_PORT)
+        return node
 
     def _id(self, sentinel: Server) -> str:
         order = self.sentinels if self.setup.has_lowest_sentinel_on_master else self.sentinels[::-1]

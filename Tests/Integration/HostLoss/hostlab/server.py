@@ -5,8 +5,9 @@ from typing import Any
 import deployment
 import resp
 import topology
-from process_lab import Address
+from process_lab import Address, poll
 
+STOP_SECONDS = 30
 NODE_EXAMPLE = "redis.conf.example"
 CREDENTIALS = ("user ", "masteruser ", "masterauth ", "requirepass ", "sentinel auth-", "sentinel sentinel-")
 
@@ -33,6 +34,18 @@ class Server(deployment.Server):
     def ask(self, *command: object) -> Any:
         with self.connect() as connection:
             return connection.call(*command)
+
+    def configure(self, settings: dict[str, object]) -> None:
+        """Changes a running node's settings, also for its next start."""
+        self.ask("CONFIG", "SET", *(part for setting in settings.items() for part in setting))
+        self.ask("CONFIG", "REWRITE")
+
+    def wait_for_info(self, *lines: str) -> None:
+        poll(f"{', '.join(lines)} on {self.name}", lambda: set(lines) <= set(self.ask("INFO").decode().split()), 0.05)
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait(STOP_SECONDS)
 
     def follows(self, master: "Server") -> bool:
         return self.ask("ROLE")[:4] == [b"slave", master.host.encode(), master.port, b"connected"]

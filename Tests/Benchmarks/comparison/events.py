@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The section `events`: what apps see during crashes, restarts and other routine events, with the recommended setup."""
+import itertools
+import json
+
+import children
+from hostlab.oracle import ANOMALIES
+from routine_events import EVENTS
+
+from .event_trial import TOPOLOGIES
+from .host_loss import in_namespace
+from .section import Options, Results, Section, paragraph, progress, spread, table
+
+ROUNDS = 3
+
+
+def measure(options: Options) -> Results:
+    rounds = options.rounds or ROUNDS
+    # The slowest come first, so that the last trials end at about the same time.
+    trials = list(itertools.product(reversed(EVENTS), range(rounds), TOPOLOGIES))
+    commands = [in_namespace("event_trial", servers, event, str(number)) for event, number, servers in trials]
+    runs, failures = [], []
+    for index, output in children.run_concurrently(commands, options.jobs):
+        event, number, servers = trials[index]
+        title = f"{servers}, {event}, round {number + 1}"
+        if output is None:
+            failures.append(f"{title}: the trial failed")
+            progress(failures[-1])
+            continue
+        run = {"topology": servers, "event": event, "round": number, **json.loads(output)}
+        runs.append(run)
+        progress(f"{title}: pause {run['pause']:.2f} s"
+                 + "".join(f", {count} {name}" for name, count in (run["errors"] | run["anomalies"]).items()))
+    return {"rounds": rounds, "jobs": options.jobs, "runs": runs, "failures": failures}
+
+
+def _row(runs: list[Results]) -> list[str]:
+    def worst(group: str, name: str) -> str:
+        return f"{max(run[group].get(name, 0) for run in runs):,}"
+
+    codes = sorted({code for run in runs for code in run["errors"]} - {"UNCERTAIN"})
+    return [spread((run["pause"] for run in runs), 2, " s"), worst("errors", "UNCERTAIN"),
+            ", ".join(f"{worst('errors', code)} `{code}`" for code in codes) or "0",
+            *(worst("anomalies", name) for name in ANOMALIES)]
+
+
+def markdown(results: Results) -> str:
+    tables = []
+    for servers in TOPOLOGIES:
+        rows = [[event.title, *_row(runs)] for name, event in EVENTS.items()
+                if (runs := [run for run in results["runs"] if (run["topology"], run["event"]) == (servers, name)])]
+        tables.append(table([servers, "Pause", "`UNCERTAIN`", "Other errors", *map(str.capitalize, ANOMALIES)], rows))
+    return "\n\n".join([*tables, paragraph(
+        f"Runs per row: {results['rounds']}, with {results['jobs']} topologies at a time. Each count is the highest "
+        "of any run.")])
+
+
+ROUTINE_EVENTS = Section(measure, markdown)

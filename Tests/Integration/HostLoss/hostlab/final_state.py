@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads what remains of a client's writes, without asking the daemon that acknowledged them."""
+from typing import Any
+
+import resp
+
+from .cluster_lab import HASH_TAGS
+from .server import Server
+from .workload import SESSION_KINDS, Client
+
+
+def _is_locked(witness: resp.Connection, session: str) -> bool:
+    try:
+        witness.call("SESSION.LOCK", session)
+    except resp.ErrorReply as error:
+        if str(error).startswith("LOCKBUSY"):
+            return True
+        raise
+    return False
+
+
+def read(client: Client, masters: list[Server], witness: resp.Connection) -> Any:
+    """`witness` leads to a new daemon, because the client's own remembers its logouts and locks."""
+    if client.kind in SESSION_KINDS:
+        sessions = {request.item for request in client.history if request.is_acknowledged}
+        if client.kind == "lock":
+            return {session for session in sessions if _is_locked(witness, session)}
+        return {session for session in sessions if witness.call("SESSION.GET", session, "NOTOUCH")}
+    shard = next(index for index, tag in enumerate(HASH_TAGS) if client.key.startswith(tag))
+    master = masters[shard % len(masters)]
+    if client.kind == "set":
+        return [int(key.rpartition(b":")[2]) for key in master.ask("KEYS", f"{client.key}:*")]
+    if client.kind == "counter":
+        return int(master.ask("GET", client.key) or 0)
+    return [int(item) for item in master.ask("LRANGE", client.key, 0, -1)]

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares what the workload's clients were told with what is stored at the end. It does no I/O."""
+import collections
+import math
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, NamedTuple
+
+from .workload import DISCONNECTED, Client, Request
+
+LOST, REPEATED, REDELIVERED = "lost writes", "repeated writes", "redelivered jobs"
+REVIVED, LOCKED_TWICE = "revived logouts", "locks granted twice"
+ANOMALIES = (LOST, REPEATED, REDELIVERED, REVIVED, LOCKED_TWICE)
+# Any other error promises that the command did not run.
+AMBIGUOUS_CODES = ("UNCERTAIN", "UNREPLICATED", DISCONNECTED)
+NON_IDEMPOTENT_ACTIONS = ("increment", "push", "pop", "transaction", "script")
+NOT_RETRIED = "UNCERTAIN for an idempotent command"
+
+# What went wrong in a run: each symptom's name, with details for the reader.
+Symptoms = dict[str, str]
+
+
+class Anomaly(NamedTuple):
+    name: str
+    key: str
+    request: Request
+
+
+def _may_have_run(request: Request) -> bool:
+    return request.error is None or request.code in AMBIGUOUS_CODES
+
+
+def _check_items(history: list[Request], stored: list[int]) -> Iterator[tuple[str, Request]]:
+    """A write that ran despite a definite error counts as repeated, because an app would send it again."""
+    counts = collections.Counter(stored)
+    for request in history:
+        if request.is_acknowledged and not counts[request.item]:
+            yield LOST, request
+        elif counts[request.item] > int(_may_have_run(request)):
+            yield REPEATED, request
+
+
+def _check_counter(history: list[Request], stored: int) -> Iterator[tuple[str, Request]]:
+    surviving: list[Request] = []
+    highest = 0
+    # The final value is judged like the reply to one more increment.
+    for request in [*history, Request("increment", None, math.inf, math.inf, stored + 1)]:
+        highest += _may_have_run(request)
+        if not request.is_acknowledged:
+            continue
+        while surviving and surviving[-1].reply >= request.reply:
+            yield LOST, surviving.pop()
+        yield from [(REPEATED, request)] * (request.reply - highest)
+        surviving.append(request)
+        highest = request.reply
+
+
+def _check_queue(history: list[Request], stored: list[int]) -> Iterator[tuple[str, Request]]:
+    pops = [request for request in history if request.action == "pop"]
+    delivered = [request for request in pops if request.is_acknowledged and request.reply is not None]
+    remaining = list(stored)
+    for pop in reversed(delivered):
+        if int(pop.reply) in remaining:
+            yield REDELIVERED, pop
+        else:
+            remaining.append(int(pop.reply))
+    # Each pop without a definite outcome may have taken one job.
+    unseen = sum(_may_have_run(pop) and not pop.is_acknowledged for pop in pops)
+    for name, push in _check_items([request for request in history if request.action == "push"], remaining):
+        if name == LOST and unseen:
+            unseen -= 1
+        else:
+            yield name, push
+
+
+def _check_sessions(history: list[Request], live: set[bytes]) -> Iterator[tuple[str, Request]]:
+    ended = {request.item for request in history if request.action == "logout"}
+    for request in (request for request in history if request.is_acknowledged):
+        if request.action == "login" and request.item not in live and request.item not in ended:
+            yield LOST, request
+        elif request.action == "logout" and request.reply[1] == b"confirmed" and request.item in live:
+            yield REVIVED, request
+
+
+def _check_locks(history: list[Request], held: set[str]) -> Iterator[tuple[str, Request]]:
+    return ((LOCKED_TWICE, request) for request in history if request.is_acknowledged and request.item not in held)
+
+
+_CHECKS: dict[str, Callable[[list[Request], Any], Iterator[tuple[str, Request]]]] = {
+    "set": _check_items, "counter": _check_counter, "queue": _check_queue, "transaction": _check_items,
+    "script": _check_items, "session": _check_sessions, "lock": _check_locks}
+
+
+def anomalies(client: Client, stored: Any) -> list[Anomaly]:
+    """`stored` is what `final_state.read` returns for this client."""
+    return [Anomaly(name, client.key, request) for name, request in _CHECKS[client.kind](client.history, stored)]
+
+
+def failures(clients: Iterable[Client], since: float = 0.0, until: float = math.inf) -> list[Request]:
+    return [request for client in clients for request in client.history
+            if request.answered and request.error and since < request.answered < until]
+
+
+def longest_pause(clients: Iterable[Client], since: float) -> float:
+    """The longest time from a request to the same client's next success, or to its last error."""
+    longest = 0.0
+    for client in clients:
+        began = math.inf
+        for request in (request for request in client.history if request.answered and request.answered > since):
+            began = min(began, max(since, request.sent))
+            longest = max(longest, request.answered - began)
+            if request.is_acknowledged:
+                began = math.inf
+    return longest
+
+
+def symptoms(found: list[Anomaly], clients: Iterable[Client], crashes: int, since: float = 0.0,
+             until: float = math.inf, failovers: int = 0) -> Symptoms:
+    """The anomalies, and these clients' error codes, beyond what the manual allows for this many crashes of masters.
+
+    A crash affects the one request that a client has in flight: a non-idempotent command may return UNCERTAIN, and a
+    popped job may be delivered again. Any other failover can cause the latter too.
+    """
+    requests = collections.defaultdict(list)
+    redeliveries = collections.Counter(each.key for each in found if each.name == REDELIVERED)
+    for name, key, request in found:
+        if name != REDELIVERED or redeliveries[key] > max(crashes, failovers):
+            requests[name].append(request)
+    for client in clients:
+        allowed = crashes
+        for request in failures([client], since, until):
+            if request.code == "UNCERTAIN" and request.action not in NON_IDEMPOTENT_ACTIONS:
+                requests[NOT_RETRIED].append(request)
+            elif request.code == "UNCERTAIN" and allowed:
+                allowed -= 1
+            else:
+                requests[request.code].append(request)
+    return {name: ", ".join(f"{count} × {action}" for action, count in
+                            collections.Counter(request.action for request in group).items())
+            + (f" ({group[0].error})" if group[0].error else "") for name, group in requests.items()}

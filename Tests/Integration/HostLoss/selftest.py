@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks that the oracle reports each kind of anomaly, and that a known issue excuses only what it names."""
+import unittest
+
+from hostlab import oracle
+from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RETRIED, REDELIVERED, REPEATED, REVIVED
+from hostlab.workload import Client, Request
+
+from cases import CASES, QUICK
+from known_issues import KNOWN_ISSUES, KnownIssue
+from verdict import judge, judge_control
+
+
+def client_with(kind: str, *requests: tuple[str, object, object]) -> Client:
+    """Each request is an action, an item and a reply, which is an error if it is a string. Each takes one second."""
+    client = Client("", kind, kind)
+    client.history = [Request(action, item, at, at + 1, reply, reply if isinstance(reply, str) else None)
+                      for at, (action, item, reply) in enumerate(requests)]
+    return client
+
+
+class OracleTests(unittest.TestCase):
+    def expect(self, client: Client, stored: object, *names: str) -> None:
+        self.assertEqual(tuple(anomaly.name for anomaly in oracle.anomalies(client, stored)), names)
+
+    def test_lists(self) -> None:
+        client = client_with("script", ("script", 1, 1), ("script", 2, "UNCERTAIN"), ("script", 3, "NOMASTER"))
+        self.expect(client, [1])
+        self.expect(client, [1, 2])
+        self.expect(client, [2], LOST)
+        self.expect(client, [1, 2, 2], REPEATED)
+        self.expect(client, [1, 3], REPEATED)
+
+    def test_counters(self) -> None:
+        def counter(*replies: object) -> Client:
+            return client_with("counter", *(("increment", None, reply) for reply in replies))
+
+        self.expect(counter(1, "UNCERTAIN", 3, "UNCERTAIN", 4), 4)
+        self.expect(counter(1, "NOMASTER", 3), 3, REPEATED)
+        self.expect(counter(1, 2), 1, LOST)
+        self.expect(counter(1, 2, 2, 4), 4, LOST, REPEATED)
+
+    def test_queues(self) -> None:
+        client = client_with("queue", *(("push", job, job) for job in (1, 2, 3)), ("pop", None, b"1"),
+                             ("pop", None, "UNCERTAIN"))
+        self.expect(client, [3])
+        self.expect(client, [], LOST)
+        self.expect(client, [1, 2, 3], REDELIVERED)
+        found = oracle.anomalies(client, [1, 2, 3])
+        self.assertEqual(oracle.symptoms(found, [], crashes=1), {})
+        self.assertIn(REDELIVERED, oracle.symptoms(2 * found, [], crashes=1))
+
+    def test_sessions_and_locks(self) -> None:
+        client = client_with("session", ("login", b"a", []), ("login", b"b", []), ("logout", b"a", [1, b"confirmed"]))
+        self.expect(client, {b"b"})
+        self.expect(client, {b"a"}, LOST, REVIVED)
+        self.expect(client_with("lock", ("lock", "a", []), ("lock", "b", [])), {"a"}, LOCKED_TWICE)
+
+    def test_a_crash_excuses_one_uncertain_reply_to_a_non_idempotent_command(self) -> None:
+        for action, count, expected in (("script", 1, []), ("script", 2, ["UNCERTAIN"]), ("set", 1, [NOT_RETRIED])):
+            client = client_with(action, *[(action, 1, "UNCERTAIN")] * count)
+            self.assertEqual(list(oracle.symptoms([], [client], crashes=1)), expected)
+
+    def test_an_error_does_not_end_a_pause(self) -> None:
+        client = client_with("set", *(("set", 1, reply) for reply in (b"OK", "NOMASTER", "NOMASTER", b"OK", b"OK")))
+        self.assertEqual(oracle.longest_pause([client], since=0), 3)
+
+
+class VerdictTests(unittest.TestCase):
+    def test_known_issues(self) -> None:
+        issues = [KnownIssue("fault", (), always=("stall",), intermittent=("UNCERTAIN",))]
+        self.assertFalse(judge({"stall": ""}, issues).problems)
+        self.assertFalse(judge({"stall": "", "UNCERTAIN": ""}, issues).problems)
+        self.assertTrue(judge({"UNCERTAIN": ""}, issues).problems)
+        self.assertTrue(judge({"stall": "", LOST: ""}, issues).problems)
+
+    def test_wrong_data_is_never_rerun(self) -> None:
+        self.assertFalse(judge({"stall": "", LOST: ""}, []).depends_on_timing)
+
+    def test_a_control_needs_its_own_symptom(self) -> None:
+        self.assertTrue(judge_control({"stall": ""}, LOST).problems)
+
+    def test_listed_cases_exist(self) -> None:
+        self.assertEqual({*QUICK, *(name for issue in KNOWN_ISSUES for name in issue.cases)} - CASES.keys(), set())
+
+
+if __name__ == "__main__":
+    unittest.main()
