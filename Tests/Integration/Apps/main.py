@@ -80,11 +80,14 @@ class Run:
     def start(self):
         # Starting the apps takes all the CPU time, so the sentinels come afterward.
         self.each("start", lambda app: (app.prepare(), *map(app.start, app.deployment.sockets)))
-        self.deployment.start()
-        self.each("start", lambda app: app.deployment.start_daemons())
-        self.each("start", lambda app: app.deployment.wait_until_writable())
+        self.deployment.start_replicated()
+        # The wait outlasts a split vote among the sentinels, but not the drivers' timeout.
+        self.deployment.settings = [*self.deployment.recommended_settings(), "failover.waitMilliseconds=24000"]
 
     def check(self, app):
+        # Even idle daemons use CPU time, so they start as late as possible.
+        app.deployment.start_daemons()
+        app.deployment.wait_until_writable()
         for check in app.checks():
             try:
                 check()
@@ -95,7 +98,7 @@ class Run:
     def switch_over(self):
         deployment = self.deployment
         program = os.path.join(os.path.dirname(topology.holdfastd_program()), "holdfast")
-        command = [program, "switchover", "--yes", "--socket", deployment.socket]
+        command = [program, "switchover", "--yes", "--socket", self.apps[0].deployment.socket]
         if self.is_cluster:
             deployment.gather_sessions("*:")
             command += ["--master", f"{topology.HOST}:{deployment.shards[0].master}"]
@@ -138,7 +141,6 @@ def main():
     if options.install:
         return install_dependencies(os.path.join(HERE, name) for name in options.apps or names)
 
-    os.environ["HOLDFAST_DRIVERS_TCP"] = "0"
     run = Run(ClusterTopology() if options.cluster else topology.Topology())
     with contextlib.ExitStack() as stack:
         for name in options.apps or names:

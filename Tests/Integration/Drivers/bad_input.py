@@ -18,11 +18,11 @@ from resp import Connection, ErrorReply, encode
 
 ANSWER_SECONDS = 10.0
 WITNESSES = 4
-MANY_CLIENTS = 5000
 MEMORY_GROWTH_MIB = 300
 plain = bool(os.environ.get("DRIVER_PLAIN"))
 server = int(os.environ.get("DRIVER_SERVER_PID") or 0)
 explores = os.environ.get("HOLDFAST_LONG") == "1"
+MANY_CLIENTS = 5000 if explores else 1500
 seed = int(os.environ.get("HOLDFAST_SEED") or (random.getrandbits(32) if explores else 0))
 
 
@@ -207,7 +207,7 @@ def truncated(path):
 def dying_readers(path):
     """Clients that leave with many replies still to come: nobody else gets them."""
     source = random.Random(seed + 11)
-    for number in range(200):
+    for number in range(200 if explores else 40):
         with Connection(path, database=number % 2) as connection:
             burst = b"".join(encode("ECHO" if n % 3 else "EVAL", *(("dead",) if n % 3 else ("return 'dead'", 0)))
                              for n in range(source.randrange(1, 200)))

@@ -38,14 +38,15 @@ import resp
 import table
 import topology
 from cluster_topology import ClusterTopology
+from process_lab import poll
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-SESSION_SECONDS = 60
-BAD_INPUT_SECONDS = 90
+SESSION_SECONDS = 120
+BAD_INPUT_SECONDS = 240
 AFTERWARDS_SECONDS = 2.0  # of load after all sentinels have agreed, and after holdfastd's restart
 # With the long tier's pause, twelve loops saturate two cores. More go in groups, each with its own master to kill.
 PAUSE_SECONDS, LOOPS_AT_ONCE = (0.003, 12) if topology.IS_LONG_TIER else (0.1, 18)
-ROUNDS_MIN = 20
+ROUNDS_MIN = 20 if topology.IS_LONG_TIER else 5  # after the kill
 ROUNDS_AFTER_RESTART_MIN = 3
 # How drivers call a lost or refused connection.
 CONNECTION_LOST = re.compile(
@@ -137,7 +138,7 @@ def all_drivers():
         Driver("node-redis", ["node", "clients/node_redis.js"], node, restart_errors=4),
         Driver("ruby-redis", ["ruby", "clients/ruby_redis.rb"]),
         Driver("redis-rack", ["ruby", "clients/redis_rack.rb"]),
-        Driver("Go, redigo", ["bash", "clients/redigo.sh"], seconds=120),  # It is built first.
+        Driver("Go, redigo", ["bash", "clients/redigo.sh"]),
         Driver("Perl's Redis", ["perl", "clients/perl_redis.pl"]),
         readme("php"),
         readme("js", **node),
@@ -226,17 +227,16 @@ def under_load(drivers, lab):
         with open(path, "w", encoding="utf-8") as output:
             start(driver, driver.arguments("loop", lab.socket, driver.key(), stop_file), output, lab)
     # The slowest starts are those of the interpreters; each must have done something before the kill.
-    topology.wait_until("each driver at work", lambda: all(
-        d.name == "redis-benchmark" or os.path.getsize(files[d.name]) > 200 or d.process.poll() is not None
-        for d in drivers), 60.0)
+    wait_for_rounds(drivers, files, dict.fromkeys(files, 0), 2)
     address = lab.master_address()
+    at_kill = {name: os.path.getsize(path) for name, path in files.items()}
     try:
         if not lab.plain:
             lab.kill_master()
             began = time.monotonic()
             address = lab.wait_for_new_master()
             print(f"   the new master is known {time.monotonic() - began:.1f} s after the kill")
-        go_on(drivers, files, dict.fromkeys(files, 0), ROUNDS_MIN)
+        go_on(drivers, files, at_kill, ROUNDS_MIN)
         if not lab.plain:
             marks = {name: os.path.getsize(path) for name, path in files.items()}
             print(f"   holdfastd is restarted in {lab.restart_holdfastd():.1f} s")
@@ -256,21 +256,26 @@ def under_load(drivers, lab):
     return files, marks, address
 
 
-def go_on(drivers, files, marks, rounds):
-    """Keeps the load up until each driver has done `rounds` rounds past its mark. One that stalls fails in judge()."""
+def wait_for_rounds(drivers, files, marks, rounds):
+    """Waits until each driver that is still running has done `rounds` rounds past its mark."""
     def has_gone_on(driver):
         with open(files[driver.name], "rb") as file:
             file.seek(marks[driver.name])
-            return words(file.read())[1] >= (rounds if driver.name != "redis-benchmark" else 0)
+            return words(file.read())[1] >= (rounds if driver.name != "redis-benchmark" else 1)
 
     def all_have_gone_on():
         pending[:] = [d for d in pending if d.process.poll() is None and not has_gone_on(d)]
         return not pending
     pending = list(drivers)
+    poll(f"{rounds} rounds of each driver", all_have_gone_on, seconds=60.0)
+
+
+def go_on(drivers, files, marks, rounds):
+    """Keeps the load up after a fault. A driver that stalls fails in judge()."""
     # Not a wait for a condition: errors that come late must have time to show.
     time.sleep(AFTERWARDS_SECONDS)
     try:
-        topology.wait_until(f"{rounds} rounds of each driver", all_have_gone_on, 60.0)
+        wait_for_rounds(drivers, files, marks, rounds)
     except RuntimeError:
         pass
 

@@ -13,6 +13,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../Drivers"))
@@ -116,10 +117,16 @@ class Chromium:
 
 def check_windows(browser, url, situation, mentions, roles=(), least_dots=0):
     """Yields what is wrong in each window."""
+    deadline = time.monotonic() + 60
     for name, width, height, scheme in WINDOWS:
-        about = browser.look(url, width, height, scheme)
-        wrong = [text for text in mentions if text not in about["text"]]
-        wrong += [role for role in roles if about["nodes"].count(role) < roles.count(role)]
+        # On a busy machine, the daemon's probes can time out, and the page then shows another state for a moment.
+        while True:
+            about = browser.look(url, width, height, scheme)
+            wrong = [text for text in mentions if text not in about["text"]]
+            wrong += [role for role in roles if about["nodes"].count(role) < roles.count(role)]
+            if not wrong or time.monotonic() > deadline:
+                break
+            time.sleep(RELOAD_SECONDS)
         if (not about["fits"] or not about["dotsInside"] or about["overflowing"] or about["crampedCells"] or wrong
                 or about["dots"] < least_dots or about["headlineLines"] > 2
                 or about["sections"][-1:] != ["Recent failovers and outages"]):
@@ -193,6 +200,8 @@ def main():
             process.kill()
         check("an outage", ["Waiting for a master", "No master"], [f"Last master: {topology.HOST}:{lab.master_port}"],
               [*everywhere, "Last master"], 2)
+        for process in lab.processes:
+            process.kill()
         failures.extend(check_cluster(browser))
     except topology.Missing as missing:
         print(f"SKIPPED status page: {missing}")

@@ -143,6 +143,8 @@ test('the lock of a request that hangs is renewed for an hour', async (t) => {
   const [started, stopped] = ['setInterval', 'clearInterval'].map((name) => t.mock.method(globalThis, name).mock);
   assert.equal(await visitor.read(async () => {
     const { arguments: [renew, milliseconds], result: timer } = started.calls[0];
+    // On a busy machine the real timer would fire too, and use up renewals.
+    timer.close();
     let elapsed = 0;
     for (; elapsed < 4_000_000 && !stopped.calls.some((each) => each.arguments[0] === timer); elapsed += milliseconds) {
       await renew();
