@@ -131,15 +131,16 @@ def is_replaced(lab):
 
 
 def start_daemons(lab, count, more):
-    seeds = ",".join(f"{topology.HOST}:{port}" for port in lab.sentinels)
+    """Starts daemons with the recommended settings, followed by the arguments in `more`."""
+    settings = [word for setting in lab.recommended_settings() for word in ("--set", setting)]
     paths = [os.path.join(lab.folder, f"h{number}.sock") for number in range(count)]
     daemons = []
     for number, path in enumerate(paths):
         # At a site no sentinel waits for a core behind the hundred daemons that its own events wake. One that does
         # asks for votes so late that the others have begun too, and nobody is elected.
         daemons.append(lab.run(f"holdfastd{number}", "nice", [
-            "nice", "-n", "19", topology.holdfastd_program(), "--listen", path, "--sentinels", seeds,
-            "--master", topology.MASTER_NAME, *more]))
+            "nice", "-n", "19", topology.holdfastd_program(), "--listen", path, *lab.backend_options(),
+            *settings, *more]))
         topology.wait_until("holdfastd", lambda path=path: topology.ask(path, "SET", "ready", "1", "EX", 60) == b"OK")
     return paths, daemons
 
@@ -148,13 +149,15 @@ def main(arguments):
     count = int(arguments[0]) if arguments else 100
     rounds = int(arguments[1]) if len(arguments) > 1 else 3
     lab = topology.Topology()
+    lab.variation = [word for word in arguments[2:] if word.startswith("--no-")]
+    more = [word for word in arguments[2:] if word not in lab.variation]
     lab.start_replicated()
     servers = [Server(port, True) for port in lab.sentinels] + [Server(port, False) for port in lab.ports]
     Watch(servers).start()
     began = time.monotonic()
     time.sleep(IDLE)
     alone = {server: server.rate(began) for server in servers}
-    paths, daemons = start_daemons(lab, count, arguments[2:])
+    paths, daemons = start_daemons(lab, count, more)
     time.sleep(8)  # what starts is in a hurry
     began = time.monotonic()
     time.sleep(IDLE)
@@ -162,10 +165,16 @@ def main(arguments):
     for server in servers:
         commands, share = server.rate(began)
         print(f"  {server.name}: {(commands - alone[server][0]) / count:5.2f}  {100 * share:5.1f} %")
-    clients = Clients(paths)
-    clients.start()
     results = {"planned": [], "kill": []}
-    for _ in range(rounds):
+    for number in range(rounds):
+        if number:
+            # A daemon declines fast failover for the third failover in ten minutes.
+            for daemon in daemons:
+                daemon.terminate()
+                daemon.wait(30)
+            paths, daemons = start_daemons(lab, count, more)
+        clients = Clients(paths)
+        clients.start()
         for kind, waits in results.items():
             time.sleep(5)
             clients.take()
@@ -199,12 +208,12 @@ def main(arguments):
                 lab.adopt_new_master()
             if kind == "kill":
                 lab.restart_node(old)
-            lab.wait_until_replicated(60.0)
+            lab.wait_until_redundant()
+        clients.is_over = True
+        clients.join(10)
     for kind, waits in results.items():
         print(f"{kind}: median of the longest waits {statistics.median(waits):.2f} s "
               f"({min(waits):.2f} to {max(waits):.2f})")
-    clients.is_over = True
-    clients.join(10)
     lab.stop()
 
 

@@ -3,11 +3,9 @@
 import os
 import shutil
 import signal
-import socket
 import statistics
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
@@ -15,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import cpu  # noqa: E402
 import resp  # noqa: E402
 import topology  # noqa: E402
+from process_lab import ProcessLab  # noqa: E402
 
 ROUNDS = 5
 CYCLES = 3000
@@ -40,32 +39,18 @@ def median(values):
     return statistics.median(values)
 
 
-class Lab:
-    """One Redis, and whatever stands in front of it."""
+class Lab(ProcessLab):
+    """A Sentinel deployment, and the proxies in front of it."""
 
     def __init__(self):
-        self.folder = tempfile.mkdtemp(prefix="holdfast-bench-")
-        self.processes = []
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            self.port = probe.getsockname()[1]
-        self.run([topology.server_program()], ["redis-server", "--port", str(self.port), "--save", "",
-                                               "--dir", self.folder])
-        topology.wait_until("redis", lambda: topology.ask(("127.0.0.1", self.port), "PING"))
+        super().__init__(passwords={})
+        self.variation = [word for word in sys.argv[1:] if word.startswith("--no-")]
+        self.start_replicated()
+        self.port = self.master_port
 
-    def run(self, program, argv, environment=None):
-        process = subprocess.Popen(argv, executable=program[0], stdout=subprocess.DEVNULL,
-                                   stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL,
-                                   env={**os.environ, **(environment or {})})
-        self.processes.append(process)
-        return process
-
-    def holdfast(self, name, **environment):
-        path = os.path.join(self.folder, f"{name}.sock")
-        process = self.run([topology.holdfastd_program()],
-                           ["holdfastd", "--redis", f"127.0.0.1:{self.port}", "--listen", path], environment)
-        topology.wait_until("holdfastd", lambda: topology.ask(path, "SET", "ready", "1", "EX", 60))
-        return path, process
+    def holdfast(self, name, *settings):
+        proxy = self.start_holdfastd(name, [*self.recommended_settings(), *settings])
+        return proxy.socket, proxy.process
 
     def haproxy(self):
         program, path = shutil.which("haproxy"), os.path.join(self.folder, "h.sock")
@@ -75,14 +60,9 @@ class Lab:
         with open(config, "w", encoding="ascii") as file:
             file.write("global\n nbthread 1\ndefaults\n mode tcp\n timeout connect 1s\n timeout client 1h\n"
                        f" timeout server 1h\nlisten redis\n bind unix@{path}\n server r 127.0.0.1:{self.port}\n")
-        process = self.run([program], ["haproxy", "-db", "-f", config])
+        process = self.run("haproxy", program, ["haproxy", "-db", "-f", config])
         topology.wait_until("haproxy", lambda: topology.ask(path, "PING"))
         return path, process
-
-    def stop(self):
-        for process in self.processes:
-            process.kill()
-        shutil.rmtree(self.folder, ignore_errors=True)
 
 
 def handover(path):
@@ -243,9 +223,7 @@ def replication_bytes(path, port):
         text = topology.ask(("127.0.0.1", port), "INFO", "replication").decode()
         return int(text.split("master_repl_offset:")[1].split()[0])
 
-    # Redis counts these bytes from the first replica on; this one reads nothing.
-    with socket.create_connection(("127.0.0.1", port)) as replica, resp.Connection(path, timeout=30) as app:
-        replica.sendall(resp.encode("PSYNC", "?", "-1"))
+    with resp.Connection(path, timeout=30) as app:
         session = app.call("SESSION.CREATE", "x" * 300, "USER", "u")[0]
         app.call("SESSION.GET", session)
         sizes = []
@@ -343,8 +321,8 @@ def main():
                   f"CPU-us a cycle")
 
         if shutil.which("php"):
-            held, _ = lab.holdfast("held", HOLDFAST_LOCKS_PREFIXES="PHPREDIS_SESSION",
-                                   HOLDFAST_LOCKS_SCOPE="connection", HOLDFAST_LOCKS_HOLD_MILLISECONDS="20000")
+            held, _ = lab.holdfast("held", "locks.prefixes=PHPREDIS_SESSION", "locks.scope=connection",
+                                   "locks.holdMilliseconds=20000")
             for name, save, retries in [
                     ("plain Redis, phpredis' defaults", f"tcp://127.0.0.1:{lab.port}?database=1", ""),
                     ("plain Redis, 2000 retries", f"tcp://127.0.0.1:{lab.port}?database=1", "2000"),
