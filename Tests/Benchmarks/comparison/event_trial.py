@@ -33,13 +33,15 @@ def measure(lab: HostLab, event: Event) -> dict[str, Any]:
     return {"pause": oracle.longest_pause(clients, began),
             "errors": collections.Counter(request.code for request in oracle.failures(clients, began)),
             "anomalies": collections.Counter(anomaly.name for anomaly in found),
+            "details": [f"{name}: {request.action} by {key}, sent at {request.sent - began:.2f} s, answered at "
+                        f"{request.answered - began:.2f} s" for name, key, request in found],
             "requests": sum(len(client.history) for client in clients), "promotions": len(lab.promotions()),
             "daemon_log": lab.log_of(stage.app.name, 30).splitlines()}
 
 
 def main() -> None:
     event, number = EVENTS[sys.argv[2]], int(sys.argv[3])
-    setup = Setup.for_round(number, is_cluster=sys.argv[1] == "Cluster", uses_acls=True,
+    setup = Setup.for_round(number, is_cluster=sys.argv[1] == "Cluster",
                             timeout_milliseconds=SERVER_TIMEOUT_MILLISECONDS, has_small_disk=event.needs_small_disk)
     with labs.create(setup) as lab:
         try:

@@ -85,8 +85,5 @@ def stop_and_check(lab: HostLab, apps: list[App]) -> list[oracle.Anomaly]:
     # On the router, no cut affects this daemon.
     witness = lab.start_holdfastd("witness")
     with resp.Connection(witness.socket, REPLY_SECONDS) as connection:
-        # Unlike a write, a lock without WAIT fails while the daemon is still looking for a shard's master.
-        for tag in HASH_TAGS:
-            connection.call("SET", f"{tag}witness", "")
         return [anomaly for client in clients_of(apps)
                 for anomaly in oracle.anomalies(client, final_state.read(client, masters, connection))]

@@ -32,6 +32,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     events = {name: Case(partial(event_check.check, event), replace(plain, has_small_disk=event.needs_small_disk))
               for name, event in reversed(EVENTS.items())}
     yield from events.items()
+    yield "clean restart, ACLs", Case(events["clean restart"].check, replace(plain, uses_acls=True))
     yield "false alarms", Case(false_alarms, plain)
     yield "false alarms, TLS and ACLs", Case(false_alarms, secured)
     yield "false alarms, asynchronous", Case(partial(false_alarms, is_durable=False), small, NO_DURABILITY)

@@ -29,7 +29,7 @@ import topology
 import verdict
 from cases import CASES, QUICK
 from known_issues import KNOWN_ISSUES
-from starvation import Starved, was_starved
+from starvation import Starved, raise_priority, was_starved
 
 Result = dict[str, Any]
 RERUNS = 2
@@ -131,6 +131,7 @@ def main() -> int:
     children.exit_on_signals()
     arguments = parse_arguments()
     if arguments.single:
+        raise_priority()
         print(json.dumps(run_single(arguments.single, arguments.logs)))
         return 0
     # Each lab runs its programs in a temporary directory.

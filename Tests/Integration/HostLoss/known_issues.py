@@ -12,7 +12,7 @@ class KnownIssue:
     cases: tuple[str, ...]
     # The case fails if one of these symptoms is absent.
     always: tuple[str, ...] = ()
-    # These depend on a race.
+    # These depend on a race, or on the server's version.
     intermittent: tuple[str, ...] = ()
 
 
@@ -36,12 +36,15 @@ KNOWN_ISSUES = (
                _both("crash and restart"), intermittent=(LOST, REDELIVERED, REVIVED, LOCKED_TWICE)),
     KnownIssue("After a master's restart, writes wait for repl-diskless-sync-delay and a full resync.",
                _cluster("crash and restart", "crash and restart, busy disk"), intermittent=(STALL,)),
-    KnownIssue("A master is not replaced while it loads its data.", _both("clean restart"), always=(STALL,)),
+    KnownIssue("A master is not replaced while it loads its data.",
+               _both("clean restart", "clean restart, ACLs"), always=(STALL,)),
+    KnownIssue("With the example's `user default off`, Redis 7.0 skips the transactions in its append-only file.",
+               _both("clean restart, ACLs"), intermittent=(LOST, REVIVED, LOCKED_TWICE)),
     KnownIssue("A master is not replaced while it saves its data.", _both("stop with a slow save"), always=(STALL,)),
     KnownIssue("A master is not replaced when its disk is full.", _both("full disk"), always=(STALL,)),
     KnownIssue("Writes are still sent to a master that is shutting down.",
                _both("clean stop", "stop with a slow save", "clean restart", "reboot", "rolling reboot")
-               + _cluster("failover and stop"), intermittent=("UNCERTAIN",)),
+               + _both("clean restart, ACLs") + _cluster("failover and stop"), intermittent=("UNCERTAIN",)),
     KnownIssue("After another client's SENTINEL FAILOVER, the other replica is not repointed and needs a full resync.",
                _sentinel("failover and stop"), intermittent=(STALL,)),
     KnownIssue("Writes wait for a replica that is loading its data.",

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tells a detector that missed a lost host from one that had too little CPU time to decide."""
 import contextlib
+import os
 import time
 from pathlib import Path
 
@@ -13,10 +14,19 @@ DECISION_SECONDS = 4.0
 PROMOTION_SECONDS = 15.0
 # The daemon's timeout for a query.
 STARVED_SECONDS = 0.5
+# About nine times the default share of the CPU.
+LAB_NICENESS = -10
 
 
 class Starved(RuntimeError):
     """A deadline was missed while the machine was overloaded. The case may be rerun."""
+
+
+def raise_priority() -> None:
+    """With autogrouping, Linux gives a whole lab the share of one compiler. Needs root and a session of its own."""
+    if os.getsid(0) == os.getpid():
+        with contextlib.suppress(OSError):
+            Path("/proc/self/autogroup").write_text(str(LAB_NICENESS))
 
 
 def _run_queue_seconds(lab: HostLab) -> dict[Path, float]:
@@ -31,6 +41,9 @@ def _run_queue_seconds(lab: HostLab) -> dict[Path, float]:
 
 def was_starved(lab: HostLab, seconds: float) -> bool:
     """Whether, over the lab's lifetime of `seconds`, a thread waited for a CPU as often as a starved detector does."""
+    # A pause of the whole machine shows only as a jump of the sentinels' clocks.
+    if "+tilt" in lab.sentinel_logs():
+        return True
     return max(_run_queue_seconds(lab).values(), default=0) / seconds >= STARVED_SECONDS / DECISION_SECONDS
 
 

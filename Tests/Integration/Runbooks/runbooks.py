@@ -31,6 +31,7 @@ import resp
 import restore
 import topology
 import upgrade
+from starvation import raise_priority
 
 QUICK = ("sentinel: upgrade", "sentinel: restore", "cluster: restore", "sentinel: replace a host",
          "cluster: replace a host", "cluster: upgrade")
@@ -75,6 +76,7 @@ def main():
     next_server = find_next_server()
     checks = cases(next_server)
     if arguments.single:
+        raise_priority()
         print(json.dumps(run_single(arguments.single, checks[arguments.single])))
         return 0
     names = [name for name in (QUICK if arguments.quick else checks)

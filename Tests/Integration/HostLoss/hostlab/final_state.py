@@ -3,6 +3,7 @@
 from typing import Any
 
 import resp
+from process_lab import poll
 
 from .cluster_lab import HASH_TAGS
 from .server import Server
@@ -10,13 +11,16 @@ from .workload import SESSION_KINDS, Client
 
 
 def _is_locked(witness: resp.Connection, session: str) -> bool:
-    try:
-        witness.call("SESSION.LOCK", session)
-    except resp.ErrorReply as error:
-        if str(error).startswith("LOCKBUSY"):
-            return True
-        raise
-    return False
+    def attempt() -> Any:
+        reply, = witness.pipeline([("SESSION.LOCK", session)])
+        # Unlike other requests, a lock without WAIT does not wait for a master.
+        return None if str(reply).startswith("NOMASTER") else reply
+
+    reply = poll("a master for the witness", attempt)
+    is_busy = str(reply).startswith("LOCKBUSY")
+    if isinstance(reply, resp.ErrorReply) and not is_busy:
+        raise reply
+    return is_busy
 
 
 def read(client: Client, masters: list[Server], witness: resp.Connection) -> Any:

@@ -99,7 +99,7 @@ class Client:
 
     def _transaction(self, number: int) -> Request:
         return self._send("transaction", number,
-                          ("MULTI",), ("RPUSH", self.key, number), ("PERSIST", self.key), ("EXEC",))
+                          ("MULTI",), ("RPUSH", self.key, number), ("EXPIRE", self.key, 86_400), ("EXEC",))
 
     def _script(self, number: int) -> Request:
         return self._send("script", number, ("EVAL", "return redis.call('RPUSH', KEYS[1], ARGV[1])", 1, self.key,
