@@ -226,11 +226,11 @@ def under_load(drivers, lab):
         files[driver.name] = path
         with open(path, "w", encoding="utf-8") as output:
             start(driver, driver.arguments("loop", lab.socket, driver.key(), stop_file), output, lab)
-    # The slowest starts are those of the interpreters; each must have done something before the kill.
-    wait_for_rounds(drivers, files, dict.fromkeys(files, 0), 2)
     address = lab.master_address()
-    at_kill = {name: os.path.getsize(path) for name, path in files.items()}
     try:
+        # The slowest starts are those of the interpreters; each must have done something before the kill.
+        wait_for_rounds(drivers, files, dict.fromkeys(files, 0), 2)
+        at_kill = {name: os.path.getsize(path) for name, path in files.items()}
         if not lab.plain:
             lab.kill_master()
             began = time.monotonic()
@@ -267,7 +267,10 @@ def wait_for_rounds(drivers, files, marks, rounds):
         pending[:] = [d for d in pending if d.process.poll() is None and not has_gone_on(d)]
         return not pending
     pending = list(drivers)
-    poll(f"{rounds} rounds of each driver", all_have_gone_on, seconds=60.0)
+    try:
+        poll(f"{rounds} rounds", all_have_gone_on, seconds=60.0)
+    except RuntimeError as error:
+        raise RuntimeError(f"{error} of {'; '.join(driver.name for driver in pending)}") from error
 
 
 def go_on(drivers, files, marks, rounds):
