@@ -226,6 +226,15 @@ let package = Package(
       ],
       swiftSettings: strict),
 
+    // Measures the scanners and the data path, without I/O.
+    .executableTarget(
+      name: "benchmarks",
+      dependencies: [
+        "Doctor", "Failover", "Proxy", "RESP",
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+      ],
+      path: "Tests/Benchmarks/Sources/benchmarks", swiftSettings: strict),
+
     // A worker with in-memory I/O.
     .target(
       name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions", "TestSupport"],

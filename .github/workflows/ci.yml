@@ -50,12 +50,12 @@ jobs:
       - name: Cache the Swift dependencies
         uses: actions/cache@v4
         with:
-          key: swift-${{ steps.keys.outputs.system }}-${{ steps.keys.outputs.week }}-${{ hashFiles('Package.swift', 'Tests/Benchmarks/Package.swift', 'Tests/Integration/Conformance/apps/swift/*/Package.swift', 'Tests/Tools/lib.sh') }}
+          key: swift-${{ steps.keys.outputs.system }}-${{ steps.keys.outputs.week }}-${{ hashFiles('Package.swift', 'Tests/Integration/Conformance/apps/swift/*/Package.swift', 'Tests/Tools/*.sh') }}
           path: |
             .build/*
             !.build/*-logs
             .build-drivers/swift
-            Tests/Benchmarks/.build
+            .build-optimized
       - name: Cache the linters, test servers and client libraries
         uses: actions/cache@v4
         with:

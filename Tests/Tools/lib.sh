@@ -49,9 +49,9 @@ need_packages() {
     root=(sudo)
   fi
   say "Installing ${missing[*]}"
-  # Somebody else may be installing just now.
-  if ! { ${root[@]+"${root[@]}"} apt-get -q update \
-    && ${root[@]+"${root[@]}"} env DEBIAN_FRONTEND=noninteractive \
+  # Somebody else may be installing just now. `apt-get update` does not wait for its own lock.
+  if ! { ${root[@]+"${root[@]}"} flock -o /var/lib/apt apt-get -q update \
+    && ${root[@]+"${root[@]}"} flock -o /var/lib/apt env DEBIAN_FRONTEND=noninteractive \
       apt-get -q -o DPkg::Lock::Timeout=300 install -y --no-install-recommends --no-remove \
       "${missing[@]}"; } </dev/null; then
     say "Could not install ${missing[*]}; see above." >&2
@@ -95,16 +95,7 @@ release_build=(
   -Xswiftc -file-prefix-map -Xswiftc "$project=." -Xcc "-ffile-prefix-map=$project=." -Xlinker --no-export-dynamic
 )
 
-# The one debug build that the demo and the tests share; it takes the options of `swift build`. Other flags would
-# recompile everything. To save time it has no debug information, skips the compiler's checks of its own output,
-# compiles in large batches, and indexes only Swift sources: SwiftPM needs that index to discover tests.
-debug_build() {
-  local products
-  products=$(swift build --show-bin-path) || return
-  swift build -debug-info-format none --disable-index-store -Xswiftc -index-ignore-system-modules \
-    -Xswiftc -index-store-path -Xswiftc "$products/index/store" -Xswiftc -driver-batch-size-limit -Xswiftc 100 \
-    -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify "$@"
-}
+. "$project/Tests/Tools/builds.sh"
 
 # Runs the Swift tests that `swift build --build-tests` has built, with the --filter and --skip options of `swift test`.
 # `swift test` itself locks the build directory, so two of them cannot run at once. Where permitted, the tests get a

@@ -20,6 +20,21 @@ package struct ReplicaCoverage: Sendable, Equatable {
 }
 
 extension MasterView {
+  /// Lists these replicas as promotable and in sync, for a benchmark that runs no tracker.
+  package mutating func setHealthyReplicas(_ replicas: [NodeAddress], isCluster: Bool) {
+    (replicaCount, availableReplicaCount) = (replicas.count, replicas.count)
+    guard !isCluster else { return shardReplicas = ShardReplicas(healthy: replicas) }
+    let members = replicas.map {
+      ReplicaRoster.Member(
+        addresses: [$0], priority: 100, isDown: false, isEmpty: false, isFormerMaster: false,
+        isUnreachable: false, isLinked: true, offset: 0)
+    }
+    // Each of three sentinels has its own list.
+    roster = ReplicaRoster(
+      lists: Array(repeating: .init(members: members, unidentifiedCount: 0), count: 3),
+      isFormerMasterJoining: false, evidence: .current)
+  }
+
   /// Whether the master may be on the minority side of a partition, and replaced on the other.
   package var mayBeCutOff: Bool {
     roster.map { $0.evidence != .current } ?? shardReplicas?.isClusterDown ?? false

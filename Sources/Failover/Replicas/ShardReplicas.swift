@@ -30,6 +30,13 @@ struct ShardReplicas: Sendable, Equatable {
     }
   }
 
+  init(healthy replicas: [NodeAddress]) {
+    isClusterDown = false
+    members = replicas.map {
+      Member(address: $0, isPromotable: true, isDown: false, isDetached: false)
+    }
+  }
+
   /// How many replicas could be elected now, if they are connected to the master.
   var availableCount: Int { members.count { $0.isPromotable && !$0.isDown } }
 

@@ -47,7 +47,7 @@ struct Benchmarks: ParsableCommand {
       }
       return
     }
-    let all = try ScannerBenchmarks.all() + ProxyBenchmarks.all() + ClusterBenchmarks.all()
+    let all = try ScannerBenchmarks.all() + DeploymentBenchmarks.all() + ProxyBenchmarks.all()
     let chosen = all.filter { isChosen($0.name, among: all) }
     guard !chosen.isEmpty else { throw ValidationError("no benchmark has such a name; see --list") }
     if list {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
-/// One connection to a cluster's master, on which every key and every session exists.
+/// One connection to a master on which every key and session exists, and whose replicas never lag.
 ///
 /// A benchmark sends the same commands in each iteration. The last replies are therefore reused for
 /// input of the same length, which keeps the master's own work out of the measurement.
@@ -11,6 +12,21 @@ final class CannedMaster {
   private(set) var hasServedKeys = false
   private let bodyBytes: Int
   private var last: (inputBytes: Int, replies: [UInt8]) = (0, [])
+
+  /// All the fields that Redis 7.0 sends, because parsing them is part of a durable write's cost.
+  private static let replicationInfo: String = {
+    let replicas = Deployment.replicas.enumerated().map {
+      "slave\($0):ip=\($1.host),port=\($1.port),state=online,offset=2000000,lag=0"
+    }
+    let history = [
+      "master_failover_state:no-failover", "master_replid:\(String(repeating: "a", count: 40))",
+      "master_replid2:\(String(repeating: "0", count: 40))", "master_repl_offset:2000000",
+      "second_repl_offset:-1", "repl_backlog_active:1", "repl_backlog_size:1048576",
+      "repl_backlog_first_byte_offset:951425", "repl_backlog_histlen:1048576",
+    ]
+    let role = ["# Replication", "role:master", "connected_slaves:\(replicas.count)"]
+    return (role + replicas + history).map { $0 + "\r\n" }.joined()
+  }()
 
   init(runID: String, bodyBytes: Int) {
     self.runID = runID
@@ -36,18 +52,23 @@ final class CannedMaster {
     return replies
   }
 
-  /// Returns nil for a command that names no key.
+  /// Returns nil for a command of the handshake.
   private func dataReply(to arguments: [String]) -> [UInt8]? {
     var reply: [UInt8] = []
     switch arguments.first {
     case "GET": return Sample.bulk(bodyBytes: bodyBytes)
-    case "SETEX": return Sample.ok
+    case "SETEX", "EVAL": return Sample.ok
+    case "PUBLISH": reply.writeInteger(0)
+    case "WAIT": reply.writeInteger(Int64(Deployment.replicas.count))
+    case "INFO" where arguments.last == "replication": reply.writeBulk(Self.replicationInfo)
     case "PTTL": reply.writeInteger(7_200_000)
     case "MGET":
       reply.writeArrayHeader(arguments.count - 1)
       for key in arguments.dropFirst() {
         if key == "sessions:epoch" {
           reply.writeNull(.two)
+        } else if key == "sessions:layout" {
+          reply.writeBulk("braces")
         } else {
           reply += Sample.bulk(bodyBytes: bodyBytes)
         }

@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Commands through a worker whose keys are spread over the shards of a cluster, without I/O.
-enum ClusterBenchmarks {
-  private static let clientCount = 50
-  private static let bodyBytes = 300
+/// Commands through a worker whose keys are spread over a deployment's shards, without I/O.
+struct DeploymentBenchmarks {
+  let deployment: Deployment
+  private let clientCount = 50
+  private let bodyBytes = 300
 
   static func all() -> [Benchmark] {
+    [
+      Deployment(kind: .sentinel), Deployment(kind: .cluster),
+      Deployment(kind: .cluster, isRecommended: false),
+    ].flatMap { Self(deployment: $0).benchmarks() }
+  }
+
+  private func benchmarks() -> [Benchmark] {
     let value = Sample.bulk(bodyBytes: bodyBytes)
     let body = String(repeating: "x", count: bodyBytes)
     var benchmarks: [Benchmark] = []
@@ -28,15 +36,15 @@ enum ClusterBenchmarks {
   /// - Parameters:
   ///   - reply: What a client receives for each command.
   ///   - request: Returns the arguments of the command with this number in a batch.
-  private static func make(
+  private func make(
     _ command: String, pipeline: Int = 1, reply: [UInt8], request: @escaping (Int) -> [String]
   ) -> Benchmark {
     let count = clientCount * pipeline
     let load = "\(clientCount) clients" + (pipeline > 1 ? ", pipeline \(pipeline)" : "")
     // The first batch creates the rig, so that valgrind does not run the setup of other benchmarks.
-    var rig: ClusterRig?
+    var rig: DeploymentRig?
     return Benchmark(
-      name: "\(command) \(bodyBytes) B, \(load), cluster",
+      name: "\(command) \(bodyBytes) B, \(load)\(deployment.suffix)",
       batch: Work(
         count: count, byteCount: count * (Sample.command(request(0)).count + reply.count))
     ) {
@@ -44,24 +52,25 @@ enum ClusterBenchmarks {
         let requests = (0..<clientCount).map { client in
           (0..<pipeline).flatMap { Sample.command(request(client * pipeline + $0)) }
         }
-        rig = try ClusterRig(
-          requests: requests, replies: Sample.repeated(reply, pipeline), bodyBytes: bodyBytes)
+        rig = try DeploymentRig(
+          deployment, requests: requests, replies: Sample.repeated(reply, pipeline),
+          bodyBytes: bodyBytes)
       }
       try rig?.runIteration()
     }
   }
 
   /// A key that is as long as ``Sample/key``.
-  private static func key(_ number: Int) -> String { name(number, prefix: "session:", digits: 32) }
+  private func key(_ number: Int) -> String { name(number, prefix: "session:", digits: 32) }
 
   /// Returns a name without a hash tag. Consecutive numbers are on different shards.
-  private static func name(_ number: Int, prefix: String, digits: Int) -> String {
+  private func name(_ number: Int, prefix: String, digits: Int) -> String {
     var candidate = number << 16
     while true {
       let hex = String(candidate, radix: 16)
       let name = prefix + String(repeating: "f", count: digits - hex.count) + hex
-      let shard = ClusterRig.shard(ofSlot: HashSlot(key: name.utf8).index)
-      if shard == number % ClusterRig.shardCount { return name }
+      let shard = deployment.shard(ofSlot: HashSlot(key: name.utf8).index)
+      if shard == number % deployment.shardCount { return name }
       candidate += 1
     }
   }

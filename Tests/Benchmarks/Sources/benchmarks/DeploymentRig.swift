@@ -3,15 +3,13 @@ import Failover
 import Proxy
 import RESP
 
-/// A worker between clients that repeat their requests and the canned masters of a cluster.
-final class ClusterRig {
-  static let shardCount = 3
-
-  static func shard(ofSlot slot: Int) -> Int { slot * shardCount / HashSlot.count }
-
-  private static let firstPort = 7000
+/// A worker between clients that repeat their requests and a deployment's canned masters.
+final class DeploymentRig {
   /// The most that one read from a socket returns.
   private static let readBytes = 64 << 10
+
+  /// The commands themselves, then up to two rounds that confirm their replication.
+  private static let roundTripsMax = 3
 
   private let worker: Worker
   private var clients: [(id: ClientID, requests: [UInt8])] = []
@@ -26,18 +24,15 @@ final class ClusterRig {
   ///   - requests: What each client sends in one iteration.
   ///   - replies: What each client must receive in one iteration.
   ///   - bodyBytes: The size of the values that the masters return.
-  init(requests: [[UInt8]], replies: [UInt8], bodyBytes: Int) throws {
-    var configuration = ProxyConfiguration()
-    configuration.cluster = ClusterOptions(foldsDatabases: false)
-    worker = Worker(configuration: configuration)
+  init(_ deployment: Deployment, requests: [[UInt8]], replies: [UInt8], bodyBytes: Int) throws {
+    worker = try deployment.makeWorker(nowMilliseconds: now)
     expectedBytes = requests.count * replies.count
-    worker.clusterChanged(Self.view, nowMilliseconds: now)
     try connectLinks(bodyBytes: bodyBytes)
     clients = requests.map { (worker.clientConnected(peer: nil, nowMilliseconds: now), $0) }
     // Session commands send more on first use, and may open further links.
     for _ in 0..<3 { try warmUp(expecting: replies, bodyBytes: bodyBytes) }
     let busy = Set(masters.compactMap { $0 }.filter(\.hasServedKeys).map(\.runID))
-    guard busy.count == Self.shardCount else {
+    guard busy.count == deployment.shardCount else {
       throw BenchmarkError(description: "the requests reached only \(busy.count) shards")
     }
   }
@@ -45,13 +40,15 @@ final class ClusterRig {
   /// Passes every client's requests through the worker and back.
   func runIteration() throws {
     sendRequests()
-    try answerLinks()
     var outputBytes = 0
-    worker.takeClientOutput {
-      outputBytes += $1.count
-      return 0
+    for _ in 0..<Self.roundTripsMax where outputBytes < expectedBytes {
+      try answerLinks()
+      worker.takeClientOutput {
+        outputBytes += $1.count
+        return 0
+      }
+      worker.takeActions { _ in }
     }
-    worker.takeActions { _ in }
     guard outputBytes == expectedBytes else {
       throw BenchmarkError(
         description: "clients got \(outputBytes) bytes of replies instead of \(expectedBytes)")
@@ -90,17 +87,6 @@ final class ClusterRig {
 
   // MARK: Setup
 
-  private static var view: ClusterView {
-    var slots = SlotMap()
-    for slot in 0..<HashSlot.count { slots[slot] = shard(ofSlot: slot) }
-    let shards = (firstPort..<firstPort + shardCount).map { port in
-      MasterView(
-        generation: 1, address: NodeAddress(host: "127.0.0.1", port: port), runID: "run-\(port)",
-        state: .serving(isProvisional: false))
-    }
-    return ClusterView(shards: shards, slots: slots)
-  }
-
   /// Opens the links that the worker asks for, and answers everything that it sends on them.
   private func connectLinks(bodyBytes: Int) throws {
     for _ in 0..<4 {
@@ -110,7 +96,7 @@ final class ClusterRig {
       }
       for (link, port) in wanted {
         while masters.count <= link.slot { masters.append(nil) }
-        masters[link.slot] = CannedMaster(runID: "run-\(port)", bodyBytes: bodyBytes)
+        masters[link.slot] = CannedMaster(runID: Deployment.runID(port: port), bodyBytes: bodyBytes)
         worker.linkConnected(link, credentials: nil, nowMilliseconds: now)
       }
       try answerLinks()
