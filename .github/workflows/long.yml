@@ -22,7 +22,20 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [core, compatibility, host-loss, servers, drivers, conformance, apps, systemd, alerts, documentation]
+        suite:
+          - core
+          - release
+          - compatibility
+          - host-loss
+          - servers
+          - runbooks
+          - drivers
+          - conformance
+          - apps
+          - systemd
+          - containers
+          - alerts
+          - documentation
     container:
       image: swift:6.3-bookworm
       # The tests create namespaces, mounts and cgroups as root, and need an init process that reaps orphans.

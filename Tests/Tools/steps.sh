@@ -5,9 +5,10 @@
 # Begins a run whose logs go to .build/test-logs/NAME.
 start_steps() {
   step_logs=.build/test-logs/$1
-  step_results=() step_failures=() steps_passed=0 steps_skipped=0
   rm -rf "$step_logs"
   mkdir -p "$step_logs"
+  touch "$step_logs/results"
+  step_queue=()
 }
 
 # Drops the lines about tests that started, passed or were skipped, and the fuzzers' statistics. The log keeps them.
@@ -18,34 +19,75 @@ condense() {
       '^(TIME |◇ |➜ |↳ (Testing Library|Target Platform)|✔ (?!Test run with)|[\w ()]+ reached: )'
 }
 
+# Prints the Swift tests and suites that these logs report as skipped.
+skipped_tests() { LC_ALL=C sed -nE 's/^➜ ((Test|Suite) .* skipped[.:].*)/\1/p' "$@"; }
+
+# A skip is expected if its reason names the tier or suite that runs the test, as the traits in TestSupport do.
+unexpected_skips() { skipped_tests "$1" | grep -av ' skipped: "runs in the '; }
+
 # step NAME COMMAND...: runs the command and records its result. Exit status 77 means that it cannot run here.
 step() {
-  local name=$1 log=$step_logs/$1.log began=$SECONDS status result
+  local name=$1 log=$step_logs/$1.log began=$SECONDS status result cpu skips
   shift
   say "$name"
   : >"$log"
   # The command writes to a file, because a process that it leaves behind would hold a pipe open forever.
   {
     echo "$BASHPID"
-    "$@" >>"$log" 2>&1
+    ("$@") >>"$log" 2>&1
+    status=$?
+    LC_ALL=C times >"$log.times"
+    exit $status
   } | {
     read -r pid
     tail -n +1 -s 0.1 -f --pid="$pid" "$log" | condense
   }
   status=${PIPESTATUS[0]}
-  if [ "$status" -eq 0 ]; then
+  if [ "${CI:-}" = true ] && skips=$(unexpected_skips "$log"); then
+    awk '{ print "FAIL  unexpected skip: " $0 }' <<<"$skips" | tee -a "$log"
+    result=FAILED
+  elif [ "$status" -eq 0 ]; then
     result=passed
-    steps_passed=$((steps_passed + 1))
   elif [ "$status" -eq 77 ] && [ "${CI:-}" != true ]; then
     result=SKIPPED
-    steps_skipped=$((steps_skipped + 1))
   else
     result=FAILED
-    step_failures+=("$name")
   fi
-  step_results+=("$(printf '%-16s %-8s %5d s' "$name" "$result" $((SECONDS - began)))")
+  cpu=$(awk -F '[ms ]+' '{ sum += 60 * ($1 + $3) + $2 + $4 } END { print int(sum) }' "$log.times")
+  rm -f "$log.times"
+  printf '%-20s %-8s %5d s %5d s CPU\n' "$name" "$result" $((SECONDS - began)) "$cpu" >>"$step_logs/results"
   [ "$result" != FAILED ]
 }
+
+# enqueue NAME PROGRAM...: adds a step that mostly waits for timers, and can share the machine with other such steps.
+enqueue() { step_queue+=("$(printf '%q ' "$@")"); }
+
+# Runs the enqueued steps in order, HOLDFAST_STEP_JOBS at a time. Each prints its output when it ends.
+run_queue() {
+  local entries=("${step_queue[@]}")
+  step_queue=()
+  case ${#entries[@]} in
+    0) ;;
+    1) eval "step ${entries[0]}" ;;
+    *)
+      say "Running concurrently: ${entries[*]%% *}"
+      # Unlike the shell's background jobs, the children of xargs do not ignore Ctrl-C.
+      # shellcheck disable=SC2016
+      printf '%s\0' "${entries[@]}" | xargs -0 -n 1 -P "${HOLDFAST_STEP_JOBS:-2}" bash -c \
+        '. "$0/lib.sh" && . "$0/steps.sh" && step_logs=$1 && eval "queued_step $2"' "${project:?}/Tests/Tools" "$step_logs" \
+        || printf '%-20s FAILED\n' queue | tee -a "$step_logs/results" >"$step_logs/queue.log"
+      ;;
+  esac
+}
+
+queued_step() {
+  step "$@" >"$step_logs/$1.output"
+  flock "$step_logs" cat "$step_logs/$1.output"
+  rm "$step_logs/$1.output"
+}
+
+# Prints the names of the steps with this result.
+steps_with() { awk -v result="$1" '$2 == result { print $1 }' "$step_logs/results"; }
 
 # Prints "SECONDS NAME" for each Swift test in a log. Fault tests print their own time, without the wait for a slot.
 test_times() {
@@ -70,18 +112,21 @@ print_slowest_tests() {
 
 # Repeats the failures at the end of the output, prints the summary, and exits.
 finish_steps() {
-  local name
+  local name skips failures
+  mapfile -t failures < <(steps_with FAILED)
+  skips=$(skipped_tests "$step_logs"/*.log | sort -u)
   {
     print_slowest_tests
-    for name in "${step_failures[@]}"; do
+    [ -z "$skips" ] || say "Skipped Swift tests"$'\n'"$skips"
+    for name in "${failures[@]}"; do
       say "Failures in $step_logs/$name.log"
       { grep -aE '^(== )?(FAIL|SKIPPED)|\bFAILED|✘|(^|: )error: ' "$step_logs/$name.log" \
         || tail -n 10 "$step_logs/$name.log"; } | tail -n 40 | cut -c 1-1000
     done
     say "Summary"
-    printf '%s\n' "${step_results[@]}"
-    printf '%-25s %5d s\n' total "$SECONDS"
-    echo "Steps: $steps_passed passed, ${#step_failures[@]} failed, $steps_skipped skipped"
+    cat "$step_logs/results"
+    printf '%-29s %5d s\n' total "$SECONDS"
+    echo "Steps: $(steps_with passed | wc -l) passed, ${#failures[@]} failed, $(steps_with SKIPPED | wc -l) skipped"
   } | tee "$step_logs/summary"
-  exit $((${#step_failures[@]} > 0))
+  exit $((${#failures[@]} > 0))
 }
