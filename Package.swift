@@ -216,7 +216,7 @@ let package = Package(
     // Real Redis and Sentinel processes, for the demo, the tests and the benchmarks.
     .target(
       name: "RedisLab",
-      dependencies: ["Platform", "RESP", "RESPBlockingClient"],
+      dependencies: ["Doctor", "Platform", "RESP", "RESPBlockingClient"],
       swiftSettings: strict),
     .executableTarget(
       name: "holdfast-lab",

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Glibc
 import RESP
 import Synchronization
@@ -29,15 +30,17 @@ package final class Daemon: Sendable {
   /// sentinels, `arguments` or `configuration` must name the server.
   /// - Parameters:
   ///   - configuration: The text of a configuration file to pass with `--config`.
-  ///   - arguments: Arguments to append to the generated ones.
+  ///   - arguments: Arguments to append to the generated ones. They override `setup`.
   ///   - executable: The path of `holdfastd`. Defaults to the result of ``find()``.
   package static func start(
-    for topology: Topology, configuration: String? = nil, arguments: [String] = [],
+    for topology: Topology, setup: DaemonSetup = .recommended, configuration: String? = nil,
+    arguments: [String] = [],
     environment: [String: String] = [:], executable: String? = nil
   ) async throws -> Daemon {
     var target: [String] = []
     if !topology.sentinels.isEmpty {
       target = ["--sentinels", topology.sentinelList, "--master", topology.options.masterName]
+      target += setup.arguments(for: .sentinel, replicas: topology.options.replicas)
     }
     return try await start(
       arguments: target + arguments, configuration: configuration, environment: environment,
@@ -46,11 +49,13 @@ package final class Daemon: Sendable {
 
   /// Starts the daemon with all of a cluster's nodes as seeds, and waits until its socket answers.
   package static func start(
-    for cluster: RedisCluster, arguments: [String] = [], environment: [String: String] = [:],
-    executable: String? = nil
+    for cluster: RedisCluster, setup: DaemonSetup = .recommended, arguments: [String] = [],
+    environment: [String: String] = [:], executable: String? = nil
   ) async throws -> Daemon {
-    try await start(
-      arguments: ["--cluster", cluster.addressList] + arguments, environment: environment,
+    let features = setup.arguments(for: .cluster, replicas: cluster.options.replicasPerMaster)
+    return try await start(
+      arguments: ["--cluster", cluster.addressList] + features + arguments,
+      environment: environment,
       executable: executable)
   }
 

@@ -3,10 +3,14 @@ import Glibc
 
 /// Locates the executables that this package builds.
 package enum Program {
-  /// Finds an executable next to the running one, or else in this package's `.build`.
+  /// Finds an executable next to the running one, or else in this package's `.build`. For
+  /// `holdfast`, the one next to `HOLDFAST_DAEMON` comes first.
   /// - Throws: `LabError.failed`, which says how to build it.
   package static func find(_ name: String) throws -> String {
     var candidates: [String] = []
+    if name == "holdfast", let daemon = environmentValue("HOLDFAST_DAEMON") {
+      candidates.append("\(parent(of: daemon))/\(name)")
+    }
     var buffer = [CChar](repeating: 0, count: 4096)
     let count = readlink("/proc/self/exe", &buffer, buffer.count)
     if count > 0 {

@@ -25,7 +25,7 @@ struct AccessControlTests {
     _ body: @Sendable (Topology, Daemon) async throws -> Void
   ) async throws {
     let line = try userLine(password: "acl-secret")
-    let options = TopologyOptions { $0.extraRedis = [line] }
+    let options = TopologyOptions.recommended { $0.extraRedis = [line] }
     try await Topology.with(options) { lab in
       try await withDirectory { folder in
         let file = try folder.write("password", "acl-secret\n")

@@ -55,7 +55,7 @@ struct BadInputTests {
     }
   }
 
-  @Test("5,000 connections at once, three times: served, then no descriptor is left")
+  @Test("5,000 connections at once: served, then no descriptor is left")
   func crowd() async throws {
     Self.raiseDescriptorLimit()
     try await withFixed(arguments: setting("limits.clients=6000")) { lab, daemon in
@@ -66,7 +66,7 @@ struct BadInputTests {
       #expect(try await daemon.connect().command("SET", "k", "v") == .simple("OK"))
       try await daemon.waitForClients(1)
       let before = try #require(daemon.openDescriptors)
-      for _ in 0..<3 {
+      for _ in 0..<(TestRun.isLong ? 3 : 1) {
         let wrong = try await LabThread.run {
           let crowd = try ManyConnections(5000, to: daemon.socketPath)
           for index in crowd.descriptors.indices {

@@ -86,7 +86,9 @@ struct CrashSeriesTests {
     _ body: @Sendable ([Daemon]) async throws -> Void
   ) async throws {
     guard daemons.count < count else { return try await body(daemons) }
-    try await withDaemon(try await Daemon.start(for: lab, arguments: hastened)) { daemon in
+    try await withDaemon(
+      try await Daemon.start(for: lab, setup: .builtInDefaults, arguments: hastened)
+    ) { daemon in
       try await withDaemons(count, for: lab, daemons + [daemon], body)
     }
   }

@@ -31,7 +31,7 @@ struct CrossedReplyTests {
       let daemon = try await Daemon.start(arguments: ["--redis", "\(relay.endpoint)"])
       try await withDaemon(daemon) { daemon in
         let judge = Judge()
-        let rounds = isCut ? 150 : 300
+        let rounds = TestRun.isLong ? (isCut ? 150 : 300) : 75
         try await withThrowingTaskGroup(of: Void.self) { tasks in
           var seeds = SeededGenerator(seed: seed)
           for worker in 0..<24 {

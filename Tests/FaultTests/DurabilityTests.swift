@@ -13,7 +13,7 @@ struct DurabilityTests {
 
   @Test("Both replicas freeze for a second, then the master dies: async loses what it acknowledged")
   func asyncLoses() async throws {
-    try await withLab(Self.options) { lab, daemon in
+    try await withLab(Self.options, setup: .builtInDefaults) { lab, daemon in
       let frozen = RecordedTime()
       let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
@@ -34,7 +34,7 @@ struct DurabilityTests {
   func replicatedLosesNothing() async throws {
     let arguments = setting(
       "durability.mode=replicated", "durability.timeoutMilliseconds=300")
-    try await withLab(Self.options, arguments: arguments) { lab, daemon in
+    try await withLab(Self.options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
       let frozen = RecordedTime()
       let killed = RecordedTime()
@@ -59,7 +59,8 @@ struct DurabilityTests {
 
   @Test("A planned failover with replicas: all is a pause: no write answers UNREPLICATED")
   func plannedFailoverIsAPause() async throws {
-    try await withLab(arguments: setting("durability.mode=replicated")) { lab, daemon in
+    try await withLab(setup: .builtInDefaults, arguments: setting("durability.mode=replicated")) {
+      lab, daemon in
       let old = lab.initialMaster
       let history = try await Load.on(daemon) { load in
         try await lab.commandFailover()
@@ -81,7 +82,9 @@ struct DurabilityTests {
       $0.downAfterMilliseconds = 30_000
       $0.failoverTimeoutMilliseconds = 60_000
     }
-    try await withLab(options, arguments: setting("failover.waitMilliseconds=3000")) {
+    try await withLab(
+      options, setup: .builtInDefaults, arguments: setting("failover.waitMilliseconds=3000")
+    ) {
       lab, daemon in
       let old = lab.initialMaster
       try await daemon.waitUntilServing(old)
@@ -107,19 +110,14 @@ struct DurabilityTests {
     }
   }
 
-  /// Frozen for a second under load. What the sockets between would still hold for the replicas is
-  /// filled up first, or they would find it there when they wake.
+  /// Frozen for a second under load.
   private static func killBehindFrozenReplicas(
     _ lab: Topology, _ frozen: RecordedTime, _ killed: RecordedTime
   ) async throws {
     let replicas = lab.nodes.dropFirst()
     for replica in replicas { replica.freeze() }
     frozen.mark()
-    let filling = String(repeating: "x", count: 1 << 20)
-    for index in 0..<16 {
-      let reply = try await lab.initialMaster.query(["SET", "filling:\(index)", filling])
-      #expect(reply == .simple("OK"))
-    }
+    try await lab.initialMaster.fillReplicationSockets()
     try await eventually("a second of writes", every: 10) {
       ContinuousClock.now - frozen.time >= .seconds(1)
     }
@@ -131,7 +129,7 @@ struct DurabilityTests {
   @Test("HOLDFAST.DURABILITY and WAIT: each connection has its own, and answers are honest")
   func perConnection() async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = 30_000 }
-    try await withLab(options) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let master = lab.initialMaster
       let plain = try await daemon.connect()
       let sure = try await daemon.connect()
@@ -193,7 +191,7 @@ struct DurabilityTests {
 
   @Test("An app's WAIT after a change of master answers 0 for what the old one acknowledged")
   func waitAcrossFailover() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(setup: .withoutDurability) { lab, daemon in
       let client = try await daemon.connect()
       #expect(try await client.command("SET", "k", "v") == .simple("OK"))
       #expect(try await client.command("WAIT", "2", "2000") == .integer(2))

@@ -7,7 +7,7 @@ import Testing
 struct FailoverReportTests {
   @Test("A crash: from the first sign to the majority's word, and what requests went through")
   func crash() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       #expect(try await daemon.failovers().isEmpty)
       let recorder = try await EventRecorder.start(lab)
@@ -39,7 +39,7 @@ struct FailoverReportTests {
 
   @Test("Planned: no sign before the command, a fence, a short wait, nothing lost")
   func planned() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -66,7 +66,7 @@ struct FailoverReportTests {
   /// Sentinel chooses by what a replica says now, not by what it has missed.
   @Test("A replica that came back with old data is promoted: that writes are lost is told")
   func replicaWithOldData() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let replicas = lab.nodes.filter { $0 !== old }
       for replica in replicas {
@@ -90,7 +90,8 @@ struct FailoverReportTests {
   /// that is left.
   @Test("The new master dies before the old one follows it: all that it took is told as lost")
   func staleSuccessor() async throws {
-    try await withLab(TopologyOptions { $0.replicas = 1 }) { lab, daemon in
+    try await withLab(.quickToFailOver { $0.replicas = 1 }, setup: .builtInDefaults) {
+      lab, daemon in
       let (old, new) = (lab.nodes[0], lab.nodes[1])
       let (left, back) = (RecordedTime(), RecordedTime())
       let history = try await Load.on(daemon) { load in

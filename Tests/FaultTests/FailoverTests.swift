@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @Suite("The master dies, freezes, moves or restarts under load", .faultTest)
@@ -8,7 +9,7 @@ struct FailoverTests {
   @Test(
     "kill -9: a pause, no error; the old master's return changes nothing")
   func kill() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(.slowToFailOver()) { lab, daemon in
       try await lab.killMasterUnderLoad(daemon) { old, load in
         // It says that it is master until the sentinels demote it, and nobody may write there.
         try await old.restart()
@@ -47,7 +48,7 @@ struct FailoverTests {
     "The same with COORDINATED, which Valkey 9 knows",
     .enabled(if: (try? RedisServer.find())?.executable.contains("valkey-9") ?? false))
   func plannedCoordinated() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let history = try await Load.on(daemon) { load in
         let reply = try await lab.sentinels[0].query([
@@ -65,7 +66,7 @@ struct FailoverTests {
 
   @Test("The daemon itself stands still meanwhile: it looks before it sends anything")
   func daemonStopped() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -91,10 +92,10 @@ struct FailoverTests {
 
   @Test("The same to a daemon that has nothing to do, and so wakes seldom")
   func idleDaemonStopped() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(setup: .builtInDefaults) { lab, daemon in
       try await lab.shortenSentinelTimers()
       let client = try await daemon.connect()
-      for round in 1...3 {
+      for round in 1...(TestRun.isLong ? 3 : 1) {
         let old = try await lab.masterAgreed(with: daemon)
         // It wakes each 100 ms for a while, then every two seconds.
         try await Task.sleep(for: .milliseconds(2500))
@@ -143,6 +144,11 @@ struct FailoverTests {
     try await withLab(options) { lab, daemon in
       let master = lab.initialMaster
       try await daemon.waitUntilServing(master)
+      // As the manual advises, or the restart would cause a fast failover.
+      let maintenance = try await runProgram(
+        Program.find("holdfast"), ["maintenance", "10m", "--socket", daemon.socketPath],
+        in: TestDirectory())
+      try #require(maintenance.status == .exited(0), "\(maintenance)")
       let before = try await daemon.info()["holdfast_generation"]
       let history = try await Load.on(daemon) { load in
         try await master.restart()
@@ -174,10 +180,8 @@ struct FailoverTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         await old.kill()
-        killed.mark()
         try await lab.waitForPromotion(insteadOf: old)
         // At once, so that sentinels and daemon see two masters.
         try await old.restart(empty: true)
@@ -187,7 +191,7 @@ struct FailoverTests {
       history.expectWork()
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon),
-        replacing: old, recorder, excused: [killed.lag])
+        replacing: old, recorder)
     }
   }
 }

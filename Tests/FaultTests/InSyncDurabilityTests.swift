@@ -31,8 +31,7 @@ import Testing
 
   /// The crashes take turns: the master, the master while a replica lags, and a replica.
   private func series(of count: Int, seed: UInt64) async throws {
-    let arguments = Self.inSync + setting("failover.fastFailover=true")
-    try await withLab(Self.relayed, arguments: arguments) { lab, daemon in
+    try await withLab(Self.relayed) { lab, daemon in
       try await lab.shortenSentinelTimers()
       var random = SimulationRandom(state: seed)
       let queue = try await JobQueue.run(on: daemon) { queue in
@@ -56,14 +55,14 @@ import Testing
           try await queue.waitForProgress()
         }
       }
-      try await queue.expectNoJobLost(on: lab.masterAgreed(with: daemon))
+      try await queue.verify(on: lab.masterAgreed(with: daemon), failovers: count - count / 3)
       Self.expectOnlyUncertain(queue)
     }
   }
 
   @Test func aHostThatIsCutOffWithTheMasterLosesNoWrite() async throws {
     let arguments = Self.inSync + setting("durability.minReplicas=0")
-    try await withLab(Self.relayed, arguments: arguments) { lab, daemon in
+    try await withLab(Self.relayed, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
       try await lab.shortenSentinelTimers()
       let (master, sentinel) = (lab.initialMaster, lab.sentinels[0])
       let queue = try await JobQueue.run(on: daemon) { _ in
@@ -74,15 +73,14 @@ import Testing
         lab.heal()
         try await daemon.waitUntilServing(insteadOf: master)
       }
-      try await queue.expectNoJobLost(on: lab.masterAgreed(with: daemon))
+      try await queue.verify(on: lab.masterAgreed(with: daemon), failovers: 1)
     }
   }
 
   // MARK: Cluster
 
   @Test func aShardWithTwoReplicasSurvivesAnyOneNode() async throws {
-    let options = RedisCluster.Options { $0.replicasPerMaster = 2 }
-    try await ClusterRig.with(options, arguments: Self.inSync) { rig in
+    try await ClusterRig.with { rig in
       let shard = rig.shards[0]
       let queue = try await JobQueue.run(on: rig.daemon, key: shard.key("jobs")) { queue in
         try shard.replica.freeze()
@@ -92,20 +90,20 @@ import Testing
         expectInTime(queue.errors.isEmpty, "apps got \(queue.errors.prefix(5))")
         await shard.master.kill()
       }
-      try await queue.expectNoJobLost(on: rig.cluster.waitForPromotion(in: shard))
+      try await queue.verify(on: rig.cluster.waitForPromotion(in: shard), failovers: 1)
       Self.expectOnlyUncertain(queue)
     }
   }
 
   @Test(.enabled(if: TestRun.isLong)) func aShardWithTwoReplicasSurvivesLostHosts() async throws {
     let options = RedisCluster.Options { ($0.replicasPerMaster, $0.isRelayed) = (2, true) }
-    try await ClusterRig.with(options, arguments: Self.inSync) { rig in
+    try await ClusterRig.with(options, setup: .builtInDefaults, arguments: Self.inSync) { rig in
       let (first, second) = (rig.shards[0], rig.shards[1])
       let silent = try await JobQueue.run(on: rig.daemon, key: first.key("jobs")) { _ in
         first.master.freeze()
         try await rig.cluster.waitForPromotion(in: first)
       }
-      try await silent.expectNoJobLost(on: rig.cluster.waitForPromotion(in: first))
+      try await silent.verify(on: rig.cluster.waitForPromotion(in: first), failovers: 1)
       Self.expectOnlyUncertain(silent)
       try await first.thawUntilDemoted()
 
@@ -113,21 +111,21 @@ import Testing
         try rig.cluster.partition([second.master])
         try await rig.cluster.waitForPromotion(in: second)
       }
-      try await cutOff.expectNoJobLost(on: rig.cluster.waitForPromotion(in: second))
+      try await cutOff.verify(on: rig.cluster.waitForPromotion(in: second), failovers: 1)
 
       let third = rig.shards[2]
       let crashed = try await JobQueue.run(on: rig.daemon, key: third.key("jobs")) { _ in
         try third.replica.relay?.mode = .refuse
         try await third.replica.kill()
       }
-      try await crashed.expectNoJobLost(on: third.master)
+      try await crashed.verify(on: third.master, failovers: 0)
       Self.expectOnlyUncertain(crashed)
     }
   }
 
   @Test func aShardWithoutItsReplicaFollowsMinReplicas() async throws {
     let strict = Self.inSync + setting("failover.waitMilliseconds=1000", "sessions.idStorage=plain")
-    try await ClusterRig.with(arguments: strict) { rig in
+    try await ClusterRig.with(.slowToFailOver, arguments: strict) { rig in
       let (shard, app) = (rig.shards[0], try await rig.connect())
       let (key, id) = (try shard.key("key"), try shard.name("session-without-replica"))
       try await app.expect("SET \(key) safe", .okay)

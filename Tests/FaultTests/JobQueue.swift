@@ -10,8 +10,14 @@ final class JobQueue: Sendable {
   private struct History {
     var issued = 0
     var acknowledged: [String] = []
+    var delivered: [String] = []
+    /// Deliveries that took long enough to have been released without a confirmation.
+    var slowDeliveries = 0
     var errors: [String] = []
   }
+
+  /// Just under the default of `durability.timeoutMilliseconds`.
+  private static let slowDelivery = Duration.milliseconds(950)
 
   private let history = Mutex(History())
   private let (pending, done): (String, String)
@@ -50,17 +56,35 @@ final class JobQueue: Sendable {
     }
   }
 
-  func expectNoJobLost(on master: Node, sourceLocation: SourceLocation = #_sourceLocation)
+  /// The acknowledged jobs that the master does not have.
+  func lostJobs(on master: Node) async throws -> Set<String> {
+    Set(history.withLock { $0.acknowledged }).subtracting(try await storedJobs(on: master))
+  }
+
+  /// Expects that no job is lost or stored twice, and bounds the repeated deliveries.
+  ///
+  /// A failover can undo only a pop that the replicas have not confirmed: the worker's current one,
+  /// and those that were delivered after the durability timeout.
+  func verify(on master: Node, failovers: Int, sourceLocation: SourceLocation = #_sourceLocation)
     async throws
   {
-    var stored: Set<String> = []
+    #expect(try await lostJobs(on: master) == [], sourceLocation: sourceLocation)
+    let stored = try await storedJobs(on: master)
+    let storedTwice = stored.count - Set(stored).count
+    #expect(storedTwice == 0, sourceLocation: sourceLocation)
+    let (delivered, slow) = history.withLock { ($0.delivered, $0.slowDeliveries) }
+    #expect(!delivered.isEmpty, sourceLocation: sourceLocation)
+    let repeated = delivered.count - Set(delivered).count
+    #expect(repeated <= (failovers == 0 ? 0 : failovers + slow), sourceLocation: sourceLocation)
+  }
+
+  private func storedJobs(on master: Node) async throws -> [String] {
+    var stored: [String] = []
     for list in [pending, done] {
-      stored.formUnion(
-        try await master.query(["LRANGE", list, "0", "-1"]).elements?.compactMap(\.text) ?? [])
+      let jobs = try #require(try await master.query(["LRANGE", list, "0", "-1"]).elements)
+      stored += jobs.compactMap(\.text)
     }
-    let lost = history.withLock { $0.acknowledged }.filter { !stored.contains($0) }
-    #expect(
-      lost.isEmpty, "\(lost.count) acknowledged jobs are lost", sourceLocation: sourceLocation)
+    return stored
   }
 
   private func work(on daemon: Daemon, isProducer: Bool) async throws {
@@ -73,12 +97,16 @@ final class JobQueue: Sendable {
       let command =
         isProducer ? ["RPUSH", pending, job] : ["LMOVE", pending, done, "LEFT", "RIGHT"]
       do {
+        let start = ContinuousClock.now
         let reply = try await client.command(command, timeoutMilliseconds: 60_000)
         history.withLock { history in
           if case .error(let text) = reply {
             history.errors.append(text)
           } else if isProducer {
             history.acknowledged.append(job)
+          } else if let popped = reply.text {
+            history.delivered.append(popped)
+            if start.duration(to: .now) >= Self.slowDelivery { history.slowDeliveries += 1 }
           }
         }
       } catch  where !isProducer && !Task.isCancelled {

@@ -3,6 +3,7 @@ import Glibc
 import RESP
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 @Suite("The lab itself", .faultTest)
@@ -68,7 +69,7 @@ struct LabTests {
         }
         defer { writers.cancelAll() }
         var count: Int64 = 0
-        for _ in 0..<150 {
+        for _ in 0..<(TestRun.isLong ? 150 : 40) {
           try await eventually("more writes", every: 1) { [count] in acknowledged.value > count }
           master.freeze()
           defer { master.thaw() }

@@ -10,14 +10,14 @@ import Testing
 /// following a promotion early, and its bounds.
 @Suite("The leader is killed while it waits for the promotion", .faultTest)
 struct LeaderLossTests {
-  private static let options = TopologyOptions {
+  private static let options = TopologyOptions.quickToFailOver {
     $0.failoverTimeoutMilliseconds = 2500
     $0.keepsSentinelTimers = true
   }
 
   @Test(
     "The old master lives and goes on: what the promoted one took meanwhile is listed as lost",
-    arguments: [false, true])
+    arguments: TestRun.cases([true], long: [false]))
   func masterAlive(isDemotedSoon: Bool) async throws {
     try await Self.withLab { lab, daemon in
       let old = lab.initialMaster
@@ -111,7 +111,8 @@ struct LeaderLossTests {
   ) async throws {
     for triesLeft in (0..<5).reversed() {
       do {
-        return try await FaultTests.withLab(options, arguments: arguments, body)
+        return try await FaultTests.withLab(
+          options, setup: .builtInDefaults, arguments: arguments, body)
       } catch is LeaderKnew where triesLeft > 0 {}
     }
   }

@@ -125,7 +125,7 @@ struct StateDirectoryTests {
 
   @Test("Ends of sessions under load: one writer, the newest list, no ids")
   func revocations() async throws {
-    let options = TopologyOptions { $0.replicas = 1 }
+    let options = TopologyOptions.recommended { $0.replicas = 1 }
     try await withDirectory { folder in
       try await Topology.with(options) { lab in
         let daemon = try await Daemon.start(

@@ -18,7 +18,7 @@ struct NemesisTests {
   @Test(
     "Whatever breaks: nothing twice, nothing of another's, nothing lost without a reason",
     .enabled(if: TestRun.runsRandomFaults),
-    arguments: TestRun.seeds([], regressions: regressions))
+    arguments: TestRun.seeds([], regressions: TestRun.isLong ? regressions : [regressions[0]]))
   func mixtures(seed: UInt64) async throws {
     try await Nemesis(seed: seed).run()
   }

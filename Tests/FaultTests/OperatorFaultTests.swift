@@ -9,7 +9,8 @@ struct OperatorFaultTests {
   func bareFailover() async throws {
     // Sentinel takes a master that says "slave" for down after this and twice its info period.
     let arguments = setting("failover.waitMilliseconds=30000")
-    try await withLab(arguments: arguments) { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .builtInDefaults, arguments: arguments) {
+      lab, daemon in
       let old = lab.initialMaster
       try await lab.shortenSentinelTimers()
       let history = try await Load.on(daemon) { load in
@@ -52,7 +53,7 @@ struct OperatorFaultTests {
 
   @Test("CLIENT PAUSE WRITE makes Sentinel replace a living master: nothing is lost by it")
   func pauseLong() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -104,12 +105,12 @@ struct OperatorFaultTests {
 
   @Test("All replicas at priority 0: nobody is promoted, said soon; the master's return ends it")
   func nobodyToPromote() async throws {
-    let options = TopologyOptions {
+    let options = TopologyOptions.quickToFailOver {
       $0.appendOnly = true
       $0.failoverTimeoutMilliseconds = 2000
       $0.extraRedis = ["replica-priority 0"]
     }
-    try await withLab(options) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let master = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

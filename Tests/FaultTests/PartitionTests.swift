@@ -6,12 +6,12 @@ import Testing
 /// Partitions are made by relays that tell who connects.
 @Suite("The network is cut in two", .faultTest)
 struct PartitionTests {
-  private static let relayed = TopologyOptions { $0.relayed = true }
+  private static let relayed = TopologyOptions.quickToFailOver { $0.relayed = true }
 
   @Test("Cut off from the master alone: requests wait, then go on; nobody fails over")
   func fromMaster() async throws {
     let arguments = setting("redis.commandTimeoutMilliseconds=700")
-    try await withLab(Self.relayed, arguments: arguments) { lab, daemon in
+    try await withLab(.recommended { $0.relayed = true }, arguments: arguments) { lab, daemon in
       let master = lab.initialMaster
       let history = try await Load.on(daemon) { load in
         lab.cutClients(from: [master])
@@ -37,7 +37,7 @@ struct PartitionTests {
   func fromMasterForLong() async throws {
     let arguments = setting(
       "redis.commandTimeoutMilliseconds=500", "failover.waitMilliseconds=1500")
-    try await withLab(Self.relayed, arguments: arguments) { lab, daemon in
+    try await withLab(.recommended { $0.relayed = true }, arguments: arguments) { lab, daemon in
       let master = lab.initialMaster
       let client = try await daemon.connect()
       try await eventually("service") {
@@ -60,7 +60,7 @@ struct PartitionTests {
 
   @Test("Cut off with the master and one sentinel: what only that side had is lost, no more")
   func minority() async throws {
-    try await withLab(Self.relayed) { lab, daemon in
+    try await withLab(Self.relayed, setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let cut = RecordedTime()
       let switched = RecordedTime()
@@ -90,14 +90,14 @@ struct PartitionTests {
     "The same with min-replicas-to-write: writes wait for the other side, none is lost but by Redis' count"
   )
   func minorityWithMinReplicas() async throws {
-    let options = TopologyOptions {
+    let options = TopologyOptions.quickToFailOver {
       $0.relayed = true
       $0.extraRedis = ["min-replicas-to-write 1", "min-replicas-max-lag 2"]
     }
     // Redis refuses until the cut heals; that takes as long as the other side's election, which
     // may need several tries on a busy machine.
     let arguments = setting("failover.waitMilliseconds=60000")
-    try await withLab(options, arguments: arguments) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
       let (cut, healed, served) = (RecordedTime(), RecordedTime(), RecordedTime())
       let history = try await Load.on(daemon) { load in
@@ -140,7 +140,7 @@ struct PartitionTests {
 
   @Test("Cut off from two of three sentinels: the third one's word and ROLE are enough")
   func fromMostSentinels() async throws {
-    try await withLab(Self.relayed) { lab, daemon in
+    try await withLab(Self.relayed, setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -165,7 +165,8 @@ struct PartitionTests {
 
   @Test("Cut off from all sentinels while they fail over: the old master's end is said, not hidden")
   func fromAllSentinels() async throws {
-    try await withLab(Self.relayed) { lab, daemon in
+    try await withLab(Self.relayed, arguments: setting("failover.waitMilliseconds=4000")) {
+      lab, daemon in
       let old = lab.initialMaster
       let client = try await daemon.connect()
       #expect(try await client.command("SET", "k", "before") == .simple("OK"))

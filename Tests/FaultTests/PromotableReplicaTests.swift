@@ -26,7 +26,7 @@ struct PromotableReplicaTests {
       try await heir.query(["CONFIG", "SET", row[0], row[2]])
       try await lab.sentinels[0].restart()
       try await Self.waitForInfo(lab, listed: row[2] == "no" ? 1 : 2)
-      try await withDaemon(try await Daemon.start(for: lab)) { daemon in
+      try await withDaemon(try await Daemon.start(for: lab, setup: .withoutDurability)) { daemon in
         try await daemon.waitUntilServing()
         let client = try await daemon.connect()
         try await eventually("a confirmed logout") { try await Self.logOut(client) == "confirmed" }
@@ -42,7 +42,7 @@ struct PromotableReplicaTests {
 
   @Test("holdfast failover names a lagging replica, and ignores it once it is dead")
   func plannedFailover() async throws {
-    try await withLab(Self.patient) { lab, daemon in
+    try await withLab(Self.patient, setup: .withoutDurability) { lab, daemon in
       try await daemon.waitUntilServing()
       let lagging = lab.nodes[2]
       let command = ["failover", "--yes", "--socket", daemon.socketPath]

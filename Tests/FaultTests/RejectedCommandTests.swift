@@ -257,9 +257,10 @@ struct RejectedCommandTests {
 
     /// No error reaches them, and no reply; reads may be answered.
     func expectWaiting(milliseconds: Int = 700) async throws {
-      for client in [absolute, once] {
+      // The second client has also waited during the first one's timeout.
+      for (client, timeout) in [(absolute, milliseconds), (once, 20)] {
         await #expect(throws: LabError.self, "it did not wait") {
-          try await client.receive(timeoutMilliseconds: milliseconds)
+          try await client.receive(timeoutMilliseconds: timeout)
         }
       }
     }

@@ -6,19 +6,14 @@ import Testing
 @Suite("A fast failover pauses the replicas only if writes are replicated", .faultTest)
 struct ReplicaPauseTests {
   @Test(arguments: ["async", "replicated"]) func afterACrash(mode: String) async throws {
-    let options = TopologyOptions {
-      // No sentinel starts or aborts a failover on its own.
-      ($0.downAfterMilliseconds, $0.failoverTimeoutMilliseconds) = (120_000, 120_000)
+    let options = TopologyOptions.slowToFailOver {
       $0.extraRedis = ["slowlog-log-slower-than 0", "slowlog-max-len 10000"]
     }
-    let arguments = setting(
-      "failover.fastFailover=true", "failover.hostLossMilliseconds=600", "durability.mode=\(mode)",
-      "durability.replicas=in-sync")
-    try await withLab(options, arguments: arguments) { lab, daemon in
+    try await withLab(options, arguments: setting("durability.mode=\(mode)")) { lab, daemon in
       let (old, client) = (lab.initialMaster, try await daemon.connect())
       #expect(try await client.command("INCR", "n") == .integer(1))
       #expect(try await client.command("WAIT", "2", "20000") == .integer(2))
-      await old.kill()
+      await old.killWithEqualReplicas()
       try await daemon.waitForLog("for a fast failover")
       #expect(try await client.command("INCR", "n") == .integer(2))
       for replica in lab.nodes where replica !== old {

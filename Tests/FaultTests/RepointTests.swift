@@ -7,9 +7,7 @@ import Testing
 /// promotion, so it cannot reconfigure the replica first on a slow machine.
 @Suite("Replicas are repointed before Sentinel reconfigures them", .faultTest)
 struct RepointTests {
-  private static let options = TopologyOptions {
-    // No sentinel starts or aborts a failover on its own.
-    ($0.downAfterMilliseconds, $0.failoverTimeoutMilliseconds) = (120_000, 120_000)
+  private static let options = TopologyOptions.slowToFailOver {
     $0.extraRedis = ["min-replicas-to-write 1"]
   }
   private static let arguments = setting(
@@ -18,7 +16,8 @@ struct RepointTests {
 
   @Test("After kill -9, writes resume before +slave-reconf-sent")
   func kill() async throws {
-    try await withLab(Self.options, arguments: Self.arguments) { lab, daemon in
+    try await withLab(Self.options, setup: .builtInDefaults, arguments: Self.arguments) {
+      lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -39,9 +38,23 @@ struct RepointTests {
     }
   }
 
+  @Test("Control: without repointing, the same write is rejected")
+  func killWithoutRepointing() async throws {
+    let arguments =
+      Self.arguments + setting("failover.repointReplicas=false", "failover.waitMilliseconds=3000")
+    try await withLab(Self.options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
+      try await Self.prepare(lab, daemon)
+      await lab.initialMaster.kill()
+      try await daemon.waitUntilServing(insteadOf: lab.initialMaster)
+      let reply = try await daemon.connect().command("INCR", "n")
+      #expect("\(reply)".contains("NOREPLICAS"), "\(reply)")
+    }
+  }
+
   @Test("If the leader of a switchover dies, the replica returns to the old master")
   func abandonedSwitchover() async throws {
-    try await withLab(Self.options, arguments: Self.arguments) { lab, daemon in
+    try await withLab(Self.options, setup: .builtInDefaults, arguments: Self.arguments) {
+      lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -19,13 +19,10 @@ struct ResumeOrderTests {
     .enabled("needs SENTINEL DEBUG, which Redis 6.2 lacks") { try await hasSentinelDebug() },
     arguments: Fault.allCases)
   func writesResumeFirst(after fault: Fault) async throws {
-    // No sentinel starts or aborts a failover on its own.
-    let options = TopologyOptions {
-      $0.downAfterMilliseconds = 120_000
-      $0.failoverTimeoutMilliseconds = 120_000
-    }
+    // Replicated writes wait for the sentinels' confirmation, and this test picks the leader.
     let arguments = setting("failover.provisionalMilliseconds=60000")
-    try await withLab(options, arguments: arguments) { lab, daemon in
+    try await withLab(.slowToFailOver(), setup: .builtInDefaults, arguments: arguments) {
+      lab, daemon in
       let (old, leader) = (lab.initialMaster, lab.sentinels[0])
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

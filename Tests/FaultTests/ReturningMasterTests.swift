@@ -55,7 +55,8 @@ struct ReturningMasterTests {
   /// It is about to be replaced, or not: nobody knows yet.
   @Test("Started again with its data just as it is missed: what it answers then is not lost")
   func atSubjectivelyDown() async throws {
-    try await withLab(TopologyOptions { $0.appendOnly = true }) { lab, daemon in
+    try await withLab(.quickToFailOver { $0.appendOnly = true }, setup: .builtInDefaults) {
+      lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -79,7 +80,7 @@ struct ReturningMasterTests {
   @Test("Restarted empty before anyone missed it: all goes on with what is there now")
   func emptyAtOnce() async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = 5000 }
-    try await withLab(options) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let master = lab.initialMaster
       let start = RecordedTime()
       let emptied = RecordedTime()
@@ -98,7 +99,7 @@ struct ReturningMasterTests {
 
   @Test("There and back: A, B, A; the links of A's first time are not used in its second")
   func thereAndBack() async throws {
-    let options = TopologyOptions { $0.replicas = 1 }
+    let options = TopologyOptions.recommended { $0.replicas = 1 }
     try await withLab(options) { lab, daemon in
       let (first, second) = (lab.nodes[0], lab.nodes[1])
       try await lab.shortenSentinelTimers()

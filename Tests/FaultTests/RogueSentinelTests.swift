@@ -7,7 +7,8 @@ import Testing
 struct RogueSentinelTests {
   @Test("One is left behind with the old master, both within reach: the higher epoch counts")
   func stale() async throws {
-    try await withLab(TopologyOptions { $0.relayed = true }) { lab, daemon in
+    try await withLab(.quickToFailOver { $0.relayed = true }, setup: .builtInDefaults) {
+      lab, daemon in
       let old = lab.initialMaster
       let cut = RecordedTime()
       let switched = RecordedTime()
@@ -51,7 +52,7 @@ struct RogueSentinelTests {
 
   @Test("Frozen across a failover, then thawed: what it still believes moves nobody")
   func thawed() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -39,7 +39,7 @@ struct SavedFileTests {
     let clean = try folder.write("clean", "secret")
     let arguments = setting("listen.passwordFile=\(file)", "locks.prefixes=sess:*")
     try await withFixed(arguments: arguments) { _, daemon in
-      let program = String(try Daemon.find().dropLast())
+      let program = try Program.find("holdfast")
       for path in [file, clean] {
         let run = try await runProgram(
           program, ["maintenance", "--socket", daemon.socketPath, "--password-file", path],

@@ -25,7 +25,7 @@ struct SelfRecoveryTests {
   func refusedAtRedis() async throws {
     try await withDirectory { folder in
       let file = try folder.write("password", Self.secret)
-      try await Topology.with { lab in
+      try await Topology.with(.recommended()) { lab in
         let daemon = try await Daemon.start(
           for: lab,
           arguments: setting(
@@ -49,7 +49,7 @@ struct SelfRecoveryTests {
   func refusedAtSentinels() async throws {
     try await withDirectory { folder in
       let file = try folder.write("password", Self.secret)
-      try await Topology.with { lab in
+      try await Topology.with(.recommended()) { lab in
         let daemon = try await Daemon.start(
           for: lab,
           arguments: setting(
@@ -74,7 +74,7 @@ struct SelfRecoveryTests {
   func refusedAtThePromotedNode() async throws {
     try await withDirectory { folder in
       let file = try folder.write("password", Self.secret)
-      try await Topology.with { lab in
+      try await Topology.with(.quickToFailOver()) { lab in
         let old = lab.initialMaster
         try await old.query(Self.user)
         let daemon = try await Daemon.start(
@@ -101,7 +101,7 @@ struct SelfRecoveryTests {
   func firstPassword() async throws {
     try await withDirectory { folder in
       let file = try folder.write("password", Self.secret)
-      try await Topology.with { lab in
+      try await Topology.with(.recommended()) { lab in
         let daemon = try await Daemon.start(
           for: lab,
           arguments: setting("redis.passwordFile=\(file)", "sentinel.passwordFile=\(file)"))
@@ -128,7 +128,7 @@ struct SelfRecoveryTests {
       $0.appendOnly = true
       $0.downAfterMilliseconds = 5000
     }
-    try await withLab(options) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let all = lab.nodes + lab.sentinels
       let history = try await Load.on(daemon, lists: 0) { load in
         for process in all { process.killNow() }
@@ -146,7 +146,7 @@ struct SelfRecoveryTests {
 
   @Test("This host alone is cut off for 3.2 seconds")
   func cutOff() async throws {
-    try await withLab(TopologyOptions { $0.relayed = true }) { lab, daemon in
+    try await withLab(.recommended { $0.relayed = true }) { lab, daemon in
       let history = try await Load.on(daemon, lists: 0) { load in
         lab.cutClients(from: lab.nodes + lab.sentinels)
         // One that comes when the others have been waiting for long is told nothing else.
@@ -164,7 +164,7 @@ struct SelfRecoveryTests {
 
   @Test("The daemon starts before the network is up")
   func bootBeforeTheNetwork() async throws {
-    try await Topology.with(TopologyOptions { $0.relayed = true }) { lab in
+    try await Topology.with(.recommended { $0.relayed = true }) { lab in
       for node in lab.nodes + lab.sentinels { node.relay?.mode = .refuse }
       try await withDaemon(try await Daemon.start(for: lab)) { daemon in
         let client = try await waiting(daemon)

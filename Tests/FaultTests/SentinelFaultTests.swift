@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @Suite("Sentinels fail in the middle of their work", .faultTest)
 struct SentinelFaultTests {
   @Test("All in TILT when the master dies: requests wait until they are well")
   func tilt() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -57,11 +58,11 @@ struct SentinelFaultTests {
 
   @Test("The leader is held up by a replica that cannot follow: nobody waits for its last word")
   func heldLeader() async throws {
-    let options = TopologyOptions {
+    let options = TopologyOptions.quickToFailOver {
       $0.relayed = true
       $0.failoverTimeoutMilliseconds = 6000
     }
-    try await withLab(options) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -95,8 +96,8 @@ struct SentinelFaultTests {
 
   @Test("One gives up a failover; once all is well again the master dies: a pause")
   func givenUpBefore() async throws {
-    let options = TopologyOptions { $0.failoverTimeoutMilliseconds = 2000 }
-    try await withLab(options) { lab, daemon in
+    let options = TopologyOptions.quickToFailOver { $0.failoverTimeoutMilliseconds = 2000 }
+    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -130,7 +131,7 @@ struct SentinelFaultTests {
   /// as it would in an election, and the first one is paused until the second one has a result.
   @Test("Two are told to fail over at nearly the same time: one of them wins, writes wait for it")
   func twoLeaders() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -202,14 +203,16 @@ struct SentinelFaultTests {
     }
   }
 
+  /// ``LeaderLossTests`` covers a crash after the promotion without the long tier.
   @Test(
     "The leader crashes once elected, or once it has promoted; the master dead or alive",
-    arguments: ["crash-after-election", "crash-after-promotion"], [false, true])
+    arguments: TestRun.cases(["crash-after-election"], long: ["crash-after-promotion"]),
+    [false, true])
   func leaderCrashes(_ failure: String, isMasterAlive: Bool) async throws {
-    let options = TopologyOptions { $0.failoverTimeoutMilliseconds = 2500 }
+    let options = TopologyOptions.quickToFailOver { $0.failoverTimeoutMilliseconds = 2500 }
     // As long is a commanded failover waited for whose leader is gone.
     let arguments = isMasterAlive ? setting("failover.waitMilliseconds=6000") : []
-    try await withLab(options, arguments: arguments) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

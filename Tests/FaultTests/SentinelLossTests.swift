@@ -38,7 +38,8 @@ struct SentinelLossTests {
 
   @Test("Sentinels die one by one: no request notices; then the master: NOMASTER, with the reason")
   func oneByOne() async throws {
-    try await withLab(arguments: setting("failover.waitMilliseconds=4000")) { lab, daemon in
+    try await withLab(.quickToFailOver(), arguments: setting("failover.waitMilliseconds=4000")) {
+      lab, daemon in
       let master = lab.initialMaster
       let history = try await Load.on(daemon) { load in
         for (index, sentinel) in lab.sentinels.enumerated() {
@@ -79,7 +80,8 @@ struct SentinelLossTests {
 
   @Test("Two of three sentinels dead, then the master: no failover can come, said soon")
   func quorumLost() async throws {
-    try await withLab(arguments: setting("failover.waitMilliseconds=20000")) { lab, daemon in
+    try await withLab(.quickToFailOver(), arguments: setting("failover.waitMilliseconds=20000")) {
+      lab, daemon in
       for sentinel in lab.sentinels.dropFirst() { await sentinel.kill() }
       let client = try await daemon.connect()
       try await daemon.waitForLog("a failover needs 2")

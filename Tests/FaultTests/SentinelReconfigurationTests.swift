@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @Suite("Sentinels are told anew what to monitor", .faultTest)
@@ -24,7 +25,7 @@ struct SentinelReconfigurationTests {
 
   @Test("On all: the epoch begins anew; then the master is moved by hand, and followed")
   func all() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       try await lab.shortenSentinelTimers()
       // Its first generation is to be the first master's.
@@ -69,10 +70,10 @@ struct SentinelReconfigurationTests {
   /// Sentinel never forgets who is gone, and a majority is counted of all that it knows.
   @Test(
     "Replaced for good, one or all of them; then the master's host dies: a pause",
-    arguments: [1, 3])
+    arguments: TestRun.cases([3], long: [1]))
   func replaced(count: Int) async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = Self.timeoutMilliseconds }
-    try await withLab(options) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
       try await Self.withSpares(count) { spares in
         let killed = RecordedTime()

@@ -10,14 +10,15 @@ import Testing
 /// replaced in every way. Writes are replicated, so no crash excuses a loss.
 @Suite("Storms of session commands", .faultTest)
 struct SessionStormTests {
-  private static let options = TopologyOptions { $0.failoverTimeoutMilliseconds = 2500 }
+  private static let options = TopologyOptions.quickToFailOver {
+    $0.failoverTimeoutMilliseconds = 2500
+  }
 
   @Test("Nothing is lost, comes back or is held twice", .timeLimit(.minutes(30)))
   func storms() async throws {
-    let durability = setting("durability.mode=replicated") + setting("durability.replicas=1")
-    try await withLab(Self.options, arguments: durability) { lab, first in
+    try await withLab(Self.options) { lab, first in
       try await lab.shortenSentinelTimers()
-      try await withDaemon(try await Daemon.start(for: lab, arguments: durability)) { second in
+      try await withDaemon(try await Daemon.start(for: lab)) { second in
         let (isOver, storms) = (Flag(), Held<[Storm]>([]))
         let work = Task {
           let clients = try await Storm.connect([first, second])

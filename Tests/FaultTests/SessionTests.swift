@@ -2,6 +2,7 @@
 import RESP
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 /// What tasks have found, in order.
@@ -87,7 +88,9 @@ struct SessionTests {
     }
   }
 
-  @Test("Parallel increments end at the right number", arguments: [10, 100], [false, true])
+  @Test(
+    "Parallel increments end at the right number", arguments: TestRun.cases([30], long: [10, 100]),
+    [false, true])
   func increments(_ count: Int, underLock: Bool) async throws {
     try await withFixed { lab, daemon in
       let first = try await SessionClient.connect(daemon)
@@ -157,8 +160,6 @@ struct SessionTests {
       let failures = Collected<String>()
       let work = Task {
         try await Self.each(8, on: daemon) { number, client in
-          // A crash may take what no replica has: here every acknowledged write is on one.
-          _ = try await client.call("HOLDFAST.DURABILITY", "REPLICATED", "REPLICAS", "1")
           while !isOver.isSet {
             do {
               if number % 2 == 0 {
@@ -211,10 +212,6 @@ struct SessionTests {
       let work = Task {
         try await Self.each(6, on: daemon) { number, client in
           let rival = try await SessionClient.connect(daemon)
-          // A crash may take what no replica has: here every acknowledged write is on one.
-          for each in [client, rival] {
-            _ = try await each.call("HOLDFAST.DURABILITY", "REPLICATED", "REPLICAS", "1")
-          }
           while !isOver.isSet {
             switch number % 3 {
             case 0: try await Self.regenerateTwice(client, rival)

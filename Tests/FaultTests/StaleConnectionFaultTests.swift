@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @Suite("A frozen master wakes up with requests that it has not read", .faultTest)
@@ -16,7 +17,7 @@ struct StaleConnectionFaultTests {
       let arguments =
         ["--redis", "\(master.endpoint)"] + setting("redis.commandTimeoutMilliseconds=600")
       try await withDaemon(try await Daemon.start(arguments: arguments)) { daemon in
-        for round in 0..<3 {
+        for round in 0..<(TestRun.isLong ? 3 : 1) {
           try await Self.freezeWithUnread(master, daemon, round)
         }
       }
@@ -76,7 +77,7 @@ struct StaleConnectionFaultTests {
   @Test("Its requests were given up, sent again to the promoted one, and it wakes up as a replica")
   func afterFailover() async throws {
     let arguments = setting("redis.commandTimeoutMilliseconds=600")
-    try await withLab(arguments: arguments) { lab, daemon in
+    try await withLab(.quickToFailOver(), arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -20,15 +20,15 @@ func withDaemon<R: Sendable>(
   return try result.get()
 }
 
-/// A topology and a daemon that follows it.
+/// A topology and a daemon that follows it, by default with the recommended setup.
 func withLab(
-  _ options: TopologyOptions = TopologyOptions(), arguments: [String] = [],
+  _ options: TopologyOptions = .recommended(), setup: DaemonSetup = .recommended,
+  arguments: [String] = [],
   _ body: @Sendable (Topology, Daemon) async throws -> Void
 ) async throws {
   try await Topology.with(options) { lab in
-    try await withDaemon(try await Daemon.start(for: lab, arguments: arguments)) { daemon in
-      try await body(lab, daemon)
-    }
+    let daemon = try await Daemon.start(for: lab, setup: setup, arguments: arguments)
+    try await withDaemon(daemon) { try await body(lab, $0) }
   }
 }
 

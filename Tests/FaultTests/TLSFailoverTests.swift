@@ -8,22 +8,26 @@ import Testing
 struct TLSFailoverTests {
   /// A topology in which everyone speaks TLS, and a daemon that follows it.
   private func withTLS(
-    _ body: @Sendable (Topology, Daemon) async throws -> Void
+    _ servers: TopologyOptions, _ body: @Sendable (Topology, Daemon) async throws -> Void
   ) async throws {
     try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
-      let options = TopologyOptions { $0.tls = certificates.files }
+      var options = servers
+      options.tls = certificates.files
       try await withLab(options, arguments: certificates.settings, body)
     }
   }
 
   @Test("kill -9: a pause, no error")
   func kill() async throws {
-    try await withTLS { lab, daemon in try await lab.killMasterUnderLoad(daemon) }
+    try await withTLS(.slowToFailOver()) { lab, daemon in try await lab.killMasterUnderLoad(daemon)
+    }
   }
 
   @Test("SIGSTOP, promotion, SIGCONT: nothing acknowledged is lost")
   func freeze() async throws {
-    try await withTLS { lab, daemon in try await lab.freezeMasterUnderLoad(daemon) }
+    try await withTLS(.quickToFailOver()) { lab, daemon in
+      try await lab.freezeMasterUnderLoad(daemon)
+    }
   }
 }

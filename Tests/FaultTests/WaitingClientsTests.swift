@@ -9,7 +9,7 @@ struct WaitingClientsTests {
 
   @Test("500 clients: each gets its own replies in their order, over the pool's connections alone")
   func fiveHundred() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(.quickToFailOver()) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

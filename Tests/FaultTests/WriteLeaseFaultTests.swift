@@ -3,10 +3,10 @@ import RESP
 import RedisLab
 import Testing
 
-/// A host that is cut off together with the master stops acknowledging writes.
+/// A host that is cut off together with the master stops acknowledging writes. Durability is off,
+/// because it would hold the same replies. A control daemon without a write lease loses its write.
 @Suite(.faultTest) struct WriteLeaseFaultTests {
   private static let arguments = setting(
-    "failover.fastFailover=true", "failover.hostLossMilliseconds=600",
     "failover.waitMilliseconds=60000", "sessions.idStorage=plain")
 
   @Test func sentinel() async throws {
@@ -15,41 +15,51 @@ import Testing
       $0.downAfterMilliseconds = 2000
       $0.failoverTimeoutMilliseconds = 4000
     }
-    try await withLab(options, arguments: Self.arguments) { lab, daemon in
+    try await withLab(options, setup: .withoutDurability, arguments: Self.arguments) {
+      lab, daemon in
       try await lab.shortenSentinelTimers()
       let master = lab.initialMaster
       let replicas = Set(lab.nodes.filter { $0 !== master }.compactMap(\.source))
       try await expectWritesToContinue(daemon, key: "a") { master.relay?.cutSources = replicas }
       try await expectWritesToContinue(daemon, key: "a") { lab.cutClients(from: lab.sentinels) }
       lab.heal()
-      try await expectNoAcknowledgement(daemon, prefix: "", session: "session-during-a-partition") {
-        lab.partition([master, lab.sentinels[0]], clients: .side)
-      } heal: {
-        try await eventually("a promotion on the other side") {
-          try await lab.master(by: lab.sentinels[1]) !== master
+      try await withDaemon(await Daemon.start(for: lab, setup: .builtInDefaults)) { control in
+        try await expectNoAcknowledgement(
+          daemon, control: control, prefix: "", session: "session-during-a-partition"
+        ) {
+          lab.partition([master, lab.sentinels[0]], clients: .side)
+        } heal: {
+          try await eventually("a promotion on the other side") {
+            try await lab.master(by: lab.sentinels[1]) !== master
+          }
+          lab.heal()
         }
-        lab.heal()
       }
     }
   }
 
   @Test func cluster() async throws {
     let options = RedisCluster.Options { ($0.isRelayed, $0.nodeTimeoutMilliseconds) = (true, 3000) }
-    try await ClusterRig.with(options, arguments: Self.arguments) { rig in
+    try await ClusterRig.with(options, setup: .withoutDurability, arguments: Self.arguments) {
+      rig in
       let (shard, other) = (rig.shards[0], rig.shards[1])
       try await expectWritesToContinue(rig.daemon, key: other.key("a")) {
         try other.replica.freeze()
       }
       try other.replica.thaw()
       let session = try shard.name("session-during-a-partition")
-      try await expectNoAcknowledgement(rig.daemon, prefix: shard.key(""), session: session) {
-        try rig.cluster.partition([shard.master])
-        for node in rig.cluster.nodes where node !== shard.master {
-          node.relay?.cutSources.insert(Topology.clientSource)
+      try await rig.withAnotherDaemon(setup: .builtInDefaults) { control in
+        try await expectNoAcknowledgement(
+          rig.daemon, control: control.daemon, prefix: shard.key(""), session: session
+        ) {
+          try rig.cluster.partition([shard.master])
+          for node in rig.cluster.nodes where node !== shard.master {
+            node.relay?.cutSources.insert(Topology.clientSource)
+          }
+        } heal: {
+          try await rig.cluster.waitForPromotion(in: shard)
+          try rig.cluster.partition([])
         }
-      } heal: {
-        try await rig.cluster.waitForPromotion(in: shard)
-        try rig.cluster.partition([])
       }
     }
   }
@@ -67,7 +77,7 @@ import Testing
 
   /// - Parameter heal: Waits for the master's replacement, and ends the partition.
   private func expectNoAcknowledgement(
-    _ daemon: Daemon, prefix: String, session: String, cut: () throws -> Void,
+    _ daemon: Daemon, control: Daemon, prefix: String, session: String, cut: () throws -> Void,
     heal: () async throws -> Void
   ) async throws {
     let writes = [
@@ -80,12 +90,15 @@ import Testing
     for write in writes {
       apps.append(ClusterApp(client: try await daemon.connect(), check: write[0]))
     }
+    let unprotected = ClusterApp(client: try await control.connect(), check: "control")
+    try await unprotected.expect("GET \(prefix)control", .null)
     try await apps[0].createSession(session, user: session)
     try await apps[0].expect("RPUSH \(prefix)queue job", .integer(1))
     try await apps[0].ask("WAIT 1 60000")
     try cut()
     // The write lease ends by the clock, so no event could be awaited.
     try await Task.sleep(for: .milliseconds(450))
+    try await unprotected.expect("SET \(prefix)control 1", .okay)
     for (app, write) in zip(apps, writes) {
       _ = try await app.pipeline(Array(write.dropLast()))
       try await app.send(Array(write.suffix(1)))
@@ -99,6 +112,7 @@ import Testing
     try await heal()
     #expect(try await apps[0].receive("SET") == .okay)
     try await apps[0].expect("GET \(prefix)set", .text("1"))
+    try await apps[0].expect("GET \(prefix)control", .null)
     for app in apps[1...3] { #expect(try await app.receive("a write").errorWord == "UNCERTAIN") }
     #expect(try await apps[4].receive("BLPOP") == .bulks("\(prefix)queue", "job"))
   }

@@ -9,7 +9,7 @@ struct ClusterDiscoveryTests {
   /// Each check changes the nodes in a way that the later ones tolerate.
   @Test("Identity, mapped addresses, replaced nodes and limited servers")
   func discovery() async throws {
-    try await ClusterRig.with { rig in
+    try await ClusterRig.with(.slowToFailOver) { rig in
       await rig.run(
         Self.identityIsRemembered, Self.addressesAreMapped, Self.replacedNodeIsNamed,
         Self.limitedServersAreUsed)

@@ -47,19 +47,19 @@ struct ClusterExampleTests {
 
   @Test("The example's ACL rules suffice for routing, redirects, durability and fast failover")
   func aclUser() async throws {
-    var options = RedisCluster.Options.slowToFailOver
+    var options = RedisCluster.Options.slowToFailOverWithTwoReplicas
     options.password = "lab-secret"
-    options.extraConfiguration = try [Self.userDirective()]
+    options.extraConfiguration += try [Self.userDirective()]
     try await withDirectory { [options] folder in
       let file = try folder.write("password", "CHANGE-ME\n")
       let arguments = setting(
-        "redis.username=holdfast", "redis.passwordFile=\(file)", "failover.fastFailover=true")
+        "redis.username=holdfast", "redis.passwordFile=\(file)")
       try await ClusterRig.with(options, arguments: arguments) { rig in
         let app = try await rig.connect()
         let keys = try rig.keys("k")
         _ = try await rig.cluster.openSlots([rig.shards[1].slot()], to: rig.shards[2].master)
         for key in keys { try await app.expect("SET \(key) v", .okay) }
-        try await app.expect("WAIT 1 10000", .integer(1))
+        try await app.expect("WAIT 2 10000", .integer(2))
         await rig.shards[0].master.kill()
         for key in keys { try await app.expect("GET \(key)", .text("v")) }
         #expect(!rig.daemon.log.contains("NOPERM"))

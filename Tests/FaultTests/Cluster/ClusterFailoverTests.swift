@@ -6,11 +6,9 @@ import Testing
 
 @Suite("A cluster's master dies, freezes or steps down", .faultTest)
 struct ClusterFailoverTests {
-  private static let fastFailover = setting("failover.fastFailover=true")
-
   @Test("The cluster replaces a dead master and a frozen one by itself")
   func automaticFailover() async throws {
-    try await ClusterRig.with(RedisCluster.Options()) { rig in
+    try await ClusterRig.with(RedisCluster.Options(), setup: .builtInDefaults) { rig in
       try await Self.killWithoutFastFailover(rig, rig.shards[0])
       try await Self.freezeAndWake(rig, rig.shards[1])
     }
@@ -18,7 +16,7 @@ struct ClusterFailoverTests {
 
   @Test("A frozen master that wakes just before or after the promotion loses no write")
   func earlyWake() async throws {
-    try await ClusterRig.with(RedisCluster.Options()) { rig in
+    try await ClusterRig.with(RedisCluster.Options(), setup: .builtInDefaults) { rig in
       for (shard, wake) in zip(rig.shards, RedisCluster.Wake.allCases) {
         try await rig.underLoad("\(wake)", slot: shard.slot(), failedShard: shard) { _ in
           try await rig.cluster.freezeMaster(of: shard, until: wake)
@@ -29,7 +27,7 @@ struct ClusterFailoverTests {
 
   @Test("Fast failover replaces a dead master, and leaves a planned failover alone")
   func fastAndPlannedFailover() async throws {
-    try await ClusterRig.with(arguments: Self.fastFailover) { rig in
+    try await ClusterRig.with(.slowToFailOverWithTwoReplicas) { rig in
       try await Self.plannedFailover(rig, rig.shards[0])
       try await Self.killWithFastFailover(rig, rig.shards[1])
     }
@@ -37,7 +35,7 @@ struct ClusterFailoverTests {
 
   @Test("A master that restarts empty is reported as lost data")
   func emptyRestart() async throws {
-    try await ClusterRig.with { rig in
+    try await ClusterRig.with(.slowToFailOver, setup: .withoutFastFailover) { rig in
       let (app, shard) = (try await rig.connect(), rig.shards[0])
       try await app.expect("SET \(try shard.key("k")) v", .okay)
       try await shard.master.restart()
@@ -49,12 +47,8 @@ struct ClusterFailoverTests {
 
   @Test("Five daemons turn one crash into one failover")
   func fiveDaemons() async throws {
-    var options = RedisCluster.Options.slowToFailOver
     // A late request to the second replica would depose the first.
-    options.replicasPerMaster = 2
-    // Redis would move another shard's spare replica to the new master while that has none.
-    options.extraConfiguration = ["cluster-migration-barrier 9"]
-    try await ClusterRig.with(options, arguments: Self.fastFailover) { rig in
+    try await ClusterRig.with(.slowToFailOverWithTwoReplicas, setup: .withoutDurability) { rig in
       try await rig.withDaemons(5, Self.oneCrashCausesOneFailover)
       try await Self.logoutNeedsBothReplicas(rig, rig.shards[1])
     }
@@ -62,7 +56,10 @@ struct ClusterFailoverTests {
 
   @Test("While one shard is down, the others answer, also through a daemon that starts then")
   func shardOutage() async throws {
-    try await ClusterRig.with(arguments: setting("failover.waitMilliseconds=25000")) { rig in
+    try await ClusterRig.with(
+      .slowToFailOver, setup: .withoutFastFailover,
+      arguments: setting("failover.waitMilliseconds=25000")
+    ) { rig in
       // Its master is the first seed.
       let shard = rig.shards[0]
       let waiting = try await rig.connect()
@@ -119,14 +116,15 @@ struct ClusterFailoverTests {
     _ rig: ClusterRig, _ shard: RedisCluster.Shard
   ) async throws {
     let before = rig.cluster.failoverCount
-    try await rig.underLoad("fast", slot: shard.slot(), failedShard: shard) { progress in
+    try await rig.underLoad("fast", slot: shard.slot()) { progress in
       await shard.master.kill()
       try await progress()
       // It returns empty, and claims its slots until it hears from the others.
       try await shard.master.restart()
       try await rig.cluster.waitUntilConverged()
     }
-    #expect(try await rig.cluster.owner(of: shard.slot()) === shard.replica)
+    let owner = try await rig.cluster.owner(of: shard.slot())
+    #expect(shard.replicas.contains { $0 === owner })
     #expect(rig.cluster.failoverCount == before + 1)
   }
 

@@ -10,7 +10,7 @@ extension ClusterRig {
   /// - Parameters:
   ///   - name: A prefix for keys, unique within the cluster.
   ///   - failedShard: The shard whose master fails when `fault` starts. Only that shard may lose
-  ///     writes, and only those that its replica had not yet received.
+  ///     writes, and only those that its replica had not yet received. Omit it with durability.
   ///   - fault: Its argument waits until both loads make progress.
   /// - Returns: How many commands were answered `UNCERTAIN`.
   @discardableResult

@@ -15,7 +15,7 @@ struct ClusterNemesisTests {
   @Test(
     "No write is duplicated, and only unreplicated writes are lost",
     .enabled(if: TestRun.runsRandomFaults),
-    arguments: TestRun.seeds(1...1, regressions: regressions))
+    arguments: TestRun.seeds([1], regressions: TestRun.isLong ? regressions : [regressions[0]]))
   func mixtures(seed: UInt64) async throws {
     try await ClusterNemesis(seed: seed).run()
   }
@@ -73,7 +73,8 @@ private struct ClusterNemesis: Sendable {
 
   func run() async throws {
     let arguments = setting("failover.fastFailover=\(isFastFailover)")
-    try await ClusterRig.with(RedisCluster.Options(), arguments: arguments) { steady in
+    try await ClusterRig.with(RedisCluster.Options(), setup: .builtInDefaults, arguments: arguments)
+    { steady in
       try await steady.withAnotherDaemon(arguments: arguments) { disturbed in
         try await run(steady: steady.daemon, disturbed: disturbed.daemon, on: steady.cluster)
       }

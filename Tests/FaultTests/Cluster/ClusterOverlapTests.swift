@@ -6,13 +6,17 @@ import Testing
 
 @Suite("Cluster operations that overlap with failovers or with each other", .faultTest)
 struct ClusterOverlapTests {
-  enum Restart: CaseIterable { case never, beforeRepair, duringRepair }
+  enum Restart { case never, beforeRepair, duringRepair }
 
-  @Test("Logouts in a half-open slot take effect after its repair", arguments: Restart.allCases)
+  @Test(
+    "Logouts in a half-open slot take effect after its repair",
+    arguments: TestRun.cases([Restart.never, .duringRepair], long: [.beforeRepair]))
   func halfOpenSlot(restart: Restart) async throws {
     let arguments = setting("sessions.idStorage=plain", "sessions.confirmationMilliseconds=300")
     let environment = ["STATE_DIRECTORY": try TestDirectory().path]
-    try await ClusterRig.with(arguments: arguments, environment: environment) { rig in
+    try await ClusterRig.with(
+      .slowToFailOver, setup: .withoutFastFailover, arguments: arguments, environment: environment
+    ) { rig in
       let (app, source, target) = (try await rig.connect(), rig.shards[0], rig.shards[2].master)
       // Ann's session, Bob's attached key and Eve's index and epoch are hidden.
       let (ann, bob) = (try rig.shards[1].name("ann"), try rig.shards[1].name("bob"))
@@ -67,7 +71,7 @@ struct ClusterOverlapTests {
   @Test("A slot is found after both migrating masters have failed over", arguments: [false, true])
   func halfOpenSlotOfTwoFailovers(startsAfterward: Bool) async throws {
     let arguments = setting("sessions.idStorage=plain", "sessions.confirmationMilliseconds=300")
-    try await ClusterRig.with(arguments: arguments) { rig in
+    try await ClusterRig.with(.slowToFailOver, arguments: arguments) { rig in
       let (source, target) = (rig.shards[0], rig.shards[2])
       let (user, id) = (try rig.shards[1].name("ann"), try source.name("the-hidden-session-of-ann"))
       let app = try await rig.connect()
@@ -113,7 +117,7 @@ struct ClusterOverlapTests {
   @Test("A switchover confirms the writes that were waiting for replicas")
   func switchoverWithReplicatedWrites() async throws {
     let arguments = setting("durability.mode=replicated", "durability.timeoutMilliseconds=10000")
-    try await ClusterRig.with(arguments: arguments) { rig in
+    try await ClusterRig.with(.slowToFailOver, arguments: arguments) { rig in
       for (index, shard) in rig.shards.enumerated() {
         let uncertain = try await rig.underLoad("switchover\(index)", slot: shard.slot()) { _ in
           try await rig.cluster.failOver(to: shard.replica)

@@ -8,7 +8,7 @@ import Testing
 struct ClusterReshardingTests {
   @Test("Resharding under load causes no error and loses nothing")
   func underLoad() async throws {
-    try await ClusterRig.with { rig in
+    try await ClusterRig.with(.slowToFailOver) { rig in
       try await Self.moveSlots(rig, "existing", from: rig.shards[0], to: rig.shards[1].master)
       let added = try await rig.cluster.addMaster()
       try await Self.moveSlots(rig, "added", from: rig.shards[2], to: added)

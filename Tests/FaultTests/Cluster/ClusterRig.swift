@@ -3,11 +3,6 @@ import RESP
 import RedisLab
 import Testing
 
-extension RedisCluster.Options {
-  /// A cluster that starts no failover by itself within a request's deadline.
-  static var slowToFailOver: Self { Self { $0.nodeTimeoutMilliseconds = 120_000 } }
-}
-
 extension RedisCluster.Shard {
   /// The shard's slot at this position.
   func slot(_ offset: Int = 0) throws -> HashSlot {
@@ -56,32 +51,35 @@ extension HashSlot {
   func key(_ name: String) -> String { "{\(tag)}\(name)" }
 }
 
-/// A cluster and a daemon in front of it.
+/// A cluster and a daemon in front of it, by default with the recommended setup.
 struct ClusterRig: Sendable {
   let cluster: RedisCluster
   let daemon: Daemon
-  /// The daemon's arguments, other than the seeds.
+  let setup: DaemonSetup
+  /// The daemon's arguments, other than the seeds and the setup.
   let arguments: [String]
   /// The shards when the cluster had formed.
   let shards: [RedisCluster.Shard]
 
   static func with(
-    _ options: RedisCluster.Options = .slowToFailOver, arguments: [String] = [],
-    environment: [String: String] = [:],
+    _ options: RedisCluster.Options = .recommended(), setup: DaemonSetup = .recommended,
+    arguments: [String] = [], environment: [String: String] = [:],
     _ body: @Sendable (ClusterRig) async throws -> Void
   ) async throws {
     try await RedisCluster.with(options) { cluster in
       try await with(
-        cluster, shards: await cluster.shards(), arguments: arguments, environment: environment,
-        body)
+        cluster, shards: await cluster.shards(), setup: setup, arguments: arguments,
+        environment: environment, body)
     }
   }
 
-  /// Runs the body with another daemon on the same cluster.
+  /// Runs the body with another daemon on the same cluster, by default with the same setup.
   func withAnotherDaemon(
-    arguments: [String] = [], _ body: @Sendable (ClusterRig) async throws -> Void
+    setup: DaemonSetup? = nil, arguments: [String] = [],
+    _ body: @Sendable (ClusterRig) async throws -> Void
   ) async throws {
-    try await Self.with(cluster, shards: shards, arguments: arguments, body)
+    try await Self.with(
+      cluster, shards: shards, setup: setup ?? self.setup, arguments: arguments, body)
   }
 
   /// Runs the body with `count` daemons that have the same arguments. This one is the first.
@@ -95,15 +93,16 @@ struct ClusterRig: Sendable {
   }
 
   private static func with(
-    _ cluster: RedisCluster, shards: [RedisCluster.Shard], arguments: [String],
+    _ cluster: RedisCluster, shards: [RedisCluster.Shard], setup: DaemonSetup, arguments: [String],
     environment: [String: String] = [:],
     _ body: @Sendable (ClusterRig) async throws -> Void
   ) async throws {
     let daemon = try await Daemon.start(
-      for: cluster, arguments: arguments, environment: environment)
+      for: cluster, setup: setup, arguments: arguments, environment: environment)
     try await withDaemon(daemon) { daemon in
       try await body(
-        ClusterRig(cluster: cluster, daemon: daemon, arguments: arguments, shards: shards))
+        ClusterRig(
+          cluster: cluster, daemon: daemon, setup: setup, arguments: arguments, shards: shards))
     }
   }
 

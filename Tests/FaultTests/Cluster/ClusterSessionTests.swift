@@ -45,8 +45,7 @@ struct ClusterSessionTests {
 
   @Test("Sessions, locks and logouts survive an outage, a crash and a resharding")
   func faults() async throws {
-    let arguments = Self.plainIDs + setting("failover.fastFailover=true")
-    try await ClusterRig.with(arguments: arguments) { rig in
+    try await ClusterRig.with(.slowToFailOverWithTwoReplicas, arguments: Self.plainIDs) { rig in
       await rig.run(
         Self.outageAffectsOnlyItsOwnSessions, Self.destroyInAnOpenSlotLeavesATombstone,
         Self.evictionInAnOpenSlotSucceeds, Self.stateSurvivesAResharding, Self.stateSurvivesACrash,

@@ -22,8 +22,7 @@ struct ClusterTLSTests {
       let passwordFile = try folder.write("password", "CHANGE-ME\n")
       let arguments = setting(
         "redis.tls.enabled=true", "redis.tls.caFile=\(path)/ca.pem", "redis.username=holdfast",
-        "redis.passwordFile=\(passwordFile)", "failover.fastFailover=true",
-        "sessions.idStorage=plain")
+        "redis.passwordFile=\(passwordFile)", "sessions.idStorage=plain")
       try await ClusterRig.with(options, arguments: arguments) { rig in
         await rig.run(Self.redirectsAreFollowed, Self.lockOutlastsTryAgain, Self.crashIsHidden)
       }

@@ -35,11 +35,7 @@ struct ForcedFailoverGuardTests {
 
   @Test("It declines early, outdated, late and repeated requests")
   func unsafeRequests() async throws {
-    var options = RedisCluster.Options.slowToFailOver
-    options.replicasPerMaster = 2
-    // Redis would move another shard's spare replica to the new master while that has none.
-    options.extraConfiguration = ["cluster-migration-barrier 9"]
-    try await RedisCluster.with(options) { cluster in
+    try await RedisCluster.with(.slowToFailOverWithTwoReplicas) { cluster in
       let shards = try await cluster.shards()
       try #require(shards.count == 3 && shards[0].replicas.count == 2)
       try await Self.onlyATimelyRequestIsAccepted(cluster, shards[0])

@@ -31,7 +31,7 @@ struct RetriedPipelineTests {
 
   @Test("Up to five writes leave the same data and expiry as a single run")
   func upToFiveWrites() async throws {
-    let seeds = TestRun.seeds(1...(TestRun.isFull ? 1500 : 150), exploring: 100_000)
+    let seeds = TestRun.seeds(1...(TestRun.isLong ? 1500 : 300), exploring: 100_000)
     try await Topology.withSingle { lab in
       let node = lab.initialMaster
       let failures = try await LabThread.run {
