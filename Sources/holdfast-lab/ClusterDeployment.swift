@@ -5,6 +5,7 @@ import Synchronization
 
 /// A cluster of three masters with two replicas each.
 final class ClusterDeployment: Deployment {
+  private static let options = RedisCluster.Options.recommended()
   private let cluster: RedisCluster
   private let terminal: Terminal
   private let initialShards: [RedisCluster.Shard]
@@ -20,11 +21,7 @@ final class ClusterDeployment: Deployment {
     _ terminal: Terminal, _ body: @Sendable (ClusterDeployment) async throws -> Bool
   ) async throws -> Bool {
     terminal.say("Starting a Redis Cluster of three masters with two replicas each.", .step)
-    let timeout = Int(ServerTimeout.recommendedMilliseconds)
-    let options = RedisCluster.Options {
-      $0.replicasPerMaster = 2
-      $0.nodeTimeoutMilliseconds = timeout
-    }
+    let timeout = options.nodeTimeoutMilliseconds
     return try await RedisCluster.with(options) { cluster in
       let shards = try await cluster.shards()
       for shard in shards {
@@ -47,10 +44,12 @@ final class ClusterDeployment: Deployment {
     ]
   }
 
+  var settings: [String] {
+    DaemonSetup.recommended.settings(for: .cluster, replicas: Self.options.replicasPerMaster)
+  }
+
   func startDaemon(_ program: String) async throws -> Daemon {
-    terminal.say("Starting holdfastd with the settings that 'holdfast init' writes.", .step)
-    return try await Daemon.start(
-      for: cluster, arguments: DeploymentKind.cluster.recommendedArguments, executable: program)
+    try await Daemon.start(for: cluster, executable: program)
   }
 
   func master() async throws -> Node {

@@ -28,6 +28,9 @@ struct Demo: Sendable {
   }
 
   private func run(on lab: some Deployment, program: String, once: Bool) async throws -> Bool {
+    terminal.say(
+      "Starting holdfastd with the recommended setup, as 'holdfast init' writes it:", .step)
+    for setting in lab.settings { terminal.say("  \(setting)") }
     let daemon = try await lab.startDaemon(program)
     do {
       let passed = try await killMaster(lab, daemon)
@@ -48,7 +51,8 @@ struct Demo: Sendable {
 
   private func killMaster(_ lab: some Deployment, _ daemon: Daemon) async throws -> Bool {
     try await waitForMaster(daemon)
-    terminal.say("holdfastd is ready.")
+    let durability = try await daemon.connect().command("HOLDFAST.DURABILITY").text ?? "unknown"
+    terminal.say("holdfastd is ready. Its durability is \(durability).")
     let traffic = try Traffic(to: daemon.endpoint)
     defer { traffic.stopSoon() }
     terminal.say(

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import Doctor
 import RedisLab
 
 /// A step of a failover, for the demo's timeline.
@@ -15,6 +14,8 @@ protocol Deployment: Sendable {
   var nodes: [Node] { get }
   /// Shell commands to suggest while the demo keeps running.
   var commandsToTry: [String] { get }
+  /// The daemon's settings, as `key=value`.
+  var settings: [String] { get }
 
   func startDaemon(_ program: String) async throws -> Daemon
   /// A current master, to be killed.
@@ -22,13 +23,4 @@ protocol Deployment: Sendable {
   func waitForFailover(of master: Node) async throws
   func milestones(since kill: ContinuousClock.Instant) -> [Milestone]
   func keyOwner() async throws -> KeyOwner
-}
-
-extension DeploymentKind {
-  /// The daemon's options for the setup that `holdfast init` writes.
-  var recommendedArguments: [String] {
-    Feature.recommended(for: self).flatMap(\.settings).flatMap {
-      ["--set", "\($0.key)=\($0.value)"]
-    }
-  }
 }

@@ -12,11 +12,10 @@ struct SentinelDeployment: Deployment {
     _ terminal: Terminal, _ body: @Sendable (Self) async throws -> Bool
   ) async throws -> Bool {
     terminal.say("Starting a Redis master, two replicas and three sentinels.", .step)
-    let timeout = Int(ServerTimeout.recommendedMilliseconds)
-    let options = TopologyOptions {
-      $0.downAfterMilliseconds = timeout
-      $0.failoverTimeoutMilliseconds = 3 * timeout
+    let options = TopologyOptions.recommended {
+      $0.failoverTimeoutMilliseconds = 3 * $0.downAfterMilliseconds
     }
+    let timeout = options.downAfterMilliseconds
     return try await Topology.with(options) { lab in
       let replicas = lab.nodes.dropFirst().map { "\($0.port)" }.joined(separator: ", ")
       let sentinels = lab.sentinels.map { "\($0.port)" }.joined(separator: ", ")
@@ -40,10 +39,12 @@ struct SentinelDeployment: Deployment {
     ]
   }
 
+  var settings: [String] {
+    DaemonSetup.recommended.settings(for: .sentinel, replicas: lab.options.replicas)
+  }
+
   func startDaemon(_ program: String) async throws -> Daemon {
-    terminal.say("Starting holdfastd with the settings that 'holdfast init' writes.", .step)
-    return try await Daemon.start(
-      for: lab, arguments: DeploymentKind.sentinel.recommendedArguments, executable: program)
+    try await Daemon.start(for: lab, executable: program)
   }
 
   func master() async throws -> Node { try await lab.currentMaster() }
