@@ -58,7 +58,7 @@ enum Differences {
     ) { $0.plain.map(unordered) == $0.holdfast.map(unordered) },
     Rule(
       why: "the same for messages to several patterns, and where all subscriptions are ended",
-      names: ["PUBLISH", "UNSUBSCRIBE", "SUNSUBSCRIBE"]
+      names: ["PUBLISH", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"]
     ) { unordered($0.plain.flatMap { $0 }) == unordered($0.holdfast.flatMap { $0 }) },
     Rule(
       why: "what RESET has ended is gone from Redis a moment later",

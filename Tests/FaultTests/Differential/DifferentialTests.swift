@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 /// Random commands, sent to a plain Redis and through the daemon to another one: the replies are
-/// the same bytes, but for what ``Differences`` lists.
+/// the same bytes, but for what ``Differences`` and ``VersionDifferences`` list.
 @Suite(
   "The same replies as from Redis itself", .faultTest(.cpuBound),
   .enabled(if: TestRun.runsRandomFaults))
@@ -31,7 +31,8 @@ struct DifferentialTests {
   ]
 
   private static func seeds(_ count: UInt64) -> [UInt64] {
-    TestRun.seeds(1...count, regressions: regressions, exploring: 13 * count)
+    TestRun.seeds(
+      1...(TestRun.isLong ? count : count / 3), regressions: regressions, exploring: 13 * count)
   }
 
   private static func check(_ kind: SequenceKind, count: UInt64) async throws {

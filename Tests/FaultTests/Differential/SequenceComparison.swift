@@ -45,9 +45,10 @@ struct SequenceComparison {
     // Its answer is the last thing that a connection says, whatever state it is in.
     let requests = round.requests + (isLast ? [Request("QUIT")] : [])
     let bytes = requests.flatMap(\.bytes)
-    try plain.write(requests.flatMap(\.bytesForPlainRedis))
+    try writeToPlain(requests[...])
     try holdfast.write(bytes, cuts: cuts(of: bytes.count))
     for (index, request) in requests.enumerated() {
+      if index > 0, request.mayAuthenticate { try writeToPlain(requests[index...]) }
       let isLastReply = isLast && index == requests.count - 1
       if let difference = try compare(request, isLast: isLastReply) {
         return difference.at("request \(index)").after(history)
@@ -59,6 +60,13 @@ struct SequenceComparison {
       if let difference = try compareOther(other) { return difference.at("other connection") }
     }
     return nil
+  }
+
+  /// Sends the requests up to the next login. Redis 8.8 omits the reply to a failed login if earlier
+  /// replies are still unsent.
+  private func writeToPlain(_ requests: ArraySlice<Request>) throws {
+    let end = requests.dropFirst().firstIndex(where: \.mayAuthenticate) ?? requests.endIndex
+    try plain.write(requests[..<end].flatMap(\.bytesForPlainRedis))
   }
 
   /// Lets both come to the end of what they were sent: nothing of it may run in the next sequence.

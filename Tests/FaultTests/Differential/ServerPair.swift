@@ -26,8 +26,9 @@ final class ServerPair {
   /// The first reply that differs and may not; nil where all are alike.
   func firstDifference(of kind: SequenceKind, seed: UInt64) throws -> ReplyDifference? {
     for client in direct { _ = try client.command(["FLUSHALL"]) }
+    var versions = try VersionDifferences(server: direct[0])
     var comparison = try SequenceComparison(plain, holdfast, seed: seed) {
-      Differences.allow($0, isOpen: kind == .administration)
+      versions.allow($0) || Differences.allow($0, isOpen: kind == .administration)
     }
     return try comparison.firstDifference(in: kind.sequence(seed: seed))?.at(kind.rawValue)
   }

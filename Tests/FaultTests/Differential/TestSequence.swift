@@ -28,6 +28,8 @@ struct Request: Sendable, Equatable {
   /// no data and aborts a transaction, so both sides stay in the same state.
   var bytesForPlainRedis: [UInt8] { cluster?.refusal == nil ? bytes : Request("REFUSED").bytes }
 
+  var mayAuthenticate: Bool { word(0) == "AUTH" || word(0) == "HELLO" && arguments.count > 2 }
+
   var isPublication: Bool { word(0).hasSuffix("PUBLISH") }
 
   /// An argument in capitals; empty where there is none.

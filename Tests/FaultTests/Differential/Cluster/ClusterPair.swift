@@ -29,10 +29,12 @@ struct ClusterPair: Sendable {
     let nodes = try masters.map { try $0.connectBlocking() }
     try reset([direct] + nodes, loadsScripts: seed.isMultiple(of: 2))
     var placement = KeyPlacement(seed: seed, plain: direct, crossesSlots: crossesSlots)
-    let sequence = try placement.place(kind.sequence(seed: seed))
+    var versions = try VersionDifferences(server: direct)
+    let sequence = versions.comparableOnCluster(try placement.place(kind.sequence(seed: seed)))
     let referee = ClusterReferee(kind: kind, seed: seed, movedSlot: movedSlot)
-    var comparison = try SequenceComparison(
-      plain.endpoint, daemon, seed: seed, allows: referee.allows)
+    var comparison = try SequenceComparison(plain.endpoint, daemon, seed: seed) {
+      versions.allow($0) || referee.allows($0)
+    }
     comparison.awaitDelivery = { try Self.waitForPublishedMessages(on: nodes) }
     var findings = referee.finish(with: try comparison.firstDifference(in: sequence))
     for (index, node) in nodes.enumerated() where try node.command(["DBSIZE"]) != .integer(0) {
