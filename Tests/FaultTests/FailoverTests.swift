@@ -9,7 +9,7 @@ struct FailoverTests {
   @Test(
     "kill -9: a pause, no error; the old master's return changes nothing")
   func kill() async throws {
-    try await withLab(.slowToFailOver()) { lab, daemon in
+    try await withLab { lab, daemon in
       try await lab.killMasterUnderLoad(daemon) { old, load in
         // It says that it is master until the sentinels demote it, and nobody may write there.
         try await old.restart()

@@ -128,7 +128,10 @@ import Testing
     try await ClusterRig.with(.slowToFailOver, arguments: strict) { rig in
       let (shard, app) = (rig.shards[0], try await rig.connect())
       let (key, id) = (try shard.key("key"), try shard.name("session-without-replica"))
-      try await app.expect("SET \(key) safe", .okay)
+      // Requests wait only a second here, which the daemon's start can exceed.
+      for key in try rig.keys("key") {
+        try await eventually("a first write") { try await app.ask("SET \(key) safe") == .okay }
+      }
       try await app.createSession(id, user: shard.name("user"))
       try await shard.replica.kill()
       try await rig.daemon.waitForLog("writes wait for replicas")

@@ -20,7 +20,7 @@ struct TLSFailoverTests {
 
   @Test("kill -9: a pause, no error")
   func kill() async throws {
-    try await withTLS(.slowToFailOver()) { lab, daemon in try await lab.killMasterUnderLoad(daemon)
+    try await withTLS(.recommended()) { lab, daemon in try await lab.killMasterUnderLoad(daemon)
     }
   }
 

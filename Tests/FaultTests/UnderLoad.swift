@@ -10,15 +10,17 @@ extension Topology {
     _ daemon: Daemon, afterwards: @Sendable (_ old: Node, Load) async throws -> Void = { _, _ in }
   ) async throws {
     let old = initialMaster
+    let recorder = try await EventRecorder.start(self)
+    defer { recorder.stop() }
     let history = try await Load.on(daemon) { load in
-      await old.killWithEqualReplicas()
+      await old.kill()
       try await self.waitForPromotion(insteadOf: old)
       try await daemon.waitUntilServing(insteadOf: old)
       try await load.waitForProgress()
       try await afterwards(old, load)
     }
     history.expectWork()
-    try await history.verify(at: try await masterAgreed(with: daemon))
+    try await history.verify(at: try await masterAgreed(with: daemon), replacing: old, recorder)
     let refused = history.counters.values.flatMap(\.refused)
     expectInTime(refused.isEmpty, "requests timed out: \(refused)")
   }

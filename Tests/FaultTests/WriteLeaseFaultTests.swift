@@ -108,7 +108,9 @@ import Testing
       try #require(reply == nil, "\(app.check) was answered without a write lease")
     }
     try await daemon.waitForLog("no write lease")
-    #expect(try await daemon.troubles().contains("no write lease"))
+    try await eventually("the missing write lease in the status") {
+      try await daemon.troubles().contains("no write lease")
+    }
     try await heal()
     #expect(try await apps[0].receive("SET") == .okay)
     try await apps[0].expect("GET \(prefix)set", .text("1"))
