@@ -242,7 +242,8 @@ let package = Package(
 
     // Seeded combinations of settings and faults, a workload, and the oracles that judge a run.
     .target(
-      name: "Scenarios", dependencies: ["RESP", "Sessions", "TestSupport"],
+      name: "Scenarios",
+      dependencies: ["Doctor", "Gateway", "Proxy", "RESP", "Sessions", "Settings", "TestSupport"],
       path: "Tests/Support/Scenarios", swiftSettings: strict),
 
     // Access to the project's files, temporary directories and seeded randomness.

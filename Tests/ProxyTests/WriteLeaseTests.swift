@@ -9,7 +9,7 @@ import Testing
 @Suite struct WriteLeaseTests {
   /// A master whose replicas are identified by their ports.
   private final class Shard {
-    let redis = SimulatedRedis(FakeMaster(), minReplicas: 0)
+    let redis = SimulatedRedis(ModelNode(port: 6379, master: nil), minReplicas: 0)
     let rig: Rig
     let client: FakeClient
     var acknowledging: Set<Int>

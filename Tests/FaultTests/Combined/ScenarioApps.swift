@@ -17,7 +17,7 @@ final class ScenarioApps: Sendable {
   private let isStopping = Flag()
 
   init(_ scenario: Scenario, _ daemon: Daemon) {
-    run = Mutex(ScenarioRun(scenario))
+    run = Mutex(ScenarioRun(scenario, pauseMillisecondsMax: EventOperator.pauseMillisecondsMax))
     self.daemon = daemon
   }
 
@@ -38,18 +38,18 @@ final class ScenarioApps: Sendable {
   }
 
   private func runApp(_ app: Int) throws {
-    let reconnects = run.withLock { $0.traffic.apps[app].role.reconnects }
+    let role = run.withLock { $0.traffic.apps[app].role }
     var client = try BlockingClient(daemon.endpoint)
     while !isStopping.isSet {
       do {
         try client.write(run.withLock { $0.traffic.send(app, at: now) })
         guard try receive(for: app, on: client) else { return }
-        if reconnects { client = try BlockingClient(daemon.endpoint) }
+        if role.reconnects { client = try BlockingClient(daemon.endpoint) }
       } catch LabError.closed {
         run.withLock { $0.traffic.connectionClosed(of: app, at: now) }
         client = try BlockingClient(daemon.endpoint)
       }
-      usleep(UInt32(AppTraffic.pauseMilliseconds) * 1000)
+      usleep(UInt32(role.pauseMilliseconds) * 1000)
     }
   }
 

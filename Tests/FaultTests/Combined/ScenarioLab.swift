@@ -22,27 +22,34 @@ struct ScenarioLab: Sendable {
         let lab = ScenarioLab(
           servers: servers, daemon: daemon, injector: FaultInjector(servers, daemon),
           apps: ScenarioApps(scenario, daemon))
-        return try await lab.runRounds(scenario.rounds)
+        guard let event = scenario.event else {
+          return try await lab.runRounds(scenario) { try await lab.inject(scenario.rounds[$0], $0) }
+        }
+        return try await EventOperator.with(event, scenario, servers, lab.apps) { events in
+          try await lab.runRounds(scenario) { try await events.run(round: $0) }
+        }
       }
     }
   }
 
-  private func runRounds(_ rounds: [[Scenario.Fault]]) async throws -> ScenarioRun {
+  private func runRounds(
+    _ scenario: Scenario, disturb: @Sendable (_ round: Int) async throws -> Void
+  ) async throws -> ScenarioRun {
     try await apps.serve {
       try await eventually("traffic", every: 100) { apps.run.withLock { $0.traffic.isWarm } }
-      for (index, faults) in rounds.enumerated() { try await runRound(faults, index) }
+      for index in scenario.rounds.indices { try await runRound(index, disturb) }
     }
     var run = apps.run.withLock { $0 }
-    run.data = try await servers.read(run.traffic.keys)
+    for (key, value) in try await servers.read(run.traffic.finalReads) {
+      run.record(value, of: key)
+    }
     run.unmovedKeys = injector.unmovedKeys.withLock { $0 }
     return run
   }
 
-  private func runRound(_ faults: [Scenario.Fault], _ index: Int) async throws {
+  private func inject(_ faults: [Scenario.Fault], _ index: Int) async throws {
     var targets: [(master: Node, replicas: [Node])] = []
     for fault in faults { targets.append(try await servers.nodes(of: fault.shard)) }
-    let fastFailovers = fastFailoverCount
-    apps.run.withLock { $0.rounds.append(ScenarioRun.Round(start: apps.now)) }
     try await withThrowingTaskGroup(of: Void.self) { tasks in
       for (fault, target) in zip(faults, targets) {
         tasks.addTask {
@@ -59,6 +66,12 @@ struct ScenarioLab: Sendable {
     for fault in faults where fault.kind == .openSlot {
       try await ScenarioMigration(servers: servers, fault: fault).finish()
     }
+  }
+
+  private func runRound(_ index: Int, _ disturb: (Int) async throws -> Void) async throws {
+    let fastFailovers = fastFailoverCount
+    apps.run.withLock { $0.rounds.append(ScenarioRun.Round(start: apps.now)) }
+    try await disturb(index)
     try await servers.settle()
     let (settled, hadFastFailover) = (apps.now, fastFailoverCount > fastFailovers)
     apps.run.withLock {
@@ -83,7 +96,9 @@ extension Scenario.Settings {
       "failover.hostLossMilliseconds=\(hostLossMilliseconds)")
     if durability != .async {
       // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.
-      arguments += setting("durability.mode=replicated", "durability.timeoutMilliseconds=1500")
+      let timeout = max(1500, durabilityTimeoutMilliseconds)
+      arguments += setting(
+        "durability.mode=replicated", "durability.timeoutMilliseconds=\(timeout)")
     }
     switch durability {
     case .async, .allReplicas: break

@@ -58,7 +58,7 @@ struct ScenarioMigrationTests {
       ) async throws -> Void
   ) async throws {
     // Any scenario with one replica per master, an open slot and a partition will do.
-    let scenario = Scenario(seed: 33, mode: .cluster)
+    let scenario = Scenario(seed: 33, mode: .cluster, setup: .drawn())
     try #require(scenario.settings.replicas == 1)
     let fault = try #require(scenario.faults.first { $0.kind == .openSlot })
     try await ScenarioServers.with(scenario) { servers in

@@ -21,9 +21,11 @@ struct ScenarioServers: Sendable {
   ) async throws -> Result {
     let settings = scenario.settings
     // A relay costs threads for each connection, so only partitions get them.
-    let isRelayed = scenario.faults.contains {
-      [.isolateMaster, .cutHost, .lagReplica].contains($0.kind)
-    }
+    let isRelayed =
+      !scenario.isRoutine
+      && scenario.faults.contains {
+        [.isolateMaster, .cutHost, .lagReplica].contains($0.kind)
+      }
     // A killed process leaves its writes in the page cache, so they need no fsync.
     let common = [
       "appendonly yes", "appendfsync no", "min-replicas-to-write \(settings.minReplicasToWrite)",
@@ -33,9 +35,8 @@ struct ScenarioServers: Sendable {
         $0.replicas = settings.replicas
         $0.sentinels = scenario.mode == .sentinel ? 3 : 0
         $0.relayed = isRelayed
-        // Fast failover has no effect with a short timer.
-        $0.downAfterMilliseconds = settings.usesFastFailover ? 4000 : 2000
-        $0.failoverTimeoutMilliseconds = 4000
+        $0.downAfterMilliseconds = Int(scenario.timers.failureMilliseconds)
+        $0.failoverTimeoutMilliseconds = Int(scenario.timers.failoverMilliseconds)
         $0.extraRedis = common
       }
       return try await Topology.with(options) {
@@ -45,7 +46,7 @@ struct ScenarioServers: Sendable {
     }
     let options = RedisCluster.Options {
       $0.replicasPerMaster = settings.replicas
-      $0.nodeTimeoutMilliseconds = Int(Scenario.nodeTimeoutMilliseconds)
+      $0.nodeTimeoutMilliseconds = Int(scenario.timers.failureMilliseconds)
       $0.isRelayed = isRelayed
       $0.extraConfiguration =
         common + [
@@ -104,8 +105,8 @@ struct ScenarioServers: Sendable {
     }
   }
 
-  /// Reads the tokens of each key directly from its master. A lost shard's keys are left out.
-  func read(_ keys: [(key: String, isList: Bool)]) async throws -> [String: [Int]] {
+  /// Reads the value of each key directly from its master. A lost shard's keys are left out.
+  func read(_ commands: [String: [String]]) async throws -> [String: String] {
     let owner: KeyOwner
     switch deployment {
     case .cluster(let cluster): owner = try await cluster.keyOwner()
@@ -113,13 +114,17 @@ struct ScenarioServers: Sendable {
       let master = try await lab.currentMaster()
       owner = { _ in master }
     }
-    var data: [String: [Int]] = [:]
-    for (key, isList) in keys {
+    var data: [String: String] = [:]
+    for (key, command) in commands {
       guard let node = try? owner(key) else { continue }
-      let reply = try await node.query(isList ? ["LRANGE", key, "0", "-1"] : ["GET", key])
+      let database = cluster == nil ? AppCommand.database(of: key) : 0
+      let reply = try await LabThread.run {
+        let client = try node.connectBlocking()
+        _ = try client.command(["SELECT", "\(database)"])
+        return try client.command(command)
+      }
       if case .error(let text) = reply { throw LabError.failed("\(node): \(key): \(text)") }
-      data[key] = (reply.elements ?? [reply]).compactMap(\.text)
-        .flatMap { $0.split(separator: ",") }.compactMap { Int($0) }
+      data[key] = (reply.elements ?? [reply]).compactMap(\.text).joined(separator: ",")
     }
     return data
   }

@@ -4,8 +4,38 @@ import Scenarios
 import TestSupport
 import Testing
 
-/// Random settings and overlapping faults, in simulated time. A seed repeats a run exactly.
+/// Events and overlapping faults, in simulated time. A seed repeats a run exactly.
 @Suite struct CombinedSimulationTests {
+  // MARK: The recommended setup
+
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster], Scenario.Event.allCases)
+  func event(mode: Scenario.Mode, event: Scenario.Event) async {
+    for seed in TestRun.seeds(Scenario.firstEventSeed...(TestRun.isFull ? 3 : 1)) {
+      await Task.yield()
+      _ = simulate(Scenario(event, mode: mode, seed: seed))
+    }
+  }
+
+  @Test(arguments: Scenario.Control.all) func control(_ control: Scenario.Control) {
+    let impaired = run(control.scenario)
+    if let rule = control.brokenRule {
+      #expect(impaired.findings.contains { $0.rule == rule }, "\(impaired.summary)")
+    } else {
+      let saved = impaired.longestPauseMilliseconds - run(control.baseline).longestPauseMilliseconds
+      #expect(saved > 300)
+    }
+  }
+
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster])
+  func recommended(mode: Scenario.Mode) async {
+    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 24 : 2)), exploring: 500) {
+      await Task.yield()
+      _ = simulate(Scenario(seed: seed, mode: mode))
+    }
+  }
+
+  // MARK: Variations
+
   @Test func sentinel() async {
     await simulate(
       .sentinel, seeds: [2, 5, 7, 9, 10, 11])
@@ -18,18 +48,19 @@ import Testing
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func inSync(mode: Scenario.Mode) async {
-    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 24 : 3)), exploring: 500) {
+    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 24 : 1)), exploring: 500) {
       await Task.yield()
-      _ = simulate(Scenario(seed: seed, mode: mode, usesInSyncSet: true))
+      _ = simulate(Scenario(seed: seed, mode: mode, setup: .drawn(usesInSyncSet: true)))
     }
   }
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func hostLoss(mode: Scenario.Mode) async {
-    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 12 : 3)), exploring: 500) {
+    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 12 : 1)), exploring: 500) {
       await Task.yield()
       let scenario = Scenario(
-        seed: seed, mode: mode, usesInSyncSet: seed.isMultiple(of: 3), detectsHostLoss: true)
+        seed: seed, mode: mode,
+        setup: .drawn(usesInSyncSet: seed.isMultiple(of: 3), detectsHostLoss: true))
       _ = simulate(scenario)
     }
   }
@@ -39,7 +70,7 @@ import Testing
     let seeds = TestRun.seeds(TestRun.isFull ? [2, 9, 22, 38] : [38], exploring: 100)
     expectSameRepliesWithoutFastPaths(seeds: seeds) { seed, usesFastPaths in
       let simulation = ScenarioSimulation(
-        Scenario(seed: seed, mode: mode), usesFastPaths: usesFastPaths)
+        Scenario(seed: seed, mode: mode, setup: .drawn()), usesFastPaths: usesFastPaths)
       simulation.runRounds()
       return simulation.run.traffic.transcript.map { Array($0.utf8) }
     }
@@ -50,7 +81,7 @@ import Testing
     var coverage = Coverage()
     for seed in TestRun.seeds(seeds + (TestRun.isFull ? Array(1...50) : []), exploring: 500) {
       await Task.yield()
-      coverage += simulate(Scenario(seed: seed, mode: mode))
+      coverage += simulate(Scenario(seed: seed, mode: mode, setup: .drawn()))
     }
     coverage.expectReached(
       ScenarioRun.basicOutcomes + Scenario.Fault.Kind.weighted(for: mode).map { "fault \($0)" }
@@ -59,12 +90,19 @@ import Testing
   }
 
   private func simulate(_ scenario: Scenario) -> Coverage {
+    let run = run(scenario)
+    let findings = run.unexpectedFindings(isSimulated: true).examples.map(\.text)
+    if !findings.isEmpty { Issue.record("\(run.summary)\n\(findings.joined(separator: "\n"))") }
+    return run.coverage
+  }
+
+  private func run(_ scenario: Scenario) -> ScenarioRun {
     let simulation = ScenarioSimulation(scenario)
     simulation.runRounds()
-    let problems = simulation.problems + simulation.run.findings.map(\.text)
-    if !problems.isEmpty {
-      Issue.record("\(simulation.run.summary)\n\(problems.prefix(5).joined(separator: "\n"))")
+    #expect(simulation.problems == [], "\(simulation.run.summary)")
+    if scenario.event != nil {
+      print("\(scenario): paused for \(simulation.run.longestPauseMilliseconds) ms")
     }
-    return simulation.run.coverage
+    return simulation.run
   }
 }

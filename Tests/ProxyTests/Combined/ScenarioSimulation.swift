@@ -5,38 +5,27 @@ import ProxyTestKit
 import RESP
 import Scenarios
 
-/// Simulated servers, with the daemon's real tracker and worker in front of them.
-protocol SimulatedDeployment: AnyObject {
-  var rig: Rig { get }
-  /// Whether every shard with a live node has a master that its other live nodes follow.
-  var isSettled: Bool { get }
-  var fastFailoverCount: Int { get }
-
-  /// Lets a few milliseconds pass.
-  func step()
-  /// The indexes of a shard's master and its live replicas.
-  func nodes(of shard: Int) -> (master: Int, replicas: [Int])
-  /// Starts a fault, and returns the function that ends it.
-  func begin(_ fault: Scenario.Fault, on node: Int) -> () -> Void
-  func value(of key: String) -> String?
-}
-
 /// Runs a ``Scenario`` in simulated time.
 final class ScenarioSimulation {
   /// Covers Sentinel's demotion of a returning master, and a few failed elections.
   private static let settleMillisecondsMax: Int64 = 90_000
+  private static let pauseMillisecondsMax: Int64 = 1500
+  /// The apps slow down this long after an event's last step, which saves most of the CPU time.
+  private static let busyMilliseconds: Int64 = 1500
+  private static let slowPauseMilliseconds: Int64 = 400
 
   private(set) var run: ScenarioRun
   /// What went wrong outside of the oracles.
   private(set) var problems: [String] = []
-  private let deployment: any SimulatedDeployment
+  let deployment: any SimulatedDeployment
   private var connections: [FakeClient] = []
   private var nextSend: [Int64] = []
   private var isSending = true
+  private var busyUntil = Int64.max
   private var rig: Rig { deployment.rig }
 
   init(_ scenario: Scenario, usesFastPaths: Bool = true) {
-    run = ScenarioRun(scenario)
+    run = ScenarioRun(scenario, pauseMillisecondsMax: Self.pauseMillisecondsMax)
     let configure = { (configuration: inout ProxyConfiguration) in
       configuration.apply(scenario.settings)
       configuration.usesFastPaths = usesFastPaths
@@ -57,17 +46,47 @@ final class ScenarioSimulation {
     for faults in run.scenario.rounds where problems.isEmpty { runRound(faults) }
     isSending = false
     advance(within: 40_000) { !connections.indices.contains(where: run.traffic.isAwaitingReply) }
-    for (key, _) in run.traffic.keys {
-      run.data[key] = deployment.value(of: key)?.split(separator: ",").compactMap { Int($0) }
+    for key in run.traffic.finalReads.keys {
+      if let value = deployment.value(of: key) { run.record(value, of: key) }
     }
     run.unmovedKeys = (deployment as? SimulatedShards)?.unmovedKeys ?? []
     problems += rig.complaints + rig.worker.miscounts
   }
 
   private func runRound(_ faults: [Scenario.Fault]) {
-    let (start, index) = (rig.now, run.rounds.count)
+    let index = run.rounds.count
+    if run.scenario.event != nil {
+      // A careful operator waits until the servers' records are current.
+      busyUntil = rig.now
+      wait(for: "current records") { deployment.areReplicasKnown }
+    }
     let fastFailovers = deployment.fastFailoverCount
-    run.rounds.append(ScenarioRun.Round(start: start))
+    run.rounds.append(ScenarioRun.Round(start: rig.now))
+    if let event = run.scenario.event {
+      let target = target(of: event, inRound: index)
+      for step in event.steps {
+        busyUntil = rig.now + Self.busyMilliseconds
+        if case .kill = step { run.rounds[index].masterKilled = rig.now }
+        perform(step, of: event, on: target)
+      }
+      settle()
+    } else {
+      inject(faults, inRound: index)
+    }
+    busyUntil = .max
+    run.rounds[index].settled = rig.now
+    run.rounds[index].hadFastFailover = deployment.fastFailoverCount > fastFailovers
+    while rig.now < run.rounds[index].settled + ScenarioRun.recoveryMilliseconds, !run.hasRecovered
+    {
+      advance(within: 250) { false }
+    }
+    run.rounds[index].end = rig.now
+    // Errors in this time have no fault to excuse them.
+    advance(within: 300) { false }
+  }
+
+  private func inject(_ faults: [Scenario.Fault], inRound index: Int) {
+    let start = rig.now
     var waiting = faults.map { fault in
       let nodes = deployment.nodes(of: fault.shard)
       return (fault, fault.kind.impairsReplica ? nodes.replicas[fault.index] : nodes.master)
@@ -92,23 +111,18 @@ final class ScenarioSimulation {
       finishMigration()
       settle()
     }
-    run.rounds[index].settled = rig.now
-    run.rounds[index].hadFastFailover = deployment.fastFailoverCount > fastFailovers
-    while rig.now < run.rounds[index].settled + ScenarioRun.recoveryMilliseconds, !run.hasRecovered
-    {
-      advance(within: 250) { false }
-    }
-    run.rounds[index].end = rig.now
-    // Errors in this time have no fault to excuse them.
-    advance(within: 300) { false }
   }
 
-  private func settle() {
-    advance(within: Self.settleMillisecondsMax) { deployment.isSettled }
-    if !deployment.isSettled { problems.append("the simulated servers never settled") }
+  private func settle() { wait(for: "the servers to settle") { deployment.isSettled } }
+
+  /// Checks only every few steps, because a check costs more than a step.
+  func wait(for what: String, until isDone: () -> Bool) {
+    let end = rig.now + Self.settleMillisecondsMax
+    repeat { advance(within: 48) { false } } while rig.now < end && !isDone()
+    if !isDone() { problems.append("timed out waiting for \(what)") }
   }
 
-  private func advance(within milliseconds: Int64, until isDone: () -> Bool) {
+  func advance(within milliseconds: Int64, until isDone: () -> Bool) {
     let end = rig.now + milliseconds
     while rig.now < end, !isDone() {
       deployment.step()
@@ -116,11 +130,16 @@ final class ScenarioSimulation {
     }
   }
 
+  private func pauseMilliseconds(of role: AppTraffic.Role) -> Int64 {
+    guard rig.now < busyUntil else { return Self.slowPauseMilliseconds }
+    return role.pauseMilliseconds
+  }
+
   private func serve(_ app: Int) {
     let connection = connections[app]
     if !connection.isAtFrameEnd || connection.isClosed {
       for reply in connection.values() { run.traffic.receive(reply, by: app, at: rig.now) }
-      nextSend[app] = rig.now + AppTraffic.pauseMilliseconds
+      nextSend[app] = rig.now + pauseMilliseconds(of: run.traffic.apps[app].role)
     }
     if connection.isClosed {
       run.traffic.connectionClosed(of: app, at: rig.now)
@@ -140,7 +159,7 @@ extension ProxyConfiguration {
     waitMilliseconds = settings.waitMilliseconds
     sparesMax = 2
     hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
-    let timeout: Int64 = 500
+    let timeout = settings.durabilityTimeoutMilliseconds
     durability =
       switch settings.durability {
       case .async: .async

@@ -1,18 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import ProxyTestKit
 import RESP
 import Sessions
 
 /// Gives a fake node what the scenarios need from Redis 7.0: lists, scripts, functions, `WAIT`,
-/// replication offsets and `min-replicas-to-write`.
+/// replication offsets, and the rejections while it loads, lacks replicas or cannot save.
 ///
 /// The offset is the number of writes. A list is stored as its elements, each followed by a comma.
 final class SimulatedRedis: FakeCommands {
+  static let loading = "LOADING Redis is loading the dataset in memory"
+  private static let diskFull = "MISCONF Errors writing to the AOF file: No space left on device"
   private static let noReplicas = "NOREPLICAS Not enough good replicas to write."
   /// `min-replicas-max-lag`.
   private static let lagMillisecondsMax: Int64 = 10_000
   private static let writes: Set<String> = [
-    "SET", "APPEND", "EXPIRE", "RPUSH", "LPOP", "BLPOP", "FCALL",
+    "SET", "APPEND", "EXPIRE", "RPUSH", "LPOP", "BLPOP", "FCALL", "INCR", "ZREM",
+  ]
+  private static let allowedWhileLoading: Set<String> = [
+    "HELLO", "INFO", "ROLE", "CLIENT", "CONFIG", "SELECT", "RESET", "MULTI", "EXEC", "DISCARD",
+    "WATCH", "UNWATCH", "SUBSCRIBE", "UNSUBSCRIBE", "PUBLISH",
   ]
 
   private struct Blocked {
@@ -25,24 +32,39 @@ final class SimulatedRedis: FakeCommands {
   /// The state of a replica's link to its master, by the kind of its last synchronization.
   enum MasterLink { case down, full, partial }
 
+  let node: ModelNode
   let server: FakeMaster
+  var restartedAt: Int64?
   var masterLink = MasterLink.down
-  /// The connected replicas by port, with their last acknowledgment.
-  var replicas: [Int: (offset: Int, time: Int64)] = [:]
+  /// The connected replicas by port, with their last acknowledgment. A replica that waits for its
+  /// snapshot has no offset.
+  var replicas: [Int: (offset: Int?, time: Int64)] = [:]
   /// Delivers a message to the subscribers of all nodes that it reaches.
   var broadcast: ((_ channel: String, _ text: String) -> Void)?
   private let minReplicas: Int
   private var sources: [String: String] = [:]
   private var blocked: [Blocked] = []
-  private var now: Int64 = 0
+  private(set) var now: Int64 = 0
 
-  init(_ server: FakeMaster, minReplicas: Int) {
-    self.server = server
+  init(_ node: ModelNode, minReplicas: Int) {
+    self.node = node
+    server = node.server
     self.minReplicas = minReplicas
     server.commands = self
   }
 
-  var offset: Int { server.store.executed.count }
+  var offset: Int { node.offset }
+  var acceptsReplicas: Bool { node.isAlive && node.isMaster && !node.isLoading }
+
+  var connectedReplicas: [ConnectedReplica] {
+    replicas.sorted { $0.key < $1.key }.map { port, replica in
+      ConnectedReplica(
+        address: NodeAddress(host: "127.0.0.1", port: port),
+        offset: replica.offset.map { UInt64($0) })
+    }
+  }
+
+  func advanceOffset() { server.store.executed.append("") }
 
   /// Answers the blocked commands that can be answered.
   func advance(to now: Int64) {
@@ -67,7 +89,7 @@ final class SimulatedRedis: FakeCommands {
       return .error("UNBLOCKED force unblock from blocking operation, instance state changed")
     }
     if let wanted = entry.wanted {
-      let count = replicas.values.count { $0.offset >= wanted.offset }
+      let count = replicas.values.count { $0.offset ?? -1 >= wanted.offset }
       return count >= wanted.count || now >= entry.deadline ? .count(count) : nil
     }
     if let job = pop(key) { return .array([.text(key), .text(job)]) }
@@ -78,12 +100,17 @@ final class SimulatedRedis: FakeCommands {
 
   private var writeRejection: String? {
     guard server.role == "master" else { return FakeConnection.readOnly }
-    let good = replicas.values.count { now - $0.time <= Self.lagMillisecondsMax }
+    if node.isDiskFull { return Self.diskFull }
+    let good = replicas.values.count {
+      $0.offset != nil && now - $0.time <= Self.lagMillisecondsMax
+    }
     return good < minReplicas ? Self.noReplicas : nil
   }
 
   func rejection(of command: [String]) -> String? {
-    Self.writes.contains(command[0]) ? writeRejection : nil
+    if node.isLoading, !Self.allowedWhileLoading.contains(command[0]) { return Self.loading }
+    if node.isDiskFull, command[0] == "PING" { return Self.diskFull }
+    return Self.writes.contains(command[0]) ? writeRejection : nil
   }
 
   func execute(_ command: [String], on connection: FakeConnection) -> Bool {
@@ -107,6 +134,13 @@ final class SimulatedRedis: FakeCommands {
   private func reply(to command: [String]) -> RESPValue? {
     switch command[0] {
     case "GET": return self[command[1]].map { .text($0) } ?? .null
+    case "MGET":
+      let values = command.dropFirst().map { $0 == "sessions:layout" ? "braces" : self[$0] }
+      return .array(values.map { value in value.map { .text($0) } ?? .null })
+    case "INCR":
+      let next = (self[command[1]].flatMap { Int($0) } ?? 0) + 1
+      self[command[1]] = "\(next)"
+      return .count(next)
     case "EXISTS": return .count(command.dropFirst().count { self[$0] != nil })
     case "SET":
       self[command[1]] = command[2]
@@ -120,7 +154,7 @@ final class SimulatedRedis: FakeCommands {
         broadcast(command[1], command[2])
       } else {
         server.publish(command[1], command[2])
-        if server.role == "master" { server.store.executed.append("PUBLISH") }
+        if server.role == "master" { advanceOffset() }
       }
       return .integer(0)
     case "INFO" where command == ["INFO", "replication"]: return .text(replicationInfo)
@@ -130,11 +164,11 @@ final class SimulatedRedis: FakeCommands {
     }
   }
 
-  private subscript(key: String) -> String? {
+  subscript(key: String) -> String? {
     get { server.store.values[0]?[key] }
     set {
       server.store.values[0, default: [:]][key] = newValue
-      server.store.executed.append(key)
+      advanceOffset()
     }
   }
 
@@ -152,7 +186,8 @@ final class SimulatedRedis: FakeCommands {
 
   private var replicationInfo: String {
     let lines = replicas.sorted { $0.key < $1.key }.enumerated().map { index, replica in
-      "slave\(index):ip=127.0.0.1,port=\(replica.key),state=online,offset=\(replica.value.offset)"
+      let state = replica.value.offset.map { "online,offset=\($0)" } ?? "wait_bgsave,offset=0"
+      return "slave\(index):ip=127.0.0.1,port=\(replica.key),state=\(state)"
     }
     let link = [
       "master_link_status:\(masterLink == .down ? "down" : "up")",
@@ -174,7 +209,7 @@ final class SimulatedRedis: FakeCommands {
     return digest
   }
 
-  /// Runs an app's script, a rewritten `SET` or the barrier. Each makes one write to its first key.
+  /// Runs an app's script, a session script, a rewritten `SET` or the barrier. All of them write.
   private func call(_ command: [String]) -> RESPValue {
     guard command.count > 3 else {
       return .error("ERR Number of keys can't be greater than number of args")
@@ -186,6 +221,8 @@ final class SimulatedRedis: FakeCommands {
       return .error("NOSCRIPT No matching script. Please use EVAL.")
     }
     if let writeRejection { return .error("\(writeRejection) script: \(digest)") }
+    let arguments = Array(command.dropFirst(3 + (Int(command[2]) ?? 0)))
+    if let reply = runSessionScript(digest, key: key, arguments) { return .array(reply) }
     if source.contains("APPEND") { return append(argument, to: key) }
     self[key] = argument
     return .simple("OK")

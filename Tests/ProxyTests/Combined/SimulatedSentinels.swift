@@ -5,22 +5,27 @@ import ProxyTestKit
 import Scenarios
 import TestSupport
 
-/// The Sentinel simulator as a scenario's deployment. It does not repoint replicas, which has its
-/// own simulator in `FailoverTests`.
+/// The Sentinel simulator as a scenario's deployment.
 final class SimulatedSentinels: SimulatedDeployment {
   private let model: ModelDeployment
-  private let servers: [SimulatedRedis]
+  let servers: SimulatedServers
+  private let locks: SimulatedLocks
+  private let heartbeats: SimulatedHeartbeats?
   /// The manual says that writes wait for a failover whose leader has died, until their deadline.
   private var leaderTimeoutEnd: Int64 = 0
 
   init(_ scenario: Scenario, _ configure: (inout ProxyConfiguration) -> Void) {
     let settings = scenario.settings
+    servers = SimulatedServers(scenario, firstPort: 7001)
     model = ModelDeployment(
       seed: scenario.seed, lagMilliseconds: 0, replicaCount: settings.replicas,
-      fastFailover: settings.usesFastFailover ? .refused : .never, configure)
+      fastFailover: settings.usesFastFailover ? .refused : .never, servers: servers, configure)
     model.stepMillisecondsMin = 8
-    servers = model.nodes.map {
-      SimulatedRedis($0.server, minReplicas: settings.minReplicasToWrite)
+    locks = SimulatedLocks(model.rig, seed: scenario.seed)
+    heartbeats = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds).map(
+      SimulatedHeartbeats.init)
+    servers.onExit = { [unowned model] node in
+      model.after(0...2) { model.feed(.nodeClosed(node.address)) }
     }
   }
 
@@ -30,59 +35,65 @@ final class SimulatedSentinels: SimulatedDeployment {
   var isSettled: Bool {
     if model.now < leaderTimeoutEnd, model.tracker.view.isFenced { return false }
     guard let master = model.master, master.isResponsive, master.isMaster else { return false }
-    return model.nodes.allSatisfy {
-      $0 === master || !$0.isResponsive || $0.master == master.port && $0.isInSync
+    let replicas = nodes(of: 0).replicas.map { model.nodes[$0] }
+    return replicas.allSatisfy { $0.master == master.port && $0.isInSync }
+      && model.sentinels.allSatisfy { sentinel in
+        guard sentinel.isAlive, !sentinel.isHostLost else { return true }
+        return sentinel.step == nil && sentinel.named == master.port
+      }
+  }
+
+  var areReplicasKnown: Bool {
+    nodes(of: 0).replicas.allSatisfy { index in
+      model.sentinels.allSatisfy { $0.beliefs[model.nodes[index].port]?.isLinked == true }
     }
-      && model.sentinels.allSatisfy { !$0.isAlive || $0.step == nil && $0.named == master.port }
   }
 
   func step() {
     model.step()
-    for (master, server) in zip(model.nodes, servers) {
-      for replica in model.nodes where replica !== master {
-        if !replica.isAlive || replica.master != master.port || !replica.isInSync {
-          server.replicas[replica.port] = nil
-        } else if replica.isResponsive, master.isResponsive, !replica.isLagging {
-          server.replicas[replica.port] = (replica.offset, model.now)
-        }
-      }
-      server.advance(to: model.now)
+    let view = model.tracker.view
+    for event in heartbeats?.watch(
+      model.nodes.filter { $0.port == view.address?.port }, at: model.now) ?? []
+    {
+      model.process(.hostLoss(event))
     }
+    locks.masterChanged(view)
+    locks.step()
   }
 
   func nodes(of shard: Int) -> (master: Int, replicas: [Int]) {
-    let master = model.nodes.firstIndex { $0 === model.master } ?? 0
-    return (master, model.nodes.indices.filter { $0 != master && model.nodes[$0].isResponsive })
+    let master = (model.master?.port ?? 7001) - 7001
+    return (
+      master,
+      model.nodes.indices.filter {
+        $0 != master && $0 != servers.spare && model.nodes[$0].isResponsive
+      }
+    )
+  }
+
+  /// The daemon asks the first sentinel for a fast failover, and skips it immediately if it has the
+  /// address of a lost host. The model's addresses differ, so that sentinel is on the last host.
+  func sentinel(onHost host: Int) -> ModelSentinel? { model.sentinels[(host + 1) % 3] }
+
+  func failOver(_ shard: Int) { model.sentinels.first(where: \.isAlive)?.commandFailover() }
+
+  func add(replica: Int, to master: Int) {
+    model.nodes[replica].follow(model.nodes[master].port, at: model.now)
   }
 
   func begin(_ fault: Scenario.Fault, on index: Int) -> () -> Void {
     let node = model.nodes[index]
     switch fault.kind {
-    case .killMaster, .killReplica:
-      node.kill()
-      return node.restart
-    case .silenceMaster, .silenceReplica:
-      node.freeze()
-      return node.thaw
-    case .isolateMaster:
-      node.isolate()
-      return node.thaw
     case .cutHost:
       model.cutOff.insert(node.port)
       return { [model] in model.cutOff.remove(node.port) }
-    case .lagReplica:
-      node.isLagging = true
-      return { node.isLagging = false }
     case .killSentinel:
       let sentinel = model.sentinels[fault.index]
       if sentinel.step != nil { leaderTimeoutEnd = model.now + 15_000 }
       sentinel.kill()
       return { sentinel.restart() }
-    case .resetConnections: for connection in node.server.readyConnections { connection.end() }
-    case .switchover: model.sentinels.first(where: \.isAlive)?.commandFailover()
-    case .openSlot: preconditionFailure("only a cluster has slots")
+    default: return beginCommon(fault, on: index)
     }
-    return {}
   }
 
   func value(of key: String) -> String? { model.master?.server.store.values[0]?[key] }

@@ -9,24 +9,27 @@ import TestSupport
 /// The gossip model of a cluster, with data on its nodes, as a scenario's deployment.
 final class SimulatedShards: SimulatedDeployment {
   private static let stepMilliseconds: Int64 = 8
-  private static let nodeTimeoutMilliseconds = Scenario.nodeTimeoutMilliseconds
+  /// The average delay before the best replica starts its election.
+  private static let electionMilliseconds: Int64 = 750
+  /// A master that has restarted answers `CLUSTERDOWN` for this long (`CLUSTER_WRITABLE_DELAY`).
+  private static let writableDelayMilliseconds: Int64 = 2000
 
   private struct NodeState {
     /// Since when the other nodes cannot reach it.
     var lostSince: Int64?
-    var isLagging = false
-    /// The master that it replicates, and when its synchronization is complete.
-    var link: (master: Int, readyAt: Int64)?
+    /// Whether it is lost, and another node has its slots.
+    var isReplaced = false
+    /// The master that the Redis process was last told to replicate.
+    var masterID: String?
     /// While it is a master that is handing over: to which replica, and since when.
     var switchover: (replica: Int, since: Int64)?
-    /// Whether it last gave up its role in a switchover, so that its successor has all its writes.
-    var hasHandedOver = false
   }
 
   private let model: SimulatedCluster
   private let host: SimulatedClusterHost
-  private let servers: [SimulatedRedis]
+  let servers: SimulatedServers
   private var states: [NodeState]
+  private var isMajorityLost = false
   /// An open slot. Only these two nodes know about it, and only until they become replicas.
   private var migration: (slot: HashSlot, source: Int?, target: Int?, targetPort: Int)?
   /// See ``ScenarioRun/unmovedKeys``.
@@ -39,14 +42,15 @@ final class SimulatedShards: SimulatedDeployment {
     model.gossipMilliseconds = 1..<40
     // This class holds the elections, because it knows the replicas' data.
     model.nodeTimeoutMilliseconds = .max / 2
-    model.suspicionMilliseconds = Self.nodeTimeoutMilliseconds
+    model.suspicionMilliseconds = scenario.timers.failureMilliseconds
     model.run(for: 10_000)
-    host = SimulatedClusterHost(model, scenario, configure)
-    servers = model.nodes.indices.map {
-      SimulatedRedis(FakeMaster(port: 7000 + $0), minReplicas: scenario.settings.minReplicasToWrite)
-    }
-    states = servers.map { _ in NodeState() }
-    for (node, redis) in servers.enumerated() {
+    servers = SimulatedServers(scenario, firstPort: 7000)
+    if let spare = servers.spare { _ = model.addNode(at: servers.nodes[spare].address) }
+    model.isReplicating = { [nodes = servers.nodes] in !nodes[$0].isMaster && nodes[$0].isInSync }
+    host = SimulatedClusterHost(model, servers, configure)
+    states = servers.nodes.map { _ in NodeState() }
+    host.isClusterDown = { [unowned self] in isClusterDown(at: $0) }
+    for (node, redis) in servers.instances.enumerated() {
       rig.masters[redis.server.port] = redis.server
       redis.server.fault = { [unowned self] in $1.redirect { route($0, at: node) } }
       redis.broadcast = { [unowned self] in publish($0, $1, from: node) }
@@ -60,14 +64,18 @@ final class SimulatedShards: SimulatedDeployment {
     (0..<3).allSatisfy { shard in
       let (master, replicas) = nodes(of: shard)
       guard states[master].lostSince == nil else { return replicas.isEmpty }
-      return states[master].switchover == nil && replicas.allSatisfy { isLinked($0, to: master) }
+      return states[master].switchover == nil && !isClusterDown(at: master)
+        && replicas.allSatisfy { isLinked($0, to: master) }
     }
   }
+
+  /// The gossip is faster than any resync.
+  var areReplicasKnown: Bool { isSettled }
 
   func nodes(of shard: Int) -> (master: Int, replicas: [Int]) {
     // No scenario moves this slot.
     let master = model.owner(of: shard * HashSlot.count / 3) ?? shard
-    let members = stride(from: shard, to: servers.count, by: 3)
+    let members = stride(from: shard, to: servers.spare ?? states.count, by: 3)
     return (master, members.filter { $0 != master && states[$0].lostSince == nil })
   }
 
@@ -75,138 +83,151 @@ final class SimulatedShards: SimulatedDeployment {
     model.owner(of: HashSlot(key: key.utf8).index).flatMap { store($0).values[0]?[key] }
   }
 
-  private func store(_ node: Int) -> FakeStore { servers[node].server.store }
+  private func store(_ node: Int) -> FakeStore { servers.nodes[node].server.store }
 
   // MARK: Time
 
   func step() {
     model.run(for: Self.stepMilliseconds)
-    for node in servers.indices { update(node) }
-    host.step()
-    for node in servers.indices { replicate(to: node) }
-    for node in servers.indices {
-      model.nodes[node].offset = UInt64(servers[node].offset)
-      servers[node].advance(to: model.now)
-    }
-  }
-
-  private func update(_ node: Int) {
-    let (server, isMaster) = (servers[node].server, model[node].isMaster)
-    server.runID = model.runID(node)
-    server.role = isMaster ? "master" : "slave"
-    if !isMaster { forgetMigration(at: node) }
-    if let (replica, since) = states[node].switchover {
-      let isCurrent = isLinked(replica, to: node) && servers[replica].offset == servers[node].offset
-      if !isMaster || model.now - since > 5000 {
-        states[node].switchover = nil
-      } else if isCurrent, model.now - since > 30, states[node].lostSince == nil {
-        model.promote(replica)
-        states[node].hasHandedOver = true
+    var lostMasters = 0
+    for node in states.indices {
+      update(node)
+      if isTimedOut(node), servers.nodes[node].isMaster, !states[node].isReplaced {
+        lostMasters += 1
       }
     }
-    if isMaster, states[node].switchover == nil { states[node].hasHandedOver = false }
-    let isLinkUp = model.master(of: node).map { isLinked(node, to: $0) } ?? false
-    servers[node].masterLink = isLinkUp ? (states[node].hasHandedOver ? .partial : .full) : .down
-    server.isFrozen = model.nodes[node].condition != .running || states[node].switchover != nil
-    guard isMaster, isTimedOut(node), nodes(of: node % 3).master == node else { return }
-    let candidates = nodes(of: node % 3).replicas.filter { model.master(of: $0) == node }
-    if let best = candidates.max(by: { servers[$0].offset < servers[$1].offset }) {
-      model.promote(best)
+    isMajorityLost = lostMasters > 1 && !model.hasMajority
+    host.step()
+    servers.advance(to: model.now)
+  }
+
+  private func update(_ index: Int) {
+    let node = servers.nodes[index]
+    updateCondition(index)
+    updateRole(index)
+    if states[index].switchover != nil { continueSwitchover(index) }
+    guard node.isMaster, isTimedOut(index, plus: Self.electionMilliseconds),
+      !states[index].isReplaced
+    else { return }
+    let (master, replicas) = nodes(of: index % 3)
+    states[index].isReplaced = master != index
+    guard master == index, model.hasMajority else { return }
+    let candidates = replicas.filter {
+      servers.nodes[$0].master == node.port && !servers.nodes[$0].isLoading
+    }
+    if let best = best(of: candidates) { model.promote(best) }
+  }
+
+  /// Passes the state of the process to the gossip model.
+  private func updateCondition(_ index: Int) {
+    let node = servers.nodes[index]
+    let condition: SimulatedCluster.Condition =
+      !node.isAlive ? .dead : node.isFrozen ? .frozen : .running
+    if condition != model.nodes[index].condition { model.set(index, condition) }
+    if node.isIsolated {
+      model.nodes[index].isStale = true
+    } else if model.nodes[index].isStale {
+      model.catchUp(index)
+    }
+    if node.isResponsive != (states[index].lostSince == nil) {
+      (states[index].lostSince, states[index].isReplaced) = (
+        node.isResponsive ? nil : model.now, false
+      )
+    }
+    if migration != nil, !node.isAlive || !model[index].isMaster { forgetMigration(at: index) }
+  }
+
+  private func updateRole(_ index: Int) {
+    let masterID = model[index].masterID
+    guard masterID != states[index].masterID else { return }
+    states[index].masterID = masterID
+    if let master = model.master(of: index) {
+      servers.nodes[index].follow(
+        servers.nodes[master].port, at: model.now, disconnectsClients: false)
+    } else {
+      servers.nodes[index].promote(disconnectsClients: false)
     }
   }
 
-  private func isTimedOut(_ node: Int) -> Bool {
-    states[node].lostSince.map { model.now - $0 > Self.nodeTimeoutMilliseconds } ?? false
+  private func continueSwitchover(_ index: Int) {
+    guard let (replica, since) = states[index].switchover else { return }
+    let node = servers.nodes[index]
+    let isCurrent = isLinked(replica, to: index) && servers.nodes[replica].offset == node.offset
+    if !node.isMaster || !node.isAlive || model.now - since > 5000 {
+      states[index].switchover = nil
+    } else if isCurrent, model.now - since > 30, node.isResponsive {
+      model.promote(replica)
+    }
+    node.isPaused = states[index].switchover != nil
+  }
+
+  private func best(of replicas: [Int]) -> Int? {
+    replicas.max { servers.nodes[$0].offset < servers.nodes[$1].offset }
+  }
+
+  private func isTimedOut(_ node: Int, plus delay: Int64 = 0) -> Bool {
+    guard let since = states[node].lostSince else { return false }
+    return model.now - since > model.suspicionMilliseconds + delay
   }
 
   private func isLinked(_ replica: Int, to master: Int) -> Bool {
-    guard let link = states[replica].link, states[replica].lostSince == nil else { return false }
-    return link.master == master && link.readyAt <= model.now
+    let node = servers.nodes[replica]
+    return node.isResponsive && node.master == servers.nodes[master].port && node.isInSync
   }
 
-  private func replicate(to node: Int) {
-    let port = servers[node].server.port
-    let master = model.master(of: node).flatMap { master in
-      let isDead = [node, master].contains { model.nodes[$0].condition == .dead }
-      return model[master].isMaster && !isDead ? master : nil
+  private func isClusterDown(at index: Int) -> Bool {
+    if let start = servers.instances[index].restartedAt, servers.nodes[index].isMaster,
+      model.now - start < Self.writableDelayMilliseconds
+    {
+      return true
     }
-    if master != states[node].link?.master {
-      for server in servers { server.replicas[port] = nil }
-      // A partial resynchronization takes only a few round trips.
-      let divisor = states[node].hasHandedOver ? 5 : 1
-      states[node].link = master.map {
-        ($0, model.now + Int64(model.random.number(in: 20..<600) / divisor))
-      }
-    }
-    guard let master, isLinked(node, to: master), !states[node].isLagging,
-      states[master].lostSince == nil
-    else { return }
-    (store(node).values, store(node).executed) = (store(master).values, store(master).executed)
-    servers[master].replicas[port] = (servers[node].offset, model.now)
+    return isTimedOut(index) || isMajorityLost
   }
 
   // MARK: Requests
 
   private func route(_ slot: HashSlot, at node: Int) -> SlotRoute {
     let owner = model.nodes[node].lines.firstIndex { $0.slots.contains(slot.index) }
-    guard let owner, !(model.nodes[node].isStale && isTimedOut(node)) else { return .down }
+    guard let owner, !isClusterDown(at: node) else { return .down }
     let open = migration?.slot == slot ? migration : nil
     return owner == node
       ? .owned(migratingTo: open?.source == node ? open?.targetPort : nil)
-      : .foreign(owner: servers[owner].server.port, isImporting: open?.target == node)
+      : .foreign(owner: servers.nodes[owner].server.port, isImporting: open?.target == node)
   }
 
   private func publish(_ channel: String, _ text: String, from sender: Int) {
-    for node in servers.indices
+    for node in states.indices
     where node == sender || states[node].lostSince == nil && states[sender].lostSince == nil {
-      servers[node].server.publish(channel, text)
+      servers.nodes[node].server.publish(channel, text)
     }
   }
 
   // MARK: Faults
 
   func begin(_ fault: Scenario.Fault, on node: Int) -> () -> Void {
-    let server = servers[node].server
     switch fault.kind {
-    case .killMaster, .killReplica:
-      for connection in server.readyConnections { connection.end() }
-      server.scripts = []
-      forgetMigration(at: node)
-      return stop(node, .dead)
-    case .silenceMaster, .silenceReplica: return stop(node, .frozen)
-    case .isolateMaster:
-      (model.nodes[node].isStale, states[node].lostSince) = (true, model.now)
-      return { [unowned self] in
-        states[node].lostSince = nil
-        model.catchUp(node)
-      }
     case .cutHost:
       model.nodes[node].hostFailure = .timedOut
       return { [model] in model.nodes[node].hostFailure = nil }
-    case .lagReplica:
-      states[node].isLagging = true
-      return { [unowned self] in states[node].isLagging = false }
-    case .resetConnections: for connection in server.readyConnections { connection.end() }
-    case .switchover:
-      let (master, replicas) = nodes(of: fault.shard)
-      let best = replicas.max { servers[$0].offset < servers[$1].offset }
-      // `holdfast switchover` refuses a master with an open slot.
-      if states[master].lostSince == nil, migration?.source != master, migration?.target != master {
-        states[master].switchover = best.map { ($0, model.now) }
-      }
     case .openSlot: return openSlot(fault)
-    case .killSentinel: preconditionFailure("a cluster has no sentinels")
+    default: return beginCommon(fault, on: node)
     }
-    return {}
   }
 
-  private func stop(_ node: Int, _ condition: SimulatedCluster.Condition) -> () -> Void {
-    model.set(node, condition)
-    states[node].lostSince = model.now
-    return { [unowned self] in
-      model.set(node, .running)
-      states[node].lostSince = nil
-    }
+  func sentinel(onHost host: Int) -> ModelSentinel? { nil }
+
+  func failOver(_ shard: Int) {
+    let (master, replicas) = nodes(of: shard)
+    // `holdfast switchover` refuses a master with an open slot.
+    guard states[master].lostSince == nil, migration?.source != master, migration?.target != master
+    else { return }
+    states[master].switchover = best(of: replicas).map { ($0, model.now) }
+  }
+
+  func add(replica: Int, to master: Int) {
+    let masterID = model[master].id
+    (model[replica].isMaster, model[replica].masterID) = (false, masterID)
+    for node in states.indices { model.catchUp(node) }
   }
 
   private func openSlot(_ fault: Scenario.Fault) -> () -> Void {
@@ -215,7 +236,7 @@ final class SimulatedShards: SimulatedDeployment {
     // The manual forbids starting a migration during a switchover.
     let isIdle = [source, target].allSatisfy { states[$0].switchover == nil }
     if isIdle, states[source].lostSince == nil, states[target].lostSince == nil {
-      migration = (slot, source, target, servers[target].server.port)
+      migration = (slot, source, target, servers.nodes[target].server.port)
       moveKeys(in: slot, from: source, to: target) { model.random.oneIn(2) }
       unmovedKeys = Set((store(source).values[0] ?? [:]).keys)
     }

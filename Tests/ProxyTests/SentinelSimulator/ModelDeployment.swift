@@ -2,6 +2,7 @@
 import Failover
 import ProxyTestKit
 import RESP
+import Scenarios
 import TestSupport
 
 @testable import Proxy
@@ -19,6 +20,11 @@ final class ModelDeployment {
   private(set) var eventCount = 0
   let lagMilliseconds: Int64
   let downAfterMilliseconds: Int64
+  /// A scenario's servers. Without them, a resync is only a random delay, and the sentinels ignore
+  /// its progress.
+  let servers: SimulatedServers?
+  /// The nodes that the sentinels are configured with.
+  let initialPorts: ClosedRange<Int>
   /// Ports that the host cannot reach.
   var cutOff: Set<Int> = []
   /// The shard is not told of fences: writes must be lost then, or the checks are blind.
@@ -50,15 +56,22 @@ final class ModelDeployment {
   init(
     seed: UInt64, lagMilliseconds: Int64, replicaCount: Int = 2,
     earlyCutOver: EarlyCutOver = .always, fastFailover: FastFailoverMode = .never,
+    servers: SimulatedServers? = nil,
     _ change: (inout ProxyConfiguration) -> Void
   ) {
     random = SimulationRandom(state: seed)
     self.lagMilliseconds = lagMilliseconds
     // Where Sentinel is not waited for, it is as patient as people have it.
-    downAfterMilliseconds = fastFailover == .never ? 1000 : 5000
-    nodes = (7001...7001 + replicaCount).map {
-      ModelNode(port: $0, master: $0 == 7001 ? nil : 7001)
-    }
+    downAfterMilliseconds =
+      servers?.scenario.timers.failureMilliseconds ?? (fastFailover == .never ? 1000 : 5000)
+    self.servers = servers
+    let ports = 7001...7001 + replicaCount
+    initialPorts = ports
+    nodes =
+      servers?.nodes
+      ?? ports.map {
+        ModelNode(port: $0, master: $0 == 7001 ? nil : 7001)
+      }
     rig = Rig(change)
     rig.makeDeterministic(seed: seed)
     var configuration = TrackerConfiguration(
@@ -122,22 +135,21 @@ final class ModelDeployment {
 
   // MARK: The control plane
 
-  func feed(_ event: TrackerEvent) {
+  func feed(_ event: TrackerEvent) { process(.observed(event)) }
+
+  func process(_ event: MonitorEvent) {
     eventCount += 1
-    let actions = tracker.handle(event, nowMilliseconds: now)
+    let actions = tracker.process(event, nowMilliseconds: now)
     TrackerTranscript.record(actions, at: now)
     for action in actions {
       switch action {
-      case .probe(let address): probe(address)
+      case .probe(let address, _): probe(address)
       case .pollSentinel(let address, let withLists):
         poll(address, withLists)
-      case .failOver(let address, let id, let master):
-        after(0...3) {
-          guard let sentinel = self.sentinel(at: address), sentinel.member.id == id,
-            sentinel.named == master.port
-          else { return }
-          sentinel.commandFailover()
-        }
+      case .failOver(let address, let id, let master, let replicas):
+        after(0...3) { self.failOver(at: address, id: id, from: master, pausing: replicas) }
+      case .repoint(let repointing): after(1...4) { self.repoint(repointing) }
+      case .queryLink(let query): after(0...2) { self.answer(query) }
       case .setPace(let pace): self.pace = pace
       case .publish(let view): publish(view)
       case .note(let text):
@@ -174,29 +186,14 @@ final class ModelDeployment {
     rig.worker.masterChanged(told, nowMilliseconds: now)
   }
 
-  private func probe(_ address: NodeAddress) {
-    guard let node = nodes.first(where: { $0.address == address }) else { return }
-    after(0...2) { [self] in
-      guard node.isAlive, !cutOff.contains(node.port) else {
-        return after(0...2) { self.feed(.nodeFailed(address, .refused)) }
-      }
-      guard !node.server.isFrozen else {
-        return after(300...300) { self.feed(.nodeFailed(address, .timedOut)) }
-      }
-      let count = nodes.filter { $0.master == node.port && $0.isResponsive }.count
-      let identity = node.identity(replicas: count)
-      after(0...2) { self.feed(.nodeProbed(address, identity)) }
-    }
-  }
-
   /// A sentinel is asked one question at a time; a paused one answers none.
   private func poll(_ address: NodeAddress, _ withLists: Bool) {
     guard polled.insert(address).inserted else { return polledNext[address] = withLists }
     after(0...3) { [self] in
-      guard let sentinel = sentinel(at: address), sentinel.isAlive else {
+      guard let sentinel = sentinel(at: address), sentinel.isAlive || sentinel.isHostLost else {
         return after(0...2) { self.answered(address, .sentinelFailed(address, .refused)) }
       }
-      guard !sentinel.isPaused else {
+      guard !sentinel.isPaused, !sentinel.isHostLost else {
         return after(500...500) { self.answered(address, .sentinelFailed(address, .timedOut)) }
       }
       let poll = answer(of: sentinel, withLists: withLists)
@@ -210,42 +207,6 @@ final class ModelDeployment {
     feed(event)
   }
 
-  private func answer(of sentinel: ModelSentinel, withLists: Bool) -> SentinelPoll {
-    let peers = sentinel.members.sorted { $0.key < $1.key }.map {
-      PeerSentinel(address: $0.value.address, id: $0.value.id)
-    }
-    let port = sentinel.stale?.master ?? sentinel.named
-    var flags: InstanceFlags = []
-    if sentinel.step != nil { flags.insert(.failoverInProgress) }
-    if sentinel.isForced { flags.insert(.forcedFailover) }
-    if sentinel.isDownForIt { flags.insert(.subjectivelyDown) }
-    if sentinel.isObjectivelyDown { flags.insert(.objectivelyDown) }
-    if !isAlive(sentinel.master) { flags.insert(.disconnected) }
-    let record = MasterRecord(
-      configEpoch: sentinel.stale?.epoch ?? sentinel.configEpoch, flags: flags,
-      failoverState: sentinel.step?.rawValue, quorum: 2, otherSentinels: 2,
-      downAfterMilliseconds: downAfterMilliseconds,
-      runID: nodes.first { $0.port == sentinel.master }?.server.runID)
-    let replicas = nodes.filter { $0.port != sentinel.master }.map { node in
-      var flags: InstanceFlags = []
-      if sentinel.beliefs[node.port]?.isDown == true { flags.insert(.subjectivelyDown) }
-      if sentinel.beliefs[node.port]?.isPromoted == true { flags.insert(.promoted) }
-      if !node.isAlive { flags.insert(.disconnected) }
-      let belief = sentinel.beliefs[node.port]
-      var record = ReplicaRecord(
-        address: node.address, flags: flags, isLinkedToMaster: belief?.isLinked ?? false,
-        offset: UInt64(belief?.offset ?? 0))
-      record.runID = belief?.informedAt == nil ? nil : node.server.runID
-      return record
-    }
-    return SentinelPoll(
-      address: sentinel.address, id: sentinel.member.id, record: record,
-      master: NodeAddress(host: "127.0.0.1", port: port), peers: withLists ? peers : nil,
-      replicas: withLists ? replicas : nil, isTilted: withLists ? sentinel.tiltedUntil != nil : nil)
-  }
-
-  private func isAlive(_ port: Int) -> Bool { nodes.contains { $0.port == port && $0.isAlive } }
-
   // MARK: Sentinels
 
   func say(_ sentinel: ModelSentinel, _ name: String, _ payload: String) {
@@ -255,7 +216,7 @@ final class ModelDeployment {
     after(0...2) { self.feed(.announced(sentinel: sentinel.address, name: name, payload: payload)) }
   }
 
-  private func sentinel(at address: NodeAddress) -> ModelSentinel? {
+  func sentinel(at address: NodeAddress) -> ModelSentinel? {
     sentinels.first { $0.address == address }
   }
 
@@ -310,6 +271,7 @@ final class ModelDeployment {
   }
 
   private func replicate() {
+    if let servers { return servers.advance(to: now) }
     for node in nodes where node.isAlive && node.isMaster { node.remember(at: now) }
     for replica in nodes where replica.isResponsive {
       guard let master = nodes.first(where: { $0.port == replica.master }) else { continue }

@@ -14,6 +14,19 @@ final class ModelNode {
   private(set) var isIsolated = false
   /// Whether it stays linked to its master without receiving anything.
   var isLagging = false
+  /// Whether the process is stopped or blocked. Its kernel still acknowledges packets.
+  private(set) var isFrozen = false { didSet { server.isFrozen = isFrozen || isPaused } }
+  /// `CLIENT PAUSE`: commands wait, while replication continues.
+  var isPaused = false {
+    didSet {
+      server.isFrozen = isFrozen || isPaused
+      if oldValue, !isPaused, isResponsive { runWaiting() }
+    }
+  }
+  /// Whether its host is off the network, so that nothing is refused or acknowledged.
+  var isHostLost = false
+  var isLoading = false
+  var isDiskFull = false
   private var history: String
   private var formerHistory = ""
   private var formerEnd = -1
@@ -41,7 +54,8 @@ final class ModelNode {
   var address: NodeAddress { NodeAddress(host: "127.0.0.1", port: port) }
   var isMaster: Bool { master == nil }
   var offset: Int { server.store.executed.count }
-  var isResponsive: Bool { isAlive && !server.isFrozen && !isIsolated }
+  var isResponsive: Bool { isAlive && !isFrozen && !isIsolated }
+  var probeFailure: ProbeFailure? { isHostLost || isFrozen ? .timedOut : isAlive ? nil : .refused }
 
   func identity(replicas: Int) -> NodeIdentity {
     NodeIdentity(
@@ -56,6 +70,18 @@ final class ModelNode {
   func remember(at now: Int64) {
     past.append((now, server.store.values, server.store.executed))
     if past.count > 200 { past.removeFirst(100) }
+  }
+
+  /// Whether a partial resync is possible (`replication.c`, `masterTryPartialResynchronization`).
+  func canContinue(from master: ModelNode) -> Bool {
+    history == master.history && offset <= master.offset
+      || history == master.formerHistory && offset < master.formerEnd
+  }
+
+  /// Replaces its data. An append-only file or an unfinished resync has no replication history.
+  func load(_ values: [Int: [String: String]]) {
+    (server.store.values, server.store.executed) = (values, [])
+    (history, formerHistory, formerEnd) = ("loaded-\(port)-\(lives)", "", -1)
   }
 
   func linkLost() { isLinked = false }
@@ -86,36 +112,40 @@ final class ModelNode {
 
   // MARK: What happens to it
 
-  /// `REPLICAOF NO ONE` by Sentinel, which also ends all connections of clients.
-  func promote() {
+  /// `REPLICAOF NO ONE` or an election. Only Sentinel also disconnects the clients.
+  func promote(disconnectsClients: Bool = true) {
     guard !isMaster else { return }
     formerHistory = history
     formerEnd = offset + 1
     history = "history-\(port)-\(lives)-\(offset)"
-    become(nil)
+    become(nil, disconnectsClients)
   }
 
-  func follow(_ port: Int, at now: Int64) {
+  func follow(_ port: Int, at now: Int64, disconnectsClients: Bool = true) {
     guard port != self.port, master != port else { return }
     if isMaster { demotedMilliseconds = now }
-    become(port)
+    become(port, disconnectsClients)
   }
 
-  private func become(_ master: Int?) {
+  private func become(_ master: Int?, _ disconnectsClients: Bool) {
     self.master = master
     isLinked = false
     server.role = master == nil ? "master" : "slave"
     past = []
-    for connection in server.readyConnections { connection.end() }
+    for connection in server.readyConnections where disconnectsClients { connection.end() }
   }
 
-  func freeze() { server.isFrozen = true }
+  func freeze() { isFrozen = true }
 
   func isolate() { isIsolated = true }
 
   /// Ends a freeze or a partition.
   func thaw() {
-    (server.isFrozen, isIsolated) = (false, false)
+    (isFrozen, isIsolated) = (false, false)
+    runWaiting()
+  }
+
+  private func runWaiting() {
     let due = waiting
     waiting = []
     for run in due { run() }
@@ -124,12 +154,12 @@ final class ModelNode {
   /// A command that arrives while it is frozen is executed as it goes on.
   func whenResponsive(_ run: @escaping () -> Void) {
     guard isAlive else { return }
-    if isResponsive { run() } else { waiting.append(run) }
+    if isResponsive, !isPaused { run() } else { waiting.append(run) }
   }
 
   func kill() {
     isAlive = false
-    server.isFrozen = false
+    (isFrozen, isPaused, isLoading) = (false, false, false)
     waiting = []
     for connection in server.readyConnections { connection.end() }
   }

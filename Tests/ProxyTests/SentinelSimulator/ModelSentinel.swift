@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import Scenarios
 
 /// A sentinel as `sentinel.c` of Redis 7.0 has it: a timer, what it believes of others, its vote,
 /// and the steps of a failover that it leads. Only what it is told moves it.
 final class ModelSentinel {
-  static let failoverTimeoutMilliseconds: Int64 = 5000
-  private static let infoMilliseconds: Int64 = 10_000
+  static let infoMilliseconds: Int64 = 10_000
   private static let publishMilliseconds: Int64 = 2000
   private static let tiltMilliseconds: Int64 = 30_000
   private static let quorum = 2
@@ -22,12 +22,15 @@ final class ModelSentinel {
   private(set) var isAlive = true
   /// Stopped as by SIGSTOP: what arrives waits.
   private(set) var isPaused = false
+  /// Whether its host is off the network.
+  var isHostLost = false
   private var waiting: [() -> Void] = []
 
   /// Of its configuration, which survives a restart.
   private(set) var currentEpoch: UInt64 = 1
   private(set) var configEpoch: UInt64 = 1
   private(set) var master: Int
+  var knownNodes: [ModelNode]
   private var vote: (leader: Int, epoch: UInt64)?
 
   private(set) var step: Step?
@@ -36,7 +39,7 @@ final class ModelSentinel {
   private var startedAt: Int64 = .min / 2
   private var steppedAt: Int64 = 0
   private(set) var isObjectivelyDown = false
-  private(set) var beliefs: [Int: Belief] = [:]
+  var beliefs: [Int: Belief] = [:]
   private var answers: [Int: Answer] = [:]
   private(set) var tiltedUntil: Int64?
 
@@ -56,6 +59,7 @@ final class ModelSentinel {
       uniqueKeysWithValues: (1...3).filter { $0 != number }.map { ($0, Member($0)) })
     self.master = master
     self.deployment = deployment
+    knownNodes = deployment.nodes.filter { deployment.initialPorts.contains($0.port) }
     nextTick = deployment.now
     lastTick = deployment.now
     publishedAt = deployment.now
@@ -63,7 +67,10 @@ final class ModelSentinel {
 
   var address: NodeAddress { member.address }
   var isDownForIt: Bool { beliefs[master]?.isDown ?? false }
-  private var now: Int64 { deployment.now }
+  var now: Int64 { deployment.now }
+  var failoverTimeoutMilliseconds: Int64 {
+    deployment.servers?.scenario.timers.failoverMilliseconds ?? 5000
+  }
   private var others: [ModelSentinel] { deployment.sentinels.filter { $0 !== self } }
   private var promoted: Int? {
     beliefs.keys.sorted().first { beliefs[$0]?.isPromoted == true }
@@ -112,7 +119,7 @@ final class ModelSentinel {
   }
 
   /// Something arrives at its socket.
-  private func arrive(_ run: @escaping () -> Void) {
+  func arrive(_ run: @escaping () -> Void) {
     deployment.after(0...2) { [self] in
       guard isAlive else { return }
       if isPaused { waiting.append(run) } else { run() }
@@ -121,7 +128,7 @@ final class ModelSentinel {
 
   func say(_ name: String, _ payload: String) { deployment.say(self, name, payload) }
 
-  private func say(_ name: String, of replica: Int? = nil) {
+  func say(_ name: String, of replica: Int? = nil) {
     guard let replica else { return say(name, "master sessions 127.0.0.1 \(master)") }
     say(name, "slave 127.0.0.1:\(replica) 127.0.0.1 \(replica) @ sessions 127.0.0.1 \(master)")
   }
@@ -150,37 +157,7 @@ final class ModelSentinel {
     ask()
   }
 
-  /// `INFO` to all nodes, more often to replicas while something is wrong.
-  private func inform() {
-    for node in deployment.nodes {
-      var belief = beliefs[node.port] ?? newBelief(of: node.port)
-      defer { beliefs[node.port] = belief }
-      if node.isResponsive {
-        belief.silentSince = nil
-      } else if belief.silentSince == nil {
-        belief.silentSince = now
-      }
-      let isUrgent = node.port != master && (isObjectivelyDown || step != nil)
-      let period = isUrgent ? 1000 : Self.infoMilliseconds
-      guard !belief.isAsked, now - (belief.informedAt ?? .min / 2) > period else { continue }
-      belief.isAsked = true
-      deployment.after(0...2) { [self] in
-        guard node.isResponsive else {
-          beliefs[node.port]?.isAsked = false
-          return
-        }
-        let (isMaster, follows, offset) = (node.isMaster, node.master, node.offset)
-        beliefs[node.port]?.isLinked = !isMaster && node.isInSync
-        arrive { self.informed(node.port, isMaster, follows, offset) }
-      }
-    }
-  }
-
-  private func newBelief(of port: Int) -> Belief {
-    Belief(isMaster: port == master, reportedAt: now, follows: port == master ? nil : master)
-  }
-
-  private func informed(_ port: Int, _ isMaster: Bool, _ follows: Int?, _ offset: Int) {
+  func informed(_ port: Int, _ isMaster: Bool, _ follows: Int?, _ offset: Int) {
     guard var belief = beliefs[port] else { return }
     if isMaster, belief.isPromoted, let strike = beforePromotion.take() {
       strike()
@@ -208,46 +185,14 @@ final class ModelSentinel {
       say("+convert-to-slave", of: port)
       command(port, toFollow: master)
     } else if !isMaster, follows != master, !belief.isReconfigured, step == nil, isMasterSane,
-      now - belief.reportedAt > Self.failoverTimeoutMilliseconds
+      now - belief.reportedAt > failoverTimeoutMilliseconds
     {
       say("+fix-slave-config", of: port)
       command(port, toFollow: master)
     }
   }
 
-  private var isMasterSane: Bool {
-    guard let belief = beliefs[master] else { return false }
-    return belief.isMaster && !belief.isDown && !isObjectivelyDown
-      && now - (belief.informedAt ?? .min / 2) < 2 * Self.infoMilliseconds
-  }
-
-  /// `SLAVEOF`, which waits at a node that is frozen.
-  private func command(_ port: Int, toFollow master: Int?) {
-    guard let node = deployment.nodes.first(where: { $0.port == port }), node.isAlive else {
-      return
-    }
-    deployment.after(0...2) { [self] in
-      node.whenResponsive {
-        self.deployment.note("\(port) told by \(self.number) to follow \(master ?? 0)")
-        if let master { node.follow(master, at: self.now) } else { node.promote() }
-        // Its clients are disconnected, the one that asks it too.
-        guard !self.deployment.cutOff.contains(port) else { return }
-        self.deployment.after(0...2) { self.deployment.feed(.nodeClosed(node.address)) }
-      }
-    }
-  }
-
   // MARK: Down or not
-
-  private func judge(_ port: Int) {
-    guard var belief = beliefs[port] else { return }
-    let isDown = belief.silentSince.map { now - $0 > deployment.downAfterMilliseconds } ?? false
-    guard isDown != belief.isDown else { return }
-    belief.isDown = isDown
-    if isDown { belief.downSince = now }
-    beliefs[port] = belief
-    say(isDown ? "+sdown" : "-sdown", of: port == master ? nil : port)
-  }
 
   private func judgeObjectively() {
     let count = 1 + answers.values.count { $0.saysDown }
@@ -300,7 +245,7 @@ final class ModelSentinel {
 
   private func startIfNeeded() {
     guard isObjectivelyDown, step == nil, isIntroduced,
-      now - startedAt >= 2 * Self.failoverTimeoutMilliseconds
+      now - startedAt >= 2 * failoverTimeoutMilliseconds
     else { return }
     start()
     ask(isForced: true)
@@ -352,7 +297,7 @@ final class ModelSentinel {
       votes[own.leader, default: 0] += 1
     }
     guard votes[number, default: 0] >= Self.quorum || isForced else {
-      if now - startedAt > Self.failoverTimeoutMilliseconds { abort("not-elected") }
+      if now - startedAt > failoverTimeoutMilliseconds { abort("not-elected") }
       return
     }
     say("+elected-leader")
@@ -373,7 +318,7 @@ final class ModelSentinel {
   }
 
   private func abortIfLate() {
-    if now - steppedAt > Self.failoverTimeoutMilliseconds { abort("slave-timeout") }
+    if now - steppedAt > failoverTimeoutMilliseconds { abort("slave-timeout") }
   }
 
   private func abort(_ reason: String) {
@@ -387,14 +332,16 @@ final class ModelSentinel {
   private func reconfigure() {
     guard let promoted, beliefs[promoted]?.isDown != true else { return }
     let rest = beliefs.keys.sorted().filter {
-      $0 != master && $0 != promoted && beliefs[$0]?.isDown != true
-        && beliefs[$0]?.follows != promoted
+      guard let belief = beliefs[$0], $0 != master, $0 != promoted, !belief.isDown else {
+        return false
+      }
+      return belief.follows != promoted || isSynchronizing(belief)
     }
     if let next = rest.first(where: { beliefs[$0]?.isReconfigured != true }) {
       beliefs[next]?.isReconfigured = true
       command(next, toFollow: promoted)
     }
-    guard rest.isEmpty || now - steppedAt > Self.failoverTimeoutMilliseconds else { return }
+    guard rest.isEmpty || now - steppedAt > failoverTimeoutMilliseconds else { return }
     say("+failover-end")
     go(to: .updateConfig)
     switchTo(promoted)

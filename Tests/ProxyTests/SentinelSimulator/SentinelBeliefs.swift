@@ -35,6 +35,9 @@ extension ModelSentinel {
     var isLinked = false
     /// When `INFO` was answered last; nil: never.
     var informedAt: Int64?
+    var runID: String?
+    /// When `INFO` showed a new run ID, until the next `PONG`.
+    var rebootedAt: Int64?
     var isAsked = false
     var silentSince: Int64?
     var isDown = false

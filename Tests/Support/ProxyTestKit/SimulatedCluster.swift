@@ -34,6 +34,8 @@ package final class SimulatedCluster {
   package var maintenance: Maintenance? = Maintenance.none
   /// The number of promotions without the old master's consent.
   package private(set) var failoverCount = 0
+  /// Whether a replica's link is up, for tests that model replication themselves.
+  package var isReplicating: ((Int) -> Bool)?
   private var timers: [Int64: [() -> Void]] = [:]
 
   package init(
@@ -146,11 +148,11 @@ package final class SimulatedCluster {
   }
 
   /// Adds a master without slots.
-  package func addNode() -> Int {
+  package func addNode(at address: NodeAddress? = nil) -> Int {
     let index = nodes.count
     let line = ClusterNode(
       id: String(repeating: "f", count: 37) + "\(100 + index)",
-      address: NodeAddress(host: "new\(index)", port: 7000))
+      address: address ?? NodeAddress(host: "new\(index)", port: 7000))
     for other in nodes.indices {
       nodes[other].lines.append(line)
       nodes[other].lines[index].isMaster = true
@@ -174,7 +176,7 @@ package final class SimulatedCluster {
     return true
   }
 
-  private var hasMajority: Bool {
+  package var hasMajority: Bool {
     let voters = Set(
       nodes.indices.compactMap { self[$0].slots.ranges.first.flatMap { owner(of: $0.lowerBound) } })
     return voters.count { nodes[$0].condition == .running } * 2 > voters.count
@@ -224,6 +226,7 @@ package final class SimulatedCluster {
   // MARK: Probes
 
   private func isLinked(_ index: Int) -> Bool {
+    if let isReplicating { return isReplicating(index) }
     guard let master = master(of: index) else { return false }
     // A link to a silent master stays open, but cannot be opened again.
     let condition = nodes[master].condition

@@ -6,7 +6,7 @@ import Sessions
 /// shows how often it ran.
 package struct AppCommand: Sendable {
   package enum Kind: CaseIterable, Sendable {
-    case read, set, append
+    case read, set, append, increment
     /// `EVAL`.
     case script
     /// `EVALSHA`, of a script that an app may or may not have sent before.
@@ -15,6 +15,7 @@ package struct AppCommand: Sendable {
     /// `EVALSHA` in a transaction.
     case scriptTransaction
     case enqueue, pop, blockingPop, publish, subscribe
+    case login, logout, lock, unlock
 
     var isScript: Bool { self == .script || self == .cachedScript || self == .function }
     var isTransaction: Bool { self == .transaction || self == .scriptTransaction }
@@ -23,6 +24,11 @@ package struct AppCommand: Sendable {
     /// Whether the command appends its token to a string.
     var appends: Bool { self == .append || isScript || isTransaction }
     var storesToken: Bool { appends || self == .set || self == .enqueue }
+    var isSessionCommand: Bool {
+      self == .login || self == .logout || self == .lock || self == .unlock
+    }
+    /// Whether it is a write that a healthy deployment answers immediately.
+    var isTimedWrite: Bool { storesToken || self == .increment || isSessionCommand }
   }
 
   /// The prefix of the keys that rewrites apply to.
@@ -39,15 +45,24 @@ package struct AppCommand: Sendable {
     HashSlot(key: tags[group].utf8)
   }
 
+  /// The database of a key, except on a cluster, which has only one.
+  package static func database(of key: String) -> Int64 {
+    key.contains("session:") ? SessionConfiguration().database : 0
+  }
+
   private static let tags = ["b", "c", "a"]
+  private static let sessionKeys = SessionKeys(prefix: SessionConfiguration().prefix)
 
   let kind: Kind
   let app: Int
-  /// The group of keys that the app uses; nil for pub/sub.
+  /// The group of keys that the app uses; nil for pub/sub, sessions and locks.
   let group: Int?
   /// Unique in the run, and increasing.
   let token: Int
   let scriptVersion: Int
+  let lockWaitMilliseconds: Int64
+  /// The login or lock that this command ends: its token, and the first field of its reply.
+  let subject: (token: Int, receipt: String)?
 
   var key: String {
     let tag = "{\(Self.tags[group ?? 0])}"
@@ -55,12 +70,16 @@ package struct AppCommand: Sendable {
     case .read, .set: "\(Self.rewrittenPrefix)\(tag)\(app)"
     case .enqueue, .pop, .blockingPop: "jobs:\(tag)"
     case .publish, .subscribe: "news"
+    case .increment: "count:\(tag)\(app)"
+    case .login, .logout: String(decoding: Self.sessionKeys.session(storedID), as: UTF8.self)
+    case .lock, .unlock: String(decoding: Self.sessionKeys.lock(storedID), as: UTF8.self)
     case .append, .script, .cachedScript, .function, .transaction, .scriptTransaction:
       "log:\(tag)\(app):\(kind)"
     }
   }
 
   var requests: [[String]] {
+    let key = key
     let append = ["APPEND", key, "\(token),"]
     let call = ["1", key, "\(token),"]
     return switch kind {
@@ -77,7 +96,27 @@ package struct AppCommand: Sendable {
     case .blockingPop: [["BLPOP", key, "1"]]
     case .publish: [["PUBLISH", key, "\(token)"]]
     case .subscribe: [["SUBSCRIBE", key]]
+    case .increment: [["INCR", key]]
+    case .login: [["SESSION.CREATE", "\(token)", "ID", sessionID]]
+    case .logout: [["SESSION.DESTROY", sessionID]]
+    case .lock: [["SESSION.LOCK", sessionID, "TTL", "3600000", "WAIT", "\(lockWaitMilliseconds)"]]
+    case .unlock: [["SESSION.UNLOCK", sessionID, subject?.receipt ?? ""]]
     }
+  }
+
+  /// The Redis command that reads what this one has written.
+  var finalRead: [String] {
+    switch kind {
+    case .enqueue: ["LRANGE", key, "0", "-1"]
+    case .login, .logout: ["HGET", key, "data"]
+    default: ["GET", key]
+    }
+  }
+
+  private var sessionID: String { "scenario-session-\(subject?.token ?? token)" }
+
+  private var storedID: [UInt8] {
+    SessionID(Array(sessionID.utf8))?.stored(as: SessionConfiguration().idStorage) ?? []
   }
 
   var replyCount: Int { kind == .transaction ? 4 : kind == .scriptTransaction ? 3 : 1 }

@@ -35,6 +35,13 @@ struct AppExchange: Sendable, CustomStringConvertible {
     return (reply.elements?.last ?? reply).text.flatMap { Int($0) }
   }
 
+  /// The integer that ends the reply: a counter's value, a fencing number or a count.
+  var receivedNumber: Int? {
+    guard let reply = replies.last, case .integer(let number) = reply.elements?.last ?? reply
+    else { return nil }
+    return Int(number)
+  }
+
   mutating func receive(_ reply: RESPValue, at now: Int64) {
     var failure: (code: String, text: String, position: Int)?
     for case .error(let text) in [reply] + (reply.elements ?? []) where failure == nil {

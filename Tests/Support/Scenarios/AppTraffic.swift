@@ -8,7 +8,10 @@ import TestSupport
 /// the keys of one group, so that an outage of one shard does not delay the other shards' apps.
 package struct AppTraffic: Sendable {
   package enum Role: Sendable {
-    case web, worker, publisher, subscriber
+    case web, worker, publisher, subscriber, sessions, locks
+
+    /// How long the app pauses between its pipelines.
+    package var pauseMilliseconds: Int64 { self == .sessions || self == .locks ? 120 : 40 }
 
     /// Whether the app connects for each request, as a PHP process does.
     package var reconnects: Bool { self == .publisher }
@@ -21,10 +24,10 @@ package struct AppTraffic: Sendable {
     /// The indexes of the exchanges that await replies.
     fileprivate var pending: [Int] = []
     fileprivate var isSubscribed = false
+    /// The sessions or locks that it has not tried to end, oldest first.
+    fileprivate var held: [(token: Int, receipt: String)] = []
   }
 
-  /// How long an app pauses between its pipelines.
-  package static let pauseMilliseconds: Int64 = 40
   /// The apps switch to a new script this often, as after a deployment.
   private static let scriptLifeMilliseconds: Int64 = 4000
 
@@ -34,14 +37,17 @@ package struct AppTraffic: Sendable {
   private(set) var messages: Set<Int> = []
   /// Replies to no request.
   private(set) var surplusReplies: [RESPValue] = []
+  private let waitMilliseconds: Int64
 
   package init(_ scenario: Scenario) {
+    waitMilliseconds = scenario.settings.waitMilliseconds
     var random = SeededGenerator(seed: ~scenario.seed)
     var roles: [(Role, Int?)] = [(.publisher, nil), (.subscriber, nil)]
     for group in 0..<scenario.shardCount {
       roles += [(.web, group), (.web, group), (.worker, group)]
     }
     if scenario.shardCount == 1 { roles += [(.web, 0), (.web, 0)] }
+    roles += [(.sessions, nil), (.locks, nil)]
     apps = roles.map { App(role: $0, group: $1, random: SeededGenerator(seed: random.next())) }
   }
 
@@ -61,7 +67,9 @@ package struct AppTraffic: Sendable {
       let usesUnknownScript = kind == .cachedScript && apps[app].random.oneIn(4)
       let command = AppCommand(
         kind: kind, app: app, group: apps[app].group, token: exchanges.count,
-        scriptVersion: usesUnknownScript ? -1 : Int(now / Self.scriptLifeMilliseconds))
+        scriptVersion: usesUnknownScript ? -1 : Int(now / Self.scriptLifeMilliseconds),
+        lockWaitMilliseconds: waitMilliseconds,
+        subject: kind == .logout || kind == .unlock ? apps[app].held.removeFirst() : nil)
       apps[app].pending.append(exchanges.count)
       exchanges.append(AppExchange(command, pipeline: pipeline, sent: now))
       for request in command.requests { bytes.writeCommand(request) }
@@ -80,7 +88,11 @@ package struct AppTraffic: Sendable {
     exchanges[index].receive(reply, at: now)
     guard exchanges[index].answered != nil else { return }
     apps[app].pending.removeFirst()
-    apps[app].isSubscribed = exchanges[index].kind == .subscribe && exchanges[index].succeeded
+    let kind = exchanges[index].kind
+    if kind == .login || kind == .lock, let receipt = reply.elements?.first?.text {
+      apps[app].held.append((index, receipt))
+    }
+    apps[app].isSubscribed = kind == .subscribe && exchanges[index].succeeded
   }
 
   /// Records that the daemon has closed the app's connection.
@@ -92,13 +104,10 @@ package struct AppTraffic: Sendable {
     apps[app].isSubscribed = false
   }
 
-  /// The keys to read after the run, and whether each one is a list.
-  package var keys: [(key: String, isList: Bool)] {
-    var isList: [String: Bool] = [:]
-    for exchange in exchanges where exchange.kind.storesToken {
-      isList[exchange.command.key] = exchange.kind == .enqueue
-    }
-    return isList.sorted { $0.key < $1.key }.map { ($0, $1) }
+  /// The keys to read after the run, each with the command that reads it.
+  package var finalReads: [String: [String]] {
+    let reads = exchanges.filter { $0.kind.isTimedWrite }.map { $0.command.finalRead }
+    return Dictionary(reads.map { ($0[1], $0) }) { first, _ in first }
   }
 
   /// Every reply with its command, to compare two runs.
@@ -110,15 +119,22 @@ package struct AppTraffic: Sendable {
     case .publisher: return [.publish]
     case .subscriber: return [.subscribe]
     case .worker: return [apps[app].random.pick([.pop, .blockingPop])]
+    case .sessions: return [endsOldest(app) ? .logout : .login]
+    case .locks: return [endsOldest(app) ? .unlock : .lock]
     case .web:
       if apps[app].random.oneIn(4) {
         return [apps[app].random.pick([.transaction, .transaction, .scriptTransaction])]
       }
       let kinds: [AppCommand.Kind] = [
-        .read, .set, .append, .script, .cachedScript, .function, .enqueue,
+        .read, .set, .append, .increment, .script, .cachedScript, .function, .enqueue,
       ]
       let count = apps[app].random.pick([1, 1, 2, 3])
       return Array(kinds.shuffled(using: &apps[app].random).prefix(count))
     }
+  }
+
+  /// Half of the sessions and locks stay until the end, so that their loss shows.
+  private mutating func endsOldest(_ app: Int) -> Bool {
+    !apps[app].held.isEmpty && apps[app].random.oneIn(3)
   }
 }

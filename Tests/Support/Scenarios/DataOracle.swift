@@ -11,7 +11,8 @@ extension ScenarioRun {
       Finding(.wrongResult, "\($0) is a reply to no request")
     }
     let byKey = Dictionary(
-      grouping: exchanges.filter { $0.command.group != nil }, by: \.command.key)
+      grouping: exchanges.filter { $0.command.group != nil || $0.kind.isSessionCommand },
+      by: \.command.key)
     for (key, exchanges) in byKey.sorted(by: { $0.key < $1.key }) {
       guard situation(of: exchanges[0].command.group, during: 0...Int64.max).hasMaster else {
         continue
@@ -20,6 +21,9 @@ extension ScenarioRun {
       switch exchanges[0].kind {
       case .read, .set: findings += checkRegister(exchanges, stored: stored.first)
       case .enqueue, .pop, .blockingPop: findings += checkQueue(exchanges, stored: stored)
+      case .increment: findings += checkCounter(exchanges, stored: stored.first ?? 0)
+      case .login, .logout: findings += checkSession(exchanges, stored: stored.first)
+      case .lock, .unlock: findings += checkLock(exchanges, stored: stored.first)
       default: findings += checkLog(exchanges, stored: stored)
       }
     }
@@ -59,22 +63,57 @@ extension ScenarioRun {
   private func checkQueue(_ commands: [AppExchange], stored: [Int]) -> [Finding] {
     let (pushes, pops) = (commands.filter { !$0.kind.isPop }, commands.filter { $0.kind.isPop })
     let found = pops.compactMap(\.receivedToken) + stored
-    var findings = unexpected(found, among: pushes)
+    var findings = unexpected(found, among: pushes) + checkDeliveries(pops, stored: stored)
     let present = Set(found)
-    // A failover can undo a pop.
-    let group = commands[0].command.group
-    let hadFailover = situation(of: group, during: 0...Int64.max).has {
-      $0.losesMaster || $0 == .switchover
-    }
-    if present.count < found.count, !hadFailover {
-      findings.append(Finding(.wrongResult, "a job was delivered twice", pushes.first))
-    }
     // Each pop whose reply was lost may have taken one job with it.
     let lostReplies = pops.count { $0.effect == .unknown }
     let lost = pushes.filter { !present.contains($0.command.token) && mustSurvive($0) }
     if lost.count > lostReplies {
       findings.append(Finding(.lostJob, "\(lost.count - lostReplies), such as", lost.last))
     }
+    return findings
+  }
+
+  /// Durability does not cover pops, so a failover can undo those that had not been replicated.
+  /// Apart from those, it can undo only the one that the queue's worker had in flight.
+  private func checkDeliveries(_ pops: [AppExchange], stored: [Int]) -> [Finding] {
+    var seenLater = Set(stored)
+    guard seenLater.count == stored.count else {
+      return [Finding(.wrongResult, "a job is in the queue twice", pops.first)]
+    }
+    var undone = pops.reversed().filter { pop in
+      guard let job = pop.receivedToken, !seenLater.insert(job).inserted else { return false }
+      return scenario.isRoutine || !mayBeLost(pop, with: .async)
+    }
+    for (index, round) in rounds.enumerated() {
+      let period = round.start - Self.replicationLagMilliseconds...round.end
+      let inFlight = undone.firstIndex { pop in
+        period.contains(pop.answered ?? .max)
+          && situation(of: pop.command.group, inRound: index).has {
+            $0.losesMaster || $0 == .switchover
+          }
+      }
+      if let inFlight { undone.remove(at: inFlight) }
+    }
+    return undone.prefix(1).map { Finding(.repeatedJob, "\(undone.count), such as that of", $0) }
+  }
+
+  /// Each value includes the increments that must survive, and at most those that may have run.
+  private func checkCounter(_ increments: [AppExchange], stored: Int) -> [Finding] {
+    var findings: [Finding] = []
+    var (lowest, highest) = (0, 0)
+    func check(_ value: Int, _ source: AppExchange?) {
+      guard value < lowest || value > highest else { return }
+      let text = "the counter was \(value) instead of \(lowest) to \(highest)"
+      findings.append(Finding(value < lowest ? .lostWrite : .wrongResult, text, source))
+      (lowest, highest) = (min(lowest, value), max(highest, value))
+    }
+    for increment in increments where increment.effect != .notExecuted {
+      if let value = increment.receivedNumber { check(value - 1, increment) }
+      highest += 1
+      if mustSurvive(increment) { lowest += 1 }
+    }
+    check(stored, increments.last)
     return findings
   }
 
@@ -88,32 +127,47 @@ extension ScenarioRun {
     }
   }
 
-  private func mustSurvive(_ write: AppExchange) -> Bool {
-    guard write.succeeded, let time = write.answered else { return false }
-    return !rounds.indices.contains {
-      lossWindow(of: write.command, inRound: $0)?.contains(time) == true
+  /// An event may lose nothing, whatever the settings are, so that a control shows its loss.
+  func mustSurvive(_ write: AppExchange) -> Bool {
+    write.succeeded
+      && (scenario.event != nil || !mayBeLost(write, with: scenario.settings.durability))
+  }
+
+  private func mayBeLost(_ write: AppExchange, with durability: Scenario.Settings.Durability)
+    -> Bool
+  {
+    guard let answered = write.answered else { return true }
+    // A session command's reply can wait for other shards after its write.
+    let period = (write.kind.isSessionCommand ? write.sent : answered)...answered
+    return rounds.indices.contains {
+      lossWindow(of: write.command, inRound: $0, durability)?.overlaps(period) == true
     }
   }
 
   /// When the writes that a round may lose were acknowledged.
-  private func lossWindow(of command: AppCommand, inRound index: Int) -> ClosedRange<Int64>? {
+  private func lossWindow(
+    of command: AppCommand, inRound index: Int, _ durability: Scenario.Settings.Durability
+  ) -> ClosedRange<Int64>? {
     let (round, lag, group) = (rounds[index], Self.replicationLagMilliseconds, command.group)
     let situation = situation(of: group, inRound: index)
     // The master at a fixed address restarts with its append-only file.
     guard scenario.mode != .address else { return nil }
     // "Durability does not cover keys that are migrated one by one", however old they are.
     // A queue that runs empty is created again on the importing node.
-    let mayHaveMoved = !unmovedKeys.contains(command.key) || command.kind == .enqueue
-    if situation.has(.openSlot), situation.mayLoseMaster, mayHaveMoved {
+    if group != nil, situation.has(.openSlot), situation.mayLoseMaster,
+      command.kind == .enqueue || command.kind.isPop || !unmovedKeys.contains(command.key)
+    {
       return Int64.min...round.settled
     }
-    switch scenario.settings.durability {
+    switch durability {
     case .allReplicas: return nil
     case .oneReplica where scenario.settings.replicas == 1: return nil
     case .inSync(let minReplicas):
       // A write is at risk only if every replica that has it fails, or none had to have it.
       let impaired = situation.faults.count(where: \.kind.impairsReplica)
-      let before = 1 + scenario.settings.replicas - scenario.liveNodes(of: group ?? 0, after: index)
+      let shards = group.map { [$0] } ?? Array(0..<scenario.shardCount)
+      let fewest = shards.map { scenario.liveNodes(of: $0, after: index) }.min() ?? 0
+      let before = 1 + scenario.settings.replicas - fewest
       let isAnyLeft = impaired + before < scenario.settings.replicas
       if isAnyLeft || minReplicas > 0 && impaired < 2 { return nil }
     case .oneReplica, .async: break

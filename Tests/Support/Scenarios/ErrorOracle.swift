@@ -6,6 +6,8 @@
 extension ScenarioRun {
   /// How much earlier than the daemon's deadline an app's own clock may show a timeout.
   private static let toleranceMilliseconds: Int64 = 120
+  /// A routine event may fail only the requests that were in flight.
+  private static let routineErrors = ["UNCERTAIN", "EXECABORT", "NOSCRIPT", AppExchange.closed]
 
   var errorFindings: [Finding] {
     exchanges.compactMap { exchange in
@@ -28,6 +30,7 @@ extension ScenarioRun {
 
   private func isAllowed(_ exchange: AppExchange, _ situation: Situation) -> Bool {
     guard let error = exchange.error else { return true }
+    if scenario.isRoutine, !Self.routineErrors.contains(error.code) { return false }
     let settings = scenario.settings
     let isDisturbed = !situation.isCalm
     let lacksReplica = isDisturbed || !situation.hasReplica
@@ -58,6 +61,10 @@ extension ScenarioRun {
     case "EXECABORT":
       return mayLoseReplies || situation.has(.switchover) || isDisturbed && mayGiveUp
         || settings.minReplicasToWrite > 0 && lacksReplica
+    // A wait that ends while Redis has not answered.
+    case "LOCKBUSY":
+      return exchange.kind == .lock && (lacksReplica || situation.hasDeadNode)
+        && hasTimedOut(exchange)
     case "NOSCRIPT": return !isScriptKnown(exchange)
     case AppExchange.closed:
       if exchange.kind == .subscribe { return isDisturbed || !situation.hasMaster }
@@ -73,7 +80,7 @@ extension ScenarioRun {
     guard scenario.mode == .cluster, let answered = exchange.answered else { return true }
     return zip(rounds, scenario.rounds).contains { round, faults in
       faults.contains { fault in
-        let flagged = round.start + fault.delayMilliseconds + Scenario.nodeTimeoutMilliseconds
+        let flagged = round.start + fault.delayMilliseconds + scenario.timers.failureMilliseconds
         let isCurrent = fault.isPermanent || exchange.sent <= round.end
         return (fault.kind.losesMaster || fault.kind.stopsNode) && isCurrent
           && answered >= flagged - Self.toleranceMilliseconds

@@ -9,6 +9,10 @@ package struct Finding: Sendable {
     case wrongResult
     case lostWrite
     case lostJob
+    /// More jobs were delivered again than the failovers explain.
+    case repeatedJob
+    case lostSession, revivedSession, lostLock
+    case longPause
     /// Service did not return although the servers could serve.
     case noRecovery
     /// A request waited although no failover was possible.
@@ -20,7 +24,9 @@ package struct Finding: Sendable {
     /// Whether a stall of the whole machine can cause such a finding.
     package var dependsOnTiming: Bool {
       switch self {
-      case .wrongResult, .lostWrite, .lostJob: false
+      case .wrongResult, .lostWrite, .lostJob, .repeatedJob, .lostSession, .revivedSession,
+        .lostLock:
+        false
       default: true
       }
     }
@@ -35,5 +41,13 @@ package struct Finding: Sendable {
     self.rule = rule
     self.text = "\(rule): \(text)" + (exchange.map { ": \($0)" } ?? "")
     self.exchange = exchange
+  }
+}
+
+extension [Finding] {
+  /// The first finding of each rule and error code, for a failure's message.
+  package var examples: [Finding] {
+    var seen: Set<String> = []
+    return filter { seen.insert("\($0.rule) \($0.exchange?.error?.code ?? "")").inserted }
   }
 }

@@ -27,6 +27,8 @@ extension ScenarioRun {
       guard let last = own.last, last.waited > 500, hasTimedOut(last) else { return nil }
       return Finding(.uselessWait, "the shard has no node left", last)
     }
+    // Sessions and locks are spread over all shards.
+    if !situation.hasMaster, own.last?.kind.isSessionCommand == true { return nil }
     let canServe = situation.hasReplica || !scenario.settings.needsReplica
     // `durability.replicas: all` is documented to count a dead node.
     if scenario.settings.durability == .allReplicas, situation.hasDeadNode { return nil }
@@ -60,7 +62,7 @@ extension ScenarioRun {
   }
 
   /// Whether the reply came from a working Redis.
-  private static func isAnswered(_ exchange: AppExchange) -> Bool {
+  static func isAnswered(_ exchange: AppExchange) -> Bool {
     exchange.succeeded || exchange.error?.code == "NOSCRIPT"
   }
 }

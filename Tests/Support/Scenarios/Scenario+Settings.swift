@@ -2,6 +2,29 @@
 import TestSupport
 
 extension Scenario {
+  /// Where a scenario's settings come from.
+  package enum Setup: Sendable {
+    case recommended
+    /// A variation that the seed selects. The options draw nothing, so a seed keeps its faults.
+    case drawn(usesInSyncSet: Bool = false, detectsHostLoss: Bool = false)
+  }
+
+  package struct ServerTimers: Sendable {
+    /// `down-after-milliseconds` or `cluster-node-timeout`.
+    package var failureMilliseconds: Int64
+    /// Sentinel's `failover-timeout`.
+    package var failoverMilliseconds: Int64 = 4000
+    /// Sentinel's `master-reboot-down-after-period`; 0 turns it off.
+    package var rebootMilliseconds: Int64 = 0
+    /// `repl-diskless-sync-delay`.
+    package var syncDelaySeconds: Int64 = 0
+
+    /// Timers that expire during a drawn fault. Sentinel's must leave time for a fast failover.
+    static func short(_ mode: Mode, _ settings: Settings) -> Self {
+      Self(failureMilliseconds: mode == .sentinel && settings.usesFastFailover ? 4000 : 2000)
+    }
+  }
+
   /// The settings of the daemon and the servers. A new feature gets its option here.
   package struct Settings: Sendable, CustomStringConvertible {
     package enum Durability: Sendable, Equatable {
@@ -13,30 +36,33 @@ extension Scenario {
     /// The number of replicas of each master.
     package let replicas: Int
     package let minReplicasToWrite: Int
-    package private(set) var durability: Durability
-    package let rewrites: Rewrites
+    package internal(set) var durability = Durability.async
+    package internal(set) var rewrites = Rewrites.none
     package let waitMilliseconds: Int64
-    package private(set) var usesFastFailover: Bool
+    package internal(set) var durabilityTimeoutMilliseconds: Int64 = 500
+    package internal(set) var usesFastFailover = false
     /// Above 0, this also turns on the write lease.
-    package private(set) var hostLossMilliseconds: Int64 = 0
-    package let repointsReplicas: Bool
+    package internal(set) var hostLossMilliseconds: Int64 = 0
+    package internal(set) var repointsReplicas = false
 
-    init(_ mode: Mode, _ random: inout SeededGenerator) {
-      replicas = random.pick(mode == .cluster ? [0, 1, 1, 1, 2, 2, 2] : [1, 2, 2])
-      minReplicasToWrite = replicas > 0 ? random.number(in: 0..<2) : 0
-      durability = replicas > 0 ? random.pick([.async, .async, .allReplicas, .oneReplica]) : .async
-      rewrites = random.pick([.none, .none, .expiry, .tombstones])
-      waitMilliseconds = random.pick([0, 1000, 5000, 15_000, 15_000])
-      usesFastFailover = mode != .address && random.oneIn(2)
-      repointsReplicas = mode == .sentinel && random.oneIn(2)
+    static func drawn(_ mode: Mode, _ random: inout SeededGenerator) -> Self {
+      let replicas: Int = random.pick(mode == .cluster ? [0, 1, 1, 1, 2, 2, 2] : [1, 2, 2])
+      let durabilities: [Durability] = [.async, .async, .allReplicas, .oneReplica]
+      var settings = Self(
+        replicas: replicas, minReplicasToWrite: replicas > 0 ? random.number(in: 0..<2) : 0,
+        durability: replicas > 0 ? random.pick(durabilities) : .async,
+        rewrites: random.pick([.none, .none, .expiry, .tombstones]),
+        waitMilliseconds: random.pick([0, 1000, 5000, 15_000, 15_000]))
+      settings.usesFastFailover = mode != .address && random.oneIn(2)
+      settings.repointsReplicas = mode == .sentinel && random.oneIn(2)
+      return settings
     }
 
-    /// Switches to in-sync durability. It draws nothing, so that a seed keeps its faults.
     mutating func useInSyncSet(seed: UInt64) {
       durability = .inSync(minReplicas: replicas == 0 || seed.isMultiple(of: 4) ? 0 : 1)
     }
 
-    /// Turns on host loss detection, which requires fast failover. It draws nothing either.
+    /// Turns on host loss detection, which requires fast failover.
     mutating func detectHostLoss() { (usesFastFailover, hostLossMilliseconds) = (true, 600) }
 
     /// Whether a write can succeed only while the master has a replica.

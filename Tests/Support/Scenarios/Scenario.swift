@@ -1,31 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import TestSupport
 
-/// The settings and faults of one run, drawn from a seed. The simulators and the tests on real
-/// processes run the same scenarios.
+/// The settings of one run, and either faults that are drawn from a seed or one ``Event``. The
+/// simulators and the tests on real processes run the same scenarios.
 ///
 /// The faults of a round overlap. All of them end, except that one node of a scenario may stay
 /// dead. The next round begins when the servers have settled.
 package struct Scenario: Sendable, CustomStringConvertible {
   package enum Mode: Sendable { case sentinel, cluster, address }
 
-  /// A cluster's `cluster-node-timeout`.
-  package static let nodeTimeoutMilliseconds: Int64 = 2000
+  /// The seed with which every tier runs the events.
+  package static let firstEventSeed: UInt64 = 1
 
   package let seed: UInt64
   package let mode: Mode
   package let settings: Settings
+  package let timers: ServerTimers
+  /// If set, each round runs the event's steps, and its faults only inform the oracles.
+  package private(set) var event: Event?
   package private(set) var rounds: [[Fault]] = []
 
-  package init(seed: UInt64, mode: Mode, usesInSyncSet: Bool = false, detectsHostLoss: Bool = false)
-  {
+  package init(_ event: Event, mode: Mode, seed: UInt64 = firstEventSeed) {
+    self.init(event, mode: mode, seed: seed, without: [])
+  }
+
+  init(_ event: Event, mode: Mode, seed: UInt64, without omitted: [Feature]) {
+    (self.seed, self.mode, self.event) = (seed, mode, event)
+    settings = .recommended(for: mode, without: omitted)
+    timers = .recommended(for: mode)
+    rounds = event.rounds(shardCount: shardCount)
+  }
+
+  package init(seed: UInt64, mode: Mode, setup: Setup = .recommended) {
     var random = SeededGenerator(seed: seed)
     self.seed = seed
     self.mode = mode
-    var settings = Settings(mode, &random)
-    if usesInSyncSet { settings.useInSyncSet(seed: seed) }
-    if detectsHostLoss { settings.detectHostLoss() }
+    var settings = Settings.drawn(mode, &random)
+    switch setup {
+    case .recommended: settings = .recommended(for: mode)
+    case .drawn(let usesInSyncSet, let detectsHostLoss):
+      if usesInSyncSet { settings.useInSyncSet(seed: seed) }
+      if detectsHostLoss { settings.detectHostLoss() }
+    }
     self.settings = settings
+    timers = .short(mode, settings)
     for _ in 0..<2 where (0..<shardCount).allSatisfy({ liveNodes(of: $0) > 0 }) {
       rounds.append(drawRound(&random))
     }
@@ -33,9 +52,10 @@ package struct Scenario: Sendable, CustomStringConvertible {
 
   package var shardCount: Int { mode == .cluster ? 3 : 1 }
   package var faults: [Fault] { rounds.flatMap { $0 } }
+  package var isRoutine: Bool { event?.isRoutine == true }
 
   package var description: String {
-    "HOLDFAST_SEED=\(seed) (\(mode); \(settings); \(rounds))"
+    "HOLDFAST_SEED=\(seed) (\(mode); \(settings); \(event?.rawValue ?? "\(rounds)"))"
   }
 
   /// How many of a shard's nodes are left after the first `roundCount` rounds.

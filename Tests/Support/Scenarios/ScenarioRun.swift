@@ -36,14 +36,24 @@ package struct ScenarioRun: Sendable {
   package var rounds: [Round] = []
   /// Empty in the simulators, which have no status command.
   package var statusSamples: [StatusSample] = []
-  /// The tokens that each of the traffic's keys holds after the run.
-  package var data: [String: [Int]] = [:]
+  /// The numbers that each of the traffic's keys holds after the run.
+  private(set) var data: [String: [Int]] = [:]
   /// The keys that stayed on the source while their slot was open.
   package var unmovedKeys: Set<String> = []
 
-  package init(_ scenario: Scenario) {
+  /// How long a routine event may pause an app's writes.
+  let pauseMillisecondsMax: Int64
+
+  package init(_ scenario: Scenario, pauseMillisecondsMax: Int64) {
     self.scenario = scenario
+    self.pauseMillisecondsMax = pauseMillisecondsMax
     traffic = AppTraffic(scenario)
+  }
+
+  /// Records a key's final value: numbers that are separated by commas, or a lock.
+  package mutating func record(_ value: String, of key: String) {
+    guard !value.hasPrefix("freed:") else { return }
+    data[key] = value.split(separator: ":").last?.split(separator: ",").compactMap { Int($0) }
   }
 
   var exchanges: [AppExchange] { traffic.exchanges }
@@ -54,7 +64,10 @@ package struct ScenarioRun: Sendable {
   }
 
   package var findings: [Finding] {
-    errorFindings + dataFindings + recoveryFindings + subscriberFindings + statusFindings
+    [
+      errorFindings, dataFindings, fencingFindings, pauseFindings, recoveryFindings,
+      subscriberFindings, statusFindings,
+    ].flatMap { $0 }
   }
 
   package var coverage: Coverage {

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+import Scenarios
+
+// The steps of an event, on simulated servers.
+extension ScenarioSimulation {
+  typealias Target = (nodes: [Int], sentinel: ModelSentinel?)
+
+  private static let slowSaveMilliseconds: Int64 = 3000
+
+  func target(of event: Scenario.Event, inRound round: Int) -> Target {
+    let (master, replicas) = deployment.nodes(of: 0)
+    switch event.target {
+    case .master: return ([master], nil)
+    case .replica: return (Array(replicas.prefix(1)), nil)
+    case .allReplicas: return (replicas, nil)
+    case .host:
+      let count = run.scenario.shardCount
+      let nodes = (0..<count).map { $0 + count * Scenario.Event.rank(onHost: round, inShard: $0) }
+      return (nodes, deployment.sentinel(onHost: round))
+    }
+  }
+
+  func perform(_ step: Scenario.Event.Step, of event: Scenario.Event, on target: Target) {
+    let servers = deployment.servers
+    let nodes = target.nodes.map { servers.nodes[$0] }
+    let (master, replicas) = deployment.nodes(of: 0)
+    switch step {
+    case .kill:
+      for index in target.nodes { servers.kill(index) }
+      target.sentinel?.kill()
+      for node in servers.nodes { node.isLagging = false }
+    case .stop:
+      // Redis stops accepting writes, lets its replicas catch up, and blocks while it saves.
+      for node in nodes { node.isPaused = true }
+      advance(within: 10) { false }
+      for node in nodes { node.freeze() }
+      advance(within: event.savesSlowly ? Self.slowSaveMilliseconds : 10) { false }
+      perform(.kill, of: event, on: target)
+    case .start:
+      for index in target.nodes { servers.start(index) }
+      target.sentinel?.restart()
+    case .freeze: for node in nodes { node.freeze() }
+    case .thaw: for node in nodes { node.thaw() }
+    case .disconnect: setHost(of: nodes, target.sentinel, isLost: true)
+    case .reconnect: setHost(of: nodes, target.sentinel, isLost: false)
+    case .wait(let milliseconds): advance(within: milliseconds) { false }
+    case .outage: advance(within: SimulatedServers.outageMilliseconds) { false }
+    case .stopPersisting: for index in target.nodes { servers.stopPersisting(index) }
+    case .stopReplicating: for index in replicas { servers.nodes[index].isLagging = true }
+    case .fillDisk: for node in nodes { node.isDiskFull = true }
+    case .freeDisk: for node in nodes { node.isDiskFull = false }
+    case .failOver:
+      deployment.failOver(0)
+      wait(for: "the failover") { deployment.nodes(of: 0).master != master }
+    case .addReplica:
+      if let spare = servers.takeSpare() { deployment.add(replica: spare, to: master) }
+    }
+  }
+
+  /// For the other hosts, a process without a network is as good as frozen.
+  private func setHost(of nodes: [ModelNode], _ sentinel: ModelSentinel?, isLost: Bool) {
+    for node in nodes {
+      node.isHostLost = isLost
+      if isLost { node.freeze() } else { node.thaw() }
+    }
+    sentinel?.isHostLost = isLost
+    if isLost { sentinel?.pause() } else { sentinel?.resume() }
+  }
+}

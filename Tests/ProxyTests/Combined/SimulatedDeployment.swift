@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import Scenarios
+
+/// Simulated servers, with the daemon's real tracker and worker in front of them.
+protocol SimulatedDeployment: AnyObject {
+  var rig: Rig { get }
+  var servers: SimulatedServers { get }
+  /// Whether every shard with a live node has a master that its other live nodes follow.
+  var isSettled: Bool { get }
+  /// Whether the servers that decide on failovers have seen every live replica replicating.
+  var areReplicasKnown: Bool { get }
+  var fastFailoverCount: Int { get }
+
+  /// Lets a few milliseconds pass.
+  func step()
+  /// The indexes of a shard's master and its live replicas.
+  func nodes(of shard: Int) -> (master: Int, replicas: [Int])
+  /// Starts a fault, and returns the function that ends it.
+  func begin(_ fault: Scenario.Fault, on node: Int) -> () -> Void
+  func sentinel(onHost host: Int) -> ModelSentinel?
+  /// `SENTINEL FAILOVER` or `CLUSTER FAILOVER`.
+  func failOver(_ shard: Int)
+  func add(replica: Int, to master: Int)
+  func value(of key: String) -> String?
+}
+
+extension SimulatedDeployment {
+  /// Starts a fault that is the same in both topologies.
+  func beginCommon(_ fault: Scenario.Fault, on index: Int) -> () -> Void {
+    let node = servers.nodes[index]
+    switch fault.kind {
+    case .killMaster, .killReplica:
+      servers.kill(index)
+      return { [servers] in servers.start(index) }
+    case .silenceMaster, .silenceReplica:
+      node.freeze()
+      return node.thaw
+    case .isolateMaster:
+      node.isolate()
+      return node.thaw
+    case .lagReplica:
+      node.isLagging = true
+      return { node.isLagging = false }
+    case .resetConnections: for connection in node.server.readyConnections { connection.end() }
+    case .switchover: failOver(fault.shard)
+    case .cutHost, .killSentinel, .openSlot: preconditionFailure("\(fault) depends on the topology")
+    }
+    return {}
+  }
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+import Testing
+
+/// What the recommended setup is known to get wrong in one event.
+struct KnownIssue {
+  /// A kind of finding.
+  enum Mark {
+    case rule(Finding.Rule)
+    /// A forbidden error with this code.
+    case error(String)
+
+    func matches(_ finding: Finding) -> Bool {
+      switch self {
+      case .rule(let rule): finding.rule == rule
+      case .error(let code):
+        finding.rule == .forbiddenError && finding.exchange?.error?.code == code
+      }
+    }
+  }
+
+  let cause: String
+  /// What the simulator finds with the first seed. It fails if one of these is missing.
+  var marks: [Mark] = [.rule(.longPause)]
+  /// What the same cause leads to only with other seeds or on real processes.
+  var intermittent: [Mark] = []
+
+  /// The errors of a pause that outlasts `failover.waitMilliseconds`.
+  private static var timeouts: [Mark] {
+    ["NOMASTER", "UNREPLICATED", "LOCKBUSY", "LOADING", "NOREPLICAS"].map(Mark.error)
+  }
+
+  private static func rules(_ rules: Finding.Rule...) -> [Mark] { rules.map(Mark.rule) }
+
+  static func of(_ event: Scenario.Event, _ mode: Scenario.Mode) -> KnownIssue? {
+    switch (event, mode) {
+    case (.crashAndRestart, _), (.restart, _):
+      Self(cause: "Writes wait until a restarted master has resynchronized its replicas")
+    case (.restartWithSlowLoad, _):
+      Self(
+        cause: "Writes wait until a restarted master and then its replicas have loaded the data",
+        marks: [.rule(.longPause), .error("NOMASTER"), .error("UNREPLICATED")],
+        intermittent: timeouts)
+    case (.crashAndRestartWithOlderData, _):
+      Self(
+        cause: "A restarted master is used although its replicas have newer data",
+        marks: mode == .cluster
+          ? rules(.longPause, .lostWrite, .revivedSession)
+          : rules(.lostWrite, .lostSession, .revivedSession, .lostLock),
+        intermittent: rules(
+          .longPause, .lostSession, .revivedSession, .lostLock, .lostJob, .repeatedJob))
+    case (.stopWithSlowSave, _):
+      Self(cause: "A master does not hand over before it saves", intermittent: timeouts)
+    case (.reboot, .cluster): Self(cause: "Writes wait for the replicas on a rebooting host")
+    case (.rollingReboot, .cluster):
+      Self(
+        cause: "Two masters end up on one host",
+        marks: [.rule(.longPause), .error("UNREPLICATED")], intermittent: timeouts)
+    case (.failoverThenStop, .sentinel):
+      Self(cause: "Replicas are repointed only in Holdfast's own failovers", intermittent: timeouts)
+    case (.replicaRestart, _), (.replicaJoin, .sentinel):
+      Self(cause: "Writes wait for a replica that is loading")
+    case (.allReplicasStall, _):
+      Self(
+        cause: "The durability timeout is shorter than the stall", marks: [.error("UNREPLICATED")])
+    case (.fullDisk, .sentinel): Self(cause: "MISCONF does not cause a fast failover")
+    case (.fullDisk, .cluster):
+      Self(
+        cause: "MISCONF does not cause a failover",
+        marks: [.rule(.longPause), .error("UNREPLICATED")])
+    default: nil
+    }
+  }
+}
+
+extension ScenarioRun {
+  /// Records the findings that are known issues as such, and returns the others.
+  package func unexpectedFindings(isSimulated: Bool) -> [Finding] {
+    var remaining = findings
+    guard let event = scenario.event, let issue = KnownIssue.of(event, scenario.mode) else {
+      return remaining
+    }
+    func expect(_ mark: KnownIssue.Mark, isIntermittent: Bool) {
+      withKnownIssue("\(issue.cause) (\(mark))", isIntermittent: isIntermittent) {
+        if let finding = remaining.first(where: mark.matches) { Issue.record("\(finding.text)") }
+      }
+      remaining.removeAll(where: mark.matches)
+    }
+    let isRepeatable = isSimulated && scenario.seed == Scenario.firstEventSeed
+    for mark in issue.marks { expect(mark, isIntermittent: !isRepeatable) }
+    for mark in issue.intermittent where !isRepeatable { expect(mark, isIntermittent: true) }
+    return remaining
+  }
+}
