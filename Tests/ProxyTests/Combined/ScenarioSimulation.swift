@@ -12,7 +12,9 @@ final class ScenarioSimulation {
   private static let pauseMillisecondsMax: Int64 = 1500
   /// The apps slow down this long after an event's last step, which saves most of the CPU time.
   private static let busyMilliseconds: Int64 = 1500
-  private static let slowPauseMilliseconds: Int64 = 400
+  private static let slowPauseMilliseconds: Int64 = 1000
+  /// The pause of the apps that only add volume to an event.
+  private static let eventPauseMilliseconds: Int64 = 200
 
   private(set) var run: ScenarioRun
   /// What went wrong outside of the oracles.
@@ -65,7 +67,7 @@ final class ScenarioSimulation {
     if let event = run.scenario.event {
       let target = target(of: event, inRound: index)
       for step in event.steps {
-        busyUntil = rig.now + Self.busyMilliseconds
+        speedUp(until: rig.now + Self.busyMilliseconds)
         if case .kill = step { run.rounds[index].masterKilled = rig.now }
         perform(step, of: event, on: target)
       }
@@ -73,7 +75,7 @@ final class ScenarioSimulation {
     } else {
       inject(faults, inRound: index)
     }
-    busyUntil = .max
+    speedUp(until: .max)
     run.rounds[index].settled = rig.now
     run.rounds[index].hadFastFailover = deployment.fastFailoverCount > fastFailovers
     while rig.now < run.rounds[index].settled + ScenarioRun.recoveryMilliseconds, !run.hasRecovered
@@ -113,6 +115,12 @@ final class ScenarioSimulation {
     }
   }
 
+  /// Ends the apps' long pauses, which would hide a part of the event's own.
+  private func speedUp(until end: Int64) {
+    if rig.now >= busyUntil { nextSend = nextSend.map { _ in rig.now } }
+    busyUntil = end
+  }
+
   private func settle() { wait(for: "the servers to settle") { deployment.isSettled } }
 
   /// Checks only every few steps, because a check costs more than a step.
@@ -132,7 +140,8 @@ final class ScenarioSimulation {
 
   private func pauseMilliseconds(of role: AppTraffic.Role) -> Int64 {
     guard rig.now < busyUntil else { return Self.slowPauseMilliseconds }
-    return role.pauseMilliseconds
+    let isThrottled = run.scenario.event != nil && (role == .web || role == .worker)
+    return isThrottled ? Self.eventPauseMilliseconds : role.pauseMilliseconds
   }
 
   private func serve(_ app: Int) {
