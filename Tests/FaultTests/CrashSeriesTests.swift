@@ -23,7 +23,7 @@ struct CrashSeriesTests {
   func three(seed: UInt64) async throws { try await series(of: 3, hosts: 3, seed: seed) }
 
   @Test(
-    "A hundred crashes, ten hosts", .enabled(if: TestRun.isLong),
+    "A hundred crashes, ten hosts", .longTier,
     arguments: TestRun.seeds([], exploring: 1))
   func hundred(seed: UInt64) async throws { try await series(of: 100, hosts: 10, seed: seed) }
 

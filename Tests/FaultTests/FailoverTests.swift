@@ -46,7 +46,8 @@ struct FailoverTests {
   /// `Tests/run servers` has such a Valkey.
   @Test(
     "The same with COORDINATED, which Valkey 9 knows",
-    .enabled(if: (try? RedisServer.find())?.executable.contains("valkey-9") ?? false))
+    .runs(
+      in: "servers suite", if: (try? RedisServer.find())?.executable.contains("valkey-9") ?? false))
   func plannedCoordinated() async throws {
     try await withLab(setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster

@@ -26,7 +26,7 @@ import Testing
   @Test(arguments: TestRun.seeds([1], exploring: 1))
   func threeCrashes(seed: UInt64) async throws { try await series(of: 3, seed: seed) }
 
-  @Test(.enabled(if: TestRun.isLong), arguments: TestRun.seeds([], exploring: 1))
+  @Test(.longTier, arguments: TestRun.seeds([], exploring: 1))
   func fiftyCrashes(seed: UInt64) async throws { try await series(of: 50, seed: seed) }
 
   /// The crashes take turns: the master, the master while a replica lags, and a replica.
@@ -95,7 +95,7 @@ import Testing
     }
   }
 
-  @Test(.enabled(if: TestRun.isLong)) func aShardWithTwoReplicasSurvivesLostHosts() async throws {
+  @Test(.longTier) func aShardWithTwoReplicasSurvivesLostHosts() async throws {
     let options = RedisCluster.Options { ($0.replicasPerMaster, $0.isRelayed) = (2, true) }
     try await ClusterRig.with(options, setup: .builtInDefaults, arguments: Self.inSync) { rig in
       let (first, second) = (rig.shards[0], rig.shards[1])

@@ -79,7 +79,7 @@ struct LeaderLossTests {
     }
   }
 
-  @Test("earlyCutOver never: writes wait, and nothing is lost", .enabled(if: TestRun.isLong))
+  @Test("earlyCutOver never: writes wait, and nothing is lost", .longTier)
   func neverEarly() async throws {
     let arguments = setting("failover.earlyCutOver=never")
     try await Self.withLab(arguments: arguments) { lab, daemon in

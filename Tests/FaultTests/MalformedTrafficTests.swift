@@ -10,7 +10,7 @@ import Testing
 /// the daemon's requests arrive.
 @Suite(
   "Nonsense from all sides: the daemon lives, and answers", .faultTest(.cpuBound),
-  .enabled(if: TestRun.runsRandomFaults))
+  .fullTier)
 struct MalformedTrafficTests {
   /// A fifth of the Redis replies are nonsense with this seed.
   private static let fixedSeed: UInt64 = 1

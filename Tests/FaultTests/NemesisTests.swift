@@ -17,13 +17,15 @@ struct NemesisTests {
 
   @Test(
     "Whatever breaks: nothing twice, nothing of another's, nothing lost without a reason",
-    .enabled(if: TestRun.runsRandomFaults),
+    .fullTier,
     arguments: TestRun.seeds([], regressions: TestRun.isLong ? regressions : [regressions[0]]))
   func mixtures(seed: UInt64) async throws {
     try await Nemesis(seed: seed).run()
   }
 
-  @Test("New mixtures, for HOLDFAST_NEMESIS_SECONDS", .enabled(if: explorationTime != nil))
+  @Test(
+    "New mixtures, for HOLDFAST_NEMESIS_SECONDS", .runs(in: "long tier", if: explorationTime != nil)
+  )
   func newMixtures() async throws {
     let end = ContinuousClock.now + (try #require(Self.explorationTime))
     var seed = TestRun.newSeed()

@@ -20,7 +20,7 @@ struct StormTests {
   @Test("Three in a row, planned, killed, frozen: no error, and only what was told is lost")
   func three() async throws { try await storm(of: 3) }
 
-  @Test("Twenty: no descriptor leaks, memory stays flat", .enabled(if: TestRun.isLong))
+  @Test("Twenty: no descriptor leaks, memory stays flat", .longTier)
   func twenty() async throws { try await storm(of: 20) }
 
   private func storm(of count: Int) async throws {

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import RedisLab
+import TestSupport
 import Testing
 
 /// `Tests/run servers` names the versions.
-@Suite("A rolling upgrade of Redis and Sentinel", .faultTest, .enabled(if: RedisServer.next != nil))
+@Suite(
+  "A rolling upgrade of Redis and Sentinel", .faultTest,
+  .runs(in: "servers suite", if: RedisServer.next != nil))
 struct UpgradeTests {
   @Test("Replicas, the old master, then each sentinel, under load: no error, nothing lost")
   func rolling() async throws {

@@ -11,7 +11,7 @@ struct ClusterCrashSeriesTests {
 
   @Test(
     "Fifty crashes with five daemons cause no extra failover and lose no replicated write",
-    .enabled(if: TestRun.isLong))
+    .longTier)
   func fifty() async throws {
     var options = RedisCluster.Options()
     options.nodeTimeoutMilliseconds = Self.nodeTimeoutMilliseconds

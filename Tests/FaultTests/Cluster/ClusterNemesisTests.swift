@@ -14,20 +14,22 @@ struct ClusterNemesisTests {
 
   @Test(
     "No write is duplicated, and only unreplicated writes are lost",
-    .enabled(if: TestRun.runsRandomFaults),
+    .fullTier,
     arguments: TestRun.seeds([1], regressions: TestRun.isLong ? regressions : [regressions[0]]))
   func mixtures(seed: UInt64) async throws {
     try await ClusterNemesis(seed: seed).run()
   }
 
   @Test(
-    "The same while a shard is added and removed", .enabled(if: TestRun.runsRandomFaults),
+    "The same while a shard is added and removed", .fullTier,
     arguments: TestRun.seeds([2]))
   func scaling(seed: UInt64) async throws {
     try await ClusterNemesis(seed: seed, scales: true).run()
   }
 
-  @Test("New mixtures, for HOLDFAST_NEMESIS_SECONDS", .enabled(if: explorationTime != nil))
+  @Test(
+    "New mixtures, for HOLDFAST_NEMESIS_SECONDS", .runs(in: "long tier", if: explorationTime != nil)
+  )
   func newMixtures() async throws {
     let end = ContinuousClock.now + (try #require(Self.explorationTime))
     var seed = TestRun.newSeed()

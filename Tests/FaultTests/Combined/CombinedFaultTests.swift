@@ -6,7 +6,7 @@ import Testing
 
 /// Events and overlapping faults on real processes. A seed fixes the settings and the faults, but
 /// not their timing. Between them, the fixed seeds cover every kind of fault.
-@Suite(.faultTest, .enabled(if: TestRun.runsRandomFaults))
+@Suite(.faultTest, .fullTier)
 struct CombinedFaultTests {
   private static let explorationTime = TestRun.explorationTime("HOLDFAST_NEMESIS_SECONDS")
   private static let modes = [Scenario.Mode.sentinel, .cluster]
@@ -24,12 +24,12 @@ struct CombinedFaultTests {
     try await check(Scenario(.crash, mode: mode))
   }
 
-  @Test(.enabled(if: TestRun.isLong), arguments: modes, longEvents)
+  @Test(.longTier, arguments: modes, longEvents)
   func event(mode: Scenario.Mode, event: Scenario.Event) async throws {
     try await check(Scenario(event, mode: mode))
   }
 
-  @Test(.enabled(if: TestRun.isLong), arguments: controls)
+  @Test(.longTier, arguments: controls)
   func control(_ control: Scenario.Control) async throws {
     let run = try await run(control.scenario)
     expectInTime(run.findings.contains { $0.rule == control.brokenRule }, "\(run.summary) passed")
@@ -50,12 +50,12 @@ struct CombinedFaultTests {
     try await check(Scenario(seed: seed, mode: .cluster, setup: .drawn()))
   }
 
-  @Test(.enabled(if: TestRun.isLong), arguments: modes, TestRun.seeds([9]))
+  @Test(.longTier, arguments: modes, TestRun.seeds([9]))
   func inSync(mode: Scenario.Mode, seed: UInt64) async throws {
     try await check(Scenario(seed: seed, mode: mode, setup: .drawn(usesInSyncSet: true)))
   }
 
-  @Test(.enabled(if: TestRun.isLong), arguments: modes, TestRun.seeds([6]))
+  @Test(.longTier, arguments: modes, TestRun.seeds([6]))
   func hostLoss(mode: Scenario.Mode, seed: UInt64) async throws {
     try await check(Scenario(seed: seed, mode: mode, setup: .drawn(detectsHostLoss: true)))
   }
@@ -65,7 +65,8 @@ struct CombinedFaultTests {
   }
 
   @Test(
-    .enabled(if: explorationTime != nil), arguments: [Scenario.Mode.sentinel, .cluster, .address])
+    .runs(in: "long tier", if: explorationTime != nil),
+    arguments: [Scenario.Mode.sentinel, .cluster, .address])
   func newSeeds(mode: Scenario.Mode) async throws {
     let end = ContinuousClock.now + (try #require(Self.explorationTime))
     var seed = TestRun.newSeed()

@@ -7,7 +7,7 @@ import Testing
 
 /// The lab must finish a migration whose source was isolated, whatever the order of the cluster's
 /// messages is. These tests force the rare orders, and run without a daemon.
-@Suite(.faultTest, .enabled(if: TestRun.runsRandomFaults))
+@Suite(.faultTest, .fullTier)
 struct ScenarioMigrationTests {
   /// The target believes that the old master still owns the open slot, so its `UPDATE` message
   /// takes all slots but that one. The old master then loses its last slot separately, which Redis

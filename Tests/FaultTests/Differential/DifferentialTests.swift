@@ -8,7 +8,7 @@ import Testing
 /// the same bytes, but for what ``Differences`` and ``VersionDifferences`` list.
 @Suite(
   "The same replies as from Redis itself", .faultTest(.cpuBound),
-  .enabled(if: TestRun.runsRandomFaults))
+  .fullTier)
 struct DifferentialTests {
   @Test("Data of all types, scripts, mistakes")
   func data() async throws { try await Self.check(.data, count: 525) }

@@ -11,7 +11,7 @@ import Testing
 /// A reply is lost, another client writes, and the command runs again: what comes of it must be
 /// what comes of running it once, before the other's write or after it.
 @Suite(
-  "Commands that are sent again", .faultTest(.cpuBound), .enabled(if: TestRun.runsRandomFaults))
+  "Commands that are sent again", .faultTest(.cpuBound), .fullTier)
 struct RepeatedCommandTests {
   /// They leave no data; BITFIELD is sent again where it only reads.
   private static let notTried: Set<String> = ["SCRIPT|LOAD", "FUNCTION|LOAD", "BITFIELD"]

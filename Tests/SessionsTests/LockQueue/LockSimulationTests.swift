@@ -13,7 +13,7 @@ import Testing
     await Self.simulate(TestRun.seeds(1...60))
   }
 
-  @Test(.enabled(if: TestRun.isLong && TestRun.seed == nil)) func freshSeeds() async {
+  @Test(.runs(in: "long tier", if: TestRun.isLong && TestRun.seed == nil)) func freshSeeds() async {
     await Self.simulate(TestRun.seeds([], exploring: 2000))
   }
 

@@ -8,7 +8,7 @@ import Testing
 /// cluster. The replies must be equal, except as listed in ``ClusterDifferences``.
 @Suite(
   "The same replies from a cluster as from one Redis", .faultTest(.cpuBound),
-  .enabled(if: TestRun.runsRandomFaults))
+  .fullTier)
 struct ClusterDifferentialTests {
   private static let counts: [(kind: SequenceKind, count: UInt64)] = [
     (.data, 40), (.transactions, 40), (.connection, 20), (.subscribers, 20),
