@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import RESP
 
 /// Commands through a worker whose keys are spread over a deployment's shards, without I/O.
