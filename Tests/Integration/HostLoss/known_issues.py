@@ -38,8 +38,6 @@ KNOWN_ISSUES = (
                _cluster("crash and restart", "crash and restart, busy disk"), intermittent=(STALL,)),
     KnownIssue("A master is not replaced while it loads its data.",
                _both("clean restart", "clean restart, ACLs"), always=(STALL,)),
-    KnownIssue("With the example's `user default off`, Redis 7.0 skips the transactions in its append-only file.",
-               _both("clean restart, ACLs"), intermittent=(LOST, REVIVED, LOCKED_TWICE)),
     KnownIssue("A master is not replaced while it saves its data.", _both("stop with a slow save"), always=(STALL,)),
     KnownIssue("A master is not replaced when its disk is full.", _both("full disk"), always=(STALL,)),
     KnownIssue("Writes are still sent to a master that is shutting down.",
