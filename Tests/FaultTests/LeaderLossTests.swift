@@ -17,7 +17,7 @@ struct LeaderLossTests {
 
   @Test(
     "The old master lives and goes on: what the promoted one took meanwhile is listed as lost",
-    arguments: TestRun.cases([true], long: [false]))
+    arguments: [true, false])
   func masterAlive(isDemotedSoon: Bool) async throws {
     try await Self.withLab { lab, daemon in
       let old = lab.initialMaster

@@ -206,7 +206,7 @@ struct SentinelFaultTests {
   /// ``LeaderLossTests`` covers a crash after the promotion without the long tier.
   @Test(
     "The leader crashes once elected, or once it has promoted; the master dead or alive",
-    arguments: TestRun.cases(["crash-after-election"], long: ["crash-after-promotion"]),
+    arguments: ["crash-after-election", "crash-after-promotion"],
     [false, true])
   func leaderCrashes(_ failure: String, isMasterAlive: Bool) async throws {
     let options = TopologyOptions.quickToFailOver { $0.failoverTimeoutMilliseconds = 2500 }

@@ -10,7 +10,7 @@ struct ClusterOverlapTests {
 
   @Test(
     "Logouts in a half-open slot take effect after its repair",
-    arguments: TestRun.cases([Restart.never, .duringRepair], long: [.beforeRepair]))
+    arguments: [Restart.never, .beforeRepair, .duringRepair])
   func halfOpenSlot(restart: Restart) async throws {
     let arguments = setting("sessions.idStorage=plain", "sessions.confirmationMilliseconds=300")
     let environment = ["STATE_DIRECTORY": try TestDirectory().path]

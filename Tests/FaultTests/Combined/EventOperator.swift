@@ -7,8 +7,8 @@ import Synchronization
 
 /// Performs an event on real servers.
 ///
-/// During a routine event, the servers' failure timeout is ten minutes, and outages last longer than
-/// writes may pause. A run therefore cannot pass by waiting for either to end.
+/// During a routine event, the servers' failure timeout is ten minutes, and outages last longer
+/// than writes may pause. A run therefore cannot pass by waiting for either to end.
 struct EventOperator: Sendable {
   /// Generous, because the machine may be busy. The simulator checks the actual limit.
   static let pauseMillisecondsMax: Int64 = 8000

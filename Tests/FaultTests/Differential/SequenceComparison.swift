@@ -62,8 +62,8 @@ struct SequenceComparison {
     return nil
   }
 
-  /// Sends the requests up to the next login. Redis 8.8 omits the reply to a failed login if earlier
-  /// replies are still unsent.
+  /// Sends the requests up to the next login. Redis 8.8 omits the reply to a failed login if
+  /// earlier replies are still unsent.
   private func writeToPlain(_ requests: ArraySlice<Request>) throws {
     let end = requests.dropFirst().firstIndex(where: \.mayAuthenticate) ?? requests.endIndex
     try plain.write(requests[..<end].flatMap(\.bytesForPlainRedis))

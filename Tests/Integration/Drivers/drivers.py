@@ -270,11 +270,13 @@ def wait_for_rounds(drivers, files, marks, rounds):
     try:
         poll(f"{rounds} rounds", all_have_gone_on, seconds=60.0)
     except RuntimeError as error:
+        for driver in pending:
+            driver.failures.append(f"stalled under load: {error}")
         raise RuntimeError(f"{error} of {'; '.join(driver.name for driver in pending)}") from error
 
 
 def go_on(drivers, files, marks, rounds):
-    """Keeps the load up after a fault. A driver that stalls fails in judge()."""
+    """Keeps the load up after a fault. A driver that stalls fails, and the others continue."""
     # Not a wait for a condition: errors that come late must have time to show.
     time.sleep(AFTERWARDS_SECONDS)
     try:

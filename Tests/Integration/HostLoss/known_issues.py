@@ -40,6 +40,8 @@ KNOWN_ISSUES = (
                _both("clean restart", "clean restart, ACLs"), always=(STALL,)),
     KnownIssue("A master is not replaced while it saves its data.", _both("stop with a slow save"), always=(STALL,)),
     KnownIssue("A master is not replaced when its disk is full.", _both("full disk"), always=(STALL,)),
+    KnownIssue("A write in flight cannot be confirmed once a full disk rejects the barrier's own write.",
+               _cluster("full disk"), intermittent=("UNREPLICATED",)),
     KnownIssue("Writes are still sent to a master that is shutting down.",
                _both("clean stop", "stop with a slow save", "clean restart", "reboot", "rolling reboot")
                + _both("clean restart, ACLs") + _cluster("failover and stop"), intermittent=("UNCERTAIN",)),
