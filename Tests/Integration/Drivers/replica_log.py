@@ -6,6 +6,7 @@ A missing job is excused only if its enqueue reached the replica that was promot
 """
 import functools
 import sys
+from pathlib import Path
 
 import topology
 
@@ -15,13 +16,14 @@ PAYLOADS = {"Celery": ['"argsrepr": "({},)"'], "Sidekiq": ['"args":[{}]'],
 
 
 class ReplicaLog:
-    """The commands that the replicas run between `start` and `stop`."""
+    """The commands that the replicas run between each `start` and `stop`."""
 
     def __init__(self, lab: topology.Topology) -> None:
         self.lab, self.monitors, self.commands = lab, [], ""
 
     def start(self) -> None:
         for port in self.lab.replica_ports():
+            Path(self.lab.folder, f"monitor{port}.log").unlink(missing_ok=True)
             self.monitors.append(self.lab.run(
                 f"monitor{port}", "redis-cli", ["redis-cli", "-h", topology.HOST, "-p", str(port), "MONITOR"]))
             topology.wait_until("the reply to MONITOR", functools.partial(self.lab.log_of, f"monitor{port}"))
@@ -29,7 +31,7 @@ class ReplicaLog:
     def stop(self, promoted_port: int) -> None:
         for monitor in self.monitors:
             monitor.kill()
-        self.commands = self.lab.log_of(f"monitor{promoted_port}", sys.maxsize).replace("\\", "")
+        self.commands += self.lab.log_of(f"monitor{promoted_port}", sys.maxsize).replace("\\", "")
 
     def has_job(self, queue: str, number: int) -> bool:
         return any(text.format(number) in self.commands for text in PAYLOADS.get(queue, ()))

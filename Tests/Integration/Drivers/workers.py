@@ -39,6 +39,7 @@ class Worker:
     failures: list = field(default_factory=list)
     left: list = field(default_factory=list)  # the numbers of jobs that are not done
     in_doubt: int = 0  # times that the worker ended on an answer UNCERTAIN, and was started again
+    earlier_lines: int = 0  # the length of its log when it was last restarted
     process: subprocess.Popen = None
     putter: subprocess.Popen = None
 
@@ -96,11 +97,13 @@ class Run:
         return int(self.ask("SCARD", f"done:{worker.queue()}"))
 
     def supervise(self):
-        """A worker whose own transaction was in flight at a crash may end on `UNCERTAIN`, once. Any other end is a failure."""
+        """Known issue: a worker exits if a failover makes its transaction UNCERTAIN. Any other exit is a failure."""
         for worker in self.workers:
-            if worker.process.poll() is not None and worker.in_doubt == 0 and any(
-                    "UNCERTAIN" in line for line in self.lines(worker, "work")):
-                worker.in_doubt += 1
+            if worker.process.poll() is None or worker.in_doubt == FAILOVERS:
+                continue
+            lines = self.lines(worker, "work")
+            if any("UNCERTAIN" in line for line in lines[worker.earlier_lines:]):
+                worker.in_doubt, worker.earlier_lines = worker.in_doubt + 1, len(lines)
                 worker.process = self.start(worker, "work", log="work")
 
     def wait_for_work(self, what):
@@ -129,7 +132,7 @@ class Run:
             self.supervise()
             worker.left = sorted(put - {int(one) for one in self.ask("SMEMBERS", f"done:{worker.queue()}")})
             # Known issue: a worker that exits on UNCERTAIN abandons its jobs, for longer than this test waits.
-            allowed = worker.concurrency if worker.in_doubt else worker.losable
+            allowed = worker.concurrency * worker.in_doubt or worker.losable
             return worker.failures or len(worker.left) <= allowed and all(
                 self.replica_log.has_job(worker.name, number) for number in worker.left)
         try:
@@ -161,16 +164,18 @@ class Run:
             f"   holdfastd is restarted in {self.lab.restart_holdfastd():.1f} s")
 
     def plan(self):
-        self.lab.command_failover()
-        self.lab.adopt_new_master()
+        self.fail_over(self.lab.command_failover)
         self.lab.wait_until_redundant()
 
     def kill(self):
+        self.fail_over(self.lab.kill_master)
+
+    def fail_over(self, cause):
         self.replica_log.start()
-        # The log then has every job that is in flight at the crash. The producers do not pause.
+        # The log then has every job that is in flight at the failover. The producers do not pause.
         for worker in self.workers:
             self.wait_for_earlier_jobs(worker)
-        self.lab.kill_master()
+        cause()
         self.lab.adopt_new_master()
         self.replica_log.stop(self.lab.master_port)
 
