@@ -38,19 +38,22 @@ struct KnownIssue {
     case (.restartWithSlowLoad, _):
       Self(
         cause: "Writes wait until a restarted master and then its replicas have loaded the data",
-        marks: [.rule(.longPause), .error("NOMASTER"), .error("UNREPLICATED")],
-        intermittent: timeouts)
+        marks: [.rule(.longPause), .error("NOMASTER"), .error("UNREPLICATED")]
+          + (mode == .sentinel ? [.error("NOSCRIPT")] : []),
+        intermittent: timeouts + [.error("NOSCRIPT")])
     case (.crashAndRestartWithOlderData, _):
       Self(
         cause: "A restarted master is used although its replicas have newer data",
         marks: mode == .cluster
           ? rules(.longPause, .lostWrite, .revivedSession)
-          : rules(.lostWrite, .lostSession, .revivedSession, .lostLock),
+          : rules(.lostWrite, .lostSession, .revivedSession, .lostLock, .lostJob),
         intermittent: rules(
           .longPause, .lostSession, .revivedSession, .lostLock, .lostJob, .repeatedJob))
     case (.stopWithSlowSave, _):
       Self(cause: "A master does not hand over before it saves", intermittent: timeouts)
     case (.reboot, .cluster): Self(cause: "Writes wait for the replicas on a rebooting host")
+    case (.rollingReboot, .sentinel):
+      Self(cause: "The third failover in ten minutes is left to Sentinel")
     case (.rollingReboot, .cluster):
       Self(
         cause: "Two masters end up on one host",
@@ -62,11 +65,14 @@ struct KnownIssue {
     case (.allReplicasStall, _):
       Self(
         cause: "The durability timeout is shorter than the stall", marks: [.error("UNREPLICATED")])
-    case (.fullDisk, .sentinel): Self(cause: "MISCONF does not cause a fast failover")
+    case (.fullDisk, .sentinel):
+      Self(
+        cause: "MISCONF does not cause a fast failover",
+        marks: [.rule(.longPause), .error("MISCONF")])
     case (.fullDisk, .cluster):
       Self(
         cause: "MISCONF does not cause a failover",
-        marks: [.rule(.longPause), .error("UNREPLICATED")])
+        marks: [.rule(.longPause), .error("UNREPLICATED")], intermittent: [.error("MISCONF")])
     default: nil
     }
   }
