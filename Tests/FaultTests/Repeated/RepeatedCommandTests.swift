@@ -22,9 +22,6 @@ struct RepeatedCommandTests {
     932_981_692,  // PFCOUNT between two runs of PFMERGE changed the cached count.
   ]
 
-  /// The long tier runs twice as many fixed seeds, and must reach twice as many cases.
-  private static let scale = TestRun.isLong ? 2 : 1
-
   private static func seeds(_ count: UInt64) -> [UInt64] {
     TestRun.seeds(1...count, regressions: regressions, exploring: 19 * count)
   }
@@ -82,9 +79,7 @@ struct RepeatedCommandTests {
       let (failures, count) = try await LabThread.run {
         let server = try RepeatedServer(node)
         var (failures, count) = ([String](), 0)
-        let examples = Self.seeds(2200 * UInt64(Self.scale)).map {
-          RepeatedCase(seed: $0, isPipeline: true)
-        }
+        let examples = Self.seeds(4400).map { RepeatedCase(seed: $0, isPipeline: true) }
         for example in RepeatedCase.knownPipelines + examples
         where failures.count < 20 && example.isSentAgainAsPipeline {
           count += 1
@@ -100,7 +95,7 @@ struct RepeatedCommandTests {
         return (failures, count)
       }
       for failure in failures { Issue.record("\(failure)") }
-      #expect(TestRun.seed != nil || count > 100 * Self.scale)
+      #expect(TestRun.seed != nil || count > 200)
     }
   }
 
@@ -139,7 +134,7 @@ struct RepeatedCommandTests {
         let (failures, answers) = try await LabThread.run {
           let rig = try CutRig(node, relay, daemon)
           var failures: [String] = []
-          for seed in Self.seeds(220 * UInt64(Self.scale)) where failures.count < 5 {
+          for seed in Self.seeds(440) where failures.count < 5 {
             let found = try TestRun.namingErrors(seed) { try failure(rig, seed) }
             if let found { failures.append(found) }
           }
@@ -147,7 +142,7 @@ struct RepeatedCommandTests {
         }
         for failure in failures { Issue.record("\(failure)") }
         let isWhole = TestRun.seed == nil
-        #expect(!isWhole || min(answers.0, answers.1) > 25 * Self.scale, "\(answers)")
+        #expect(!isWhole || (answers.0 > 50 && answers.1 > 50), "\(answers)")
       }
     }
   }
