@@ -30,6 +30,7 @@ jobs:
           - servers
           - runbooks
           - drivers
+          - manual
           - conformance
           - apps
           - systemd
