@@ -80,7 +80,7 @@ class App:
         with open(self.log_path, "wb") as log:
             self.process = subprocess.Popen(
                 [os.path.join(framework.sources, "start"), framework.installed, framework.name],
-                env={**os.environ, **variables, "APP_PORT": str(self.port), "APP_GATES": gates},
+                env={**os.environ, "APP_PORT": str(self.port), "APP_GATES": gates, **variables},
                 cwd=framework.installed, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
 
     def wait_until_ready(self):

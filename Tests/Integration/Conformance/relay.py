@@ -9,15 +9,23 @@ class Relay:
     def __init__(self, path, target, answers=True):
         self.path, self.target, self.answers = path, target, answers
         self.commands = []
+        self.selectors = set()  # Of all SESSION commands so far. None stands for a command without SESSION.IN.
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind(path)
         self.listener.listen(128)
         threading.Thread(target=self._accept, daemon=True).start()
 
     def take(self):
-        """Returns the SESSION commands since the last call, each as a list of arguments."""
+        """Returns the SESSION commands since the last call, each as a list of arguments without SESSION.IN."""
         commands, self.commands = self.commands, []
-        return [command for command in commands if command[0].upper().startswith(b"SESSION.")]
+        return commands
+
+    def _record(self, arguments):
+        name = arguments[0].upper()
+        if name.startswith(b"SESSION."):
+            is_named = name == b"SESSION.IN"
+            self.selectors.add(arguments[1].decode() if is_named else None)
+            self.commands.append(arguments[2:] if is_named else arguments)
 
     def _accept(self):
         while True:
@@ -36,7 +44,7 @@ class Relay:
                         body = reader.read(int(header[1:]) + 2)
                         arguments.append(body[:-2])
                         raw += header + body
-                    self.commands.append(arguments)
+                    self._record(arguments)
                     if self.answers:
                         server.sendall(raw)
             with contextlib.suppress(OSError):

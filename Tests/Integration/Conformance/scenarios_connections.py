@@ -13,14 +13,6 @@ def recorded_app(site):
     return site.app(url=site.recorder.path)
 
 
-def commands_of(site, browser, *steps):
-    """The names of the commands that one request causes. Locking is neither a read nor a write of the data."""
-    site.recorder.take()
-    browser.do(*steps)
-    names = [command[0].upper() for command in site.recorder.take()]
-    return [name.decode() for name in names if name not in LOCK_COMMANDS or "locks" not in site.traits]
-
-
 def session_id(site, browser):
     """Some frameworks sign or encrypt the cookie, so this takes the id from the driver's read."""
     site.recorder.take()
@@ -28,18 +20,30 @@ def session_id(site, browser):
     return next(command[1] for command in site.recorder.take() if command[0].upper() == b"SESSION.GET")
 
 
-@scenario(daemon=True)
-def a_page_view_costs_one_read_and_one_write(site):
-    browser = site.browser(recorded_app(site))
+def check_page_view_cost(site, app, relay):
+    browser = site.browser(app)
+
+    def commands_of(*steps):
+        """The names of the commands that one request causes. Locking is neither a read nor a write of the data."""
+        relay.take()
+        browser.do(*steps)
+        names = [command[0].upper() for command in relay.take()]
+        return [name.decode() for name in names if name not in LOCK_COMMANDS or "locks" not in site.traits]
+
     if "eager" not in site.traits:
-        expect(commands_of(site, browser, ["get", "a"]), [], "the commands for a visitor with nothing to store")
-    expect(commands_of(site, browser, ["set", "a", "1"]), ["SESSION.CREATE"], "the commands for a first write")
+        expect(commands_of(["get", "a"]), [], "the commands for a visitor with nothing to store")
+    expect(commands_of(["set", "a", "1"]), ["SESSION.CREATE"], "the commands for a first write")
     browser.do(["login", site.new_user()])
     # The first page after a login may update the framework's own bookkeeping.
     browser.do(["user"], ["get", "a"], ["get", "b"])
-    expect(commands_of(site, browser, ["user"], ["get", "a"], ["get", "b"]), ["SESSION.GET"], "the commands for reads")
-    expect(commands_of(site, browser, ["set", "a", "2"], ["set", "b", "2"]), ["SESSION.GET", "SESSION.SET"],
-           "the commands for writes")
+    expect(commands_of(["user"], ["get", "a"], ["get", "b"]), ["SESSION.GET"], "the commands for reads")
+    expect(commands_of(["set", "a", "2"], ["set", "b", "2"]), ["SESSION.GET", "SESSION.SET"], "the commands for writes")
+
+
+@scenario(daemon=True)
+def a_page_view_costs_one_read_and_one_write(site):
+    check_page_view_cost(site, recorded_app(site), site.recorder)
+    expect(site.recorder.selectors, {None}, "the selectors of an app without a namespace")
 
 
 @scenario(daemon=True)
