@@ -4,9 +4,11 @@
 import binascii
 import contextlib
 import itertools
+import re
 
 from stored_lab import TIMEOUT_SECONDS, Client, Lab, topology, wait_until
 
+IDENTITY_FILE = "cluster-identity"
 SHARD_COUNT = 3
 SLOT_COUNT = 16384
 SLOTS = [range(SLOT_COUNT * n // SHARD_COUNT, SLOT_COUNT * (n + 1) // SHARD_COUNT) for n in range(SHARD_COUNT)]
@@ -80,6 +82,25 @@ class ClusterLab(Lab):
     def redis(self):
         self._wait_until_formed()
         return ClusterClient(self.masters)
+
+    def _placeholders(self):
+        ids = {f"${{ID{n}}}": ask(port, "CLUSTER", "MYID") for n, port in enumerate(self.masters)}
+        return ids | {f"${{ADDRESS{n}}}": f"{topology.HOST}:{port}" for n, port in enumerate(self.masters)}
+
+    def portable_state(self, files):
+        """Replaces the nodes in the identity file, or a daemon would look for the recording's cluster at its ports."""
+        if IDENTITY_FILE not in files:
+            return files
+        names = {value: name for name, value in self._placeholders().items()}
+        text = re.sub(r"\S+", lambda word: names.get(word[0], word[0]), files[IDENTITY_FILE])
+        # The remaining addresses are those of the replicas, which exist only during the recording.
+        return files | {IDENTITY_FILE: re.sub(r"\S+:\d+", "-", text)}
+
+    def state_directory(self, files):
+        if IDENTITY_FILE in files:
+            values = self._placeholders()
+            files = files | {IDENTITY_FILE: re.sub(r"\$\{\w+\}", lambda name: values[name[0]], files[IDENTITY_FILE])}
+        return super().state_directory(files)
 
     def restart_server(self, daemon):
         port = self.masters[0]

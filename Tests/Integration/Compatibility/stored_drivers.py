@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The sessions that a release's driver packages store, written and read through the conformance suite's apps.
 
-A visit in the fixture has a framework, a browser's cookies and what that browser must see. The Swift app is left
-out, because it needs a build of its own.
+A visit in the fixture has a framework, a browser's cookies and what that browser must see.
 """
 
 import contextlib
@@ -19,7 +18,7 @@ sys.path.append(os.path.join(topology.PROJECT, CONFORMANCE))
 from browser import Browser, Failure
 from lab import App, Framework
 
-ECOSYSTEMS = ("node", "php", "python", "ruby")
+ECOSYSTEMS = ("node", "php", "python", "ruby", "swift")
 # Cookies are signed or encrypted, so the ids come from the keys.
 SETTINGS = ["sessions.idStorage=plain"]
 AGENTS = ("anonymous", "laptop", "phone", "logged-out")

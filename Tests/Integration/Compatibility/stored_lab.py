@@ -169,6 +169,10 @@ class Lab:
             file.write(text.encode("latin-1"))
         return path
 
+    def portable_state(self, files):
+        """Returns state files in the form that `state_directory` of another lab accepts."""
+        return files
+
     def state_directory(self, files):
         """Creates a state directory with these files and returns its path."""
         path = os.path.join(self.folder, "state")

@@ -3,6 +3,8 @@
 
 import time
 
+from stored_lab import wait_until
+
 INSIDE, OUTSIDE = "192.0.2.7", "198.51.100.7"
 LOCK_MILLISECONDS = 300_000
 COMPRESSIBLE = '{"cart":7}' * 120
@@ -146,6 +148,20 @@ def logout_markers(stock):
         _import_unless_revoked(stock, user)
 
 
+def adoption_markers(stock):
+    """An id from another store is adopted only once. An expired session has no tombstone, so its marker must refuse."""
+
+    def adoption(state, *options):
+        return ["SESSION.CREATE", "d", "ID", f"previous-store-{state}", "USER", "ada", "IFNOTREVOKED", *options]
+
+    expired = stock.ask(*adoption("expired", "IDLE", 1))["id"]
+    stock.watch(stock.ask(*adoption("live"))["id"])
+    stock.ask("SESSION.DESTROY", stock.watch(stock.ask(*adoption("destroyed"))["id"]))
+    wait_until("an expired session", lambda: stock.ask("SESSION.GET", expired, "NOTOUCH") is None)
+    stock.watch_user("ada")
+    stock.writes += [adoption(state) for state in ("expired", "live", "destroyed", "never-adopted")]
+
+
 def everything(stock):
     if stock.offers("LOGOUTALL", "| *"):
         stock.create("ended by the global epoch")
@@ -190,7 +206,9 @@ SCENARIOS = {
     "framework": (attached_keys, []),
     "plain": (users, ["sessions.idStorage=plain", "sessions.prefix=sh[o]p*:"]),
     "logouts": (logout_markers, []),
+    "adoptions": (adoption_markers, []),
     # The client that is handed over has selected a database.
     "cluster-full": (everything, [*TOMBSTONES, "cluster.databases=fold"]),
     "cluster-logouts": (logout_markers, ["sessions.prefix=shop:"]),
+    "cluster-adoptions": (adoption_markers, ["sessions.prefix=shop:"]),
 }
