@@ -18,7 +18,9 @@ CREATE TABLE users (
     id integer PRIMARY KEY, email varchar, encrypted_password varchar, remember_created_at datetime,
     encrypted_otp_secret varchar, encrypted_otp_secret_iv varchar, encrypted_otp_secret_salt varchar,
     consumed_timestep integer, otp_required_for_login boolean);
-CREATE TABLE operators (id integer PRIMARY KEY, email varchar, encrypted_password varchar, updated_at datetime);
+CREATE TABLE operators (
+    id integer PRIMARY KEY, email varchar, encrypted_password varchar, updated_at datetime, suspended boolean,
+    failed_attempts integer DEFAULT 0, locked_at datetime);
 """
 
 
@@ -110,7 +112,41 @@ class Adapter(App):
         return [self.the_second_scope_is_logged_out_everywhere, self.a_password_change_revokes_the_other_sessions,
                 self.a_password_change_outside_the_session_revokes_all, self.a_remember_me_cookie_is_revoked,
                 self.cookie_sessions_are_adopted, self.old_cookies_undo_no_revocation,
-                self.a_cookie_from_before_a_password_change_stays_invalid]
+                self.a_cookie_from_before_a_password_change_stays_invalid, self.a_null_session_is_a_guest,
+                self.a_closed_account_is_revoked, self.closing_an_account_keeps_the_requests_other_login,
+                self.guessed_passwords_revoke_nothing]
+
+    def a_null_session_is_a_guest(self):
+        name = self.new_user()
+        browser = self.session(name, "user")
+        for sender in (self.browser(), browser):
+            expect(sender.json("POST", "/webhook", form={"event": "paid"}), NOBODY, "the logins without a token")
+        expect(self.user(browser), name, "the user afterward")
+
+    def a_closed_account_is_revoked(self):
+        for how in ("delete", "suspend", "lock"):
+            name = self.new_user()
+            both, user = self.session(name, "user", "operator", host=1), self.session(name, "user")
+            self.browser().json("POST", "/test/close", form={"name": name, "how": how, "rollback": "1"})
+            with self.closing_its_socket(both):
+                self.browser().json("POST", "/test/close", form={"name": name, "how": how})
+            expect([self.user(both), self.user(user)], [None, name], f"the users after '{how}'")
+
+    def closing_an_account_keeps_the_requests_other_login(self):
+        for scopes in (("user", "operator"), ("operator", "user")):
+            name = self.new_user()
+            both = self.session(name, *scopes)
+            both.json("POST", "/test/close", form={"name": name, "how": "suspend"})
+            self.execute("UPDATE operators SET suspended = NULL")
+            expect(self.logins(both), {"user": name, "operator": None}, "the logins")
+
+    def guessed_passwords_revoke_nothing(self):
+        name = self.new_user()
+        browser = self.session(name, "operator")
+        for password in ("wrong", "wrong", PASSWORD):
+            self.submit_login(self.browser(), "operator", name, status=200, password=password)
+        self.execute("UPDATE operators SET locked_at = NULL")
+        expect(self.logins(browser)["operator"], name, "the operator after the lock has ended")
 
     def the_second_scope_is_logged_out_everywhere(self):
         for scopes in (("user", "operator"), ("operator", "user")):

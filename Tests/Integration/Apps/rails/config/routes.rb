@@ -9,6 +9,8 @@ Rails.application.routes.draw do
   %w[me token devices].each { |page| get page, to: "pages##{page}" }
   post 'logout-everywhere', to: 'pages#logout_everywhere'
   post 'revoke', to: 'pages#revoke'
+  post 'webhook', to: 'webhooks#create'
+  post 'test/close', to: 'accounts#close_account'
   post 'test/users', to: 'accounts#create'
   post 'test/password', to: 'accounts#change_password'
 end

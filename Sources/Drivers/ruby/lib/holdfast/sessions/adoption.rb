@@ -13,6 +13,7 @@ module Holdfast
         @client = client
         @id = id
         @data = JSON.parse(Payload.generate(data)).compact.except(*Payload::OWN_KEYS)
+        IndifferentHash.warn_about_keys(data, client.settings) if data.is_a?(Hash)
         @user, *@other_users = [*user, *client.settings.users_in(@data)].uniq
       end
 

@@ -9,6 +9,7 @@ module Holdfast
       EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT UNREPLICATED].freeze
       DEVICE_FIELDS = %i[handle created seen ttl ip meta].freeze
       HANDLE_INDEX = 11
+      UNUSED_ID = '0' * 32
       USER_BYTES_MAX = 256
       LOCK_TTL_MILLISECONDS = 30_000
       LOCK_WAIT_MILLISECONDS_MAX = 600_000
@@ -20,7 +21,7 @@ module Holdfast
 
       attr_reader :settings, :backend
 
-      def initialize(settings, backend = settings.memory? ? MemoryBackend::SHARED : Connection.for(settings))
+      def initialize(settings, backend = (settings.memory? ? MemoryBackend : Connection).for(settings))
         @settings = settings
         @backend = backend
       end
@@ -28,7 +29,21 @@ module Holdfast
       # Sends any command. Returns the reply in its RESP2 shape, and raises redis-rb's errors.
       def ask(*command)
         name = command.first.to_s.upcase
-        flatten(@backend.call(command.map(&:to_s)), keeps_names: !name.match?(/\ASESSION\.(?!LOGIN|STATS)/))
+        prefix = ['SESSION.IN', settings.selector] if settings.selector && name.match?(/\ASESSION\.(?!IN\z)/)
+        reply = @backend.call([*prefix, *command.map(&:to_s)])
+        flatten(reply, keeps_names: !name.match?(/\ASESSION\.(?!LOGIN|STATS)/))
+      rescue Redis::CommandError => e
+        raise unless prefix && e.message.start_with?('ERR unknown command')
+
+        # The reply can quote the session id.
+        raise Error, 'ERR the server does not support the option namespace; upgrade holdfastd', cause: nil
+      end
+
+      # Like Connection#subscribe, for this client's namespace.
+      def subscribe(&)
+        # This fails on an older daemon, which would accept the subscription and send the unnamed namespace's events.
+        ask('SESSION.GET', UNUSED_ID, 'NOTOUCH') if settings.selector
+        @backend.subscribe(*settings.selector, &)
       end
 
       # Returns the session, :superseded, :bound_elsewhere or nil.

@@ -6,6 +6,7 @@ module Holdfast
     # A pool of redis-rb connections, so that a command that waits blocks only its own request.
     class Connection
       IDLE_MAX = 32
+      NAMESPACE_CHANNEL = '__holdfast__:namespace'
       GAP_CHANNEL = '__holdfast__:gap'
       EVENT_CHANNEL = '__holdfast__:revocations'
       KEEPALIVE_SECONDS = 60
@@ -42,11 +43,11 @@ module Holdfast
       end
 
       # Yields each revocation event's text until the connection is lost, and nil whenever some may have been missed.
-      def subscribe
+      def subscribe(selector = nil)
         # redis-rb 5 enables TCP keepalive by itself.
         keepalive = Redis::VERSION.to_i < 5 && @options[:host] ? { tcp_keepalive: KEEPALIVE_SECONDS } : {}
         redis = Redis.new(@options.merge(keepalive))
-        redis.subscribe(GAP_CHANNEL, EVENT_CHANNEL) do |on|
+        redis.subscribe(*("#{NAMESPACE_CHANNEL}:#{selector}" if selector), GAP_CHANNEL, EVENT_CHANNEL) do |on|
           on.subscribe { |channel, _| yield nil if channel == EVENT_CHANNEL }
           on.message { |channel, text| yield(channel == EVENT_CHANNEL ? text : nil) }
         end

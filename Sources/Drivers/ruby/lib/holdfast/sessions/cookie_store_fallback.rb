@@ -7,6 +7,9 @@ module Holdfast
   module Sessions
     # The fallback hook for the encrypted cookies of Rails' CookieStore.
     class CookieStoreFallback
+      # The old id cannot become the new one, because the cookie store did not treat it as a secret.
+      FORMER_ID_KEY = 'former_session_id'
+
       # `key` is the name of the session cookie. With `once_per_user`, only one login of each user is adopted, so that
       # no copy from before a change of Rails' session_id can undo a logout. The user's other devices log in again.
       def initialize(key, once_per_user: false)
@@ -19,11 +22,16 @@ module Holdfast
         data = ActionDispatch::Cookies::CookieJar.build(request, @key => cookie).signed_or_encrypted[@key]
         return unless data.is_a?(Hash)
 
+        settings = request.get_header(Visit::KEY).settings
+        IndifferentHash.warn_about_keys(data, settings)
         data = JSON.parse(Payload.generate(data))
         former_id = data.delete('session_id') or return
-        users = request.get_header(Visit::KEY).settings.users_in(data).sort
-        logins = users.map { |user| digest(request, 'login', user, (former_id unless @once_per_user)) }
-        { data:, id: id_for(request, former_id, users, data), logins: }
+        # Hosts with an earlier release must arrive at the same id, and they take 0 for a user.
+        users = settings.users_in(data, guests: []).sort
+        logins = settings.users_in(data).sort.map do |user|
+          digest(request, 'login', user, (former_id unless @once_per_user))
+        end
+        { data: { FORMER_ID_KEY => former_id }.merge(data), id: id_for(request, former_id, users, data), logins: }
       end
 
       private

@@ -3,7 +3,7 @@
 
 module Holdfast
   module Sessions
-    # The class methods of HoldfastSession. Without a request, they use the settings of the newest middleware.
+    # The class methods of HoldfastSession. Outside a request, they use the settings of the newest middleware.
     # A user is a name, an id or a model.
     module Helpers
       class << self
@@ -12,6 +12,9 @@ module Holdfast
         def client = @client ||= Client.new(Settings.new)
 
         def configured? = !@client.nil?
+
+        # One process can serve several apps, each with its own namespace.
+        def client_for(env) = (env&.[](Visit::KEY) || CurrentRequest.env&.[](Visit::KEY))&.client || client
       end
 
       # The address of holdfastd.
@@ -27,7 +30,7 @@ module Holdfast
       end
 
       # Sends any command. Returns the reply in its RESP2 shape, and raises redis-rb's errors.
-      def ask(*words) = Helpers.client.ask(*words)
+      def ask(*words) = client_for.ask(*words)
 
       # Stores the user in session['user']. When the session is saved, it becomes the user's and gets a new id.
       # Warden and Devise logins do not need this. Raises SessionLimitError if the limit rejects the login.
@@ -35,7 +38,7 @@ module Holdfast
         name = names_of(user, env).first
         env['rack.session'][Payload::USER_KEY] = user.is_a?(Integer) ? user : name
         env['rack.session'].options[:renew] = true
-        env[Visit::KEY]&.login(name)
+        Visit.of(env)&.login(name)
         user
       end
 
@@ -52,8 +55,8 @@ module Holdfast
       # Revokes one session of a user. Returns a Revocation.
       def revoke(user, handle)
         names = names_of(user)
-        Helpers.client.settings.invalidate_remember_tokens(names.first)
-        Revocation.sum(names.map { |name| Helpers.client.kill(name, handle) })
+        client_for.settings.invalidate_remember_tokens(names.first)
+        Revocation.sum(names.map { |name| client_for.kill(name, handle) })
       end
 
       # Revokes a user's sessions, except that of the request `but`. Returns a Revocation.
@@ -77,7 +80,7 @@ module Holdfast
       def on_revocation(&callback)
         raise ArgumentError, 'holdfast-sessions: on_revocation needs a block' unless callback
 
-        Subscription.for(Helpers.client).on_revocation(callback)
+        Subscription.for(client_for).on_revocation(callback)
       end
 
       # Calls the block once, on a background thread, when a session has ended. Takes a request's env or a session id.
@@ -106,11 +109,11 @@ module Holdfast
       def visit(env) = env&.[](Visit::KEY)
 
       # Completes a pending login or rotation, so that Holdfast knows the request's id.
-      def settled_visit(env) = visit(env)&.tap(&:settle_id)
+      def settled_visit(env) = Visit.of(env)&.tap(&:settle_id)
 
       def names_of(user, env = nil) = UserNames.of(user, client_for(env).settings)
 
-      def client_for(env) = visit(env)&.client || Helpers.client
+      def client_for(env = nil) = Helpers.client_for(env)
     end
   end
 end

@@ -3,7 +3,7 @@
 
 module Holdfast
   module Sessions
-    # Reads a session by its id, without extending it.
+    # Reads or changes a session by its id. A read does not extend it.
     #
     # A visitor may have sent the id in a header or the body, so only a job and the current user's other devices are
     # exempt from the IP binding.
@@ -16,12 +16,33 @@ module Holdfast
 
       # Returns the session's data, or nil.
       def data(id)
-        stored = read(id)
-        data = Payload.parse(stored.data) if stored.is_a?(Client::Stored)
-        data.except(*Payload::OWN_KEYS) if data && !LinkedLogins.refusal(data, @client.settings) { read(_1) }
+        _, data = find(id)
+        IndifferentHash.for_app(data, @client.settings) if data
+      end
+
+      # Replaces a live session's data, and returns whether it did. A login or a logout needs a new id, which only the
+      # session's own request can deliver. A login is therefore refused, and a logout ends the session.
+      def write(id, new_data)
+        stored, data = find(id)
+        return false unless data
+
+        changed = JSON.parse(Payload.generate(new_data.to_hash)).compact.merge(data.slice(*Payload::OWN_KEYS))
+        before, after = [data, changed].map { |version| users(version, stored) }
+        @client.destroy(id) if (before - after).any?
+        return false unless before.sort == after.sort
+
+        @client.set(id, JSON.generate(changed), version: stored.version, merge: JSON.generate(data))
       end
 
       private
+
+      def find(id)
+        stored = read(id) if Record::ID_FORMAT.match?(id.to_s.b)
+        data = Payload.parse(stored.data) if stored.is_a?(Client::Stored)
+        [stored, data] if data && !LinkedLogins.refusal(data, @client.settings) { read(_1) }
+      end
+
+      def users(data, stored) = @client.settings.users_in(data) | ([data[Payload::USER_KEY].to_s] & [stored.user])
 
       def read(id)
         return @client.look_up(id) unless @request
@@ -31,8 +52,14 @@ module Holdfast
         stored == :bound_elsewhere ? other_device(id, ip) : stored
       end
 
+      # The users of another namespace are different people.
+      def current_users
+        visit = Visit.of(@request.env)
+        visit && visit.settings.namespace&.name == @client.settings.namespace&.name ? visit.users : []
+      end
+
       def other_device(id, ip)
-        users = @request.get_header(Visit::KEY)&.users || []
+        users = current_users
         stored = @client.look_up(id, ip:) if users.any?
         stored.is_a?(Client::Stored) && users.include?(stored.user) ? stored : :bound_elsewhere
       end

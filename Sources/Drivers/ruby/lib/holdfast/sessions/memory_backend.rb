@@ -25,6 +25,10 @@ module Holdfast
       end
 
       SHARED = new
+      @all = { nil => SHARED }
+      @all_mutex = Mutex.new
+
+      def self.for(settings) = @all_mutex.synchronize { @all[settings.namespace&.name] ||= new }
 
       def call(command)
         name, first, *rest = command
@@ -35,7 +39,7 @@ module Holdfast
       end
 
       # Like Connection#subscribe, for the process's one Subscription.
-      def subscribe
+      def subscribe(_selector = nil)
         events = @mutex.synchronize { @events = Queue.new }
         yield nil
         loop { yield events.pop }

@@ -3,7 +3,7 @@
 
 # Rack middleware for Holdfast's native sessions. It takes Rack's cookie options and those in README.md.
 #
-#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', secure: true, same_site: :lax
+#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', namespace: 'shop', secure: true, same_site: :lax
 class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   extend Holdfast::Sessions::Helpers
 
@@ -14,7 +14,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   # Rack does not tell a store about `clear`, after which apps expect a new id.
   module ClearRevokesId
     def clear
-      @req.get_header(Holdfast::Sessions::Visit::KEY)&.log_out
+      Holdfast::Sessions::Visit.of(@req.env)&.log_out
       super
     end
   end
@@ -28,53 +28,67 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
 
   def context(env, app = @app)
     Holdfast::Sessions::WardenSupport.install
-    request = make_request(env)
-    lifetime = (default_options[:max_age] || default_options[:expire_after])&.to_i
-    visit = Holdfast::Sessions::Visit.new(@client, request, lifetime) { generate_sid.public_id }
-    request.set_header(Holdfast::Sessions::Visit::KEY, visit)
-    Holdfast::Sessions::Subscription.resume(@client)
-    Holdfast::Sessions::CurrentRequest.during(request.env) { respond(request, app, visit) }
-  ensure
-    visit&.finish
+    Holdfast::Sessions::Subscription.resume
+    nesting = Holdfast::Sessions::Nesting.new(env, @client.settings)
+    nesting.isolate { serve(make_request(env), app, nesting) }
   end
 
   # The interface that Rack calls.
 
   # Looks up any session, such as another device's, without extending it.
   def find_session(request, session_id)
-    data = look_up(request, public_id(session_id)) if session_id
+    data = lookup(request).data(public_id(session_id)) if session_id
     data ? [session_id, data] : [generate_sid, {}]
   end
 
-  def write_session(request, _session_id, _data, _options)
+  def write_session(request, session_id, data, _options)
+    return lookup(request).write(public_id(session_id), data) && session_id unless own?(request, session_id)
+
     visit_of(request).save
     visit_of(request).id
   end
 
   def delete_session(request, session_id, options)
-    return delete_by_id(session_id, options) unless visit_of(request)
+    return delete_by_id(session_id, options) unless own?(request, session_id)
 
     visit_of(request).log_out
     visit_of(request).id unless options[:drop]
   end
 
   def commit_session(request, response)
-    session = request.get_header('rack.session')
+    visit = visit_of(request)
+    return visit.abandon if visit.disabled?
+
+    options = request.get_header('rack.session').options
+    return visit.log_out if options[:drop]
+
     # Rack renews an id by deleting the session and writing another, which would undo a concurrent revocation.
-    visit_of(request).save if session.options[:renew] && !session.options[:drop]
+    visit.save if options[:renew]
     super
+  end
+
+  # The cookie of a fallback store can be a whole session, which must not appear as `session.id`.
+  def extract_session_id(request)
+    cookie = super
+    visit = visit_of(request)
+    return cookie unless cookie && visit && @client.settings.fallback && cookie.public_id.to_s.b.match?(/[^\h]/)
+
+    visit.load(cookie.public_id)
+    visit.id
   end
 
   private
 
   def visit_of(request) = request&.get_header(Holdfast::Sessions::Visit::KEY)
 
+  def own?(request, session_id) = visit_of(request)&.own_id?(public_id(session_id))
+
   def public_id(session_id) = session_id.respond_to?(:public_id) ? session_id.public_id : session_id
 
   # Apps often pass nil as the request even while they serve one.
-  def look_up(request, id)
+  def lookup(request)
     env = Holdfast::Sessions::CurrentRequest.env
-    Holdfast::Sessions::Lookup.new(@client, request || (make_request(env) if env)).data(id)
+    Holdfast::Sessions::Lookup.new(@client, request || (make_request(env) if env))
   end
 
   def load_session(request)
@@ -88,15 +102,26 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     generate_sid unless options[:drop]
   end
 
-  def respond(request, app, visit)
+  def serve(request, app, nesting)
+    lifetime = (default_options[:max_age] || default_options[:expire_after])&.to_i
+    visit = Holdfast::Sessions::Visit.new(@client, request, lifetime) { generate_sid.public_id }
+    request.set_header(Holdfast::Sessions::Visit::KEY, visit)
+    Holdfast::Sessions::CurrentRequest.during(visit) { respond(request, app, visit, nesting) }
+  ensure
+    visit&.finish
+  end
+
+  def respond(request, app, visit, nesting)
     prepare_session(request)
+    visit.start
+    nesting.note_inherited_data
     request.get_header('rack.session').extend(ClearRevokesId)
     status, headers, body = app.call(request.env)
     error = visit.outage || visit.rejection
     raise error if error && status == 500
 
     response = Rack::Response::Raw.new(status, headers)
-    commit_session(request, response)
+    commit_session(request, response) unless nesting.only_inherited?
     delete_remember_cookies(request, response) if visit.logged_out?
     [status, headers, body]
   rescue StandardError => e

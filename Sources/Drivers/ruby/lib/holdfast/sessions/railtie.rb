@@ -13,7 +13,7 @@ module Holdfast
         SessionLimitError.name => :conflict, UnavailableError.name => :service_unavailable
       )
 
-      ActiveSupport.on_load(:active_record) { singleton_class.prepend(PasswordChanges::Declaration) }
+      ActiveSupport.on_load(:active_record) { singleton_class.prepend(AccountChanges::Declaration) }
     end
   end
 end

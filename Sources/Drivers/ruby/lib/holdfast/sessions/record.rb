@@ -29,6 +29,8 @@ module Holdfast
       # Allows a new session after a superseded id. That is safe because the request has seen none of the old data.
       def start_over = (@state = :new if superseded?)
 
+      def locked? = !@lock.nil?
+
       def written? = @is_written == true
 
       # Whether the record still has the id that the request's cookie led to.

@@ -2,6 +2,7 @@
 # frozen_string_literal: true
 
 require 'date'
+require 'set'
 require 'uri'
 
 module Holdfast
@@ -19,10 +20,12 @@ module Holdfast
       callable = ['a lambda', ->(value) { value.respond_to?(:call) }]
       one_of = ->(*values) { ["one of #{values.join(', ')}", ->(value) { values.include?(value.to_s) }] }
 
-      # Each option's default, its description for an error message, and its check.
+      # Each option's default, its description for an error message, and its check. Namespace checks its own.
       OPTIONS = {
         url: [nil, *text],
         socket: [DEFAULT_SOCKET, *text],
+        namespace: [nil],
+        namespace_since: [nil],
         password: [nil, *text],
         protocol: [2, *one_of.call('2', '3')],
         ssl_params: [nil, 'a hash', ->(value) { value.is_a?(Hash) }],
@@ -33,6 +36,7 @@ module Holdfast
         limit: [nil, 'an integer from 1 to 10000', ->(value) { value.is_a?(Integer) && value.between?(1, 10_000) }],
         limit_policy: [:evict, *one_of.call('evict', 'reject')],
         bind: [:off, *one_of.call('off', 'report', 'enforce')],
+        indifferent_keys: [nil, 'true or false', ->(value) { [true, false].include?(value) }],
         user_from: [nil, *callable],
         failed_login_user: [nil, *callable],
         remember_cookies: [[], 'an array', ->(value) { value.is_a?(Array) }],
@@ -48,15 +52,25 @@ module Holdfast
         logger: [nil, 'a logger', ->(value) { value.respond_to?(:error) }]
       }.freeze
 
+      # Shared by the process, because Rack::Builder can rebuild an app for every request.
+      WARNINGS = Set.new
+      private_constant :WARNINGS
+
+      # `namespace` is nil for the unnamed one, and `uri` if the address is not a URL.
+      attr_reader :namespace, :uri
+
       def initialize(options = {})
+        @options = options.dup
         @values = OPTIONS.to_h do |name, (default, description, check)|
           value = options[name]
           next [name, default] if value.nil?
-          raise ArgumentError, "holdfast-sessions: the option #{name} must be #{description}" unless check.call(value)
+          raise ArgumentError, "holdfast-sessions: the option #{name} must be #{description}" if check && !check[value]
 
           [name, value]
         end
         @endpoint = parse_address unless memory?
+        @namespace = Namespace.parse(self[:namespace], self[:namespace_since])
+        IgnoredOptions.warnings(options, self).each { |message| warn_once(message) }
         return if self[:since] || !self[:fallback]
 
         raise ArgumentError, 'holdfast-sessions: the option fallback must come with since, the date of the switch'
@@ -65,7 +79,7 @@ module Holdfast
       def [](name) = @values.fetch(name)
 
       # Returns a copy with some options changed.
-      def merge(options) = Settings.new(@values.merge(options))
+      def merge(options) = Settings.new(@options.merge(options))
 
       # The default would print the password.
       def inspect = "#<#{self.class} #{name}>"
@@ -76,6 +90,20 @@ module Holdfast
 
       # The address without credentials, for log messages.
       def name = memory? ? MEMORY_URL : @endpoint[:path] || "#{@endpoint[:host]}:#{@endpoint[:port]}"
+
+      # The in-memory backend needs none, because each namespace has its own.
+      def selector = (namespace&.selector unless memory?)
+
+      def label = @label ||= AppLabel.of(self)
+
+      def cookie_name = (@options[:key] || 'rack.session').to_s
+
+      # The database number in the URL, which selects nothing.
+      def url_database
+        return unless uri
+
+        uri.query.to_s[/(?:\A|&)db=(\d+)/, 1] || (uri.path.to_s[%r{\A/(\d+)}, 1] unless uri.scheme == 'unix')
+      end
 
       def lock? = self[:lock].to_s == 'true'
 
@@ -108,9 +136,10 @@ module Holdfast
           ssl_params: self[:ssl_params] }.compact
       end
 
-      # The users who are logged in according to a session's data, in the order of their logins.
-      def users_in(data)
-        users = self[:user_from] ? [self[:user_from].call(data)] : WardenSupport.users_in(data)
+      # The users who are logged in according to a session's data, in the order of their logins. Apps mark
+      # guests with the number 0, so `user_from` must return a real user 0 as text.
+      def users_in(data, guests: [0])
+        users = self[:user_from] ? [self[:user_from].call(data)] - guests : WardenSupport.users_in(data)
         users.select(&:itself).map(&:to_s).reject(&:empty?).uniq
       end
 
@@ -125,10 +154,13 @@ module Holdfast
         log('a remember-me cookie can log a revoked device in again; invalidate its token in the option on_revoke')
       end
 
-      def log(message)
+      def warn_once(message) = (log(message, :warn) if WARNINGS.add?(message))
+
+      def log(message, level = :error)
         logger = self[:logger] || (Rails.logger if defined?(Rails.logger))
         line = "holdfast-sessions: #{message}"
-        logger ? logger.error(line) : warn(line)
+        level = :error unless logger.respond_to?(level)
+        logger ? logger.public_send(level, line) : warn(line)
       end
 
       private
@@ -136,7 +168,7 @@ module Holdfast
       def parse_address
         return { path: address } unless address.empty? || address.include?(':/')
 
-        uri = URI.parse(address)
+        @uri = URI.parse(address)
         return { path: unescape(uri.path) } if uri.scheme == 'unix' && uri.host.to_s.empty? && uri.path.size > 1
         raise URI::InvalidURIError unless %w[redis rediss].include?(uri.scheme) && !uri.hostname.to_s.empty?
 

@@ -3,7 +3,7 @@
 
 module Holdfast
   module Sessions
-    # A process's subscription to one daemon's revocation events. It starts on first use and lasts until the exit.
+    # A process's subscription to one namespace's revocation events. It starts on first use and lasts until the exit.
     class Subscription
       PAUSE_SECONDS = (0.1..5.0)
 
@@ -19,17 +19,14 @@ module Holdfast
         end
       end
 
-      @all = {}.compare_by_identity
+      @all = {}
       @mutex = Mutex.new
 
       class << self
-        def for(client) = @mutex.synchronize { @all[client.backend] ||= new(client) }
+        def for(client) = @mutex.synchronize { @all[[client.backend, client.settings.selector]] ||= new(client) }
 
-        # Restarts a subscription that this process has inherited, because threads do not survive a fork.
-        def resume(client)
-          subscription = @all[client.backend]
-          subscription.start if subscription && !subscription.running?
-        end
+        # Restarts the subscriptions that this process has inherited, because threads do not survive a fork.
+        def resume = @all.values.reject(&:running?).each(&:start)
 
         # Runs the app's code. The error's message is left out, because it could quote a session's id.
         def call_back(client, callback, *arguments)
@@ -82,7 +79,7 @@ module Holdfast
       end
 
       def listen
-        @client.backend.subscribe do |text|
+        @client.subscribe do |text|
           @pause = PAUSE_SECONDS.begin
           deliver(Event.parse(text))
         end

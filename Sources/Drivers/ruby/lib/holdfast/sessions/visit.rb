@@ -12,6 +12,12 @@ module Holdfast
       # `outage` and `rejection` are errors that were raised to the app.
       attr_reader :client, :outage, :rejection
 
+      # The visit behind an env's session. Returns nil without the middleware, or if the session is disabled.
+      def self.of(env)
+        visit = env&.[](KEY)
+        visit unless visit&.disabled?
+      end
+
       # `lifetime` is the middleware's cookie lifetime. The block generates an id.
       def initialize(client, request, lifetime, &new_id)
         @client = client
@@ -26,6 +32,25 @@ module Holdfast
       end
 
       def settings = client.settings
+
+      def env = @request.env
+
+      # Call this once Rack has prepared the session.
+      def start
+        @own_session = session
+        # In a sub-request, Rails loads the session before it creates the options.
+        restore_lifetime(@record) if @record
+      end
+
+      def finished? = @is_finished == true
+
+      # Whether the app has replaced the session with one that is not stored, as Rails' :null_session does.
+      def disabled? = !session.equal?(@own_session) && @request.session_options[:skip]
+
+      def locks?(id) = @record&.locked? && [@cookie_id, @record.id].include?(id)
+
+      # Whether the id is or was that of this request's session.
+      def own_id?(id) = id.nil? || [@cookie_id, @record&.id, session.id.to_s].include?(id)
 
       def ip = @ip ||= Origin.ip(@request)
 
@@ -43,7 +68,7 @@ module Holdfast
       # Reads the session once, and returns its data.
       def load(cookie_id)
         @loading.synchronize { noting_errors { read(cookie_id) } unless @record }
-        JSON.parse(@record.text).except(*Payload::OWN_KEYS)
+        IndifferentHash.for_app(JSON.parse(@record.text), settings)
       end
 
       # The users who are logged in, starting with the session's own.
@@ -84,6 +109,14 @@ module Holdfast
         return log_out if user_in(data) && !user_in(data.except(key))
 
         @pending_logouts |= [key] if users_in(data) != users_in(data.except(key))
+      end
+
+      # Logs these Warden users out, and keeps the rest of the session.
+      def remove_logins(users)
+        current_data.select { |key, value| users_in({ key => value }).intersect?(users) }.each_key do |key|
+          note_removal(key)
+          session.delete(key)
+        end
       end
 
       # Revokes the id. Later writes start an anonymous session.
@@ -165,27 +198,36 @@ module Holdfast
         seconds.to_i.clamp(1, settings.absolute_seconds)
       end
 
-      def attributes = { idle: idle_seconds, absolute: settings.absolute_seconds, ip:, meta: Origin.meta(@request) }
+      def attributes
+        { idle: idle_seconds, absolute: settings.absolute_seconds, ip:, meta: Origin.meta(@request, settings.label) }
+      end
 
       def read(cookie_id)
         @cookie_id = cookie_id
-        lock = settings.lock? && !@is_finished
+        # A sub-request would wait for the lock of its own outer request.
+        lock = settings.lock? && !@is_finished && CurrentRequest.visits.none? { |visit| visit.locks?(cookie_id) }
         record = Loader.new(client, @request, attributes, lock:, &@new_id).load(cookie_id)
         @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
+        restore_lifetime(record)
+        @record = record
+      end
+
+      def restore_lifetime(record)
         stored_lifetime = record.data[Payload::LIFETIME_KEY]
         options[lifetime_option] = stored_lifetime if stored_lifetime.is_a?(Integer) && !own_lifetime
-        @record = record
       end
 
       def current_data
         session.send(:load_for_write!)
+        # A session that has replaced ours, such as Rails' null session, does not read the record.
+        load(@request.cookies[settings.cookie_name]) unless @record
         session.to_hash.compact
       end
 
       def encode(data, linked_users)
         ids = @linked.ids.slice(*linked_users)
         own = { Payload::LIFETIME_KEY => own_lifetime, Payload::LOGINS_KEY => (ids unless ids.empty?) }
-        Payload.generate(data.merge(own.compact))
+        Payload.generate(data.merge(own.compact)).tap { IndifferentHash.warn_about_keys(data, settings) }
       end
 
       # The lambda in user_from always sees the data as it is stored, with string keys.

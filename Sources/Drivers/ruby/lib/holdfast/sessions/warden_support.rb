@@ -48,14 +48,14 @@ module Holdfast
         def key_for(options) = "warden.user.#{options[:scope]}.key"
 
         def logged_in(proxy, options)
-          proxy.env[Visit::KEY]&.note_login(key_for(options)) unless options[:store] == false
+          Visit.of(proxy.env)&.note_login(key_for(options)) unless options[:store] == false
         rescue Error
           proxy.set_user(nil, scope: options[:scope], store: false, run_callbacks: false)
           raise
         end
 
         def logging_out(proxy, options)
-          proxy.env[Visit::KEY]&.note_removal(key_for(options))
+          Visit.of(proxy.env)&.note_removal(key_for(options))
         end
 
         def failed(env)

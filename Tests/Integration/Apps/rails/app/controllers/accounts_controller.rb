@@ -21,4 +21,17 @@ class AccountsController < ActionController::API
     end
     render json: {}
   end
+
+  def close_account
+    operator = Operator.find_by!(email: params[:name])
+    Operator.transaction do
+      case params[:how]
+      when 'delete' then operator.destroy!
+      when 'suspend' then operator.update!(suspended: true)
+      when 'lock' then operator.lock_access!
+      end
+      raise ActiveRecord::Rollback if params[:rollback]
+    end
+    render json: {}
+  end
 end

@@ -38,6 +38,24 @@ class CookieStoreFallbackTest < Minitest::Test
     assert_equal [user = unique, nil], users(old_visitor(session_id, { user: }))
   end
 
+  def test_the_former_id_is_readable_but_is_no_cookie
+    browser = old_visitor(former_id = unique, { user: unique })
+    seen = browser.visit { |session| [session.id.to_s, session[:former_session_id]] }.value
+    assert_equal [browser.id, former_id], seen
+    assert_empty Visitor.new(app, former_id).data
+  end
+
+  def test_overlapping_requests_of_a_guest_keep_their_changes
+    browser = old_visitor(unique, {})
+    tab = browser.copy
+    browser.visit do |session, env|
+      session['a'] = 1
+      tab.visit { |other| other['b'] = 2 }
+      env['warden'].set_user('ann', scope: :user)
+    end
+    assert_equal [1, 2, 'ann'], browser.data.values_at('a', 'b', 'warden.user.user.key')
+  end
+
   def test_a_logout_leaves_the_other_devices_logged_in
     old_visitor(unique, { user: user = unique }).visit(&:clear)
     assert_equal [user, nil], users(old_visitor(unique, { user: }))

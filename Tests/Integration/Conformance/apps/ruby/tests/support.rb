@@ -8,6 +8,8 @@ require 'stringio'
 require 'logger'
 require 'timeout'
 require 'action_dispatch'
+require 'action_controller'
+require 'action_dispatch/middleware/flash'
 require 'warden'
 require 'holdfast/sessions'
 require 'rack/mock'
@@ -45,6 +47,12 @@ module Support
     page = env['test.page']
     env['test.value'] = page.call(*[env['rack.session'], env].first(page.arity == 2 ? 2 : 1))
     [env.fetch('test.status', 200), {}, []]
+  end
+
+  # Does what `protect_from_forgery with: :null_session` does without a token.
+  def self.nullify(env)
+    controller = Struct.new(:request).new(ActionDispatch::Request.new(env))
+    ActionController::RequestForgeryProtection::ProtectionMethods::NullSession.new(controller).handle_unverified_request
   end
 
   def log = @log ||= StringIO.new

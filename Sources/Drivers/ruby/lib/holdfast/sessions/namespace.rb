@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'date'
+require 'time'
+
+module Holdfast
+  module Sessions
+    # The options `namespace` and `namespace_since`.
+    class Namespace
+      NAME = /\A[A-Za-z0-9][A-Za-z0-9._-]{0,63}\z/
+      TIME = /\A\d{4}-\d\d-\d\d(T\d\d:\d\d.*)?\z/
+      COMMON_KEY_PREFIXES = %w[sess session sessions].freeze
+
+      attr_reader :name
+
+      # Returns nil for the unnamed namespace.
+      def self.parse(name, since)
+        return new(name.to_s, since) unless since.to_s.empty?
+
+        new(name.to_s, nil) if name && !key_prefix?(name.to_s)
+      end
+
+      # Other stores call their key prefix `namespace`, and earlier releases ignored the option. Treating such a
+      # leftover as a name would log everybody out, or keep the app from starting.
+      def self.key_prefix?(text) = !NAME.match?(text) || COMMON_KEY_PREFIXES.include?(text)
+
+      def initialize(name, since)
+        unless NAME.match?(name)
+          raise ArgumentError, 'holdfast-sessions: the option namespace_since must come with a namespace of 1 to 64 ' \
+                               'letters, digits, dots, underscores or hyphens that starts with a letter or a digit'
+        end
+
+        @name = name
+        @since = since.nil? ? nil : unix_seconds(since)
+      end
+
+      # The argument of SESSION.IN.
+      def selector = [name, @since].compact.join('@')
+
+      # Until then, the daemon keeps the app's sessions in the unnamed namespace.
+      def started? = Time.now.to_i >= @since.to_i
+
+      private
+
+      # Unlike Time, DateTime reads text without a zone as UTC.
+      def unix_seconds(time)
+        text = (time.respond_to?(:iso8601) ? time.iso8601 : time).to_s.sub(' ', 'T')
+        seconds = TIME.match?(text) ? DateTime.iso8601(text).to_time.to_i : -1
+        seconds.negative? ? raise(ArgumentError) : seconds
+      rescue ArgumentError
+        raise ArgumentError, 'holdfast-sessions: the option namespace_since must be a Time, a Date or ISO 8601 text'
+      end
+    end
+  end
+end

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require_relative 'support'
+
+# Two apps with equal user ids on one daemon.
+class NamespaceTest < Minitest::Test
+  include Support
+
+  def url = ENV.fetch('APP_URL')
+
+  def app(**options) = super(url:, **options)
+
+  def test_no_cookie_limit_or_logout_crosses
+    user = unique
+    browsers = ['shop', 'blog', nil].map { log_in(visitor(namespace: _1, limit: 1), user:, admin: user) }
+    assert_equal([{}, {}], ['blog', nil].map { browsers.first.copy(app(namespace: _1)).data })
+    # The helper must use the request's app, not the newest one.
+    assert_equal 1, browsers.first.visit { HoldfastSession.logout_everywhere("admin:#{user}").count }.value
+    assert_equal([[nil, nil], [user, user], [user, user]], browsers.map { users(_1) })
+  end
+
+  def test_no_lock_crosses
+    id = unique
+    clients = %w[shop blog].map { HoldfastSession.configure(url:, namespace: _1) }
+    clients.each { _1.create('{}', id:, idle: 60, absolute: 60) }
+    tokens = clients.map { _1.lock(id) }
+    assert_equal([1, 1], clients.zip(tokens).map { |client, token| client.unlock(id, token) })
+  end
+
+  def test_no_event_crosses
+    seen = [unique, unique].to_h { [_1, []] }
+    registrations = seen.map do |namespace, names|
+      app(namespace:) && HoldfastSession.on_revocation { names << _1.user }
+    end
+    wait_until { seen.values.none?(&:empty?) }
+    2.times do |round|
+      seen.each do |namespace, names|
+        app(namespace:) && HoldfastSession.logout_everywhere(user = "#{namespace}#{round}")
+        wait_until { names.include?(user) }
+      end
+    end
+    seen.each { |namespace, names| assert_equal %W[#{namespace}0 #{namespace}1], names.compact.uniq }
+  ensure
+    registrations&.each(&:cancel)
+  end
+
+  def test_a_mounted_app_does_not_inherit_the_session_of_another_namespace
+    browser = logged_in(user = unique, namespace: 'shop')
+    mounted = app(namespace: 'blog', key: 'blog')
+    result = browser.visit do |_, env|
+      mounted.call(env.update('test.page' => ->(session) { session.update(a: 1) }))
+      env['test.value']
+    end
+    assert_equal [{ 'a' => 1 }, [user]], [result.value, browser.data.values]
+  end
+end
+
+# The same tests with the in-memory backend.
+class MemoryNamespaceTest < NamespaceTest
+  def url = 'memory://'
+end
+
+# Automatic revocations in a shared namespace. Tests/Integration/Apps/rails covers their triggers in Devise.
+class AppLabelTest < Minitest::Test
+  include Support
+
+  def revoke(user, visit = nil)
+    Holdfast::Sessions::AutomaticRevocation.new(Holdfast::Sessions::Helpers.client, visit).revoke(user).count
+  end
+
+  def test_an_automatic_revocation_spares_other_apps_and_the_current_session
+    [{}, { namespace: 'shop', namespace_since: Time.now + 3600 }].each do |options|
+      log_in(visitor(key: 'other'), admin: admin = unique)
+      foreign = HoldfastSession.devices(name = "admin:#{admin}").first
+      HoldfastSession.ask('SESSION.CREATE', '{}', 'USER', name)
+      kept, other = Array.new(2) { log_in(visitor(**options), user: unique, admin:) }
+      assert_equal 2, kept.visit { |session, env| session.to_hash && revoke(name, env['holdfast.session']) }.value
+      assert_equal [admin, nil], [users(kept).last, users(other).last]
+      assert_includes HoldfastSession.devices(name).map { _1[:handle] }, foreign[:handle]
+      assert_match(/\A\{"app":"rack:\h{8}"\}\z/, foreign[:meta])
+    end
+  end
+
+  def test_labels_do_not_matter_in_a_namespace
+    logged_in(user = unique, namespace: 'shop', key: 'former')
+    app(namespace: 'shop')
+    assert_equal 1, revoke(user)
+  end
+
+  def test_an_outage_of_the_list_does_not_lose_the_revocation
+    logged_in(user = unique)
+    assert_equal 1, failing('SESSION.LIST') { revoke(user) }
+  end
+end

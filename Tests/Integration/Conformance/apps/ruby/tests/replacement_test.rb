@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require_relative 'support'
+
+# Code that works with a stock store: replaced sessions, sub-requests, guest markers and nested keys.
+class RackReplacementTest < Minitest::Test
+  include Support
+
+  def test_a_null_session_is_a_guest_and_leaves_the_real_session_unchanged
+    browser = logged_in(user = unique)
+    [visitor, browser].product([true, false]) do |sender, reads_first|
+      result = sender.visit do |session, env|
+        session.to_hash if reads_first
+        Support.nullify(env)
+        env['warden'].logout(:default)
+        env['warden'].set_user(other = unique)
+        HoldfastSession.login(env, other)
+        HoldfastSession.watch(env) { nil }.cancel
+        HoldfastSession.devices(other, current: env)
+      end
+      assert_equal [200, [], [], user], [result.status, result.cookies, result.value, browser.user]
+    end
+  end
+
+  def test_a_mounted_app_can_have_another_store
+    browser = visitor
+    mounted = Rack::Session::Pool.new(PAGE)
+    browser.visit { |_, env| mounted.call(env.update('test.page' => ->(inner) { inner['a'] = 1 })) }
+    assert_equal({ 'a' => 1 }, browser.data)
+  end
+
+  def test_a_sub_request_neither_waits_for_the_lock_nor_repeats_a_login
+    [true, false].each do |lock|
+      browser = logged_in(unique).copy(site = app(lock:))
+      user = unique
+      result = browser.visit do |_, env|
+        env['warden'].set_user(user)
+        site.call(env.merge('test.page' => :to_hash.to_proc)).first
+      end
+      assert_equal [200, user, 1], [result.value, browser.user, HoldfastSession.devices(user).size]
+    end
+  end
+
+  def test_a_sub_request_can_write_under_the_outer_lock
+    browser = logged_in(unique).copy(site = app(lock: true))
+    browser.visit { |outer, env| outer['a'] = site.call(env.merge('test.page' => ->(inner) { inner['b'] = 2 })).first }
+    assert_equal [200, 2], browser.data.values_at('a', 'b')
+  end
+
+  def test_a_sub_request_keeps_the_sessions_own_lifetime
+    browser = logged_in(unique).copy(site = app)
+    browser.visit { |session| session.options[:expire_after] = 86_400 }
+    browser.visit { |_, env| site.call(env.merge('test.page' => ->(inner) { inner['b'] = 2 })) }
+    assert_equal 24, (seconds_left(browser) / 3600).round
+  end
+
+  def test_a_write_by_id_refuses_a_login_and_revokes_at_a_logout
+    browser = logged_in(unique)
+    data = browser.data
+    store = store_class.new(nil, url: ENV.fetch('APP_URL'))
+    refute store.write_session(nil, browser.id, data.merge('warden.user.admin.key' => 1), {})
+    assert_equal data, browser.data
+    store.write_session(nil, browser.id, { 'a' => 1 }, {})
+    assert_empty browser.data
+  end
+
+  def test_guests_do_not_count_as_one_user
+    [0, '', false, nil].each do |marker|
+      guests = Array.new(2) { visitor(limit: 1, user_from: ->(data) { data['user_id'] }) }
+      guests.each { |guest| guest.visit { |session| session.update(user_id: marker, cart: 7) } }
+      assert_equal([7, 7], guests.map { _1.data['cart'] })
+    end
+  end
+
+  def test_a_real_user_can_have_the_id_zero
+    logged_in(0, url: 'memory://')
+    visitor(url: 'memory://').visit { |_, env| HoldfastSession.login(env, 0) }
+    visitor(url: 'memory://', user_from: ->(data) { data['id']&.to_s }).visit { |session| session['id'] = 0 }
+    assert_equal 3, HoldfastSession.logout_everywhere(0).count
+  end
+
+  def test_indifferent_keys_find_nested_values_and_keep_the_stored_format
+    browser = visitor(indifferent_keys: true)
+    browser.visit { |session| session[:cart] = { items: [{ sku: 'a' }], 42 => 2, old: 1 } }
+    browser.visit do |session|
+      cart = session[:cart]
+      assert_equal %w[a a a], [cart[:items][0][:sku], cart['items'][0]['sku'], session.dig(:cart, :items, 0, :sku)]
+      assert_equal [2, 2, [5], 1], [cart.dup[42], cart.slice(42)[42], cart.merge(42 => 5).values_at('42'),
+                                    cart.delete(:old)]
+      assert_equal [:sku], cart.deep_symbolize_keys[:items][0].keys
+      cart[42] += 1
+    end
+    assert_equal({ 'cart' => { 'items' => [{ 'sku' => 'a' }], '42' => 3 } }, browser.copy(app).data)
+  end
+end
+
+# The same tests with Rails' session object and cookie jar.
+class RailsReplacementTest < RackReplacementTest
+  def store_class = HoldfastRailsSession
+end
