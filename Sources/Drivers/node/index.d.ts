@@ -38,6 +38,10 @@ export interface OldSession {
 export interface Options {
   /** A socket path, a `unix://`, `redis://` or `rediss://` URL, or `memory://`. */
   url?: string;
+  /** The app's name. Apps without one share their sessions and users. */
+  namespace?: string;
+  /** When an existing app switches to `namespace`: a time after the rollout. Text is ISO 8601, and defaults to UTC. */
+  namespaceSince?: Date | string;
   /** A client to use for commands. Revocation events still need `url`. */
   client?: RedisClient;
   /** Overrides the password in `url`. */
@@ -60,7 +64,7 @@ export interface Options {
   limitPolicy?: 'evict' | 'reject';
   /** Binds a session to the IP address of its login. Requires `middleware()`. */
   bind?: 'off' | 'report' | 'enforce';
-  /** Returns the user who is logged in to a session. The default reads Passport's entry. */
+  /** Returns a session's user. The default reads Passport's entry. 0 is a guest until a login. */
   userFrom?: (session: SessionData) => string | number | null | undefined;
   /** The cookies to delete at logout: names, or a name with the options for `res.clearCookie`. */
   rememberCookies?: Array<string | { name: string; path?: string; domain?: string; secure?: boolean }>;
@@ -70,7 +74,7 @@ export interface Options {
   migrate?: boolean | { prefix?: string; database?: number };
   /** Adopts the sessions of any other express-session store. */
   fallback?: Fallback;
-  /** Receives outages, configuration errors and unreadable sessions. */
+  /** Receives outages, configuration errors, ignored options and unreadable sessions. */
   logger?: { error(message: string): void };
 }
 
@@ -147,20 +151,24 @@ export class HoldfastStore extends session.Store {
     options: Omit<Parameters<typeof session>[0] & {}, 'store'>,
   ): (request: any, response: any, next: (error?: unknown) => void) => void;
 
-  get(id: string, done: (error: any, session?: any) => void): void;
-  set(id: string, session: any, done?: (error?: any) => void): void;
-  touch(id: string, session: any, done?: (error?: any) => void): void;
-  destroy(id: string, done?: (error?: any) => void): void;
+  // Without `done`, these return a promise.
+  get(id: string, done?: (error: any, session?: any) => void): any;
+  set(id: string, session: any, done?: (error?: any) => void): any;
+  touch(id: string, session: any, done?: (error?: any) => void): any;
+  destroy(id: string, done?: (error?: any) => void): any;
 
   /** Always fails, because Holdfast never lists session ids. Use `devices()`. */
   all(done?: (error: any, sessions?: any) => void): any;
 
-  /** Counts the live sessions of all apps that share the daemon's key prefix. Returns a promise without `done`. */
+  /** Always fails, like `all()`. */
+  ids(done?: (error: any, ids?: string[]) => void): any;
+
+  /** Counts the live sessions in the store's namespace. Returns a promise without `done`. */
   length(done?: (error: any, length?: number) => void): any;
 
   /**
    * Revokes the sessions of all apps that share the daemon's key prefix, without calling `onRevoke`. Only an
-   * administrator of the daemon may do that. Returns a promise without `done`.
+   * administrator of the daemon may do that, and only without `namespace`. Returns a promise without `done`.
    */
   clear(done?: (error?: any, result?: Revocation) => void): any;
 

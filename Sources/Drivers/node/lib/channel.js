@@ -28,7 +28,7 @@ function transportFor(settings) {
   };
 }
 
-/** Sends commands over any transport, with the timeout, one retry, typed errors and logging. */
+/** Sends commands over any transport, with the namespace, the timeout, one retry, typed errors and logging. */
 class Channel {
   #transport;
   #settings;
@@ -54,7 +54,7 @@ class Channel {
    */
   async send(command, retries = true) {
     try {
-      return await this.#attempt(command.map(String));
+      return await this.#attempt(this.#inNamespace(command.map(String)));
     } catch (error) {
       if (retries && hasCode(error, 'CONNECTION')) return this.send(command, false);
       const isExpected = hasCode(error, ...EXPECTED_CODES) || isUnknownOption(error);
@@ -82,6 +82,14 @@ class Channel {
   close() { this.#transport.close?.(); }
 
   /** @param {string[]} command */
+  #inNamespace(command) {
+    const { selector } = this.#settings;
+    // Each store has its own in-memory backend, which therefore never holds two namespaces.
+    if (!selector || !command[0].startsWith('SESSION.') || this.#transport instanceof MemoryBackend) return command;
+    return ['SESSION.IN', selector, ...command];
+  }
+
+  /** @param {string[]} command */
   async #attempt(command) {
     let timer;
     // node-redis queues commands for as long as it is disconnected, so the timeout cannot be left to the client.
@@ -97,8 +105,9 @@ class Channel {
     } catch (caught) {
       const error = /** @type {Error & { code?: string }} */ (caught);
       if (error instanceof HoldfastError) throw error;
+      const isNamespaced = command[0] === 'SESSION.IN';
       // Error replies start with a code in capitals. System errors can too, but they have a `code` property.
-      if (!error.code && /^[A-Z]{3,}( |$)/.test(error.message)) throw errorFor(error.message);
+      if (!error.code && /^[A-Z]{3,}( |$)/.test(error.message)) throw errorFor(error.message, isNamespaced);
       throw new UnavailableError(`CONNECTION cannot reach Holdfast (${error.message || error.code}); `
         + 'check the address and that holdfastd is running');
     } finally {

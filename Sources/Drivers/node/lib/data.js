@@ -63,6 +63,21 @@ function cookieAge(cookie) {
 }
 
 /**
+ * Apps end a session by moving its cookie's expiry into the past, which other stores honor.
+ * @param {Data | undefined} cookie
+ */
+const hasExpired = (cookie) => typeof cookie?.originalMaxAge === 'number' && cookie.originalMaxAge <= 0;
+
+/**
+ * Whether the app has copied all of a session into the one that `regenerate()` gave it.
+ * @type {(former: Data, session: Data) => boolean}
+ */
+function isCarriedOver(former, session) {
+  const keys = dataKeys(former);
+  return session.cookie === former.cookie || (keys.length > 0 && keys.every((key) => session[key] === former[key]));
+}
+
+/**
  * Serializes a session. express-session moves the cookie's expiry in every request, which must not count as a change.
  * @param {Data} session
  * @param {Data} [storedCookie]
@@ -77,27 +92,4 @@ function serialize(session, storedCookie) {
   return JSON.stringify({ ...session, cookie: isSame ? storedCookie : cookie });
 }
 
-/**
- * @param {unknown} user
- * @returns {string | undefined} The user's id as text, or undefined if there is no user.
- */
-function userID(user) {
-  if (user === undefined || user === null || user === false || user === '') return undefined;
-  // All users would share this name, and with it their device lists and limits.
-  if (`${user}` === '[object Object]') throw new TypeError("holdfast-sessions: cannot find the user's id; pass the id");
-  return `${user}`;
-}
-
-/**
- * @param {any} user An id, or an object with `id` or `_id`.
- * @returns {any} Undefined if the id is missing or composite.
- */
-function idOf(user) {
-  const idIn = (/** @type {any} */ value) => (typeof value === 'object' ? value?.id ?? value?._id : value);
-  // The stored form comes first: the `id` of a MongoDB ObjectId is a buffer, but its JSON is a string.
-  const id = idIn(typeof user?.toJSON === 'function' ? user.toJSON() : undefined) ?? idIn(user);
-  const isComposite = typeof id === 'object' && (typeof id?.toString !== 'function' || `${id}` === '[object Object]');
-  return isComposite ? undefined : id;
-}
-
-module.exports = { cookieAge, copyData, dataKeys, idOf, merge, parseObject, serialize, userID };
+module.exports = { cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, serialize };

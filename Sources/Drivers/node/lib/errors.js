@@ -27,10 +27,13 @@ class SessionLimitError extends HoldfastError {
 /**
  * Converts an error reply. The client library's own error is dropped, because it can hold the command's arguments.
  * @param {string} reply
+ * @param {boolean} [isNamespaced] Whether the command was sent with SESSION.IN.
  */
-function errorFor(reply) {
+function errorFor(reply, isNamespaced = false) {
   if (reply.startsWith('ERR unknown command')) {
-    return new HoldfastError('ERR the server has no session commands; connect to holdfastd instead of Redis');
+    return new HoldfastError(isNamespaced
+      ? 'ERR the server does not support the option namespace; upgrade holdfastd, or connect to it instead of Redis'
+      : 'ERR the server has no session commands; connect to holdfastd instead of Redis');
   }
   const [code] = reply.split(' ', 1);
   if (code === 'NOAUTH') return new HoldfastError('NOAUTH Holdfast requires a password; set the password option');

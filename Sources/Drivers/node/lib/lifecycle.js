@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const crypto = require('node:crypto');
-const { cookieAge, copyData, dataKeys, merge, parseObject, userID } = require('./data');
+const { cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject } = require('./data');
 const { HoldfastError, hasCode, ignoring } = require('./errors');
 const { Migration } = require('./migration');
 const { Snapshot } = require('./snapshot');
+const { userIn } = require('./users');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {import('./visit').Visit} Visit */
@@ -21,6 +22,8 @@ const newID = (visit) => visit?.options?.genid?.(visit.request) ?? crypto.random
 
 /** Decides which commands a read or a save needs. Sources/Drivers/README.md specifies the behavior. */
 class Lifecycle {
+  /** @type {string | undefined} Unknown to a job that sets up no middleware. A guess would look like a second app. */
+  label;
   #store;
   #client;
   #settings;
@@ -38,8 +41,11 @@ class Lifecycle {
     this.#migration = new Migration(client, settings);
   }
 
-  /** @type {(id: string, visit?: Visit, how?: { skipsBinding?: boolean }) => Promise<Data | undefined>} */
-  async load(id, visit, { skipsBinding = false } = {}) {
+  /**
+   * `open` belongs to an unfinished request. Passport has reported its login as saved, so the result includes it.
+   * @type {(id: string, visit?: Visit, how?: { skipsBinding?: boolean, open?: Snapshot }) => Promise<Data | undefined>}
+   */
+  async load(id, visit, { skipsBinding = false, open } = {}) {
     // This is a lookup, or a request through plain session(). In that case, a save follows.
     const isLookup = !visit?.request.headers;
     const options = { ip: visit?.ip, ...(isLookup ? { notouch: true } : { slide: SLIDE_SECONDS }) };
@@ -53,8 +59,11 @@ class Lifecycle {
       return empty;
     }
     if (typeof stored !== 'object') return undefined;
-    const session = this.#client.decode(stored.data, 'a stored session');
-    if (!session) return undefined;
+    const found = this.#client.decode(stored.data, 'a stored session');
+    if (!found) return undefined;
+    const session = open?.id === id && open.deferred
+      ? JSON.parse(merge(JSON.stringify(open.deferred), open.text, stored.data))
+      : found;
     snapshot.record(JSON.stringify(session), stored.version);
     snapshot.user = stored.user;
     const idle = this.#idle(session);
@@ -74,8 +83,13 @@ class Lifecycle {
   async save(snapshot, session, { storesEmpty = false, defersData = false } = {}) {
     if (snapshot.isRetired) return;
     const source = snapshot.predecessor ?? snapshot;
-    const user = this.#userIn(session);
-    if (user && (snapshot.isLogin || (user !== this.#userIn(source.known) && user !== source.user))) {
+    const user = this.#userIn(session, source);
+    if (hasExpired(session.cookie)) {
+      // Until the last save, the app can still give the cookie a lifetime.
+      if (defersData) return;
+      await this.destroy(snapshot);
+      snapshot.isRetired = true;
+    } else if (user && (snapshot.isLogin || (user !== this.#userIn(source.known, source) && user !== source.user))) {
       await this.login(snapshot, session, user, defersData);
     } else if (!user && this.#hasLostUser(source, session)) {
       await this.#logOut(snapshot, session, defersData);
@@ -114,7 +128,8 @@ class Lifecycle {
     };
     // Another user's identity must not stay in a session that this user's revocations cover.
     const empty = { cookie: session.cookie };
-    const kept = (source.user ?? this.#userIn(source.data) ?? user) === user ? { ...source.data, ...empty } : empty;
+    const owner = source.user ?? this.#userIn(source.data, source) ?? user;
+    const kept = owner === user ? { ...source.data, ...empty } : empty;
     try {
       const isMoved = source.isStored && !source.isGone
         && await this.#replace(source, target, session, options, defersData ? kept : session);
@@ -139,7 +154,7 @@ class Lifecycle {
       const read = current && Snapshot.of(current, id);
       if (!current || !read?.isStored) throw new HoldfastError('NOSESSION');
       change(current);
-      if (this.#userIn(current) !== this.#userIn(read.data)) {
+      if (this.#userIn(current, read) !== this.#userIn(read.data, read)) {
         throw new HoldfastError('ERR store.update() cannot change the user of a session; call store.login()');
       }
       const text = JSON.stringify({ ...current, cookie: read.data.cookie });
@@ -176,12 +191,12 @@ class Lifecycle {
     await this.#client.destroy(id);
   }
 
-  /** @param {Data} data */
-  #userIn(data) { return userID(this.#settings.userFrom(data)); }
+  /** @type {(data: Data, source: Snapshot) => string | undefined} */
+  #userIn(data, source) { return userIn(data, this.#settings, source.user); }
 
   /** @type {(source: Snapshot, session: Data) => boolean} */
   #hasLostUser(source, session) {
-    if (this.#userIn(source.known)) return true;
+    if (this.#userIn(source.known, source)) return true;
     // After store.login(), the key that holds the identity is unknown, so only losing every key is a logout.
     const keys = dataKeys(source.known);
     return source.user !== undefined && keys.length > 0 && keys.every((key) => session[key] === undefined);
@@ -256,6 +271,8 @@ class Lifecycle {
   async #replace(source, target, session, options, contents) {
     const { visit } = target;
     const mine = source.serialize({ ...contents, cookie: session.cookie });
+    // A concurrent change, such as a passed second factor, must not reach a session that was meant to start empty.
+    const keepsData = !target.predecessor?.abandoned || isCarriedOver(target.predecessor.abandoned, session);
     let { version } = source;
     let data = mine;
     for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
@@ -266,6 +283,7 @@ class Lifecycle {
       if (isMoved) {
         if (data !== mine) copyData(JSON.parse(merge(source.serialize(session), mine, data)), session);
         if (visit?.lock) visit.lock.id = target.id;
+        if (visit) visit.superseded ??= source;
         target.user = source.user;
         this.#saved(target, data, version + 1);
         return true;
@@ -273,7 +291,7 @@ class Lifecycle {
       const stored = await this.#client.get(source.id, { ip: visit?.ip });
       if (typeof stored !== 'object' || !parseObject(stored.data)) return false;
       ({ version } = stored);
-      data = merge(mine, source.text, stored.data);
+      if (keepsData) data = merge(mine, source.text, stored.data);
     }
     throw new HoldfastError('CONFLICT too many requests are writing this session');
   }
@@ -293,7 +311,8 @@ class Lifecycle {
   /** @type {(session: Data, visit?: Visit) => Options} */
   #attributes(session, visit) {
     const absolute = Math.ceil(this.#store.absoluteSeconds);
-    return { idle: this.#idle(session), absolute, ip: visit?.ip, meta: visit?.meta };
+    const meta = JSON.stringify({ userAgent: visit?.userAgent, app: this.label });
+    return { idle: this.#idle(session), absolute, ip: visit?.ip, meta: meta === '{}' ? undefined : meta };
   }
 }
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
-const { idOf, parseObject, userID } = require('./data');
+const { parseObject } = require('./data');
 const { HoldfastError } = require('./errors');
+const { idOf, userID, userIn } = require('./users');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {(session: Data) => import('./client').Options} Attributes */
@@ -66,7 +67,7 @@ class Migration {
     const text = await this.#client.getKey(key);
     const session = text && this.#client.decode(text, 'a connect-redis session');
     if (!session) return;
-    const user = userID(this.#settings.userFrom(session));
+    const user = userIn(session, this.#settings);
     await this.#client.import(key, { id, data: text, user, ...attributes(session) });
   }
 
@@ -83,7 +84,7 @@ class Migration {
     const text = JSON.stringify(found.data);
     const session = parseObject(text);
     if (!session) throw new HoldfastError('ERR fallback.read() must return { data, user } with an object as data');
-    const user = userID(idOf(found.user) ?? found.user) ?? userID(this.#settings.userFrom(session));
+    const user = userID(idOf(found.user) ?? found.user) ?? userIn(session, this.#settings);
     if (!await this.#client.adopt(text, { id, user, ...attributes(session) })) return;
     try {
       await fallback.remove?.(id);

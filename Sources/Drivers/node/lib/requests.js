@@ -46,7 +46,15 @@ class Requests {
   async #reload(id, visit) {
     // Passport has reported its login as saved, so reload() must not lose it.
     if (visit?.snapshot?.deferred) await this.flush(visit);
-    return this.#lifecycle.load(id, visit);
+    return this.#lifecycle.load(id, visit, { open: this.regenerated.get(id)?.snapshot });
+  }
+
+  /** @param {string} id */
+  async lookUp(id) {
+    const open = this.regenerated.get(id)?.snapshot;
+    const session = await this.#lifecycle.load(id, undefined, { skipsBinding: true, open });
+    // The placeholder for a superseded id is of use only to a request.
+    return session && Snapshot.of(session, id).isStored ? session : undefined;
   }
 
   /** @param {Visit} visit */
@@ -97,7 +105,7 @@ class Requests {
   /** @param {Visit} visit */
   #isDirty({ request: { session, sessionID }, snapshot, options }) {
     if (!session || !snapshot || snapshot.isRetired || snapshot !== Snapshot.of(session, sessionID)) return false;
-    if (snapshot.predecessor) return true;
+    if (snapshot.predecessor || snapshot.deferred) return true;
     if (!snapshot.isStored) return dataKeys(session).length > 0 || options?.saveUninitialized === true;
     try {
       return snapshot.serialize(session) !== snapshot.text;
@@ -143,15 +151,18 @@ class Requests {
   }
 
   /** @param {Visit} visit */
-  #finish({ request, response, snapshot, hasLoggedOut }) {
+  #finish(visit) {
+    const { request, response, snapshot, hasLoggedOut, superseded } = visit;
     for (const cookie of hasLoggedOut ? this.#settings.rememberCookies : []) {
       const { name, ...options } = typeof cookie === 'string' ? { name: cookie } : cookie;
       response.clearCookie(name, options);
     }
+    // A browser that kept the id which this request has superseded could store nothing for ten seconds.
+    if (superseded && !request.session) visit.deleteCookie(superseded);
     if (!snapshot || !request.session) return;
     const isUnsaved = !snapshot.isStored && (snapshot.needsData || snapshot.isRetired || snapshot.predecessor);
     // express-session sends no cookie for a request without an id.
-    if (snapshot.isGone || isUnsaved) request.sessionID = undefined;
+    if (snapshot.isGone || (isUnsaved && !superseded)) request.sessionID = undefined;
   }
 }
 

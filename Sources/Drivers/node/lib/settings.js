@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
-const { idOf } = require('./data');
+const { isNamespace, selectorFrom, unixSeconds } = require('./namespace');
+const { passportUser } = require('./users');
+const { ignoredOptions, warnOnce } = require('./warnings');
 
 /** @typedef {import('../index').Options} Options */
 /**
@@ -28,6 +30,10 @@ function isFallback({ since, read, remove = () => {} }) {
 const RULES = {
   url: ofType('string'),
   client: ['a node-redis or ioredis client', (value) => typeof (value.call ?? value.sendCommand) === 'function'],
+  namespace: ['up to 64 letters, digits, dots, underscores and hyphens, starting with a letter or digit',
+    (value) => value === '' || isNamespace(value)],
+  namespaceSince: ['a Date or ISO 8601 text, such as 2026-03-01T12:00:00Z',
+    (value) => value === '' || unixSeconds(value) > 0],
   password: ofType('string'),
   protocol: oneOf(2, 3),
   tls: ofType('object'),
@@ -46,9 +52,6 @@ const RULES = {
   logger: ['an object with an error method', (value) => typeof value.error === 'function'],
 };
 
-/** @param {Record<string, any>} session */
-const passportUser = (session) => idOf(session.passport?.user);
-
 /**
  * Validates the options and fills in the defaults.
  * @param {Options} options
@@ -56,13 +59,14 @@ const passportUser = (session) => idOf(session.passport?.user);
 function settingsFrom(options) {
   const given = Object.entries(options).filter(([, value]) => value !== undefined && value !== null);
   for (const [name, value] of given) {
-    if (!Object.hasOwn(RULES, name)) {
-      (options.logger ?? console).error(`holdfast-sessions: ignoring the unknown option ${name}; check its spelling`);
-    } else if (!RULES[name][1](value)) {
+    if (Object.hasOwn(RULES, name) && !RULES[name][1](value)) {
       throw new TypeError(`holdfast-sessions: the option ${name} must be ${RULES[name][0]}`);
     }
   }
   const { migrate, ...rest } = /** @type {Options} */ (Object.fromEntries(given));
+  for (const what of ignoredOptions({ ...rest, migrate }, Object.keys(RULES))) {
+    warnOnce(rest.logger ?? console, `ignoring ${what}`);
+  }
   // A session that is in both stores could be adopted again after its logout.
   if (migrate && rest.fallback) throw new TypeError('holdfast-sessions: set either migrate or fallback, not both');
   return {
@@ -74,6 +78,7 @@ function settingsFrom(options) {
     rememberCookies: [],
     logger: console,
     ...rest,
+    selector: selectorFrom(rest),
     migrate: migrate ? { prefix: 'sess:', database: 0, ...(migrate === true ? {} : migrate) } : undefined,
   };
 }

@@ -22,6 +22,8 @@ class Snapshot {
   user;
   /** @type {Snapshot | undefined} The session that `regenerate()` replaces at the next save. */
   predecessor;
+  /** @type {Data | undefined} This snapshot's session object at the time of `regenerate()`. */
+  abandoned;
   /** @type {import('./visit').Visit | undefined} */
   visit;
   /** The session was revoked or superseded, so only a login may store anything. */
@@ -42,10 +44,11 @@ class Snapshot {
    * Finds the snapshot of a session object, or of the object that it was copied from.
    * @param {Data} session
    * @param {string} id
+   * @param {Snapshot} [current] The request's snapshot, because a deep copy has no link to its original.
    * @returns {Snapshot}
    */
-  static of(session, id) {
-    const found = [snapshots.get(session), session.cookie?.holdfast].find((each) => each?.id === id);
+  static of(session, id, current) {
+    const found = [snapshots.get(session), session.cookie?.holdfast, current].find((each) => each?.id === id);
     return found ?? new Snapshot(id).attach(session);
   }
 

@@ -1,41 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
+const { callBack, requireCallback } = require('./callbacks');
 const { Channel } = require('./channel');
 const { Client } = require('./client');
-const { idOf, userID } = require('./data');
 const { HoldfastError } = require('./errors');
 const { Events } = require('./events');
 const { Lifecycle } = require('./lifecycle');
+const { appLabel } = require('./namespace');
 const { Requests } = require('./requests');
 const { settingsFrom } = require('./settings');
 const { Snapshot } = require('./snapshot');
+const { idOf, userID, userIn, userName } = require('./users');
 const { Visit } = require('./visit');
+const { databaseOf, warnOnce } = require('./warnings');
 const { Watches } = require('./watches');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {import('../index').User} User */
 /** @typedef {import('../index').Revocation} Revocation */
-/** @typedef {(error?: any, result?: any) => void} Callback */
+/** @typedef {import('./callbacks').Callback} Callback */
 
-/** @type {(promise: Promise<any>, done?: Callback) => void} */
-function callBack(promise, done = () => {}) {
-  promise.then((value) => done(null, value), done);
-}
-
-/** @type {(promise: Promise<any>, done?: Callback) => Promise<any> | void} */
-const callBackOrReturn = (promise, done) => (done ? callBack(promise, done) : promise);
-
-/** @param {unknown} callback */
-function requireCallback(callback) {
-  if (typeof callback !== 'function') throw new TypeError('holdfast-sessions: the callback must be a function');
-}
-
-/** @param {unknown} user */
-function userName(user) {
-  const name = userID(idOf(user) ?? user);
-  if (name === undefined) throw new TypeError('holdfast-sessions: the user is missing');
-  return name;
-}
+/** @param {string} method */
+const refuseListing = (method) => Promise.reject(new HoldfastError(
+  `ERR store.${method}() is not supported, because Holdfast never lists session ids; call store.devices()`));
 
 /**
  * Returns the store class for a copy of express-session. index.d.ts documents the public methods.
@@ -58,7 +45,6 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   #reader;
   /** @type {WeakMap<object, unknown>} The Express app of each server's latest request. */
   #apps = new WeakMap();
-  #hasWarned = false;
 
   /**
    * @param {any} [target]
@@ -82,10 +68,14 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     this.#watches = new Watches(this.#client, this.#events);
   }
 
-  /** @param {object} options */
+  /** @param {any} options */
   middleware(options) {
     const all = { resave: false, saveUninitialized: false, ...options, store: this };
     const middleware = expressSession(all);
+    this.#lifecycle.label = appLabel(all, databaseOf(this.#settings));
+    if ((options?.store ?? this) !== this) {
+      warnOnce(this.#settings.logger, 'ignoring the option store of middleware(); to read that store, set fallback');
+    }
     return (/** @type {any} */ request, /** @type {any} */ response, /** @type {Callback} */ next) => {
       if (request.session) return next();
       // WebSocket servers pass a placeholder response. Socket.IO, which sets `_query`, keeps a long poll open.
@@ -112,19 +102,21 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
 
   /**
    * Never skips the binding check: a call without a known request may still be for a visitor's cookie.
-   * @type {(id: string, done: Callback) => void}
+   * @type {(id: string, done?: Callback) => Promise<any> | void}
    */
   get(id, done) {
     const visit = this.#reader?.request.sessionID === id ? this.#reader : undefined;
-    callBack(this.#requests.load(id, visit), done);
+    return callBack(this.#requests.load(id, visit), done);
   }
 
-  /** @type {(id: string, session: Data, done?: Callback) => void} */
-  set(id, session, done) { this.#save(id, session, done); }
+  /** @type {(id: string, session: Data, done?: Callback) => Promise<any> | void} */
+  set(id, session, done) { return this.#save(id, session, done); }
 
-  /** @type {(id: string, session: Data, done?: Callback) => void} */
+  /** @type {(id: string, session: Data, done?: Callback) => Promise<any> | void} */
   #save(id, session, done) {
-    const snapshot = Snapshot.of(session, id);
+    // Only the request that called regenerate() can store its new id, even if the app passes a copy of the session.
+    const open = this.#requests.regenerated.get(id)?.snapshot;
+    const snapshot = Snapshot.of(session, id, open?.predecessor && open);
     const { visit } = snapshot;
     if (!visit) return callBack(this.#lifecycle.save(snapshot, session), done);
     return callBack(visit.enqueue(async () => {
@@ -140,17 +132,17 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
 
   /**
    * Extends the session unless the read has done so, and stores a new `maxAge`, which express-session does not save.
-   * @type {(id: string, session: Data, done?: Callback) => void}
+   * @type {(id: string, session: Data, done?: Callback) => Promise<any> | void}
    */
   touch(id, session, done) {
     const snapshot = Snapshot.of(session, id);
-    if (!snapshot.isStored && !snapshot.isGone) callBack(this.#client.touch(id, {}), done);
+    if (!snapshot.isStored && !snapshot.isGone) return callBack(this.#client.touch(id, {}), done);
     // A subclass that overrides set() must see every write, and nothing else.
-    else if (snapshot.serialize(session) === snapshot.text) this.#save(id, session, done);
-    else this.set(id, session, done);
+    if (snapshot.serialize(session) === snapshot.text) return this.#save(id, session, done);
+    return this.set(id, session, done);
   }
 
-  /** @type {(id: string, done?: Callback) => void} */
+  /** @type {(id: string, done?: Callback) => Promise<any> | void} */
   destroy(id, done) {
     const visit = this.#reader?.snapshot?.id === id ? this.#reader : this.#requests.regenerated.get(id);
     const snapshot = visit?.snapshot;
@@ -162,16 +154,16 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   }
 
   /** @param {Callback} [done] */
-  all(done) {
-    return callBackOrReturn(Promise.reject(new HoldfastError(
-      'ERR store.all() is not supported, because Holdfast never lists session ids; call store.devices()')), done);
-  }
+  all(done) { return callBack(refuseListing('all'), done); }
 
   /** @param {Callback} [done] */
-  length(done) { return callBackOrReturn(this.#client.countSessions(), done); }
+  ids(done) { return callBack(refuseListing('ids'), done); }
 
   /** @param {Callback} [done] */
-  clear(done) { return callBackOrReturn(this.#client.logOutAllUsers(), done); }
+  length(done) { return callBack(this.#client.countSessions(), done); }
+
+  /** @param {Callback} [done] */
+  clear(done) { return callBack(this.#client.logOutAllUsers(), done); }
 
   /**
    * Leaves the old id to the next save, which is the first to know whether this is a login, a rotation or a logout.
@@ -195,21 +187,25 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
       if (former.isGone && !former.isStored) Object.assign(session.cookie, request.session.cookie);
       if (former.wasSuperseded) Object.assign(former, { isGone: false, needsData: true });
       Object.assign(next, { predecessor: former.predecessor ?? former, needsData: former.needsData });
-      former.isRetired = true;
+      Object.assign(former, { isRetired: true, abandoned: session });
       this.#requests.remember(next.id, visit);
     }), done);
   }
 
   /** @type {(request: any, data: Data) => Data} */
   createSession(request, data) {
-    const snapshot = Snapshot.of(data, request.sessionID);
+    const snapshot = Snapshot.of(data, request.sessionID, Visit.of(request).snapshot);
     super.createSession(request, data);
     this.#adopt(request, snapshot);
     return request.session;
   }
 
   /** express-session assigns this method, and calls it for every new session. */
-  set generate(generate) { this.#generate = generate; }
+  set generate(generate) {
+    this.#generate = generate;
+    // Plain session() does not tell a store its secret.
+    this.#lifecycle.label ??= appLabel({}, databaseOf(this.#settings));
+  }
 
   get generate() {
     return (/** @type {any} */ request) => {
@@ -221,11 +217,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   // The interface that apps call.
 
   /** @type {(id: string) => Promise<Data | undefined>} */
-  async lookUp(id) {
-    const session = await this.#lifecycle.load(id, undefined, { skipsBinding: true });
-    // The placeholder for a superseded id is of use only to a request.
-    return session && Snapshot.of(session, id).isStored ? session : undefined;
-  }
+  lookUp(id) { return this.#requests.lookUp(id); }
 
   /** @type {(request: any, user: User) => Promise<void>} */
   async login(request, user) {
@@ -265,7 +257,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @type {(request: any) => Promise<Revocation>} */
   async logoutOthers(request) {
     await this.#storedID(request);
-    const user = request.session && (this.#snapshotOf(request).user ?? this.#settings.userFrom(request.session));
+    const user = request.session && (this.#snapshotOf(request).user ?? userIn(request.session, this.#settings));
     return this.#revokeAll(user, request);
   }
 
@@ -338,9 +330,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @param {string} user */
   async #invalidateRememberTokens(user) {
     const { onRevoke, rememberCookies } = this.#settings;
-    if (!onRevoke && rememberCookies.length > 0 && !this.#hasWarned) {
-      this.#hasWarned = true;
-      this.#client.channel.log('a remember-me cookie can log a revoked device in again; '
+    if (!onRevoke && rememberCookies.length > 0) {
+      warnOnce(this.#settings.logger, 'a remember-me cookie can log a revoked device in again; '
         + 'invalidate its token in the option onRevoke');
     }
     await onRevoke?.(user);

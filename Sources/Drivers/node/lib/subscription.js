@@ -19,6 +19,8 @@ function subscribe(settings, channel, receive) {
   /** @type {Connection | undefined} */
   let current;
   let loggedFailure = '';
+  // This channel carries no messages. It selects whose events the daemon passes on.
+  const selection = settings.selector ? [`__holdfast__:namespace:${settings.selector}`] : [];
 
   function connect() {
     const connection = new Connection({ ...settings, protocol: 2, migrate: undefined }, { onPush, onClose });
@@ -53,7 +55,7 @@ function subscribe(settings, channel, receive) {
     current = connection;
     timer = setTimeout(onClose, channel.timeoutMilliseconds, new Error('Holdfast did not reply in time'));
     timer.unref();
-    connection.send(['SUBSCRIBE', GAPS, EVENTS]).then(onPush, onClose);
+    connection.send(['SUBSCRIBE', ...selection, GAPS, EVENTS]).then(onPush, onClose);
   }
 
   function stop() {

@@ -16,6 +16,8 @@ class Visit {
   options;
   /** @type {import('./snapshot').Snapshot | undefined} The snapshot of the newest session object. */
   snapshot;
+  /** @type {import('./snapshot').Snapshot | undefined} The first session whose id this request has replaced. */
+  superseded;
   /** @type {{ id: string, token: string } | undefined} */
   lock;
   /** @type {(() => void) | undefined} */
@@ -59,9 +61,20 @@ class Visit {
   /** Whether the session is certain to be saved before the response. */
   get savesLater() { return this.isWatched && !this.isSocket && !this.response.headersSent; }
 
-  get meta() {
-    const userAgent = this.request.headers?.['user-agent'];
-    return userAgent ? JSON.stringify({ userAgent: userAgent.slice(0, USER_AGENT_LENGTH_MAX) }) : undefined;
+  /** @returns {string | undefined} */
+  get userAgent() { return this.request.headers?.['user-agent']?.slice(0, USER_AGENT_LENGTH_MAX) || undefined; }
+
+  /**
+   * Plain `session()` does not tell a store the cookie's name, so this finds the cookie by its signed id.
+   * @param {import('./snapshot').Snapshot} snapshot
+   */
+  deleteCookie({ id, data }) {
+    const attributes = { ...data.cookie };
+    delete attributes.expires;
+    for (const cookie of this.request.headers?.cookie?.split(';') ?? []) {
+      const [, name, value] = /^\s*([\w.-]+)=(.*)/.exec(cookie) ?? [];
+      if (value?.startsWith(encodeURIComponent(`s:${id}.`))) this.response.clearCookie?.(name, attributes);
+    }
   }
 
   /**

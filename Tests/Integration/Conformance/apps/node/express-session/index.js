@@ -46,7 +46,9 @@ class Session {
     for (const key of Object.keys(data)) if (!(key in this)) this[key] = data[key];
   }
 
-  touch() { this.cookie.maxAge = this.cookie.originalMaxAge; }
+  touch() { this.resetMaxAge(); }
+
+  resetMaxAge() { this.cookie.maxAge = this.cookie.originalMaxAge; }
 
   save(done = () => {}) { this.req.sessionStore.set(this.id, this, done); }
 
@@ -73,6 +75,11 @@ class Store extends EventEmitter {
     });
   }
 
+  load(id, done) {
+    const request = { sessionID: id, sessionStore: this };
+    this.get(id, (error, data) => done(error, data ? this.createSession(request, data) : undefined));
+  }
+
   createSession(request, data) {
     const { expires, originalMaxAge } = data.cookie;
     data.cookie = new Cookie(data.cookie);
@@ -80,6 +87,44 @@ class Store extends EventEmitter {
     data.cookie.originalMaxAge = originalMaxAge;
     request.session = new Session(request, data);
     return request.session;
+  }
+}
+
+class MemoryStore extends Store {
+  #texts = new Map();
+
+  #read(id) {
+    const data = JSON.parse(this.#texts.get(id) ?? 'null');
+    return !data || Date.parse(data.cookie?.expires) <= Date.now() ? undefined : data;
+  }
+
+  #live() { return [...this.#texts.keys()].map((id) => [id, this.#read(id)]).filter(([, data]) => data); }
+
+  get(id, done) { setImmediate(done, null, this.#read(id)); }
+
+  set(id, data, done) {
+    this.#texts.set(id, JSON.stringify(data));
+    setImmediate(done);
+  }
+
+  touch(id, { cookie }, done) {
+    const data = this.#read(id);
+    if (data) this.set(id, { ...data, cookie }, done);
+    else setImmediate(done);
+  }
+
+  destroy(id, done) {
+    this.#texts.delete(id);
+    setImmediate(done);
+  }
+
+  all(done) { setImmediate(done, null, Object.fromEntries(this.#live())); }
+
+  length(done) { setImmediate(done, null, this.#live().length); }
+
+  clear(done) {
+    this.#texts.clear();
+    setImmediate(done);
   }
 }
 
@@ -100,14 +145,16 @@ function cookieHeader(value, { path, expires, httpOnly, sameSite }) {
     httpOnly && 'HttpOnly', sameSite && `SameSite=${sameSite}`].filter(Boolean).join('; ');
 }
 
-function session({ store, secret, cookie, resave, saveUninitialized, rolling }) {
+function session({ store, secret, cookie, resave, saveUninitialized, rolling, unset }) {
+  const secrets = [secret].flat();
   store.generate = (request) => {
     request.sessionID = crypto.randomBytes(24).toString('base64url');
     request.session = new Session(request, { cookie: new Cookie(cookie) });
   };
 
   return (request, response, next) => {
-    const cookieID = idInCookie(request, secret);
+    if (request.session) return next();
+    const cookieID = secrets.map((each) => idInCookie(request, each)).find(Boolean);
     Object.assign(request, { sessionStore: store, sessionID: cookieID });
     let original = {};
     let saved;
@@ -123,7 +170,7 @@ function session({ store, secret, cookie, resave, saveUninitialized, rolling }) 
         : rolling || (request.session.cookie.expires && isModified()));
       if (sendsCookie) {
         request.session.touch();
-        const header = cookieHeader(sign(request.sessionID, secret), request.session.cookie);
+        const header = cookieHeader(sign(request.sessionID, secrets[0]), request.session.cookie);
         response.setHeader('Set-Cookie', [response.getHeader('Set-Cookie') ?? [], header].flat());
       }
       return writeHead.apply(response, args);
@@ -131,17 +178,34 @@ function session({ store, secret, cookie, resave, saveUninitialized, rolling }) 
     response.end = (...args) => {
       response.end = () => false;
       const saves = isActive() && (isNew() && !saveUninitialized && !saved ? isModified() : !isSaved());
-      if (!saves && (!isActive() || isNew() || !store.touch)) return end.apply(response, args);
+      const destroys = unset === 'destroy' && request.sessionID && !request.session;
+      if (!saves && !destroys && (!isActive() || isNew() || !store.touch)) return end.apply(response, args);
       const done = (error) => {
         if (error) setImmediate(next, error);
         end.apply(response, args);
       };
-      request.session.touch();
-      if (saves) request.session.save(done);
+      request.session?.touch();
+      if (destroys) store.destroy(request.sessionID, done);
+      else if (saves) request.session.save(done);
       else store.touch(request.sessionID, request.session, done);
       if (!response.headersSent) response.writeHead(response.statusCode);
       return true;
     };
+
+    // Saves are tracked for the first session object and its reloads, but not after regenerate().
+    function trackSaves(current) {
+      const { reload, save } = current;
+      hide(current, {
+        save(done) {
+          saved = contents(current);
+          save.call(current, done);
+        },
+        reload: (done) => reload.call(current, (error) => {
+          if (request.session !== current) trackSaves(request.session);
+          done(error);
+        }),
+      });
+    }
 
     function begin(error, data) {
       if (error) return next(error);
@@ -151,20 +215,13 @@ function session({ store, secret, cookie, resave, saveUninitialized, rolling }) 
       } catch (failure) {
         return next(failure);
       }
-      const first = request.session;
-      original = { id: first.id, contents: contents(first) };
+      original = { id: request.session.id, contents: contents(request.session) };
       if (data && !resave) saved = original.contents;
-      hide(first, {
-        save(done) {
-          saved = contents(first);
-          Session.prototype.save.call(first, done);
-        },
-      });
+      trackSaves(request.session);
       return next();
     }
-    if (cookieID) store.get(cookieID, begin);
-    else begin();
+    return cookieID ? store.get(cookieID, begin) : begin();
   };
 }
 
-module.exports = Object.assign(session, { Cookie, Session, Store });
+module.exports = Object.assign(session, { Cookie, MemoryStore, Session, Store });

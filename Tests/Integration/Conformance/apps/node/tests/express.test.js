@@ -5,6 +5,7 @@ const { Readable } = require('node:stream');
 const { test } = require('node:test');
 const { promisify } = require('node:util');
 const { HoldfastStore } = require('holdfast-sessions');
+const { Passport } = require('passport');
 const { call, connect, site, unique } = require('./support');
 
 const put = (key, value) => (request) => { request.session[key] = value; };
@@ -268,4 +269,57 @@ test('touch() calls set() only for a changed cookie', async (t) => {
   session.cookie.originalMaxAge = 900_000;
   await call(store, 'touch', id, session);
   assert.deepEqual([mock.calls.length, (await call(store, 'get', id)).cookie.originalMaxAge], [1, 900_000]);
+});
+
+test('guests with a marker in place of a user id keep their carts', async (t) => {
+  for (const marker of [0, '0', '', false, null, NaN]) {
+    const { browser, logs } = await site(t, { url: 'memory://', limit: 1, userFrom: (data) => data.userID });
+    const guests = [browser(), browser()];
+    for (const guest of guests) await guest.visit(({ session }) => Object.assign(session, { userID: marker, cart: 7 }));
+    for (const guest of guests) assert.deepEqual(await guest.read(who), [null, 7], `the marker ${marker}`);
+    assert.equal(logs.length, `${marker}` === '0' ? 1 : 0);
+  }
+});
+
+test('a guest with the user id 0 is adopted without a user', async (t) => {
+  const [client, data] = [await connect(t), { cookie: {}, userID: 0 }];
+  for (const options of [{ migrate: true }, { fallback: { since: new Date(), read: () => ({ data }) } }]) {
+    const [id, { store }] = [unique(), await site(t, { userFrom: ({ userID }) => userID, ...options })];
+    await client.sendCommand(['SET', `sess:${id}`, JSON.stringify(data), 'EX', '600']);
+    await call(store, 'get', id);
+    assert.equal((await client.sendCommand(['SESSION.GET', id]))[2], null);
+  }
+});
+
+test('Passport and store.login() can log in a user whose id is 0', async (t) => {
+  const userFrom = (data) => data.userID ?? data.passport?.user;
+  const { store, browser } = await site(t, { url: 'memory://', userFrom });
+  const visitor = browser();
+  await browser().visit(logIn(0));
+  await visitor.visit((request) => store.login(request, 0).then(() => put('userID', 0)(request)));
+  for (const page of [put('cart', 7), rotate]) await visitor.visit(page);
+  assert.equal((await store.devices(0)).length, 2);
+  await visitor.visit(put('userID', undefined));
+  assert.equal((await store.logoutEverywhere(0)).count, 1);
+});
+
+test("a session ends once Passport's deserializeUser no longer finds its user", async (t) => {
+  const passport = new Passport();
+  passport.deserializeUser((_, done) => done(null, false));
+  const [user, visitor] = [unique(), (await site(t)).browser()];
+  await visitor.visit(logIn(user));
+  const { store, browser } = await site(t, { after: [passport.session()] });
+  assert.deepEqual([await browser(visitor.cookie).read(who), await store.devices(user)], [[null, null], []]);
+});
+
+test('without a callback, the methods of connect-redis return promises', async (t) => {
+  const [{ failing, store }, id, data] = [await flakyStore(t), unique(), { cookie: {}, cart: 7 }];
+  await store.set(id, data);
+  await store.touch(id, data);
+  assert.deepEqual(await store.get(id), data);
+  await assert.rejects(store.ids(), /store.ids\(\) is not supported/);
+  failing.add('SESSION.DESTROY');
+  // A caller that does not wait must not get an unhandled rejection.
+  store.destroy(id);
+  await assert.rejects(store.destroy(id), /NOMASTER/);
 });

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// How an app identifies itself to the daemon: the selector of its namespace, and the label of its sessions.
+'use strict';
+const crypto = require('node:crypto');
+
+const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+const ISO_8601 = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d)?)(?:[.,]\d+)?(?:Z|([+-]\d\d)(?::?(\d\d))?)?)?$/;
+
+/** @param {unknown} value */
+const isNamespace = (value) => typeof value === 'string' && NAME.test(value);
+
+/**
+ * `Date.parse` alone would read a time without a zone as local time, and accept February 30.
+ * @param {unknown} time A Date or ISO 8601 text.
+ * @returns {number} NaN if the time is invalid.
+ */
+function unixSeconds(time) {
+  if (time instanceof Date) return Math.floor(time.getTime() / 1000);
+  const [, day, clock = '00:00', hours = '+00', minutes = '00'] = typeof time === 'string' && ISO_8601.exec(time) || [];
+  if (!day || !new Date(day).toJSON()?.startsWith(day)) return NaN;
+  return Date.parse(`${day}T${clock}${hours}:${minutes}`) / 1000;
+}
+
+/**
+ * @param {import('../index').Options} options
+ * @returns {string | undefined} The argument of SESSION.IN, or undefined for the unnamed namespace.
+ */
+function selectorFrom({ namespace, namespaceSince }) {
+  if (!namespaceSince) return namespace || undefined;
+  if (!namespace) throw new TypeError('holdfast-sessions: the option namespaceSince requires the option namespace');
+  return `${namespace}@${unixSeconds(namespaceSince)}`;
+}
+
+/**
+ * Lets doctor tell the apps in one namespace apart.
+ * @param {{ secret?: unknown, name?: string }} options Those of express-session, as far as the store knows them.
+ * @param {string} [database]
+ */
+function appLabel({ secret, name = 'connect.sid' }, database = '0') {
+  const key = [secret].flat()[0] || `${name}:${database}`;
+  return `express:${crypto.createHmac('sha256', key).update('holdfast app label').digest('hex').slice(0, 8)}`;
+}
+
+module.exports = { appLabel, isNamespace, selectorFrom, unixSeconds };

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which user a session, or an argument of a helper, names.
+'use strict';
+const { warnOnce } = require('./warnings');
+
+/** @typedef {import('./data').Data} Data */
+
+/**
+ * @param {unknown} user
+ * @returns {string | undefined} The user's id as text, or undefined if there is no user.
+ */
+function userID(user) {
+  if (user === undefined || user === null || user === false || user === '') return undefined;
+  // All users would share this name, and with it their device lists and limits.
+  if (`${user}` === '[object Object]') throw new TypeError("holdfast-sessions: cannot find the user's id; pass the id");
+  return `${user}`;
+}
+
+/**
+ * @param {any} user An id, or an object with `id` or `_id`.
+ * @returns {any} Undefined if the id is missing or composite.
+ */
+function idOf(user) {
+  const idIn = (/** @type {any} */ value) => (typeof value === 'object' ? value?.id ?? value?._id : value);
+  // The stored form comes first: the `id` of a MongoDB ObjectId is a buffer, but its JSON is a string.
+  const id = idIn(typeof user?.toJSON === 'function' ? user.toJSON() : undefined) ?? idIn(user);
+  const isComposite = typeof id === 'object' && (typeof id?.toString !== 'function' || `${id}` === '[object Object]');
+  return isComposite ? undefined : id;
+}
+
+/** @param {unknown} user */
+function userName(user) {
+  const name = userID(idOf(user) ?? user);
+  if (name === undefined) throw new TypeError('holdfast-sessions: the user is missing');
+  return name;
+}
+
+/** @param {Data} session */
+const passportUser = (session) => idOf(session.passport?.user);
+
+/**
+ * Many apps mark their guests with the user id 0, so it counts only after a login by Passport or `store.login()`.
+ * @param {Data} session
+ * @param {import('./settings').Settings} settings
+ * @param {string} [recorded] The user that Holdfast has for this session.
+ * @returns {string | undefined}
+ */
+function userIn(session, settings, recorded) {
+  const found = settings.userFrom(session);
+  const user = Number.isNaN(found) ? undefined : userID(found);
+  if (user !== '0' || recorded === '0' || `${passportUser(session)}` === '0') return user;
+  warnOnce(settings.logger, 'userFrom returned 0, which counts as a guest; '
+    + 'return undefined for guests, and call store.login() for a user whose id is 0');
+  return undefined;
+}
+
+module.exports = { idOf, passportUser, userID, userIn, userName };

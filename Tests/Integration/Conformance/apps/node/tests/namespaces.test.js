@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+// Namespaces, app labels and ignored options. The conformance scenarios cover what a browser can see of them.
+'use strict';
+const assert = require('node:assert/strict');
+const crypto = require('node:crypto');
+const { test } = require('node:test');
+const { inspect } = require('node:util');
+const { HoldfastStore } = require('holdfast-sessions');
+const { call, connect, site, unique, until } = require('./support');
+
+// A time without a zone must not be read as local time.
+process.env.TZ = 'Asia/Tokyo';
+
+const who = (request) => request.user;
+const digest = (key) => crypto.createHmac('sha256', key).update('holdfast app label').digest('hex');
+const label = (key) => `express:${digest(key).slice(0, 8)}`;
+
+async function logIn({ browser }, user, headers) {
+  const visitor = browser();
+  const page = (request) => call(request, 'login', user).then(() => request.sessionID);
+  return Object.assign(visitor, { id: (await visitor.visit(page, headers)).value });
+}
+
+test('the selector has the name and the time in Unix seconds', async () => {
+  async function prefix(options) {
+    const sent = [];
+    await new HoldfastStore({ sendCommand: async (command) => sent.push(...command) }, options).destroy('id');
+    return sent.slice(0, -2);
+  }
+  assert.deepEqual(await prefix({ namespace: '', namespaceSince: '' }), []);
+  assert.deepEqual(await prefix({ namespace: '0' }), ['SESSION.IN', '0']);
+  for (const namespaceSince of ['2030-01-01', '2030-01-01T00:00', '2030-01-01 00:00:00.9Z', '2030-01-01T05:30:00+05:30',
+    '2029-12-31T23:00-01', new Date(1_893_456_000_900)]) {
+    assert.deepEqual(await prefix({ namespace: 'a.B_-', namespaceSince }), ['SESSION.IN', 'a.B_-@1893456000']);
+  }
+});
+
+test('an invalid name or time is a configuration error', () => {
+  const create = (options) => () => new HoldfastStore('memory://', options);
+  for (const namespace of ['-a', 'a:b', 'a@1', '{a}', 'a\n', 'ü', 'a'.repeat(65), 1]) {
+    assert.throws(create({ namespace }), /option namespace must/);
+  }
+  for (const namespaceSince of ['x', '2030-02-30', '2030-13-01', '2030-01-01T25:00', '1969-01-01', new Date(NaN), 5]) {
+    assert.throws(create({ namespace: 'a', namespaceSince }), /option namespaceSince must/);
+  }
+  assert.throws(create({ namespaceSince: '2030-01-01' }), /requires the option namespace/);
+});
+
+test('a daemon without namespaces gives a clear error, and gets no unnamed command', async () => {
+  const [id, sent, logs] = [unique(), [], []];
+  async function sendCommand(command) {
+    sent.push(command[0]);
+    throw new Error(`ERR unknown command '${command[0]}', with args beginning with: ${command.slice(1)}`);
+  }
+  const store = new HoldfastStore({ sendCommand }, { namespace: 'a', logger: { error: (line) => logs.push(line) } });
+  const error = await store.get(id).catch((caught) => caught);
+  assert.match(error.message, /upgrade holdfastd/);
+  assert.deepEqual([sent, logs.length, inspect([error, logs]).includes(id)], [['SESSION.IN'], 1, false]);
+});
+
+for (const [backend, url] of [['the daemon', process.env.APP_URL], ['memory://', 'memory://']]) {
+  test(`${backend}: no event, watch or lookup crosses namespaces`, async (t) => {
+    const [user, apps] = [unique(), []];
+    const hasEvent = ({ events }) => events.some((event) => event.user === user);
+    for (const namespace of [unique(), unique(), '']) {
+      const app = { ...await site(t, { url, namespace }), events: [], hasEnded: false };
+      app.store.onRevocation((event) => app.events.push(event));
+      await until(() => app.events.length > 0);
+      app.visitor = await logIn(app, user);
+      app.store.watch(app.visitor.id, () => { app.hasEnded = true; });
+      apps.push(app);
+    }
+    for (const [index, app] of apps.entries()) {
+      const found = await Promise.all(apps.map(({ store }) => store.lookUp(app.visitor.id)));
+      assert.deepEqual(found.map(Boolean), apps.map((each) => each === app));
+      await app.store.logoutEverywhere(user);
+      await until(() => app.hasEnded && hasEvent(app));
+      // An event that crossed would arrive before these.
+      for (const { store, events } of apps) {
+        const marker = unique();
+        await store.logoutEverywhere(marker);
+        await until(() => events.some((event) => event.user === marker));
+      }
+      assert.deepEqual(apps.map((each) => [hasEvent(each), each.hasEnded]),
+        apps.map((_, other) => [other === index, other <= index]));
+      app.events.length = 0;
+    }
+  });
+}
+
+test('a watch from before the switch to a namespace sees a revocation after it', async (t) => {
+  const user = unique();
+  const { id, cookie } = await logIn(await site(t), user);
+  const namespaceSince = new Date(Date.now() + 2000);
+  const { store, browser } = await site(t, { namespace: unique(), namespaceSince });
+  const onEnd = t.mock.fn();
+  store.watch(id, onEnd);
+  assert.equal(await browser(cookie).read(who), user);
+  await until(() => Date.now() > namespaceSince.getTime() + 100);
+  assert.equal(await browser(cookie).read(who), user);
+  await store.destroy(id);
+  await until(() => onEnd.mock.calls.length === 1);
+});
+
+test('a lock holds only in its namespace, even on a shared client', async (t) => {
+  const client = await connect(t);
+  const [shop, blog] = await Promise.all([0, 1].map(() => site(t, { client, namespace: unique(), lock: true })));
+  const visitor = await logIn(shop, 'ann');
+  await blog.store.set(visitor.id, { cookie: {}, passport: { user: 'bob' } });
+  assert.deepEqual(await visitor.read(async ({ user }) => [user, await blog.browser(visitor.cookie).read(who)]),
+    ['ann', 'bob']);
+});
+
+test('length() counts one namespace, and clear() is refused there', async (t) => {
+  const apps = await Promise.all([unique(), unique(), ''].map((namespace) => site(t, { namespace })));
+  const user = unique();
+  const visitors = await Promise.all(apps.map((app) => logIn(app, user)));
+  await until(async () => await apps[0].store.length() === 1);
+  await assert.rejects(apps[0].store.clear(), /namespace/);
+  assert.deepEqual(await Promise.all(visitors.map((each) => each.read(who))), [user, user, user]);
+});
+
+test("a previous store's sessions are adopted into the namespace, with a label", async (t) => {
+  const [client, user] = [await connect(t), unique()];
+  const data = { cookie: {}, passport: { user } };
+  for (const options of [{ migrate: true }, { fallback: { since: new Date(), read: () => ({ data }) } }]) {
+    const [id, { store }] = [unique(), await site(t, { namespace: unique(), ...options })];
+    await client.sendCommand(['SET', `sess:${id}`, JSON.stringify(data), 'EX', '600']);
+    assert.deepEqual(await store.get(id), data);
+    assert.deepEqual((await store.devices(user)).map(({ meta }) => JSON.parse(meta)), [{ app: label('test') }]);
+  }
+  assert.deepEqual(await new HoldfastStore(client).devices(user), []);
+});
+
+test('the label comes from the current secret, or else from the cookie name and the database', async (t) => {
+  for (const [options, headers, expected] of [
+    [{}, { 'user-agent': 'phone' }, { userAgent: 'phone', app: label('test') }],
+    [{ middleware: { secret: ['new', 'test'] } }, {}, { app: label('new') }],
+    [{ isBare: true, url: `${process.env.APP_PASSWORD_URL}/3` }, {}, { app: label('connect.sid:3') }],
+  ]) {
+    const [app, user] = [await site(t, options), unique()];
+    await logIn(app, user, headers);
+    assert.deepEqual((await app.store.devices(user)).map(({ meta }) => JSON.parse(meta)), [expected]);
+  }
+});
+
+test('each ignored option is logged once, without its value', () => {
+  const client = (options) => ({ sendCommand: assert.fail, options });
+  for (const [options, ...expected] of [
+    [{ url: 'rediss://:hunter2@127.0.0.1:1/', tls: {}, limit: 1, limitPolicy: 'reject', migrate: { database: 1 } }],
+    [{ url: 'redis://127.0.0.1:1/2' }, /database.*namespace/],
+    [{ url: 'unix:///missing.sock?db=2&password=hunter2' }, /database.*namespace/, /parameter password/],
+    [{ url: 'redis://hunter2@127.0.0.1:1#hunter2', tls: {} }, /user name/, /fragment/, /option tls/],
+    [{ url: 'memory://', prefix: 'a:', ttl: 5, db: 1, lmit: 1 }, /prefix.*namespace/, /ttl/, /database/, /lmit/],
+    [{ url: 'memory://', migrate: { db: 1 }, limitPolicy: 'reject' }, /migrate.db/, /limitPolicy/],
+    [{ client: client({ database: 2 }), password: 'hunter2', protocol: 3 }, /password/, /protocol/, /database/],
+    [{ client: client({ db: 0, keyPrefix: 'a:' }), migrate: { database: 1 } }, /migrate.database/, /keyPrefix/],
+    [{ client: client({ db: 2 }), namespace: 'a', migrate: { database: 2 } }],
+  ]) {
+    const logs = [];
+    const logger = { error: (line) => logs.push(line) };
+    for (let count = 0; count < 2; count += 1) new HoldfastStore({ ...options, logger }).close();
+    assert.equal(logs.length, expected.length, `${logs}`);
+    for (const [index, pattern] of expected.entries()) assert.match(logs[index], pattern);
+    assert.doesNotMatch(`${logs}`, /hunter2/);
+  }
+});
+
+test('middleware() reports a store that it replaces', async (t) => {
+  assert.match(`${(await site(t, { middleware: { store: {} } })).logs}`, /ignoring the option store/);
+});
