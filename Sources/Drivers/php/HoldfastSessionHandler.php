@@ -5,6 +5,7 @@
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Backends;
 use Holdfast\Exception\ConnectionException;
+use Holdfast\Laravel\LaravelLabel;
 use Holdfast\Laravel\RequestEnd;
 use Holdfast\Native\Handler;
 use Holdfast\Settings;
@@ -33,6 +34,8 @@ final class HoldfastSessionHandler implements
      * @param int $idleSeconds The idle timeout. `session.gc_maxlifetime` is ignored.
      * @param int $days The absolute lifetime.
      * @param ?Closure $onUnknownID Makes a framework replace an id that has no session.
+     * @param ?string $namespace The setting `namespace`.
+     * @param DateTimeInterface|string|null $namespaceSince The setting `namespace_since`.
      */
     public function __construct(
         #[\SensitiveParameter] string $socket = '/run/holdfast/holdfast.sock',
@@ -40,13 +43,18 @@ final class HoldfastSessionHandler implements
         int $idleSeconds = 7200,
         int $days = 30,
         ?Closure $onUnknownID = null,
+        ?string $namespace = null,
+        DateTimeInterface|string|null $namespaceSince = null,
     ) {
         // Earlier releases passed the address to phpredis, which also accepts a host name.
         $url = preg_match('~^/|://~', $socket) ? preg_replace(['~^tcp:~', '~^tls:~'], ['redis:', 'rediss:'], $socket)
             : "redis://$socket";
-        $settings = new Settings(
-            ['url' => $url, 'lock' => $isLocking, 'idle' => $idleSeconds, 'absolute' => $days * 86400]
-        );
+        $settings = new Settings([
+            'url' => $url, 'lock' => $isLocking, 'idle' => $idleSeconds, 'absolute' => $days * 86400,
+            'namespace' => $namespace, 'namespace_since' => $namespaceSince,
+        ]);
+        // After a switch to the Laravel provider, a password change must still find these sessions.
+        $settings->label = LaravelLabel::ofRunningApp($settings);
         $this->backend = Backends::open($settings);
         $this->handler = new Handler($this->backend, $settings, null, $onUnknownID);
         if ($onUnknownID !== null) {
@@ -112,7 +120,7 @@ final class HoldfastSessionHandler implements
     /** Sets the user of the session that is written under a new id, for frameworks that generate ids. */
     public function belongsTo(int|string|null $user): void
     {
-        $this->handler->setOwner($user === null ? null : (string) $user);
+        $this->handler->setOwner($user === null || $user === '' ? null : (string) $user);
     }
 
     /**

@@ -7,6 +7,8 @@ declare(strict_types=1);
 // Laravel's configuration. The package's README lists all settings. Null selects the default.
 return [
     'url' => env('HOLDFAST_URL'),
+    'namespace' => env('HOLDFAST_NAMESPACE'),
+    'namespace_since' => env('HOLDFAST_NAMESPACE_SINCE'),
     'password' => env('HOLDFAST_PASSWORD'),
     'migrate' => env('HOLDFAST_MIGRATE'),
 ];

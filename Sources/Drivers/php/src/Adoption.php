@@ -111,24 +111,13 @@ final class Adoption
             return false;
         }
         if (time() >= $this->settings->since + self::SECONDS) {
-            $this->logEnd();
+            $this->settings->logDaily(
+                'the fallback ended 30 days after "since"; correct the date or remove the fallback.',
+                (string) $this->settings->since
+            );
             return false;
         }
         return true;
-    }
-
-    /** Logs once a day. PHP keeps no state between requests, so an empty file records the time. */
-    private function logEnd(): void
-    {
-        $marker = sys_get_temp_dir() . '/holdfast-fallback-' . hash('crc32b', __DIR__ . $this->settings->since);
-        clearstatcache(false, $marker);
-        if (@filemtime($marker) > time() - 86400) {
-            return;
-        }
-        // Unlike touch(), this never changes a file that another user's symlink points to.
-        @unlink($marker);
-        @fopen($marker, 'x');
-        $this->settings->log('the fallback ended 30 days after "since"; correct the date or remove the fallback.');
     }
 
     private function askFallback(string $method, #[\SensitiveParameter] string $id): ?string

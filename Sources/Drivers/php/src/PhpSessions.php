@@ -16,6 +16,8 @@ use InvalidArgumentException;
 /** Stores PHP's `$_SESSION` in Holdfast. */
 final class PhpSessions extends Sessions
 {
+    private const IGNORED_START_OPTIONS = ['gc_maxlifetime', 'sid_length', 'sid_bits_per_character'];
+
     private Handler $handler;
 
     /**
@@ -32,6 +34,8 @@ final class PhpSessions extends Sessions
         $parsed = new Settings($settings);
         $parsed->idle ??= session_get_cookie_params()['lifetime'] ?: null;
         $parsed->migratePrefix ??= 'PHPREDIS_SESSION:';
+        IgnoredOptions::among($parsed, $settings, ['guard', 'count_failed_logins']);
+        IgnoredOptions::ofStockStore($parsed, ['session.save_path' => str_contains(session_save_path(), '://')]);
         parent::__construct(Backends::open($parsed), $parsed);
         $this->handler = new Handler($this->backend, $parsed, $parsed->userKey);
         ini_set('session.use_strict_mode', '1');
@@ -51,6 +55,8 @@ final class PhpSessions extends Sessions
         // The guard's shutdown function must save the session before PHP's own does.
         ResponseGuard::install(new Settings($settings));
         $sessions = new self($settings);
+        IgnoredOptions::among($sessions->settings, $options, self::IGNORED_START_OPTIONS);
+        IgnoredOptions::ofStockStore($sessions->settings, ['save_path' => isset($options['save_path'])]);
         session_start($options);
         return $sessions;
     }

@@ -81,6 +81,28 @@ abstract class Sessions
     }
 
     /**
+     * @internal Like `logoutOthers()`, for a revocation that the app did not request. It spares the sessions of other
+     * apps in the unnamed namespace, where an equal id may belong to an unrelated user.
+     *
+     * @param bool $userExists A deleted user has no remember-me tokens, and the app's hook may fail to find that user.
+     */
+    public function revokeAutomatically(string $user, bool $userExists = true): void
+    {
+        $this->beginLogout($user, $userExists);
+        $rows = $this->settings->isUnnamed() ? $this->backend->sessionsOf($user) : [];
+        $own = array_filter($rows, fn (array $row): bool => !$this->settings->label?->isForeign($row['meta']));
+        if ($own === $rows) {
+            $this->backend->logoutAll($user, $this->session()?->idFor($user), $this->revocationState);
+            return;
+        }
+        $states = [];
+        foreach (array_diff(array_column($own, 'handle'), [$this->session()?->handleFor($user)]) as $handle) {
+            $this->backend->kill($user, $handle, $states[$handle]);
+        }
+        $this->revocationState = in_array('pending', $states, true) ? 'pending' : 'confirmed';
+    }
+
+    /**
      * Returns the state of this object's last `revoke()`, `logoutOthers()` or `logoutEverywhere()`: `confirmed`, or
      * `pending` if it is not yet safe from a failover. Returns null if there was none, or if it failed.
      */
@@ -154,11 +176,18 @@ abstract class Sessions
 
     private function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId): int
     {
+        $this->beginLogout($user);
+        return $this->backend->logoutAll($user, $exceptId, $this->revocationState);
+    }
+
+    private function beginLogout(string $user, bool $userExists = true): void
+    {
         $this->revocationState = null;
         if ($user === '*') {
             throw new InvalidArgumentException('"*" is not a valid user: Holdfast would log out all users.');
         }
-        $this->invalidateRememberTokens($user);
-        return $this->backend->logoutAll($user, $exceptId, $this->revocationState);
+        if ($userExists) {
+            $this->invalidateRememberTokens($user);
+        }
     }
 }

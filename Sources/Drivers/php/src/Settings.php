@@ -7,7 +7,9 @@ declare(strict_types=1);
 namespace Holdfast;
 
 use Closure;
+use DateTimeImmutable;
 use DateTimeInterface;
+use DateTimeZone;
 use InvalidArgumentException;
 
 /** The validated settings that README.md describes. */
@@ -16,6 +18,9 @@ final class Settings
     public const DEFAULT_IDLE_SECONDS = 7200;
 
     public string $url = '/run/holdfast/holdfast.sock';
+    public ?string $namespace = null;
+    /** A Unix time in seconds. */
+    public ?int $namespaceSince = null;
     public ?string $password = null;
     public float $timeout = 25.0;
     public int $protocol = 2;
@@ -39,6 +44,8 @@ final class Settings
     public ?string $guard = null;
     public ?Closure $onRevoke = null;
     public ?Closure $logger = null;
+    /** @internal Set by the framework's adapter. */
+    public ?AppLabel $label = null;
 
     /**
      * @param array<string, mixed> $values Null selects the default. Numbers and flags may be strings.
@@ -47,19 +54,51 @@ final class Settings
     public function __construct(#[\SensitiveParameter] array $values = [])
     {
         foreach ($values as $name => $value) {
-            if ($value !== null) {
+            // An environment variable may be empty, and getenv() returns false for a missing one.
+            $isEmpty = in_array($name, ['namespace', 'namespace_since'], true) && in_array($value, ['', false], true);
+            if ($value !== null && !$isEmpty) {
                 $this->{lcfirst(str_replace('_', '', ucwords((string) $name, '_')))} = self::parse("$name", $value);
             }
         }
         if ($this->fallback !== null && $this->since === null) {
             throw new InvalidArgumentException('The Holdfast setting "fallback" needs "since", the switch date.');
         }
+        if ($this->namespaceSince !== null && $this->namespace === null) {
+            throw new InvalidArgumentException('The Holdfast setting "namespace_since" needs "namespace".');
+        }
+    }
+
+    /** @internal The first argument of `SESSION.IN`, or null for the unnamed namespace. */
+    public function selector(): ?string
+    {
+        return $this->namespaceSince === null ? $this->namespace : "$this->namespace@$this->namespaceSince";
+    }
+
+    /** @internal Whether the daemon currently uses the unnamed namespace, which other apps may share. */
+    public function isUnnamed(): bool
+    {
+        return $this->namespace === null || time() < ($this->namespaceSince ?? 0);
     }
 
     /** Writes to the `logger` setting, or to PHP's error log. */
     public function log(string $message): void
     {
         ($this->logger ?? 'error_log')("Holdfast: $message");
+    }
+
+    /** @internal Logs once a day per subject. PHP keeps no state between requests, so a file records the time. */
+    public function logDaily(string $message, string $subject): void
+    {
+        // The web server may be unable to replace a file that a console command has created.
+        $marker = sys_get_temp_dir() . '/holdfast-warning-' . hash('crc32b', __DIR__ . PHP_SAPI . $message . $subject);
+        clearstatcache(false, $marker);
+        if (@filemtime($marker) > time() - 86400) {
+            return;
+        }
+        // Unlike touch(), this never changes a file that another user's symlink points to.
+        @unlink($marker);
+        @fopen($marker, 'x');
+        $this->log($message);
     }
 
     private static function parse(string $name, #[\SensitiveParameter] mixed $value): mixed
@@ -73,6 +112,11 @@ final class Settings
         [$parsed, $expected] = match ($name) {
             'url', 'password', 'migrate_prefix', 'user_key', 'client_ip', 'guard'
                 => [is_string($value) ? $value : null, 'a string'],
+            'namespace' => [
+                is_string($value) && preg_match('/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/D', $value) ? $value : null,
+                'a string of up to 64 letters, digits, ".", "_" and "-" that starts with a letter or digit',
+            ],
+            'namespace_since' => [self::fixedTime($value), 'an ISO 8601 date or time, such as 2030-01-31T04:00Z'],
             'timeout' => [
                 is_numeric($value) && $value > 0 && $value <= 86400 ? (float) $value : null,
                 'a number of seconds above 0 and up to 86400',
@@ -97,6 +141,19 @@ final class Settings
             ),
         };
         return $parsed ?? throw new InvalidArgumentException("The Holdfast setting \"$name\" must be $expected.");
+    }
+
+    /** Rejects relative times such as "tomorrow", because all hosts must arrive at the same time. */
+    private static function fixedTime(mixed $value): ?int
+    {
+        $pattern = '/^\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:?\d\d)?)?)?$/D';
+        if (is_string($value) && preg_match($pattern, $value)) {
+            $value = date_create_immutable($value, new DateTimeZone('UTC'));
+            // PHP turns February 30 into a day in March, with a warning.
+            $value = empty(DateTimeImmutable::getLastErrors()['warnings']) ? $value : null;
+        }
+        $time = $value instanceof DateTimeInterface ? $value->getTimestamp() : $value;
+        return is_int($time) && $time >= 0 ? $time : null;
     }
 
     /** A relative or future date would keep a fallback in use after the daemon has forgotten logouts. */

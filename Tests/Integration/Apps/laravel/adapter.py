@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from app import PASSWORD, App, topology
 from client import Browser, expect
 
+NAMESPACE = "laravel-shop"
 SESSION_COOKIE = "laravel_session"
 
 
@@ -21,6 +22,7 @@ def copy(browser, without=None):
 class Adapter(App):
     def environment(self):
         return {"SESSION_DRIVER": "holdfast", "HOLDFAST_URL": self.deployment.socket, "PHP_CLI_SERVER_WORKERS": "4",
+                "HOLDFAST_NAMESPACE": NAMESPACE,
                 "SWITCH_DATE": datetime.datetime.now(datetime.timezone.utc).date().isoformat()}
 
     def command(self):
@@ -46,6 +48,9 @@ class Adapter(App):
 
     def log_out_everywhere(self, browser):
         return self.post(browser, "/logout-everywhere")
+
+    def sessions_of(self, user_id):
+        return topology.ask(self.deployment.socket, "SESSION.IN", NAMESPACE, "SESSION.LIST", user_id)[1]
 
     def checks(self):
         return [self.forms_need_their_token, self.a_password_change_revokes_the_other_sessions,
@@ -80,7 +85,7 @@ class Adapter(App):
         expect(len(self.devices(browser)), 1, "the devices after other changes")
         (user_id,), = self.query("SELECT id FROM users WHERE name = ?", user)
         self.artisan("password:reset", user)
-        expect(topology.ask(self.deployment.socket, "SESSION.LIST", user_id)[1], [], "the devices after the reset")
+        expect(self.sessions_of(user_id), [], "the devices after the reset")
 
     def only_a_committed_change_revokes(self):
         user = self.new_user()
@@ -88,7 +93,7 @@ class Adapter(App):
         (user_id,), = self.query("SELECT id FROM users WHERE name = ?", user)
         for end, count in ("rollback", 1), ("commit", 0):
             self.artisan("password:transact", user, end)
-            devices = topology.ask(self.deployment.socket, "SESSION.LIST", user_id)[1]
+            devices = self.sessions_of(user_id)
             expect(len(devices), count, f"the devices after a {end}")
 
     def a_command_changes_a_password_without_the_daemon(self):

@@ -18,7 +18,7 @@ final class Address
 
     public function __construct(#[\SensitiveParameter] string $url)
     {
-        $path = str_starts_with($url, 'unix://') ? substr($url, strlen('unix://')) : $url;
+        $path = str_starts_with($url, 'unix://') ? explode('?', substr($url, strlen('unix://')))[0] : $url;
         if (str_starts_with($path, '/')) {
             $this->target = "unix://$path";
             return;
@@ -35,5 +35,20 @@ final class Address
         $this->target = "$transport://{$parts['host']}:" . ($parts['port'] ?? 6379);
         $this->username = ($parts['user'] ?? '') === '' ? null : rawurldecode($parts['user']);
         $this->password = isset($parts['pass']) ? rawurldecode($parts['pass']) : null;
+    }
+
+    /** @return array<string, string> The parts of the URL that have no effect, by their description. */
+    public static function unusedParts(#[\SensitiveParameter] string $url): array
+    {
+        $unused = [];
+        if (str_starts_with($url, 'unix://')) {
+            preg_match_all('/[?&]([^=&]+)=?([^&]*)/', (string) strstr($url, '?'), $parameters, PREG_SET_ORDER);
+            foreach ($parameters as [, $name, $value]) {
+                $unused[in_array($name, ['db', 'database'], true) ? 'database' : "parameter \"$name\""] = $value;
+            }
+        } elseif (preg_match('~^rediss?://[^/]*/(.+)~', $url, $path)) {
+            $unused[is_numeric($path[1]) ? 'database' : 'path'] = $path[1];
+        }
+        return $unused;
     }
 }

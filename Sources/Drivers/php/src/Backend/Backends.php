@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 namespace Holdfast\Backend;
 
+use Holdfast\IgnoredOptions;
 use Holdfast\Settings;
 
 /** Selects the backend for the `url` setting. */
@@ -14,10 +15,11 @@ final class Backends
     /** Does not connect yet. */
     public static function open(#[\SensitiveParameter] Settings $settings): Backend
     {
+        IgnoredOptions::inUrl($settings);
         return match (true) {
-            $settings->url === 'memory://' => new LocalBackend(new MemoryState()),
+            $settings->url === 'memory://' => new LocalBackend(new MemoryState($settings->namespace)),
             str_starts_with($settings->url, 'file:///')
-                => new LocalBackend(new FileState(substr($settings->url, strlen('file://')))),
+                => new LocalBackend(new FileState(substr($settings->url, strlen('file://')), $settings->namespace)),
             default => new DaemonBackend(new Connection(new Address($settings->url), $settings)),
         };
     }

@@ -11,6 +11,7 @@ use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
 use Holdfast\Exception\UnsupportedException;
+use Holdfast\Session;
 use Holdfast\Settings;
 
 /** @internal Connects on demand, retries after a lost connection, and turns error replies into exceptions. */
@@ -36,7 +37,7 @@ final class Connection
     public function call(#[\SensitiveParameter] array $command, array $expected = [], ?int $database = null): mixed
     {
         try {
-            $reply = $this->exchange($command, $database);
+            $reply = $this->exchange($this->inNamespace($command), $database);
             if ($reply instanceof HoldfastException && !in_array($reply->errorCode(), $expected, true)) {
                 throw $this->classify($reply);
             }
@@ -53,7 +54,16 @@ final class Connection
     {
         $socket = new Socket($this->address->target, $this->settings->timeout);
         $this->handshake($socket);
+        if ($this->selector() !== null) {
+            // A daemon without namespaces could accept a subscription, and send it the events of other apps.
+            $this->prepare($socket, $this->inNamespace(['SESSION.GET', Session::generateId(), 'NOTOUCH']));
+        }
         return $socket;
+    }
+
+    public function selector(): ?string
+    {
+        return $this->settings->selector();
     }
 
     /** Makes the daemon release this connection's locks. The next command reconnects. */
@@ -66,6 +76,16 @@ final class Connection
     public function log(string $message): void
     {
         $this->settings->log($message);
+    }
+
+    /**
+     * @param list<string|int> $command
+     * @return list<string|int>
+     */
+    private function inNamespace(#[\SensitiveParameter] array $command): array
+    {
+        $selector = str_starts_with((string) $command[0], 'SESSION.') ? $this->selector() : null;
+        return $selector === null ? $command : ['SESSION.IN', $selector, ...$command];
     }
 
     /** @param list<string|int> $command */
@@ -119,12 +139,18 @@ final class Connection
         }
     }
 
-    private function classify(HoldfastException $error): HoldfastException
+    private function classify(#[\SensitiveParameter] HoldfastException $error): HoldfastException
     {
         $code = $error->errorCode();
         return match (true) {
             in_array($code, self::TRANSIENT_ERRORS, true) => new UnavailableException($error->getMessage()),
             $code === 'SESSIONLIMIT' => new SessionLimitException($error->getMessage()),
+            // The reply may quote the arguments, which include the session id.
+            str_starts_with($error->getMessage(), 'ERR unknown command') => new HoldfastException(
+                $this->selector() === null
+                    ? "ERR unknown command. Check that {$this->address->target} is the address of holdfastd."
+                    : 'The Holdfast setting "namespace" needs a newer daemon. Upgrade holdfastd.'
+            ),
             $code === 'ERR' && str_contains($error->getMessage(), 'is not a valid option')
                 => new UnsupportedException($error->getMessage()),
             $code === 'NOAUTH', $code === 'WRONGPASS' => new HoldfastException(

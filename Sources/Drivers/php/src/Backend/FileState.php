@@ -17,14 +17,17 @@ final class FileState implements State
 
     /** @var array<string, resource> The held lock files by name. */
     private array $locks = [];
+    private string $prefix;
 
-    public function __construct(private string $directory)
+    public function __construct(private string $directory, ?string $namespace = null)
     {
+        // Names are case-sensitive, unlike some file systems.
+        $this->prefix = $namespace === null ? '' : bin2hex($namespace) . '-';
     }
 
     public function transact(Closure $body): mixed
     {
-        $file = $this->open('sessions');
+        $file = $this->open($this->prefix . 'sessions');
         try {
             flock($file, LOCK_EX);
             $before = (string) stream_get_contents($file);
@@ -45,7 +48,7 @@ final class FileState implements State
 
     public function lock(string $id, float $waitSeconds): ?string
     {
-        $name = hash('sha256', $id) . '.lock';
+        $name = $this->prefix . hash('sha256', $id) . '.lock';
         for ($deadline = microtime(true) + $waitSeconds; microtime(true) < $deadline; usleep(self::POLL_MICROSECONDS)) {
             $file = $this->open($name);
             // The previous holder may have deleted the file since it was opened.

@@ -11,8 +11,12 @@ use Closure;
 /** The state of `memory://`, which all backends in one PHP process share. */
 final class MemoryState implements State
 {
-    /** @var array<string, mixed> */
+    /** @var array<string, array<string, mixed>> By namespace. */
     private static array $state = [];
+
+    public function __construct(private ?string $namespace = null)
+    {
+    }
 
     /** Forgets all sessions and failed logins. Call it between tests. */
     public static function reset(): void
@@ -22,7 +26,8 @@ final class MemoryState implements State
 
     public function transact(Closure $body): mixed
     {
-        return $body(self::$state);
+        self::$state[$this->namespace ?? ''] ??= [];
+        return $body(self::$state[$this->namespace ?? '']);
     }
 
     /** One process handles one request at a time, so there is nothing to wait for. */

@@ -25,7 +25,7 @@ final class Subscription
     {
         for ($pause = self::PAUSE_MICROSECONDS_MIN, $logged = null;; usleep($pause)) {
             try {
-                foreach (self::listen($connection->open()) as $event) {
+                foreach (self::listen($connection->open(), $connection->selector()) as $event) {
                     [$pause, $logged] = [self::PAUSE_MICROSECONDS_MIN, null];
                     yield $event;
                 }
@@ -39,9 +39,10 @@ final class Subscription
     }
 
     /** @return Generator<RevocationEvent> */
-    private static function listen(Socket $socket): Generator
+    private static function listen(Socket $socket, ?string $selector): Generator
     {
-        $reply = $socket->exchange(['SUBSCRIBE', self::GAPS, self::REVOCATIONS]);
+        $namespace = $selector === null ? [] : ["__holdfast__:namespace:$selector"];
+        $reply = $socket->exchange(['SUBSCRIBE', ...$namespace, self::GAPS, self::REVOCATIONS]);
         for (;; $reply = $socket->receive(self::PING_SECONDS) ?? $socket->exchange(['PING'])) {
             if ($reply instanceof HoldfastException) {
                 throw $reply;

@@ -37,6 +37,16 @@ final class Handler implements SessionHandlerInterface
         return $session;
     }
 
+    public function newLookup(): Session
+    {
+        // Outside the middleware, a long-lived worker may still hold the previous visitor's session.
+        $viewer = LaravelSessions::openStore()?->session();
+        $ip = $viewer?->visitor->ip ?? (self::isJob() || !app()->bound('request') ? null : request()->ip());
+        $lookup = $this->newSession(new Visitor($ip, null, false));
+        $lookup->viewer = $viewer;
+        return $lookup;
+    }
+
     public function read(#[\SensitiveParameter] string $id): string
     {
         $session = $this->sessionOf($id);
@@ -88,13 +98,6 @@ final class Handler implements SessionHandlerInterface
 
     private function sessionOf(string $id): Session
     {
-        if ($id === $this->id && $this->session !== null) {
-            return $this->session;
-        }
-        $ip = self::isJob() || !app()->bound('request') ? null : request()->ip();
-        $lookup = $this->newSession(new Visitor($ip, null, false));
-        // Outside the middleware, a long-lived worker may still hold the previous visitor's session.
-        $lookup->viewer = LaravelSessions::openStore()?->session();
-        return $lookup;
+        return $id === $this->id && $this->session !== null ? $this->session : $this->newLookup();
     }
 }

@@ -10,6 +10,7 @@ use Holdfast\Backend\Backend;
 use Holdfast\Backend\Backends;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
+use Holdfast\IgnoredOptions;
 use Holdfast\Sessions;
 use Holdfast\Settings;
 use Illuminate\Auth\Events;
@@ -40,6 +41,8 @@ final class HoldfastServiceProvider extends ServiceProvider
             $settings = new Settings($values);
             $settings->guard ??= $guard;
             $settings->logger ??= static fn (string $message) => app('log')->error($message);
+            $settings->label = LaravelLabel::ofRunningApp($settings);
+            IgnoredOptions::among($settings, $values, ['user_key', 'client_ip']);
             return $settings;
         });
         $this->app->singleton(Backend::class, static fn (Container $app) => Backends::open($app[Settings::class]));
@@ -55,8 +58,9 @@ final class HoldfastServiceProvider extends ServiceProvider
         $events->listen(Events\Login::class, [AuthListener::class, 'onLogin']);
         $events->listen([Events\Logout::class, Events\CurrentDeviceLogout::class], [AuthListener::class, 'onLogout']);
         $events->listen(Events\Failed::class, [AuthListener::class, 'onFailure']);
-        $events->listen(Events\OtherDeviceLogout::class, [PasswordListener::class, 'onOtherDeviceLogout']);
-        $events->listen('eloquent.updated: *', [PasswordListener::class, 'onModelUpdate']);
+        $events->listen(Events\OtherDeviceLogout::class, [AccountListener::class, 'onOtherDeviceLogout']);
+        $events->listen('eloquent.updated: *', [AccountListener::class, 'onModelUpdate']);
+        $events->listen('eloquent.deleted: *', [AccountListener::class, 'onModelDeletion']);
         // An exception that escapes the kernel skips RequestHandled, and Octane's worker lives on.
         $events->listen('Laravel\Octane\Events\WorkerErrorOccurred', static function (): void {
             LaravelSessions::openStore()?->closeRequest();

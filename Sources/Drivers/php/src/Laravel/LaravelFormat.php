@@ -16,7 +16,7 @@ use Illuminate\Contracts\Encryption\Encrypter;
 /** @internal Laravel's session format, with the settings `session.encrypt` and `session.serialization`. */
 final class LaravelFormat implements LinkingFormat
 {
-    public function __construct(public string $guard, public string $serialization, private ?Encrypter $encrypter)
+    public function __construct(public string $guard, public string $serialization, public ?Encrypter $encrypter)
     {
     }
 

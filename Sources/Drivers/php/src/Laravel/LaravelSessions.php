@@ -38,7 +38,8 @@ final class LaravelSessions extends Sessions
 
     protected function visitor(): Visitor
     {
-        return new Visitor(app()->bound('request') ? request()->ip() : null);
+        // After a sub-request, request() no longer returns the visitor's request.
+        return $this->session()?->visitor ?? new Visitor(app()->bound('request') ? request()->ip() : null);
     }
 
     protected function nameOf(int|string|object $user): string

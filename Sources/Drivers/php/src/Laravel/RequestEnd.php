@@ -22,7 +22,9 @@ final class RequestEnd
             Container::getInstance()->make('events')->listen(
                 RequestHandled::class,
                 static function () use ($reference): void {
-                    $reference->get()?->close();
+                    if (Nesting::depth() === 1) {
+                        $reference->get()?->close();
+                    }
                 }
             );
         }

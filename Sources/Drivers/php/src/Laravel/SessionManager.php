@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Holdfast\Laravel;
 
 use Holdfast\Backend\Backend;
+use Holdfast\IgnoredOptions;
 use Holdfast\Settings;
 use Illuminate\Session\SessionManager as BaseManager;
 
@@ -24,6 +25,7 @@ final class SessionManager extends BaseManager
     protected function createHoldfastDriver(): Store
     {
         $settings = clone $this->container->make(Settings::class);
+        IgnoredOptions::ofStockStore($settings, $this->config->get(['session.connection', 'session.store']));
         if ($settings->migrate) {
             $connection = 'database.redis.' . ($this->config->get('session.connection') ?? 'default');
             $settings->migrateDatabase ??= (int) $this->config->get("$connection.database", 0);

@@ -9,6 +9,7 @@ namespace Holdfast\Laravel;
 use Holdfast\LinkedLogins;
 use Holdfast\Session;
 use Holdfast\Visitor;
+use Illuminate\Contracts\Encryption\Encrypter;
 use Illuminate\Http\Request;
 use Illuminate\Session\Store as BaseStore;
 use Symfony\Component\HttpFoundation\Response;
@@ -24,7 +25,14 @@ use Symfony\Component\HttpFoundation\Response;
 final class Store extends BaseStore
 {
     private ?Request $request = null;
-    /** Whether the id was generated here and is not stored yet. */
+    /** The nesting depth of the open request. */
+    private int $depth = 1;
+    /** @var list<string> The ids that this session has had in the open request. */
+    private array $formerIds = [];
+    /** @var array<string, array{?Session, ?string, bool}> The state of each id that the open request has left. */
+    private array $suspended = [];
+    private bool $isCopy = false;
+    /** Whether the attributes are newer than anything under the id, so that `start()` must not read. */
     private bool $isNew = true;
     /** The user that the data named when it was read, or at the last login or logout. */
     private ?string $knownUser = null;
@@ -36,20 +44,46 @@ final class Store extends BaseStore
         parent::__construct($name, $handler, null, $handler->format->serialization);
     }
 
+    /** A copy is not the visitor's session, so clearing it or changing its id must not affect the original. */
+    public function __clone()
+    {
+        [$this->handler, $this->request, $this->isCopy] = [clone $this->handler, null, true];
+        $this->suspended = [];
+    }
+
     public function setId($id): void
     {
         if ($this->request !== null && $id === $this->id) {
             return;
         }
-        $this->handler->close();
-        $this->handler->session = $this->knownUser = null;
+        if ($this->isSubRequest() && (!$this->isValidId($id) || in_array($id, $this->formerIds, true))) {
+            // Laravel would copy the attributes to that id, and a copied login could outlive a revocation.
+            $this->isNew = true;
+            return;
+        }
+        $this->isCopy || $this->handler->close();
+        if ($this->request !== null) {
+            // If the app returns to this id, its login must not count as a new one, which would undo a revocation.
+            $this->suspended[$this->id] = [$this->handler->session, $this->knownUser, $this->isNew];
+        }
         parent::setId($id);
-        [$this->handler->id, $this->isNew] = [$this->id, $this->id !== $id];
+        [$this->handler->id, $this->formerIds] = [$this->id, []];
+        [$this->handler->session, $this->knownUser, $this->isNew]
+            = $this->suspended[$this->id] ?? [null, null, $this->id !== $id];
+        unset($this->suspended[$this->id]);
     }
 
     public function setRequestOnHandler($request): void
     {
-        $this->request = $request;
+        if (!$this->isSubRequest()) {
+            [$this->request, $this->depth] = [$request, Nesting::depth()];
+        }
+    }
+
+    /** As in Laravel's EncryptedStore. Returns null unless `session.encrypt` is on. */
+    public function getEncrypter(): ?Encrypter
+    {
+        return $this->handler->format->encrypter;
     }
 
     public function migrate($destroy = false): bool
@@ -73,6 +107,10 @@ final class Store extends BaseStore
 
     public function save(): void
     {
+        if ($this->handler->session === null && !$this->isNew) {
+            // The app has called setId() without start(), and the id may already have a session.
+            $this->knownUser = $this->handler->format->userOf($this->session()->load($this->id) ?? []);
+        }
         [$session, $cookieId, $isSaved] = [$this->session(), $this->id, false];
         try {
             // The app may have changed the guard's key or the configured lifetime directly.
@@ -102,7 +140,9 @@ final class Store extends BaseStore
     {
         if ($this->handler->session === null) {
             $visitor = new Visitor($this->request?->ip(), $this->request?->userAgent(), $this->request !== null);
-            $this->handler->session = $this->handler->newSession($visitor);
+            $this->handler->session = $this->isCopy && $this->request === null
+                ? $this->handler->newLookup()
+                : $this->handler->newSession($visitor);
             $this->configuredMinutes = config('session.lifetime');
             $this->resetIdleTimeout();
         }
@@ -115,7 +155,7 @@ final class Store extends BaseStore
         $id = $this->generateSessionId();
         $isMoved = $this->session()->login($user, $id, null, $this->handler->format->loginsOf($this->attributes));
         if (!$isMoved && $this->knownUser !== $user) {
-            $this->forgetKnownUser();
+            $this->forgetUser($this->knownUser);
         }
         $this->knownUser = $this->handler->format->userOf($this->attributes);
         $this->useId($id);
@@ -125,11 +165,17 @@ final class Store extends BaseStore
     public function endSession(): void
     {
         $this->session()->destroy();
-        $this->forgetKnownUser();
+        $this->forgetUser($this->knownUser);
         $this->forget(Session::LIFETIME_KEY);
         $this->resetIdleTimeout();
         $this->knownUser = null;
         $this->useId($this->generateSessionId());
+    }
+
+    /** @internal Ends the user's logins in this session, and keeps the other attributes. */
+    public function logOut(string $user): void
+    {
+        $user === $this->knownUser ? $this->endSession() : $this->forgetUser($user);
     }
 
     /** @internal */
@@ -150,7 +196,7 @@ final class Store extends BaseStore
     /** @internal Releases the lock. A streamed body or a terminating callback cannot take it again. */
     public function closeRequest(): void
     {
-        $this->request = null;
+        [$this->request, $this->suspended] = [null, []];
         $this->handler->close();
         if ($this->handler->session !== null) {
             $this->handler->session->lock->isEnabled = false;
@@ -160,6 +206,9 @@ final class Store extends BaseStore
     /** @internal Releases the lock, and makes the response's cookie agree with what is stored. */
     public function finishRequest(Response $response): void
     {
+        if (Nesting::depth() > $this->depth) {
+            return;
+        }
         $this->closeRequest();
         $lifetime = $this->get(Session::LIFETIME_KEY);
         foreach ($response->headers->getCookies() as $cookie) {
@@ -191,20 +240,26 @@ final class Store extends BaseStore
         return $values;
     }
 
+    private function isSubRequest(): bool
+    {
+        return $this->request !== null && (Nesting::depth() > $this->depth || Nesting::repeatsMiddleware());
+    }
+
     private function useId(#[\SensitiveParameter] string $id): void
     {
+        $this->formerIds[] = $this->id;
         $this->id = $this->handler->id = $id;
-        $this->isNew = $this->session()->id() === null;
+        $this->isNew = true;
         if ($this->request !== null) {
             cookie()->unqueue($this->name);
         }
     }
 
     /** The session that indexed this user has ended, so another guard must not carry the login into a new one. */
-    private function forgetKnownUser(): void
+    private function forgetUser(?string $user): void
     {
         foreach ($this->attributes as $key => $value) {
-            if ($this->handler->format->loginsOf([$key => $value]) === [$this->knownUser]) {
+            if ($this->handler->format->loginsOf([$key => $value]) === [$user]) {
                 unset($this->attributes[$key]);
             }
         }

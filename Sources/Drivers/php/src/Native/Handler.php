@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Holdfast\Native;
 
 use Closure;
+use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\PhpSerializer;
@@ -33,7 +34,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private ?string $usedId = null;
     /** The id that validateId() has loaded for the read() that follows. */
     private ?string $validatedId = null;
-    /** The last result of create_sid(), which needs no lookup. */
+    /** The last result of create_sid(), which needs no lookup until it has been written. */
     private ?string $createdId = null;
     /** The id for the next create_sid(). */
     private ?string $nextId = null;
@@ -43,6 +44,10 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private ?string $destroyedId = null;
     /** @var ?array{string, string, mixed} PHP's id, its replacement after a write, and that request's start time. */
     private ?array $replacement = null;
+    /** The id from the last rotation or login, which has superseded the browser's id. */
+    private ?string $movedId = null;
+    /** The browser's id, once that session has been destroyed and there is no newer cookie left to protect. */
+    private mixed $staleCookie = null;
     /** The user as of the last read or login, and the user as of now. */
     private ?string $knownUser = null;
     private ?string $owner = null;
@@ -94,7 +99,8 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             // False would replace the visitor's cookie. read() throws the exception again.
         }
         $this->validatedId = $id;
-        return $this->session->id() !== null || $this->session->isEnded() || $this->session->hasFailed();
+        $isProtected = $this->session->isEnded() && $id !== $this->staleCookie;
+        return $this->session->id() !== null || $isProtected || $this->session->hasFailed();
     }
 
     public function read(#[\SensitiveParameter] string $id): string
@@ -147,11 +153,11 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             return true;
         }
         if (Caller::isRotating()) {
-            $session->rotate(Session::generateId());
+            $session->rotate($this->movedId = Session::generateId());
             $this->announceNext($this->userKey === null ? null : $session->id());
         } elseif ($id === $this->phpId || $id === $session->id()) {
-            $session->destroy();
-            $this->knownUser = $this->owner = $this->storedId = null;
+            $this->endSession();
+            $this->knownUser = $this->owner = $this->storedId = $this->replacement = null;
             $this->destroyedId = $id;
         } else {
             $session->destroyOther($id);
@@ -184,7 +190,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         if (session_status() !== PHP_SESSION_ACTIVE) {
             throw new \LogicException('Cannot log in without an active session. Call session_start() first.');
         }
-        $this->session()->login($user, Session::generateId());
+        $this->session()->login($user, $this->movedId = Session::generateId());
         $this->knownUser = $this->owner = $user;
         $this->announceNext($this->session->id());
         $this->isAnnouncing = true;
@@ -225,6 +231,8 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         $this->session?->release();
         $this->usedId = $this->knownUser = $this->owner = null;
         $isOpaque = !$this->isNative || !PhpSerializer::isSupported() || !Caller::isDirect();
+        // The app can change the cookie's name until the session starts.
+        $this->settings->label ??= new AppLabel('php', [], (string) ini_get('session.name'), $this->settings->url);
         $format = new NativeFormat($this->userKey, $isOpaque);
         $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
         // Even a long-lived worker has to close PHP's session before its next request.
@@ -243,24 +251,25 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         $this->usedId = $values !== null || $session->isEnded() ? $id : null;
         // Objects are not instantiated here, so only Holdfast can name such a user.
         $isUnnamed = $this->userKey === null || is_object($values[$this->userKey] ?? null);
-        $this->knownUser = $this->owner = $isUnnamed ? $session->user() : $this->userOf($values ?? []);
+        $this->owner = $isUnnamed ? $session->user() : $this->userOf($values ?? [], $session->user());
+        $this->knownUser = $this->owner;
         $session->idle = $values[Session::LIFETIME_KEY] ?? $session->idle;
     }
 
     private function store(#[\SensitiveParameter] string $id, string $data): void
     {
-        [$session, $this->phpId] = [$this->session(), $id];
-        $owner = $this->userKey === null ? $this->owner : $this->userOf($_SESSION);
+        [$session, $this->phpId, $this->createdId] = [$this->session(), $id, null];
+        $owner = $this->userKey === null ? $this->owner : $this->userOf($_SESSION, $this->knownUser);
         if ($owner !== $this->knownUser && ($id !== $this->usedId || $this->userKey !== null)) {
             if ($id === $this->usedId) {
                 $owner === null || self::requireHeaders();
                 $this->replacement = [$id, $id = Session::generateId(), self::requestTime()];
             }
-            $owner === null ? $session->destroy() : $session->login($owner, $id, $data);
+            $owner === null ? $this->endSession() : $session->login($owner, $this->movedId = $id, $data);
             $this->knownUser = $owner;
         }
         if ($session->id() !== null && $session->id() !== $id) {
-            $session->rotate($id, $data);
+            $session->rotate($this->movedId = $id, $data);
         }
         if ($session->id() !== null || !in_array($data, ['', 'a:0:{}'], true)) {
             $session->save($id, $data);
@@ -269,6 +278,13 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             // An unknown id would get a new cookie with every page, which could replace that of a concurrent login.
             $session->reserve($id);
         }
+    }
+
+    private function endSession(): void
+    {
+        $wasMoved = $this->movedId !== null && $this->movedId === $this->session()->id();
+        $this->session()->destroy();
+        $this->staleCookie = $wasMoved ? $_COOKIE[ini_get('session.name')] ?? null : $this->staleCookie;
     }
 
     /** Releases the lock, and makes the response's cookie agree with what is stored. */
@@ -283,6 +299,10 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         if ($id !== $this->phpId) {
             Cookie::withdraw($this->phpId);
         }
+        if ($id === null && !$session->hasFailed() && $this->staleCookie === ($_COOKIE[session_name()] ?? false)) {
+            // With its superseded id, the browser's next requests could store nothing.
+            Cookie::delete(session_name());
+        }
         $lifetime = $_SESSION[Session::LIFETIME_KEY] ?? null;
         if ($id !== null && ($id !== $this->phpId || $this->hasNewLifetime || $lifetime && Cookie::carries($id))) {
             Cookie::send($id, $lifetime);
@@ -296,9 +316,9 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     }
 
     /** @param array<mixed> $values */
-    private function userOf(array $values): ?string
+    private function userOf(array $values, ?string $owner): ?string
     {
-        return (new NativeFormat($this->userKey))->userOf($values);
+        return (new NativeFormat($this->userKey))->userOf($values, $owner);
     }
 
     private static function requestTime(): mixed

@@ -13,6 +13,9 @@ use Holdfast\PhpSerializer;
 /** @internal The format of PHP's session extension. A read instantiates no objects, because PHP decodes it again. */
 final class NativeFormat implements MergingFormat
 {
+    /** Apps store these for visitors who are not logged in. As one user, such visitors would evict each other. */
+    private const GUEST_MARKERS = ['', '0', '-1'];
+
     /** @param bool $isOpaque Whether another layer encodes the data, so that it cannot be checked. */
     public function __construct(private ?string $userKey, private bool $isOpaque = false)
     {
@@ -23,7 +26,8 @@ final class NativeFormat implements MergingFormat
         return $this->isOpaque ? [] : PhpSerializer::decode($data, false);
     }
 
-    public function userOf(array $values): ?string
+    /** @param ?string $owner The session's user, who may have logged in explicitly with an id such as 0. */
+    public function userOf(array $values, ?string $owner = null): ?string
     {
         $user = $this->userKey === null ? null : $values[$this->userKey] ?? null;
         if ($user instanceof \__PHP_Incomplete_Class) {
@@ -31,7 +35,7 @@ final class NativeFormat implements MergingFormat
             $user = unserialize(serialize($user));
         }
         $name = is_int($user) || is_string($user) || $user instanceof \Stringable ? (string) $user : '';
-        return $name === '' ? null : $name;
+        return $name !== $owner && in_array($name, self::GUEST_MARKERS, true) ? null : $name;
     }
 
     /** Fails if both changed the same key, because code that relies on PHP's lock must not lose an update. */

@@ -32,7 +32,7 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
         }
         $container->register(Settings::class, Settings::class)
             ->setFactory([StorageFactory::class, 'settings'])
-            ->setArguments([$values, self::OPTIONS, self::optional('logger')]);
+            ->setArguments([$values, self::OPTIONS, self::optional('logger'), self::optional('parameter_bag')]);
         $container->register(Backend::class, Backend::class)
             ->setFactory([Backends::class, 'open'])
             ->setArguments([$settings]);
@@ -58,6 +58,9 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
         $container->getDefinition(Sessions::class)->addArgument($rememberMe !== []);
         $alias = 'session.storage.factory';
         if ($container->hasAlias($alias) && (string) $container->getAlias($alias) === self::STORAGE_FACTORY) {
+            $handler = $container->hasAlias('session.handler') ? $container->getAlias('session.handler') : null;
+            $container->getDefinition(Settings::class)
+                ->addArgument($handler !== null && !str_starts_with((string) $handler, 'session.handler.native'));
             $factory = $container->getDefinition('session.factory');
             $factory->setClass(HttpSessionFactory::class)
                 ->setArguments([new Reference(self::STORAGE_FACTORY), $factory->getArgument(2), self::tokens()]);

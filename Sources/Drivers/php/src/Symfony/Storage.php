@@ -34,8 +34,12 @@ final class Storage implements SessionStorageInterface
     private array $knownTokens = [];
 
     /** @param Closure(): Session $newSession */
-    public function __construct(private Closure $newSession, private string $name, private MetadataBag $metadata)
-    {
+    public function __construct(
+        private Closure $newSession,
+        private string $name,
+        private MetadataBag $metadata,
+        private ?int $cookieLifetime = null,
+    ) {
     }
 
     public function start(): bool
@@ -74,8 +78,11 @@ final class Storage implements SessionStorageInterface
         if ($this->isStarted) {
             throw new LogicException('Cannot change the id of a session that has started.');
         }
+        // The response must still update the cookie if the app only looks at another session.
+        $cookieChanges = [$this->wasDestroyed, $this->hasNewLifetime];
         $this->reset();
         $this->id = $id;
+        [$this->wasDestroyed, $this->hasNewLifetime] = $cookieChanges;
     }
 
     public function getName(): string
@@ -96,7 +103,7 @@ final class Storage implements SessionStorageInterface
         $this->session()->rotate($id);
         $this->id = $id;
         if ($destroy) {
-            $this->metadata->stampNew($lifetime);
+            $this->metadata->stampNew($lifetime ?? $this->cookieLifetime);
         }
         if ($lifetime > 0) {
             $this->expireAfter($lifetime);
@@ -263,6 +270,10 @@ final class Storage implements SessionStorageInterface
             $key = $bag->getStorageKey();
             $this->values[$key] = is_array($values[$key] ?? null) ? $values[$key] : [];
             $bag->initialize($this->values[$key]);
+        }
+        if (!isset($values[$this->metadata->getStorageKey()])) {
+            // The bag's default is PHP's own setting, to which only Symfony's native storage applies the option.
+            $this->metadata->stampNew($this->cookieLifetime);
         }
         $this->isStarted = true;
     }

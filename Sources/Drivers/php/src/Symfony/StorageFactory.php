@@ -6,12 +6,16 @@ declare(strict_types=1);
 
 namespace Holdfast\Symfony;
 
+use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
+use Holdfast\IgnoredOptions;
 use Holdfast\PhpSerializer;
 use Holdfast\Session;
 use Holdfast\Settings;
 use Holdfast\Visitor;
 use InvalidArgumentException;
+use Psr\Container\ContainerExceptionInterface;
+use Psr\Container\ContainerInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
@@ -50,12 +54,19 @@ final class StorageFactory implements SessionStorageFactoryInterface
     public static function settings(
         #[\SensitiveParameter] array $values,
         array $options,
-        ?LoggerInterface $logger
+        ?LoggerInterface $logger,
+        ?ContainerInterface $parameters = null,
+        bool $hasHandler = false,
     ): Settings {
         $settings = new Settings($values);
         $settings->idle ??= (int) (($options['cookie_lifetime'] ?? 0) ?: $options['gc_maxlifetime'] ?? 0) ?: null;
         $settings->migratePrefix ??= 'sf_s';
         $settings->logger ??= $logger === null ? null : static fn (string $message) => $logger->error($message);
+        $cookie = $options['name'] ?? session_name();
+        $settings->label = new AppLabel('symfony', [self::secret($parameters)], $cookie, $settings->url);
+        IgnoredOptions::among($settings, $values, ['guard', 'user_key', 'client_ip', 'on_revoke']);
+        IgnoredOptions::among($settings, $options, ['sid_length', 'sid_bits_per_character']);
+        IgnoredOptions::ofStockStore($settings, ['handler_id' => $hasHandler]);
         return $settings;
     }
 
@@ -68,6 +79,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
             fn (): Session => $this->newSession(),
             $this->options['name'] ?? session_name(),
             new MetadataBag($this->metadataKey, (int) $this->metadataThreshold ?: self::METADATA_THRESHOLD_SECONDS),
+            isset($this->options['cookie_lifetime']) ? (int) $this->options['cookie_lifetime'] : null,
         );
         $this->storages[$storage] = true;
         return $storage;
@@ -86,6 +98,16 @@ final class StorageFactory implements SessionStorageFactoryInterface
         $this->isServing = false;
         foreach ($this->storages as $storage => $_) {
             $storage->reset();
+        }
+    }
+
+    /** An app that uses no secret may leave it, or its environment variable, undefined. */
+    private static function secret(?ContainerInterface $parameters): ?string
+    {
+        try {
+            return (string) $parameters?->get('kernel.secret');
+        } catch (ContainerExceptionInterface) {
+            return null;
         }
     }
 

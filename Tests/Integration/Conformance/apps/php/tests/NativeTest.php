@@ -6,17 +6,7 @@ declare(strict_types=1);
 
 require __DIR__ . '/support.php';
 
-$log = getenv('APP_GATES') . '/server.log';
-$server = proc_open(
-    [PHP_BINARY, '-q', '-doutput_buffering=0', '-ddisplay_errors=0', '-S', '127.0.0.1:0', __DIR__ . '/page.php'],
-    [1 => ['file', $log, 'a'], 2 => ['file', $log, 'a']],
-    $pipes
-);
-register_shutdown_function(fn () => proc_terminate($server));
-for ($deadline = time() + 60; !preg_match('~http://127\.0\.0\.1:\d+~', file_get_contents($log), $url); usleep(20000)) {
-    time() < $deadline || throw new RuntimeException('The server did not start: ' . file_get_contents($log));
-}
-define('URL', $url[0]);
+define('URL', serve(__DIR__ . '/page.php'));
 
 /** Runs code in a page. Returns its status, its body, its last session cookie or null, and all its cookie headers. */
 function page(?string $id, string $code, bool $isFormer = false): object
@@ -97,6 +87,47 @@ runTests([
         $id = page($old, "\$_SESSION['user_id'] = '$user'; $restart")->id;
         [$data, , $owner] = command('SESSION.GET', $id);
         same([null, $user, true], [command('SESSION.GET', $old), $owner, str_starts_with($data, 'a|i:2;')]);
+    },
+    'guests with an equal marker are not one user' => function (): void {
+        foreach (['0', '"0"', '-1', '""', 'false', 'null'] as $marker) {
+            $code = "\$_SESSION = ['user_id' => $marker, 'cart' => 'book'];";
+            foreach (['none', 'none', loggedIn($user = newName())] as $cookie) {
+                $id = page("$cookie; limit=1", $code)->id;
+                same(['book', null], [page($id, 'echo $_SESSION["cart"];')->body, command('SESSION.GET', $id)[2]]);
+            }
+            same([], command('SESSION.LIST', $user)[1]);
+        }
+    },
+    'a logout after a rotation does not leave the browser with its superseded id' => function (): void {
+        foreach (['session_destroy();', '$_SESSION = [];', 'session_destroy(); session_start();'] as $logout) {
+            same('deleted', page(loggedIn(newName()), "session_regenerate_id(true); $logout")->id);
+        }
+        $login = '$_SESSION["user_id"] = newName(); session_write_close(); session_start();';
+        foreach (['session_regenerate_id(true);', $login] as $move) {
+            $id = page(loggedIn(newName()), $move . 'session_destroy(); session_start(); $_SESSION["a"] = 1;')->id;
+            same('a|i:1;', command('SESSION.GET', $id)[0]);
+        }
+    },
+    'a session can be reopened after a rotation' => function (): void {
+        $code = 'session_regenerate_id(true); $_SESSION["a"] = 1; session_write_close(); session_start();';
+        foreach ([true, false] as $isFormer) {
+            foreach ([null, loggedIn(newName())] as $id) {
+                same('1', page($id, $code . 'echo $_SESSION["a"] ?? "lost";', $isFormer)->body);
+            }
+        }
+    },
+    'login(0) names a real user' => function (): void {
+        $id = page(page(null, '$_SESSION["user_id"] = 0;')->id, '$sessions->login(0);')->id;
+        $id = page($id, 'session_regenerate_id(); $_SESSION["a"] = 1;')->id;
+        same('0', command('SESSION.GET', $id)[2]);
+        page($id, 'unset($_SESSION["user_id"]);');
+        same(null, command('SESSION.GET', $id));
+    },
+    'the label comes from the name of the cookie' => function (): void {
+        foreach ([true, false] as $isFormer) {
+            page(null, '$sessions->login("' . ($user = newName()) . '");', $isFormer);
+            same([label('php', 'PHPSESSID:0')], labelsOf($user));
+        }
     },
     'a login after output stores no identity under the old id' => function (): void {
         $id = page(null, '$_SESSION["a"] = 1;')->id;

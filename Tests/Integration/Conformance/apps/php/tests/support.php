@@ -175,6 +175,40 @@ function fallback(array $rows, ?Closure $onRead = null): Fallback
     };
 }
 
+/** Serves a script until this process ends, and returns its URL. */
+function serve(string $script): string
+{
+    $log = ($directory = getenv('APP_GATES')) . '/' . newName();
+    $options = ['-q', '-doutput_buffering=0', '-ddisplay_errors=0', "-derror_log=$directory/errors.log"];
+    $server = proc_open(
+        [PHP_BINARY, ...$options, "-dsys_temp_dir=$directory", '-S', '127.0.0.1:0', $script],
+        [1 => ['file', $log, 'a'], 2 => ['file', $log, 'a']],
+        $pipes
+    );
+    register_shutdown_function(fn () => proc_terminate($server));
+    for ($deadline = time() + 60; !preg_match('~http://[\d.]+:\d+~', file_get_contents($log), $url); usleep(20000)) {
+        time() < $deadline || throw new RuntimeException('The server did not start: ' . file_get_contents($log));
+    }
+    return $url[0];
+}
+
+function label(string $framework, string $key): string
+{
+    return "$framework:" . substr(hash_hmac('sha256', 'holdfast app label', $key), 0, 8);
+}
+
+/** @return list<?string> The label of each of the user's unnamed sessions. */
+function labelsOf(string $user): array
+{
+    return array_map(fn (array $row) => json_decode($row['meta'] ?? '')->app ?? null, backend()->sessionsOf($user));
+}
+
+/** @return list<string> The first quoted name in each message. */
+function quotedNames(ArrayObject $log): array
+{
+    return array_map(fn (string $message) => explode('"', $message)[1], (array) $log);
+}
+
 /** A value that the daemon refuses to store. */
 function oversized(): string
 {

@@ -33,9 +33,10 @@ final class Kernel extends BaseKernel
 
     protected function configureContainer(ContainerConfigurator $container): void
     {
-        $session = $this->environment === 'legacy'
+        $session = str_starts_with($this->environment, 'legacy')
             ? ['storage_factory_id' => 'session.storage.factory.native', 'handler_id' => 'redis://%env(APP_URL)%/2']
             : ['storage_factory_id' => 'holdfast.storage_factory'];
+        $session += str_ends_with($this->environment, '_lasting') ? ['cookie_lifetime' => 3600] : [];
         $container->extension('framework', ['secret' => 'conformance', 'session' => $session]);
 
         $settings = ['migrate_database' => 2, 'count_failed_logins' => true];

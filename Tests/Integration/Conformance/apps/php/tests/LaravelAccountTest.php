@@ -1,0 +1,136 @@
+<?php
+
+// SPDX-License-Identifier: Apache-2.0
+
+declare(strict_types=1);
+
+// Automatic revocations of Eloquent users, and logins around sub-requests.
+
+use Illuminate\Container\Container;
+use Illuminate\Database\DatabaseServiceProvider;
+use Illuminate\Http\Request;
+use Illuminate\Session\Middleware\StartSession;
+use Illuminate\Support\Facades\Auth;
+use Illuminate\Support\Facades\DB;
+use LaravelApp\Account;
+
+require __DIR__ . '/laravel.php';
+
+/** Returns a worker with its own database, which has this user. */
+function site(string $user, array $config = []): Closure
+{
+    return worker($config + [
+        'auth.providers.users' => ['driver' => 'eloquent', 'model' => Account::class],
+        'database.default' => 'main',
+        'database.connections.main' => ['driver' => 'sqlite', 'database' => ':memory:'],
+        'hashing.bcrypt.rounds' => 4,
+    ], function (Container $app) use ($user): void {
+        $app->register(DatabaseServiceProvider::class);
+        DB::statement('CREATE TABLE accounts (id, password, remember_token, created_at, updated_at, deleted_at)');
+        Account::create(['id' => $user, 'password' => bcrypt('first')]);
+        $app['router']->get('/api', fn () => '');
+        $app['router']->get('/web', fn () => '')->middleware(StartSession::class);
+    });
+}
+
+function changePassword(): void
+{
+    Auth::user()->update(['password' => newName()]);
+}
+
+/** @return list<Closure> */
+function subRequests(): array
+{
+    return [
+        fn () => app()->handle(Request::create('/api')),
+        fn () => app()->handle(Request::create('/web')),
+        fn () => app()->handle(Request::create('/web', 'GET', [], request()->cookies->all())),
+        fn () => app('router')->dispatch(Request::create('/web')),
+    ];
+}
+
+runTests([
+    'an automatic revocation spares an equal user id of another app' => function (): void {
+        $changes = [
+            [fn () => changePassword(), true], [fn () => Auth::logoutOtherDevices('first'), true],
+            [fn () => Auth::user()->delete(), false],
+        ];
+        foreach ($changes as [$change, $keepsCurrent]) {
+            $user = newName();
+            $foreign = logIn(worker(['app.key' => str_repeat('f', 32)]), $user);
+            $earlier = logIn(worker(['app.key' => $oldKey = str_repeat('o', 32)]), $user);
+            $former = logIn(worker([], Closure::fromCallable('registerFormerHandler')), $user);
+            $unlabeled = command('SESSION.CREATE', '', 'USER', $user)[0];
+            $site = site($user, ['app.previous_keys' => [$oldKey]]);
+            [$current, $phone] = [logIn($site, $user), logIn($site, $user)];
+            same(200, $site($current, $change)->status);
+            same([true, $keepsCurrent, false, false, false, false], array_map(
+                fn (string $id) => command('SESSION.GET', $id) !== null,
+                [$foreign, $current, $phone, $earlier, $former, $unlabeled]
+            ));
+        }
+    },
+    'an automatic revocation stays in its app before and after it has a namespace' => function (): void {
+        foreach ([null, time() + 86400] as $since) {
+            logIn(worker(['app.key' => $key = str_repeat('f', 32)]), $user = newName());
+            $site = site($user, ['holdfast.namespace' => 'shop', 'holdfast.namespace_since' => $since]);
+            $phone = logIn($site, $user);
+            same(200, $site(logIn($site, $user), fn () => [changePassword(), Auth::logout()])->status);
+            same([null, [label('laravel', $key)]], [$site($phone, fn () => Auth::id())->result, labelsOf($user)]);
+        }
+    },
+    'without another app, a password change also bars the previous store' => function (): void {
+        ($site = site($user = newName()))(logIn($site, $user), fn () => changePassword());
+        same(false, backend()->adopt(newName(), '', TIMES + ['USER' => [$user]]));
+    },
+    'a deletion revokes all sessions if it lasts, and keeps the data of the request' => function (): void {
+        $cases = [
+            [0, fn (Account $account) => $account->delete()],
+            [0, fn (Account $account) => DB::transaction(fn () => $account->forceDelete())],
+            [0, fn (Account $account) => $account->update(['deleted_at' => now()])],
+            [2, fn (Account $account) => [DB::beginTransaction(), $account->delete(), DB::rollBack()]],
+            [2, fn (Account $account) => DB::transaction(fn () => [$account->delete(), $account->restore()])],
+        ];
+        foreach ($cases as [$count, $delete]) {
+            logIn($site = site($user = newName(), ['holdfast.on_revoke' => [Account::class, 'findOrFail']]), $user);
+            $id = $site(logIn($site, $user), fn ($session) => [$delete(Auth::user()), $session->flash('a', 1)])->id;
+            same([$count, 1], [count(labelsOf($user)), $site($id, fn () => session('a'))->result]);
+        }
+    },
+    'a sub-request keeps the session, its binding and its single device' => function (): void {
+        $site = site($user = newName(), ['holdfast.bind' => 'enforce']);
+        $visit = fn (?string $id, Closure $body) => $site($id, $body, '127.0.0.2');
+        $id = $visit(null, fn () => session(['cart' => 'book']))->id;
+        $steps = [fn () => Auth::loginUsingId($user), fn () => session()->regenerate(), 'changePassword'];
+        foreach (subRequests() as $subRequest) {
+            foreach ($steps as $step) {
+                foreach ([fn () => [$subRequest(), $step()], fn () => [$step(), $subRequest()]] as $page) {
+                    $id = $visit($id, $page)->id;
+                    same([$user, 'book'], $visit($id, fn () => [Auth::id(), session('cart')])->result);
+                    same([1, false], [count(labelsOf($user)), isLocked($id)]);
+                }
+            }
+        }
+    },
+    'a sub-request or a return from another id does not undo a logout everywhere' => function (): void {
+        $site = site($user = newName());
+        $return = fn () => array_map([session(), 'setId'], [newName(), session()->getId()]);
+        foreach ([...subRequests(), $return] as $detour) {
+            $id = $site(logIn($site, $user), fn () => [command('SESSION.LOGOUTALL', $user), $detour()])->id;
+            same([null, []], [$site($id, fn () => Auth::id())->result, labelsOf($user)]);
+        }
+    },
+    'a sub-request without a session leaves the lock held' => function (): void {
+        foreach ([null, Closure::fromCallable('registerFormerHandler')] as $boot) {
+            $id = logIn($worker = worker([], $boot), newName());
+            app('router')->get('/api', fn () => '');
+            same([true, false], [$worker($id, fn () => subRequests()[0]() && isLocked($id))->result, isLocked($id)]);
+        }
+    },
+    'ignored options are logged' => function (): void {
+        $log = new ArrayObject();
+        $config = ['holdfast.user_key' => 'id', 'session.connection' => 'shop', 'holdfast.logger' => [$log, 'append']];
+        logIn(worker($config), newName());
+        same(['user_key', 'session.connection'], quotedNames($log));
+    },
+]);
