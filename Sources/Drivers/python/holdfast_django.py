@@ -4,6 +4,7 @@
     INSTALLED_APPS = [..., "holdfast_django"]                     # Enables the system checks.
     MIDDLEWARE = [..., "holdfast_django.SessionMiddleware", ...]  # Replaces Django's SessionMiddleware.
     SESSION_ENGINE = "holdfast_django"
+    HOLDFAST_NAMESPACE = "shop"
 
 Django's session settings and `django.contrib.auth` work as usual. The package's README lists the `HOLDFAST_*` settings.
 """
@@ -20,8 +21,8 @@ if importlib.util.find_spec("holdfast_sessions") is None:
 from django.contrib import auth
 
 from holdfast_sessions import (
-    Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, django_checks, django_connection,
-    django_helpers, django_passwords,
+    Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, django_accounts, django_checks,
+    django_connection, django_helpers,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.data import MISSING
@@ -52,5 +53,5 @@ django_connection.backend = lambda: _redis()
 django_connection.lock_milliseconds = lambda: (LOCK_MILLISECONDS, WAIT_MILLISECONDS)
 
 auth.user_login_failed.connect(django_helpers.on_login_failed)
-django_passwords.connect(django_helpers.on_password_changed)
+django_accounts.connect()
 django_checks.register()

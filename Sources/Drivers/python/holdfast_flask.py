@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Holdfast's native sessions for Flask.
 
-    holdfast = Holdfast()
-    holdfast.init_app(app)  # Or Holdfast(app).
+    holdfast = Holdfast(namespace="shop")
+    holdfast.init_app(app)
 
 `flask.session`, Flask's cookie settings and Flask-Login work as usual. Without Flask-Login, call `holdfast.login(user)`
 and `holdfast.logout()`. The package's README lists the `HOLDFAST_*` settings.
@@ -28,13 +28,13 @@ from flask.json.tag import TaggedJSONSerializer
 
 from holdfast_sessions import (
     Device, FallbackSession, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, flask_fallback,
-    flask_login_support, flask_users, users,
+    flask_login_support, flask_users, namespaces, users,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime
 from holdfast_sessions.errors import SessionUnavailableError
-from holdfast_sessions.flask_migration import previous_store
+from holdfast_sessions.flask_migration import previous_store, warn_of_ignored_settings
 from holdfast_sessions.flask_response import SavingInterface, finish_request, handle_error
 from holdfast_sessions.flask_state import (
     REQUEST_ATTRIBUTE, Configuration, RequestState, Session, changeable_state, current_state, is_copy,
@@ -71,12 +71,19 @@ class Holdfast(SavingInterface):
         user_key = overrides.pop("user_key", None) or config.get("HOLDFAST_USER_KEY", flask_login_support.USER_KEY)
         migrates = overrides.pop("migrate", config.get("HOLDFAST_MIGRATE"))
         options = Options.from_settings(config.get, overrides)
+        client = Client(options)
+        warn_of_ignored_settings(app, bool(migrates))
+
+        def label() -> str:
+            secret, cookie_name = config["SECRET_KEY"], config["SESSION_COOKIE_NAME"]
+            return namespaces.label("flask", secret, cookie_name, client.address.database)
 
         def idle_seconds(data: Data) -> float:
             lifetime = custom_lifetime(data) or config["PERMANENT_SESSION_LIFETIME"]
             return lifetime.total_seconds() if isinstance(lifetime, timedelta) else float(lifetime)
-        data_format = DataFormat(lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds, user_key)
-        self._latest = Configuration(options, Client(options), data_format, previous_store(app) if migrates else None)
+        data_format = DataFormat(lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds, user_key,
+                                 flask_login_support.USER_KEY)
+        self._latest = Configuration(options, client, data_format, previous_store(app) if migrates else None, label)
         self._configurations[app] = self._latest
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):
@@ -109,7 +116,11 @@ class Holdfast(SavingInterface):
 
     def rotate(self) -> None:
         """Gives the session a new id, and keeps its data and its user."""
-        state = changeable_state()
+        self.regenerate(flask.session)
+
+    def regenerate(self, session: Any) -> None:
+        """Flask-Session's name for `rotate`."""
+        state = session._holdfast if isinstance(session, Session) else changeable_state()
         state.verified_data()
         state.run(state.lifecycle.rotate())
 
@@ -177,7 +188,8 @@ class Holdfast(SavingInterface):
         """
         state = current_state()
         state.verified_data()
-        return self._configuration.client.subscription.watch(state.lifecycle.id, callback)
+        state.run(state.lifecycle.adopt_deferred())
+        return self._configuration.client.subscription.watch(state.lifecycle.next_id or state.lifecycle.id, callback)
 
     # Names of earlier releases
 
@@ -213,7 +225,7 @@ class Holdfast(SavingInterface):
 
     @property
     def redis(self) -> Any:
-        """The redis-py client."""
+        """The redis-py client. Unlike `call`, it does not select the namespace."""
         return self._configuration.client.redis
 
     @redis.setter

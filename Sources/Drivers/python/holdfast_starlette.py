@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Holdfast's native sessions for Starlette and FastAPI.
 
-    holdfast = Holdfast()
+    holdfast = Holdfast(namespace="shop")
     app.add_middleware(SessionMiddleware, holdfast=holdfast)
 
 `request.session` works as usual. Call `await holdfast.login(request, user)` and `await holdfast.logout(request)`.
@@ -16,10 +16,10 @@ import json
 import os
 import re
 import sys
-from collections.abc import Callable, Iterator, MutableMapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Literal, NoReturn
+from typing import Any, Literal
 
 if importlib.util.find_spec("holdfast_sessions") is None:
     # This file was reached through a symlink, and the package is next to its target.
@@ -32,7 +32,7 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from holdfast_sessions import (
-    ConfigurationError, Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, users,
+    ConfigurationError, Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, namespaces, users,
 )
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
@@ -42,6 +42,7 @@ from holdfast_sessions.lifecycle import Lifecycle
 from holdfast_sessions.lock import SessionLock
 from holdfast_sessions.migration import PreviousStore
 from holdfast_sessions.options import DEFAULT_SOCKET, Options
+from holdfast_sessions.starlette_state import RequestState, Session, UnloadedSession
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
@@ -69,47 +70,6 @@ class Starsessions:
         return {key: value for key, value in self.deserialize(encoded).items() if key != "__metadata__"}
 
 
-class _Session(dict[str, Any]):
-    """`request.session`. It has no public attributes that could hide keys in templates."""
-
-    def __init__(self, data: Data, on_clear: Callable[[], None]) -> None:
-        super().__init__(data)
-        self.__on_clear = on_clear
-
-    def clear(self) -> None:
-        super().clear()
-        self.__on_clear()
-
-
-class _UnloadedSession(MutableMapping[str, Any]):
-    def _fail(self) -> NoReturn:
-        raise RuntimeError("The session is not loaded. Call `await holdfast.load(request)` first, or enable autoload.")
-
-    def __getitem__(self, key: str) -> Any:
-        self._fail()
-
-    def __setitem__(self, key: str, value: Any) -> None:
-        self._fail()
-
-    def __delitem__(self, key: str) -> None:
-        self._fail()
-
-    def __iter__(self) -> Iterator[str]:
-        self._fail()
-
-    def __len__(self) -> int:
-        self._fail()
-
-
-@dataclass
-class _RequestState:
-    lifecycle: Lifecycle
-    loading: asyncio.Lock
-    # False on a WebSocket and once the response has started.
-    can_set_cookie: bool
-    data: _Session | None = None
-
-
 class Holdfast:
     """The session store of an app. `options` are the keyword arguments in the package's README.
 
@@ -135,7 +95,7 @@ class Holdfast:
         state = _state(request)
         async with state.loading:
             if state.data is None:
-                state.data = _Session(await self._client.run(state.lifecycle.load()), state.lifecycle.clear)
+                state.data = Session(await self._client.run(state.lifecycle.load()), state)
         request.scope["session"] = state.data
         return state.data
 
@@ -250,17 +210,27 @@ class SessionMiddleware:
         self._holdfast, self._autoload, self._persistent, self._cookie = holdfast, autoload, persistent, session_cookie
         self._attributes: dict[str, Any] = {
             "path": path, "domain": domain, "secure": https_only, "httponly": True, "samesite": same_site}
+        self._label = namespaces.label("starlette", None, session_cookie, holdfast._client.address.database)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):
             await self._run_lifespan(scope, receive, send)
             return
+        # A mounted app or a sub-request can share its scope with an enclosing request.
+        outer = {key: scope[key] for key in (_SCOPE_KEY, "session") if _SCOPE_KEY in scope and key in scope}
+        try:
+            await self._run_connection(scope, receive, send)
+        finally:
+            scope.update(outer)
+
+    async def _run_connection(self, scope: Scope, receive: Receive, send: Send) -> None:
         holdfast, request = self._holdfast, HTTPConnection(scope)
+        holdfast._subscription.resume_after_fork()
         cookie = request.cookies.get(self._cookie)
-        lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous)
+        lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous, lambda: self._label)
         lifecycle.visitor = _visitor(request)
-        scope[_SCOPE_KEY] = _RequestState(lifecycle, asyncio.Lock(), can_set_cookie=scope["type"] == "http")
-        scope["session"] = _UnloadedSession()
+        scope[_SCOPE_KEY] = RequestState(lifecycle, asyncio.Lock(), can_set_cookie=scope["type"] == "http")
+        scope["session"] = UnloadedSession()
         if scope["type"] == "websocket":
             await self._run_websocket(request, receive, send)
             return
@@ -277,7 +247,7 @@ class SessionMiddleware:
         async def start(message: Message, resends_cookie: bool = False) -> None:
             state.can_set_cookie = False
             await self._release(state.lifecycle)
-            self._add_headers(request, message, resends_cookie)
+            self._add_headers(request, state, message, resends_cookie)
             await send(message)
 
         async def respond(status: int, text: str, headers: dict[str, str]) -> None:
@@ -336,16 +306,16 @@ class SessionMiddleware:
             await send(message)
         await self.app(scope, receive, close_and_send)
 
-    async def _save(self, state: _RequestState, status: int) -> bool:
+    async def _save(self, state: RequestState, status: int) -> bool:
         """Returns whether the cookie needs a new expiry date."""
         if status >= 500 and state.data is not None and state.lifecycle.logs_in(state.data):
             await self._discard(state)
             return False
-        if state.data is None or state.lifecycle.is_unchanged(state.data):
+        if state.data is None or (state.lifecycle.is_unchanged(state.data) and not state.is_marked):
             return False
-        return await self._holdfast._client.run(state.lifecycle.save(state.data))
+        return await self._holdfast._client.run(state.lifecycle.save(state.data, even_if_unchanged=state.is_marked))
 
-    async def _discard(self, state: _RequestState) -> None:
+    async def _discard(self, state: RequestState) -> None:
         await self._holdfast._client.run(state.lifecycle.discard())
 
     async def _release(self, lifecycle: Lifecycle) -> None:
@@ -353,15 +323,14 @@ class SessionMiddleware:
             # A canceled request must release its lock too.
             await asyncio.shield(self._holdfast._client.run(lifecycle.release()))
 
-    def _add_headers(self, request: HTTPConnection, message: Message, resends_cookie: bool) -> None:
-        state = _state(request)
+    def _add_headers(self, request: HTTPConnection, state: RequestState, message: Message, resends: bool) -> None:
         if state.data is None:
             return
         lifecycle, cookies = state.lifecycle, Response()
         max_age = self._holdfast._idle_seconds(state.data) if self._persistent else custom_lifetime(state.data)
         if lifecycle.deletes_cookie:
             cookies.delete_cookie(self._cookie, **self._attributes)
-        elif lifecycle.id is not None and (lifecycle.has_new_id or (resends_cookie and max_age)):
+        elif lifecycle.id is not None and (lifecycle.has_new_id or (resends and max_age)):
             cookies.set_cookie(self._cookie, lifecycle.id, max_age=max_age, **self._attributes)
         if lifecycle.deletes_remember_cookies:
             for name in lifecycle.options.remember_cookies:
@@ -377,9 +346,9 @@ class SessionMiddleware:
             headers.append("set-cookie", cookie)
 
 
-def _state(request: HTTPConnection) -> _RequestState:
+def _state(request: HTTPConnection) -> RequestState:
     state = request.scope.get(_SCOPE_KEY)
-    if not isinstance(state, _RequestState):
+    if not isinstance(state, RequestState):
         raise RuntimeError("This request has no Holdfast session. Add holdfast_starlette.SessionMiddleware to the app.")
     return state
 

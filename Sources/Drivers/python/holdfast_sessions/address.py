@@ -9,6 +9,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 import redis
 
+from . import ignored
 from .errors import ConfigurationError
 from .options import Options
 
@@ -28,14 +29,19 @@ class Address:
     # For logs: has no password.
     description: str
     arguments: dict[str, Any] = field(repr=False)
+    selector: str | None = None
+    # The URL's database number. Native sessions are in the daemon's own database regardless.
+    database: str | None = None
 
     @classmethod
     def parse(cls, options: Options) -> Address:
         """Raises `ConfigurationError` if the address or the protocol is unusable."""
         url = os.fspath(options.url)
         if url == "memory://":
-            return cls("memory", url, {})
+            return cls("memory", url, {}, options.selector)
         scheme, arguments = _parse(url)
+        if (database := arguments.pop("db", None)) is not None:
+            ignored.warn("the database number in its URL", ignored.USE_NAMESPACE)
         if options.protocol == 3 and not PROTOCOL:
             raise ConfigurationError("RESP3 requires redis-py 5 or later. Upgrade it or set the protocol to 2.")
         if PROTOCOL:
@@ -44,9 +50,9 @@ class Address:
             arguments["password"] = options.password
         arguments["socket_timeout"] = options.timeout
         if scheme == "unix":
-            return cls(scheme, arguments["path"], arguments)
+            return cls(scheme, arguments["path"], arguments, options.selector, database)
         arguments["socket_connect_timeout"] = options.timeout
-        return cls(scheme, f"{arguments['host']}:{arguments['port']}", arguments)
+        return cls(scheme, f"{arguments['host']}:{arguments['port']}", arguments, options.selector, database)
 
     def connection_class(self, module: Any) -> Any:
         """Returns the class for this address from `redis` or `redis.asyncio`."""
@@ -64,14 +70,14 @@ def _parse(url: str) -> tuple[str, dict[str, Any]]:
         # urllib's message can quote part of the password.
         raise ConfigurationError(_INVALID) from None
     arguments: dict[str, Any] = dict(parse_qsl(parts.query))
-    # Native sessions are in the daemon's own database, whichever one the URL selects.
-    arguments.pop("db", None)
-    if parts.fragment or not arguments.keys() <= set(_TLS_PARAMETERS if parts.scheme == "rediss" else ()):
+    if parts.fragment or not arguments.keys() <= {"db", *(_TLS_PARAMETERS if parts.scheme == "rediss" else ())}:
         raise ConfigurationError(_INVALID)
     if parts.scheme == "unix" and parts.path and not parts.hostname:
         arguments["path"] = unquote(parts.path)
     elif parts.scheme in ("redis", "rediss") and parts.hostname and (parts.path[1:] or "0").isdigit():
         arguments.update(host=parts.hostname, port=port or 6379)
+        if parts.path[1:]:
+            arguments.setdefault("db", parts.path[1:])
     else:
         raise ConfigurationError(_INVALID)
     if parts.scheme == "rediss":

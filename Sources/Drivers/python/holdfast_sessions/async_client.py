@@ -11,6 +11,7 @@ from typing import Any, cast
 import redis
 import redis.asyncio
 
+from . import namespaces
 from .address import Address
 from .client import log_failure
 from .errors import raise_as_own
@@ -30,7 +31,7 @@ class AsyncClient:
     """
 
     def __init__(self, options: Options) -> None:
-        self._address = Address.parse(options)
+        self.address = Address.parse(options)
         # Idle connections by process id, event loop and database.
         self._idle: dict[tuple[int, asyncio.AbstractEventLoop, int], list[Any]] = {}
 
@@ -49,7 +50,7 @@ class AsyncClient:
         except StopIteration as end:
             return cast(T, end.value)
         except redis.RedisError as error:
-            log_failure(self._address, command, error)
+            log_failure(self.address, command, error)
             raise_as_own(error)
 
     def keep_alive(self, lock: SessionLock) -> Callable[[], object]:
@@ -70,10 +71,19 @@ class AsyncClient:
     async def _execute(self, command: Command) -> Any:
         if command.awaited is not None:
             return await command.awaited
-        if self._address.scheme == "memory":
+        arguments = namespaces.select(self.address.selector, command.arguments)
+        if self.address.scheme == "memory":
             if command.arguments[0] == "SESSION.LOCK":
-                return await asyncio.to_thread(shared_memory.execute_command, *command.arguments)
-            return shared_memory.execute_command(*command.arguments)
+                return await asyncio.to_thread(shared_memory.execute_command, *arguments)
+            return shared_memory.execute_command(*arguments)
+        try:
+            return await self._send(command._replace(arguments=arguments))
+        except redis.ResponseError as error:
+            if not namespaces.is_unsupported(arguments, error):
+                raise
+        raise redis.ResponseError(namespaces.OLD_DAEMON)
+
+    async def _send(self, command: Command) -> Any:
         idle = self._pool(command.database)
         try:
             return await self._exchange(idle.pop() if idle else self._connect(command.database), command, idle)
@@ -114,7 +124,7 @@ class AsyncClient:
         return self._idle.setdefault(key, [])
 
     def _connect(self, database: int) -> Any:
-        return self._address.connection_class(redis.asyncio)(db=database, **self._address.arguments)
+        return self.address.connection_class(redis.asyncio)(db=database, **self.address.arguments)
 
 
 async def _disconnect(connection: Any) -> None:

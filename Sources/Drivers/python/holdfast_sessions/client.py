@@ -12,6 +12,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from . import namespaces
 from .address import Address
 from .errors import is_password_error, logger, raise_as_own
 from .lock import SessionLock
@@ -28,10 +29,10 @@ class Client:
     """Runs operations. It connects on first use and is thread-safe; redis-py's pool reconnects after a fork."""
 
     def __init__(self, options: Options) -> None:
-        self._address = Address.parse(options)
+        self.address = Address.parse(options)
         self.redis = self._connect(0)
         self._databases: dict[int, Any] = {}
-        self.subscription = Subscription(self._address, self.run)
+        self.subscription = Subscription(self.address, self.run)
 
     def call(self, *arguments: Any, backend: Any = None) -> Any:
         """Sends one command, and retries it once if the connection is lost. `backend` replaces `self.redis`."""
@@ -58,7 +59,7 @@ class Client:
         except StopIteration as end:
             return cast(T, end.value)
         except redis.RedisError as error:
-            log_failure(self._address, command, error)
+            log_failure(self.address, command, error)
             raise_as_own(error)
 
     def keep_alive(self, lock: SessionLock) -> Callable[[], object]:
@@ -79,7 +80,17 @@ class Client:
         return stopped.set
 
     def _execute(self, arguments: tuple[Any, ...], backend: Any) -> Any:
-        backend = self.redis if backend is None else backend
+        self.subscription.resume_after_fork()
+        arguments = namespaces.select(self.address.selector, arguments)
+        try:
+            return self._send(arguments, self.redis if backend is None else backend)
+        except redis.ResponseError as error:
+            if not namespaces.is_unsupported(arguments, error):
+                raise
+        raise redis.ResponseError(namespaces.OLD_DAEMON)
+
+    @staticmethod
+    def _send(arguments: tuple[Any, ...], backend: Any) -> Any:
         try:
             return backend.execute_command(*arguments)
         except redis.AuthenticationError:
@@ -93,11 +104,11 @@ class Client:
         return self._databases[number]
 
     def _connect(self, database: int) -> Any:
-        if self._address.scheme == "memory":
+        if self.address.scheme == "memory":
             return shared_memory
         pool = redis.ConnectionPool(
-            connection_class=self._address.connection_class(redis), max_connections=_CONNECTIONS_MAX, db=database,
-            retry=Retry(NoBackoff(), 0), **self._address.arguments)
+            connection_class=self.address.connection_class(redis), max_connections=_CONNECTIONS_MAX, db=database,
+            retry=Retry(NoBackoff(), 0), **self.address.arguments)
         return redis.Redis(connection_pool=pool)
 
 

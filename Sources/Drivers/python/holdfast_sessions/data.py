@@ -23,6 +23,8 @@ class DataFormat:
     loads: Callable[[bytes], Any]
     idle_seconds: Callable[[Data], float]
     user_key: UserKey
+    # A key that the framework sets only at a login.
+    login_key: str | None = None
 
     def decode(self, encoded: bytes) -> Data | None:
         """Returns None if the data is unreadable."""
@@ -39,12 +41,17 @@ class DataFormat:
             "cookie use the same serializer.", cause)
         return None
 
-    def user(self, data: Data) -> str | None:
-        """Returns the id of the user whom the data identifies."""
+    def user(self, data: Data, owner: str | None = None) -> str | None:
+        """Returns the id of the user whom the data identifies.
+
+        Apps mark guests with 0, so that is a user only after the framework's login, or as the session's `owner`.
+        """
         if self.user_key is None:
             return None
         user = self.user_key(data) if callable(self.user_key) else data.get(self.user_key)
-        return None if user is None or user is False or user == "" else str(user)
+        if str(user) == "0":
+            return "0" if owner == "0" or self.login_key in data else None
+        return str(user) if user else None
 
     def rebase(self, data: Data, base: Data, stored: Data) -> None:
         """Updates `data` with the changes from `base` to `stored`, except for keys that `data` has changed too."""

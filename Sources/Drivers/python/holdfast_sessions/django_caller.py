@@ -17,6 +17,8 @@ from django.http import HttpRequest, parse_cookie
 from . import django_checks
 from .visitor import Visitor
 
+_NESTING_MAX = 8
+
 
 @dataclass
 class Caller:
@@ -27,6 +29,8 @@ class Caller:
     request: HttpRequest | None = None
     # The first store that was not a lookup.
     first_store: object = None
+    # The request that has made this one as a sub-request.
+    outer: Caller | None = None
 
     @classmethod
     def from_scope(cls, scope: Mapping[str, Any], visitor: Callable[[], Visitor] = Visitor) -> Caller:
@@ -58,8 +62,23 @@ def current() -> Caller | None:
     return _served.get() or _signaled.get() or getattr(_thread, "caller", None)
 
 
+def sessions() -> list[object]:
+    """Returns the sessions of the current request and of those that enclose it, innermost first."""
+    return [caller.session for caller in _chain(current())]
+
+
+def _chain(caller: Caller | None) -> list[Caller]:
+    return [caller, *_chain(caller.outer)] if caller else []
+
+
+def _enclosing(caller: Caller | None) -> Caller | None:
+    # A response that is never closed sends no request_finished, so the chain needs a bound.
+    return caller if caller and caller.session is not None and len(_chain(caller)) < _NESTING_MAX else None
+
+
 @contextlib.contextmanager
 def serving(caller: Caller) -> Iterator[None]:
+    caller.outer = _enclosing(_served.get())
     token = _served.set(caller)
     try:
         yield
@@ -80,13 +99,17 @@ def knows_all_visitors() -> bool:
 
 
 def _on_request_started(environ: Mapping[str, Any] | None = None, scope: Any = None, **_: Any) -> None:
+    # Concurrent ASGI requests can share a thread, whereas a WSGI request that starts within another is nested.
+    outer = _enclosing(_signaled.get() or (getattr(_thread, "caller", None) if environ is not None else None))
     _thread.caller = Caller(environ.values()) if environ is not None else Caller.from_scope(scope or {})
+    _thread.caller.outer = outer
     _signaled.set(_thread.caller)
 
 
 def _on_request_finished(**_: Any) -> None:
-    _thread.caller = None
-    _signaled.set(None)
+    finished = _signaled.get() or getattr(_thread, "caller", None)
+    _thread.caller = finished.outer if finished else None
+    _signaled.set(_thread.caller)
 
 
 signals.request_started.connect(_on_request_started)

@@ -145,10 +145,6 @@ def on_login_failed(credentials: dict[str, Any], request: HttpRequest | None = N
             count_failed_login(name, request)
 
 
-def on_password_changed(user: Any, session: object) -> None:
-    logout_everywhere(user, but=session if isinstance(session, SessionStore) else None)
-
-
 def _user_model() -> Any:
     return auth.get_user_model()
 

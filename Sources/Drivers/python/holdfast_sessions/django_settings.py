@@ -5,14 +5,17 @@ from __future__ import annotations
 import functools
 import os
 import re
+from datetime import date
 from typing import Any
 
 from django.conf import settings
 from django.contrib.sessions.backends.cache import KEY_PREFIX
 from django.core.cache import caches
+from django.core.exceptions import ImproperlyConfigured
 from django.utils.module_loading import import_string
 from redis.connection import parse_url
 
+from . import ignored, namespaces
 from .client import Client
 from .errors import ConfigurationError
 from .migration import PreviousStore
@@ -36,12 +39,41 @@ def _hook(name: str) -> Any:
 
 
 def client(current: Options) -> Client:
-    return _client(os.fspath(current.url), current.password, current.timeout, current.protocol)
+    return _client(os.fspath(current.url), current.password, current.timeout, current.protocol, current.namespace,
+                   current.namespace_since)
 
 
 @functools.lru_cache(maxsize=8)
-def _client(url: str, password: str | None, timeout: float, protocol: int) -> Client:
-    return Client(Options(url, password, timeout, protocol))
+def _client(
+    url: str, password: str | None, timeout: float, protocol: int, namespace: str | None, since: date | str | None
+) -> Client:
+    _warn_of_ignored_settings()
+    return Client(Options(url, password, timeout, protocol, namespace=namespace, namespace_since=since))
+
+
+def _warn_of_ignored_settings() -> None:
+    names = [name for name in dir(settings)
+             if name.startswith(("HOLDFAST_", "SESSION_")) and getattr(settings, name, None) is not None]
+    ignored.check_settings(names, ("HOLDFAST_COUNT_FAILED_LOGINS", "HOLDFAST_MIGRATE_FROM"))
+    if "HOLDFAST_FALLBACK" in names:
+        # The fallback's engine may still need its settings.
+        return
+    if settings.SESSION_CACHE_ALIAS not in ("default", getattr(settings, "HOLDFAST_MIGRATE_FROM", None)):
+        ignored.warn_of_stock_setting("SESSION_CACHE_ALIAS")
+    for name in names:
+        if name.startswith(("SESSION_FILE_PATH", "SESSION_REDIS")):
+            ignored.warn_of_stock_setting(name)
+
+
+def labels() -> list[str]:
+    """Returns the app's label, followed by those of its previous secrets."""
+    try:
+        secrets = [settings.SECRET_KEY, *getattr(settings, "SECRET_KEY_FALLBACKS", ())]
+    except ImproperlyConfigured:
+        # A job that signs nothing can run without a secret.
+        secrets = [""]
+    database = client(options()).address.database
+    return [namespaces.label("django", secret, settings.SESSION_COOKIE_NAME, database) for secret in secrets]
 
 
 def previous_store() -> PreviousStore | None:

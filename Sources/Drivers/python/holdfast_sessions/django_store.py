@@ -20,6 +20,8 @@ from .lifecycle import Lifecycle
 from .operation import Operation, T
 
 _EXPIRY_KEY = "_session_expiry"
+_LOGIN_KEYS = (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY)
+_REQUEST_ATTRIBUTES = ("_state", "_request", "_caller", "_rejection", "failure", "is_locking")
 
 
 class SessionStore(SessionBase):
@@ -31,8 +33,9 @@ class SessionStore(SessionBase):
     _validate_session_key: Callable[[str | None], bool]
 
     def __init__(self, session_key: str | None = None) -> None:
-        data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY)
-        self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store())
+        data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY, auth.SESSION_KEY)
+        self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store(),
+                                lambda: django_settings.labels()[0])
         super().__init__(session_key)
         #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
         self.is_locking = False
@@ -48,6 +51,17 @@ class SessionStore(SessionBase):
         elif caller.first_store is None:
             caller.first_store = self
         self._is_logging_in = self._has_assigned = self._has_set_expiry = False
+
+    def __getstate__(self) -> tuple[Data, Data]:
+        """A copy or a pickle is another store for the same session, without the request and its lock."""
+        attributes = {name: value for name, value in vars(self).items() if name not in _REQUEST_ATTRIBUTES}
+        return attributes, self._state.snapshot()
+
+    def __setstate__(self, state: tuple[Data, Data]) -> None:
+        attributes, snapshot = state
+        SessionStore.__init__(self, snapshot["id"])
+        vars(self).update(attributes)
+        vars(self._state).update(snapshot)
 
     @property
     def session_key(self) -> str | None:
@@ -133,8 +147,7 @@ class SessionStore(SessionBase):
 
     def delete(self, session_key: str | None = None) -> None:
         if key := session_key or self.session_key:
-            # A pending login is stored under another id until the save.
-            self._run(self._state.destroy((self._state.id or key) if key == self._state.next_id else key))
+            self._run(self._state.delete(key))
 
     def release(self) -> None:
         """Releases the session's lock early, so that its next request can start."""
@@ -153,11 +166,17 @@ class SessionStore(SessionBase):
     def _begin_login(self) -> None:
         data = self._get_session()
         try:
-            self._run(self._state.begin_login(data))
+            self._run(self._state.begin_login(data, _LOGIN_KEYS))
         except Exception:
-            for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY):
+            for key in _LOGIN_KEYS:
                 data.pop(key, None)
             raise
+
+    def _continue_as_guest(self) -> None:
+        """Revokes the session but keeps its other data, which the running view may still use."""
+        for key in _LOGIN_KEYS:
+            self.pop(key, None)
+        self._run(self._state.logout())
 
     def _settle(self) -> None:
         self._get_session()

@@ -8,10 +8,11 @@ import queue
 import threading
 import time
 from collections.abc import Generator
-from typing import Optional, TypedDict
+from typing import Any, Optional, TypedDict
 
 import redis
 
+from . import namespaces
 from .address import PROTOCOL, Address
 from .errors import logger
 from .memory import shared_memory
@@ -30,10 +31,10 @@ RevocationEvent = TypedDict("RevocationEvent", {
 
 def receive(address: Address, stopped: threading.Event) -> Generator[RevocationEvent, None, None]:
     """Yields events, and reconnects, until `stopped` is set."""
-    delay = 0.0
+    delay, source = 0.0, _from_memory if address.scheme == "memory" else _from_daemon
     while not stopped.wait(delay):
         try:
-            for message in _from_memory(stopped) if address.scheme == "memory" else _from_daemon(address, stopped):
+            for message in source(address, stopped):
                 delay = 0.0
                 yield parse(message)
         except Exception as error:
@@ -61,8 +62,12 @@ def _from_daemon(address: Address, stopped: threading.Event) -> Generator[bytes,
     # Over RESP2, messages are ordinary replies in every version of redis-py.
     connection = address.connection_class(redis)(**{**address.arguments, **PROTOCOL})
     try:
-        connection.send_command("SUBSCRIBE", *_CHANNELS)
-        for _ in _CHANNELS:
+        channels = list(_CHANNELS)
+        if address.selector:
+            _require_namespaces(connection, address.selector)
+            channels.insert(0, f"__holdfast__:namespace:{address.selector}".encode())
+        connection.send_command("SUBSCRIBE", *channels)
+        for _ in channels:
             connection.read_response()
         yield b""
         last_reply = time.monotonic()
@@ -79,8 +84,20 @@ def _from_daemon(address: Address, stopped: threading.Event) -> Generator[bytes,
         connection.disconnect()
 
 
-def _from_memory(stopped: threading.Event) -> Generator[bytes, None, None]:
-    messages = shared_memory.subscribe()
+def _require_namespaces(connection: Any, selector: str) -> None:
+    """An older daemon would accept the subscription and deliver the events of the unnamed namespace."""
+    probe = namespaces.select(selector, ("SESSION.GET", "0" * 40, "NOTOUCH"))
+    connection.send_command(*probe)
+    try:
+        connection.read_response()
+    except redis.ResponseError as error:
+        if namespaces.is_unsupported(probe, error):
+            raise redis.ResponseError(namespaces.OLD_DAEMON) from None
+        raise
+
+
+def _from_memory(address: Address, stopped: threading.Event) -> Generator[bytes, None, None]:
+    messages = shared_memory.namespace(address.selector).subscribe()
     yield b""
     while not stopped.is_set():
         with contextlib.suppress(queue.Empty):

@@ -35,11 +35,27 @@ class FallbackSession:
     login: str | None = field(default=None, repr=False)
 
 
-def adopt(
-    hook: Callable[[str], Any], cookie: str, data_format: DataFormat, options: Callable[[Data], list[Any]]
-) -> Operation[str]:
-    """Returns the id to read next. Even if the hook finds nothing, a concurrent request may have adopted the cookie."""
+class GuestCookie(FallbackSession):
+    """A cookie that several visitors can have, so each adoption gets a random id.
+
+    It is adopted at its first change. Otherwise, a request that only reads would replace a concurrent request's cookie.
+    """
+
+
+def find(hook: Callable[[str], Any], cookie: str) -> Operation[FallbackSession | None]:
     found: FallbackSession | None = yield from _call(hook, cookie)
+    return found
+
+
+def can_defer(found: FallbackSession, data_format: DataFormat) -> bool:
+    # An app's own hook may have added a user to the result of ours.
+    return isinstance(found, GuestCookie) and found.user is None and data_format.user(found.data) is None
+
+
+def adopt(
+    found: FallbackSession | None, cookie: str, data_format: DataFormat, options: Callable[[Data], list[Any]]
+) -> Operation[str]:
+    """Returns the id to read next. Even if the hook found nothing, a concurrent request may have adopted the cookie."""
     if found is None:
         return cookie
     session_id = found.id or cookie

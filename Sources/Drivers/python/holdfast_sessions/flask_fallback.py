@@ -12,7 +12,7 @@ from itsdangerous import BadData, base64_decode
 
 from .data import Data, DataFormat
 from .errors import ConfigurationError
-from .fallback import FallbackSession
+from .fallback import FallbackSession, GuestCookie
 from .flask_login_support import USER_KEY
 
 
@@ -27,7 +27,7 @@ def find(app: Flask, cookie: str, data_format: DataFormat, once_per_user: bool) 
         return None
     if (user := data_format.user(data)) is None:
         # Visitors who stored the same data in the same second have equal cookies, but must not share a session.
-        return FallbackSession(data, id=secrets.token_hex(20))
+        return GuestCookie(data, id=secrets.token_hex(20))
     # One signature has several Base64 spellings, which must give the same id. Unlike SECRET_KEY, it is never rotated.
     signed, _, signature = cookie.rpartition(".")
     session_id = hmac.new(base64_decode(signature), signed.encode(), "sha256").hexdigest()[:40]

@@ -12,10 +12,33 @@ from typing import Any
 from flask import Flask
 from itsdangerous import BadSignature, Signer
 
+from . import ignored
 from .errors import ConfigurationError
 from .migration import PreviousStore
 
 _FLASK_SESSION_ID = re.compile(r"[A-Za-z0-9_-]+")
+_SIGNED_ID = re.compile(r"([A-Za-z0-9_-]{16,})\.[A-Za-z0-9_-]{27}")
+_MIGRATION_SETTINGS = (
+    "SESSION_TYPE", "SESSION_REDIS", "SESSION_KEY_PREFIX", "SESSION_USE_SIGNER", "SESSION_SERIALIZATION_FORMAT")
+_OTHER_SETTING_PREFIXES = (
+    "SESSION_ID_LENGTH", "SESSION_CLEANUP_N_REQUESTS", "SESSION_CACHELIB", "SESSION_DYNAMODB", "SESSION_FILE_",
+    "SESSION_MEMCACHED", "SESSION_MONGODB", "SESSION_SQLALCHEMY")
+
+
+def unsigned_id(session_id: str) -> str:
+    """An adopted session's id is its cookie, which Flask-Session may have signed."""
+    return match[1] if (match := _SIGNED_ID.fullmatch(session_id)) else session_id
+
+
+def warn_of_ignored_settings(app: Flask, migrates: bool) -> None:
+    names = [str(name) for name, value in app.config.items() if value is not None]
+    ignored.check_settings(names, ("HOLDFAST_MIGRATE", "HOLDFAST_USER_KEY"))
+    for name in names:
+        if name.startswith(_OTHER_SETTING_PREFIXES) or (name in _MIGRATION_SETTINGS and not migrates):
+            ignored.warn_of_stock_setting(name)
+    if app.config.get("SESSION_PERMANENT", migrates):
+        ignored.warn("SESSION_PERMANENT, which Flask-Session enables by default",
+                     "Set it to False, and set session.permanent for cookies that should outlast the browser.")
 
 
 def previous_store(app: Flask) -> PreviousStore:

@@ -11,7 +11,7 @@ from flask.sessions import SessionInterface, SessionMixin
 from . import flask_login_support
 from .data import custom_lifetime
 from .errors import error_page, is_outage
-from .flask_state import Session, cookie_lifetime, find_state
+from .flask_state import Session, context_id, cookie_lifetime, find_state
 
 
 class SavingInterface(SessionInterface):
@@ -80,7 +80,7 @@ class SavingInterface(SessionInterface):
 
 
 def finish_request(_: BaseException | None) -> None:
-    if state := find_state():
+    if (state := find_state()) and state.context_id in (None, context_id()):
         if state.lifecycle.next_id:
             state.run(state.lifecycle.discard())
         state.run(state.lifecycle.release())

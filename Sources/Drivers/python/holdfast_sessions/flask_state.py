@@ -2,16 +2,19 @@
 """`flask.session`, and the state that the driver keeps for each request."""
 from __future__ import annotations
 
+import copy
 import dataclasses
-from collections.abc import Iterator
+import sys
+from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
 from typing import Any, Protocol
 
 import flask
 import redis
-from flask.sessions import SessionMixin
+from flask.sessions import SecureCookieSession, SessionMixin
 
 from .client import Client
 from .data import Data, DataFormat, custom_lifetime
+from .flask_migration import unsigned_id
 from .lifecycle import Lifecycle
 from .migration import PreviousStore
 from .operation import Operation, T
@@ -26,13 +29,16 @@ class Configuration:
     client: Client
     data_format: DataFormat
     previous: PreviousStore | None
+    label: Callable[[], str]
     has_warned_about_remember_me: bool = False
 
 
 class RequestState:
     def __init__(self, configuration: Configuration, cookie: str | None) -> None:
         self.configuration = configuration
-        self.lifecycle = Lifecycle(cookie, configuration.options, configuration.data_format, configuration.previous)
+        self.lifecycle = Lifecycle(
+            cookie, configuration.options, configuration.data_format, configuration.previous, configuration.label)
+        self.context_id = context_id()
         self.values: Data | None = None
         self.loaded_cookie_lifetime = cookie_lifetime({})
         self.failure: Exception | None = None
@@ -65,7 +71,10 @@ class _Extension(Protocol):
 
 
 class Session(SessionMixin):
-    """`flask.session`, which is read on first use. It has no public attributes that could hide keys in templates."""
+    """`flask.session`, which is read on first use. In templates, it has only the attributes of Flask's own.
+
+    It is not a `dict`, because C code such as the JSON encoder would then see an unread session as empty.
+    """
 
     def __init__(self, holdfast: _Extension, key: str | None) -> None:
         self._holdfast = holdfast._new_state(key)
@@ -85,6 +94,51 @@ class Session(SessionMixin):
     def __len__(self) -> int:
         return len(self._holdfast.data())
 
+    def __reversed__(self) -> Iterator[str]:
+        return reversed(self._holdfast.data())
+
+    def __or__(self, other: Any) -> Any:
+        return {**self, **other}
+
+    def __ror__(self, other: Mapping[str, Any]) -> Data:
+        return {**other, **self}
+
+    def __ior__(self, other: Any) -> Any:
+        self.update(other)
+        return self
+
+    def __copy__(self) -> SecureCookieSession:
+        return SecureCookieSession(self.copy())
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> SecureCookieSession:
+        return SecureCookieSession(copy.deepcopy(self.copy(), memo))
+
+    def __getattr__(self, name: str) -> str:
+        """Provides Flask-Session's `sid`, except to Jinja, where it would hide a key or reveal the id."""
+        if name != "sid" or sys._getframe(1).f_globals.get("__package__") == "jinja2":
+            raise AttributeError(f"'Session' object has no attribute {name!r}")
+        state = self._holdfast
+        return unsigned_id(state.run(state.lifecycle.final_id(state.verified_data())))
+
+    @staticmethod
+    def fromkeys(keys: Iterable[str], value: Any = None) -> SecureCookieSession:
+        return SecureCookieSession(dict.fromkeys(keys, value))
+
+    def copy(self) -> Data:
+        return self._holdfast.data().copy()
+
+    def keys(self) -> KeysView[str]:
+        return self._holdfast.data().keys()
+
+    def values(self) -> ValuesView[Any]:
+        return self._holdfast.data().values()
+
+    def items(self) -> ItemsView[str, Any]:
+        return self._holdfast.data().items()
+
+    def popitem(self) -> tuple[str, Any]:
+        return self._holdfast.data().popitem()
+
     def clear(self) -> None:
         """Removes all data and revokes the id, unless this request has called `Holdfast.login`."""
         self._holdfast.verified_data().clear()
@@ -98,6 +152,13 @@ class Session(SessionMixin):
     @accessed.setter
     def accessed(self, _: bool) -> None:
         """Ignored: Flask sets this whenever it touches the proxy, even without reading the session."""
+
+
+def context_id() -> int | None:
+    """Tells a request's context from its copies, which share the session."""
+    # Flask 3.2 merges the request context into the app context.
+    proxy = vars(flask.globals).get("request_ctx", flask.globals.app_ctx)
+    return id(proxy._get_current_object()) if flask.has_request_context() else None
 
 
 def find_state() -> RequestState | None:

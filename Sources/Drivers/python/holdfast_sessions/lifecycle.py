@@ -2,8 +2,12 @@
 """The lifecycle of one request's session, for all frameworks."""
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import Any
+
 import redis
 
+from . import pending_logins
 from .data import Data
 from .errors import SessionLimitError, logger
 from .operation import Operation
@@ -25,7 +29,7 @@ class Lifecycle(SessionWriter):
         Use `even_if_unchanged` before resending a cookie: the write detects an id that has been replaced.
         """
         yield from self.settle()
-        identity = self._format.user(data)
+        identity = self._identify(data)
         if self._needs_login(identity):
             return (yield from self._store_login(identity, data, may_create=self.next_id is None))
         is_login_abandoned, self.next_id = self.next_id is not None, None
@@ -34,7 +38,9 @@ class Lifecycle(SessionWriter):
         if self.is_detached:
             return False
         if self.id is None:
-            if data:
+            if not data:
+                self._has_ended |= self._is_deferred
+            elif not self._is_deferred or even_if_unchanged or self._format.dumps(data) != self._base:
                 yield from self.create(data)
             return True
         encoded = self._format.dumps(data)
@@ -42,7 +48,7 @@ class Lifecycle(SessionWriter):
             return True
         if identity is not None and self.user is None:
             # The session was stored without its user. This is not a login, so it cannot revive a revoked session.
-            return (yield from self._regenerate(random_id(), data, identity, self.visitor.device_arguments))
+            return (yield from self._regenerate(random_id(), data, identity, self._device_arguments))
         is_stored = yield from self._update(data, encoded)
         # An anonymous session's new id may belong to a login that only the app knows about.
         self._is_provisional |= self.has_new_id and self.user is None
@@ -71,34 +77,71 @@ class Lifecycle(SessionWriter):
             yield from self.save(data)
             return
         self._is_clearing = False
-        user = self._format.user(data)
+        user = self._identify(data)
         arguments = self._login_arguments(data) if user else self._new_session_arguments(data)
-        yield from self._create(random_id(), data, user, arguments)
+        yield from self._create(self._new_id(), data, user, arguments)
+
+    def adopt_deferred(self) -> Operation[None]:
+        """Stores a session that is still only in the fallback's cookie, because the app needs its id."""
+        yield from self.settle()
+        if self._is_deferred:
+            yield from self.create(self._format.loads(self._base))
+            self._is_provisional = False
+
+    def final_id(self, data: Data) -> Operation[str]:
+        """Returns the id that the session has once this data is saved."""
+        yield from self.adopt_deferred()
+        if self.next_id:
+            return self.next_id
+        if self.id and (self.has_explicit_login or not self.changes_identity(data)):
+            return self.id
+        self._promised_id = self._promised_id or random_id()
+        return self._promised_id
+
+    def _new_id(self) -> str:
+        promised, self._promised_id = self._promised_id, None
+        return promised or random_id()
 
     # Changing the id
 
-    def begin_login(self, data: Data) -> Operation[None]:
+    def begin_login(self, data: Data, login_keys: Sequence[str] = ()) -> Operation[None]:
         """Indexes the session under the user whom the data identifies, so that a revocation finds it from now on.
 
         The identity is not stored yet: the next save does that, with all other changes and under `next_id`. Only then
         does the login count, or evict another session. Raises `SessionLimitError` if the login is rejected.
+
+        If `login_keys` names the keys that hold the login, a guest's other changes are stored now, for lookups.
         """
         yield from self.settle()
-        name = user_id(self._format.user(data))
+        name = user_id(self._identify(data))
         limit = self._limit_arguments if self.options.limit_policy == "reject" else []
         # A session that is already indexed only has to prove that it is live.
         is_indexed = name == self.user and not limit and (
             yield from self._change_id(random_id(), *self.visitor.ip_arguments))
         if not is_indexed:
-            arguments = ["IDLE", _PENDING_LOGIN_SECONDS, *self.visitor.device_arguments, *limit]
+            arguments = ["IDLE", _PENDING_LOGIN_SECONDS, *self._device_arguments, *limit]
             try:
-                if self.id is None or not (yield from self._change_id(random_id(), "USER", name, *arguments)):
+                if self.id is None or not (yield from self._index(data, login_keys, name, arguments)):
                     yield from self._create(random_id(), {}, name, arguments)
             except SessionLimitError:
                 yield from self._log_out_former_user(data)
                 raise
             self.user, self._is_provisional = name, True
-        self.next_id = random_id()
+        self._reserve_login_id()
+
+    def _index(self, data: Data, login_keys: Sequence[str], user: str, arguments: list[Any]) -> Operation[bool]:
+        if not login_keys or self.user or self._identity:
+            return (yield from self._change_id(random_id(), "USER", user, *arguments))
+        # Not a copy, because a conflict merges other requests' changes into the data.
+        login = {key: data.pop(key) for key in login_keys if key in data}
+        try:
+            return (yield from self._regenerate(random_id(), data, user, arguments))
+        finally:
+            data.update(login)
+
+    def _reserve_login_id(self) -> None:
+        self.next_id = self._new_id()
+        pending_logins.add(self)
 
     def login(self, user: object, data: Data) -> Operation[None]:
         """Moves the data to a new id that belongs to the user. Raises `SessionLimitError` if that is rejected."""
@@ -107,7 +150,7 @@ class Lifecycle(SessionWriter):
     def _store_login(self, user: object, data: Data, *, may_create: bool) -> Operation[bool]:
         name, arguments = user_id(user), self._login_arguments(data)
         # After an error, the login stays pending, so that another save cannot create a revoked session again.
-        new_id = self.next_id or random_id()
+        new_id = self.next_id or self._new_id()
         yield from self.settle()
         try:
             if self.id is None or not (yield from self._regenerate(new_id, data, name, arguments)):
@@ -130,9 +173,15 @@ class Lifecycle(SessionWriter):
 
     def rotate(self) -> Operation[None]:
         """Changes the id and keeps the stored data, the user and the absolute lifetime."""
-        yield from self.settle()
+        self._promised_id = None
+        yield from self.adopt_deferred()
         if self.id is not None:
-            yield from self._change_id(random_id(), *self.visitor.ip_arguments)
+            # Django rotates a session when it moves to a new secret, so the label must follow.
+            relabels = self.user and self.visitor.user_agent and not self.is_lookup
+            yield from self._change_id(
+                random_id(), *(self._device_arguments if relabels else self.visitor.ip_arguments))
+            if self.next_id:
+                self._reserve_login_id()
         elif self._was_superseded:
             self.is_detached = False
 
@@ -151,6 +200,12 @@ class Lifecycle(SessionWriter):
         self.forget()
         self.is_detached = self.has_explicit_login = self._is_clearing = False
         self._is_loaded = self._has_ended = self._has_logged_out = True
+
+    def delete(self, session_id: str) -> Operation[None]:
+        """Revokes any session. If that ends this request's pending login, only `create` can store it again."""
+        if (yield from self.destroy(session_id)) and session_id == self.next_id:
+            self.next_id, self._identity, self.is_discarded = None, self.user, True
+            self._detach()
 
     def release(self) -> Operation[None]:
         """Releases the lock. A later read, such as one in a streamed body, does not lock again."""
@@ -171,4 +226,6 @@ class Lifecycle(SessionWriter):
         if self.id is not None:
             self.is_detached = not (yield from self.destroy(self.id))
             self._has_ended = True
+        self._has_ended |= self._is_deferred
+        self._is_deferred = False
         self.id = self.user = self._anonymous_data = None

@@ -86,8 +86,19 @@ class MemoryBackend:
         self._subscribers: weakref.WeakSet[queue.Queue[bytes]] = weakref.WeakSet()
         self._failures: Counter[bytes] = Counter()
         self._day = self._next_sweep = 0
+        self._namespaces: dict[str, MemoryBackend] = {}
+
+    def namespace(self, selector: str | None) -> MemoryBackend:
+        if not selector:
+            return self
+        with self._changed:
+            if (name := selector.partition("@")[0]) not in self._namespaces:
+                self._namespaces[name] = MemoryBackend()
+            return self._namespaces[name]
 
     def execute_command(self, name: str, *arguments: Any) -> Any:
+        if name == "SESSION.IN":
+            return self.namespace(arguments[0]).execute_command(*arguments[1:])
         if name in ("GET", "DEL"):
             # There is no previous store to migrate from.
             return None
@@ -103,6 +114,8 @@ class MemoryBackend:
 
     def clear(self) -> None:
         with self._changed:
+            for backend in self._namespaces.values():
+                backend.clear()
             self._sessions.clear()
             self._regenerated.clear()
             self._markers.clear()

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import redis
 
+from . import pending_logins
 from .errors import error_code, is_unknown_option
 
 SESSION_ID = re.compile(r"[!-~]{16,256}")
@@ -31,6 +32,8 @@ Operation = Generator[Command, Any, T]
 
 def send(*arguments: Any, database: int = 0, ignore: tuple[str, ...] = ()) -> Operation[Any]:
     """Sends a command and returns its reply, or None after an error whose code is in `ignore`."""
+    if len(arguments) > 1 and isinstance(arguments[1], str):
+        arguments = (arguments[0], pending_logins.stored_id(arguments[1]), *arguments[2:])
     try:
         return (yield Command(arguments, database))
     except redis.ResponseError as error:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from typing import Any
 
+from . import namespaces
 from .errors import ConfigurationError, logger
 
 DEFAULT_SOCKET = "/run/holdfast/holdfast.sock"
@@ -32,6 +33,8 @@ SETTING_NAMES = {
     "invalidate_remember_tokens": "HOLDFAST_INVALIDATE_REMEMBER_TOKENS",
     "fallback": "HOLDFAST_FALLBACK",
     "fallback_since": "HOLDFAST_FALLBACK_SINCE",
+    "namespace": "HOLDFAST_NAMESPACE",
+    "namespace_since": "HOLDFAST_NAMESPACE_SINCE",
 }
 
 
@@ -52,6 +55,8 @@ class Options:
     invalidate_remember_tokens: Callable[[Any], object] | None = None
     fallback: Callable[[str], Any] | None = None
     fallback_since: date | str | None = None
+    namespace: str | None = None
+    namespace_since: date | str | None = None
 
     def __post_init__(self) -> None:
         _require("url", isinstance(self.url, (str, os.PathLike)) and self.url != "", "a socket path or a URL")
@@ -74,6 +79,13 @@ class Options:
             since = _moment(self.fallback_since)
             _require("fallback_since", since is not None and since <= datetime.now(timezone.utc),
                      'the date of the switch to Holdfast, as "YYYY-MM-DD", and not in the future')
+        if self.namespace not in (None, ""):
+            _require("namespace", isinstance(self.namespace, str) and bool(namespaces.NAME.fullmatch(self.namespace)),
+                     "up to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit")
+        if self.namespace_since not in (None, ""):
+            _require("namespace_since", bool(self.namespace), "set together with namespace")
+            _require("namespace_since", namespaces.unix_seconds(self.namespace_since) is not None,
+                     'a date, a datetime or ISO 8601 text, such as "2030-01-31T12:00:00Z"')
 
     @classmethod
     def from_settings(cls, setting: Callable[[str], Any], overrides: Mapping[str, Any]) -> Options:
@@ -83,6 +95,18 @@ class Options:
             values["url"] = setting("HOLDFAST_SOCKET")
         values.update((option, value) for option, value in overrides.items() if value is not None)
         return cls(**{option: value for option, value in values.items() if value is not None})
+
+    @property
+    def selector(self) -> str | None:
+        """The first argument of SESSION.IN, or None for the unnamed namespace."""
+        since = namespaces.unix_seconds(self.namespace_since)
+        return (self.namespace or None) if since is None else f"{self.namespace}@{since}"
+
+    @property
+    def is_unnamed(self) -> bool:
+        """Whether commands currently reach the unnamed namespace, which other apps may share."""
+        since = namespaces.unix_seconds(self.namespace_since) or 0
+        return not self.namespace or datetime.now(timezone.utc).timestamp() < since
 
     @property
     def absolute_seconds(self) -> int:

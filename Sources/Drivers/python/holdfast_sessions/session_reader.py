@@ -24,7 +24,13 @@ class SessionReader(SessionState):
             if (yield from self._previous.adopt(self.id, self._format, self._adoption_arguments)):
                 found, is_missing = yield from self._read()
         if is_missing and self.id and (hook := self.options.active_fallback):
-            self.id = yield from fallback.adopt(hook, self.id, self._format, self._adoption_arguments)
+            record = yield from fallback.find(hook, self.id)
+            if record and fallback.can_defer(record, self._format):
+                self.forget()
+                self._note_stored(record.data, self._format.dumps(record.data))
+                self._is_deferred = self._is_loaded = True
+                return record.data
+            self.id = yield from fallback.adopt(record, self.id, self._format, self._adoption_arguments)
             found, _ = yield from self._read()
             self._is_renamed = bool(found) and self.has_new_id
         data = self._format.decode(found[0]) if found else None
@@ -67,7 +73,8 @@ class SessionReader(SessionState):
     def _adopt(self, cookie: str) -> Operation[str]:
         """Adopts any session of the fallback store, without this visitor's details. Returns its id."""
         hook = self.options.active_fallback
-        return (yield from fallback.adopt(hook, cookie, self._format, self._lifetime_arguments)) if hook else cookie
+        record = (yield from fallback.find(hook, cookie)) if hook else None
+        return (yield from fallback.adopt(record, cookie, self._format, self._lookup_arguments))
 
     def _read(self) -> Operation[tuple[list[Any] | None, bool]]:
         """Returns the session's fields, and whether the previous store could have the session instead."""

@@ -18,7 +18,8 @@ class SessionState:
     """Tracks what is stored for one session, without sending commands. The framework owns the data and passes it in."""
 
     def __init__(
-        self, cookie: str | None, options: Options, data_format: DataFormat, previous: PreviousStore | None = None
+        self, cookie: str | None, options: Options, data_format: DataFormat, previous: PreviousStore | None,
+        label: Callable[[], str],
     ) -> None:
         self.options = options
         self.visitor = Visitor()
@@ -41,6 +42,11 @@ class SessionState:
         self.is_discarded = False
         self._format = data_format
         self._previous = previous
+        self._label = label
+        # The id that the app has been told, for a session that the next save creates or logs in.
+        self._promised_id: str | None = None
+        # The data is still only in the fallback's cookie.
+        self._is_deferred = False
         self._is_loaded = False
         # The id was already superseded at the first read, so this request has seen none of the session's data.
         self._was_superseded = False
@@ -82,11 +88,11 @@ class SessionState:
         return is_settled and self.id is not None and self._format.dumps(data) == self._base
 
     def changes_identity(self, data: Data) -> bool:
-        return self._format.user(data) != self._identity
+        return self._identify(data) != self._identity
 
     def logs_in(self, data: Data) -> bool:
         """Returns whether this request has stored a login, or would do so by saving the data."""
-        return self._has_logged_in or self._needs_login(self._format.user(data))
+        return self._has_logged_in or self._needs_login(self._identify(data))
 
     def withholds_cookie(self, header: str, *other_names: str) -> bool:
         """Returns whether a Set-Cookie header sets a remember-me cookie, which would repeat a discarded login."""
@@ -96,6 +102,16 @@ class SessionState:
     def forget(self) -> None:
         """Treats the id as unknown."""
         self.id = self.user = self._identity = self._anonymous_data = None
+        self._is_deferred = False
+
+    def snapshot(self) -> dict[str, Any]:
+        """The attributes that a copy of the session needs to save its changes. A pending login stays the original's."""
+        names = ("id", "cookie", "user", "is_detached", "_is_loaded", "_version", "_base", "_identity", "_is_clearing")
+        pending = {"id": self.next_id, "_identity": self.user} if self.next_id else {}
+        return {**{name: getattr(self, name) for name in names}, **pending}
+
+    def _identify(self, data: Data) -> str | None:
+        return self._format.user(data, self.user)
 
     def _needs_login(self, identity: str | None) -> bool:
         is_new = identity != self._identity or self.next_id is not None
@@ -110,7 +126,7 @@ class SessionState:
             self._move_to(text(found[4]))
 
     def _note_stored(self, data: Data, encoded: bytes) -> None:
-        self._base, self._identity = encoded, self._format.user(data)
+        self._base, self._identity = encoded, self._identify(data)
 
     def _move_to(self, session_id: str) -> None:
         self.id = session_id
@@ -129,11 +145,18 @@ class SessionState:
     def _lifetime_arguments(self, data: Data) -> list[Any]:
         return ["IDLE", self._idle_seconds(data), "ABSOLUTE", self.options.absolute_seconds]
 
+    @property
+    def _device_arguments(self) -> list[str]:
+        return self.visitor.device_arguments(self._label())
+
+    def _lookup_arguments(self, data: Data) -> list[Any]:
+        return [*self._lifetime_arguments(data), *Visitor().device_arguments(self._label())]
+
     def _new_session_arguments(self, data: Data) -> list[Any]:
-        return [*self._lifetime_arguments(data), *self.visitor.device_arguments]
+        return [*self._lifetime_arguments(data), *self._device_arguments]
 
     def _adoption_arguments(self, data: Data) -> list[Any]:
-        return self._lifetime_arguments(data) if self.is_lookup else self._new_session_arguments(data)
+        return self._lookup_arguments(data) if self.is_lookup else self._new_session_arguments(data)
 
     @property
     def _limit_arguments(self) -> list[Any]:

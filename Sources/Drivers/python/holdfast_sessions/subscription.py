@@ -2,7 +2,9 @@
 """A client's one subscription to revocation events, which serves `on_revocation` and `watch` from two threads."""
 from __future__ import annotations
 
+import functools
 import os
+import sys
 import threading
 import weakref
 from collections.abc import Callable
@@ -11,6 +13,7 @@ from typing import Any
 from . import events
 from .address import Address
 from .callback import Callback
+from .errors import logger
 from .events import RevocationEvent
 from .operation import Operation
 from .watcher import Watcher
@@ -19,7 +22,9 @@ from .watcher import Watcher
 class Subscription:
     def __init__(self, address: Address, execute: Callable[[Operation[Any]], Any]) -> None:
         self._address, self._execute = address, execute
-        self._lock = threading.Lock()
+        # The process that owns the threads.
+        self._process = os.getpid()
+        self._locks: dict[int, threading.Lock] = {}
         self._listeners: list[Callback] = []
         self._watcher: Watcher | None = None
         self._stopped = threading.Event()
@@ -27,6 +32,8 @@ class Subscription:
 
     def on_revocation(self, function: Callable[[RevocationEvent], object]) -> Callable[[], None]:
         callback = Callback(function)
+        _hook_into_uwsgi()
+        self.resume_after_fork()
         with self._lock:
             self._listeners = [*self._listeners, callback]
             self._start()
@@ -39,6 +46,7 @@ class Subscription:
 
     def watch(self, session_id: str | None, function: Callable[[], object]) -> Callable[[], None]:
         callback = Callback(function)
+        self.resume_after_fork()
         with self._lock:
             return self._start().add(session_id or "", callback)
 
@@ -47,6 +55,29 @@ class Subscription:
         with self._lock:
             self._stopped.set()
             self._listeners, self._watcher = [], None
+
+    def resume_after_fork(self) -> None:
+        """Watched sockets and event loops belong to the parent. Other callbacks also apply to a forked worker.
+
+        A server that forks from C can skip Python's fork hooks, so each use of the client calls this too.
+        """
+        if self._process == os.getpid():
+            return
+        with self._lock:
+            if self._process == os.getpid():
+                return
+            self._process, self._watcher, self._stopped = os.getpid(), None, threading.Event()
+            self._listeners = [each for each in self._listeners if each.loop is None]
+            try:
+                if self._listeners:
+                    self._start()
+            except RuntimeError as error:
+                logger.error("Cannot receive revocation events after a fork; enable threads in the server: %s", error)
+
+    @property
+    def _lock(self) -> threading.Lock:
+        # The parent's lock may have been held at the time of the fork.
+        return self._locks.setdefault(os.getpid(), threading.Lock())
 
     def _start(self) -> Watcher:
         if self._watcher is None:
@@ -70,20 +101,28 @@ class Subscription:
             for listener in self._listeners:
                 listener(event.copy())
 
-    def _restart_in_child(self) -> None:
-        """Watched sockets and event loops belong to the parent. Other callbacks also apply to a forked worker."""
-        self._lock, self._watcher = threading.Lock(), None
-        self._listeners = [each for each in self._listeners if each.loop is None]
-        if self._listeners:
-            self._start()
-
 
 _subscriptions: weakref.WeakSet[Subscription] = weakref.WeakSet()
 
 
 def _after_fork() -> None:
     for subscription in list(_subscriptions):
-        subscription._restart_in_child()
+        subscription.resume_after_fork()
+
+
+@functools.cache
+def _hook_into_uwsgi() -> None:
+    """Lets a uWSGI worker receive events before its first session command."""
+    uwsgi: Any = sys.modules.get("uwsgi")
+    if uwsgi is None:
+        return
+    previous = getattr(uwsgi, "post_fork_hook", None)
+
+    def hook() -> None:
+        if previous:
+            previous()
+        _after_fork()
+    uwsgi.post_fork_hook = hook
 
 
 if hasattr(os, "register_at_fork"):

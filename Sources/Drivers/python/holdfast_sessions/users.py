@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import Any, Literal, Optional, TypedDict
 
+from . import pending_logins
 from .errors import logger
-from .operation import Operation, fields, send, text
+from .operation import Operation, fields, get_from_any_address, send, text
 from .options import Options
 from .visitor import Visitor
 
@@ -71,7 +72,7 @@ def devices(user: object, current_handle: str | None) -> Operation[list[Device]]
         for row in rows:
             handle, created, seen, ttl, ip, meta = map(text, fields(row)[:6])
             found.append(Device(handle=handle, created=created, seen=seen, ttl=ttl, ip=ip, meta=meta,
-                                user_agent=_user_agent(meta), current=handle == current_handle))
+                                user_agent=_meta_field(meta, "userAgent"), current=handle == current_handle))
         if cursor == "0":
             return found
 
@@ -84,8 +85,22 @@ def revoke(user: object, handle: str) -> Operation[Revocation]:
 
 
 def revoke_all(user: object, except_id: str | None) -> Operation[Revocation]:
-    exception = ["EXCEPT", except_id] if except_id else []
+    exception = ["EXCEPT", pending_logins.stored_id(except_id)] if except_id else []
     return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))
+
+
+def revoke_own(user: object, except_id: str | None, labels: Collection[str]) -> Operation[Revocation]:
+    """Like `revoke_all`, but spares sessions with another app's label, where the same id can mean another user."""
+    listed = yield from devices(user, None)
+    own = [device["handle"] for device in listed if _meta_field(device["meta"], "app") in (None, *labels)]
+    if len(own) == len(listed):
+        return (yield from revoke_all(user, except_id))
+    kept = (yield from get_from_any_address(except_id, "NOTOUCH", "FULL")) if except_id else None
+    kept_handle, results = text(fields(kept)[11]) if kept else None, []
+    for handle in own:
+        if handle != kept_handle:
+            results.append((yield from revoke(user, handle)))
+    return combine(results)
 
 
 def _revocation(reply: Any) -> Revocation:
@@ -115,10 +130,10 @@ def count_failed_login(user: object, visitor: Visitor) -> Operation[int]:
     return int(fields((yield from send("SESSION.LOGIN", name, "FAIL", *visitor.ip_arguments)))[-1])
 
 
-def _user_agent(meta: str | None) -> str | None:
+def _meta_field(meta: str | None, name: str) -> str | None:
     # Other clients may store any metadata.
     try:
-        user_agent = json.loads(meta or "{}").get("userAgent")
+        value = json.loads(meta or "{}").get(name)
     except (ValueError, AttributeError, RecursionError):
         return None
-    return user_agent if isinstance(user_agent, str) else None
+    return value if isinstance(value, str) else None

@@ -26,7 +26,6 @@ class Visitor(NamedTuple):
     def ip_arguments(self) -> list[str]:
         return ["IP", self.ip] if self.ip else []
 
-    @property
-    def device_arguments(self) -> list[str]:
-        meta = ["META", json.dumps({"userAgent": self.user_agent})] if self.user_agent else []
-        return self.ip_arguments + meta
+    def device_arguments(self, label: str) -> list[str]:
+        agent = {"userAgent": self.user_agent} if self.user_agent else {}
+        return [*self.ip_arguments, "META", json.dumps({**agent, "app": label})]

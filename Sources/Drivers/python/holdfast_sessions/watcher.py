@@ -12,6 +12,7 @@ from typing import Any
 
 import redis
 
+from . import pending_logins
 from .callback import Callback
 from .errors import error_code, is_outage
 from .events import RevocationEvent
@@ -92,6 +93,11 @@ class Watcher:
             return None
 
     def _check(self, watch: _Watch) -> None:
+        if pending_logins.stored_id(watch.session_id) != watch.session_id:
+            # A read that overlaps with the login's save would miss the session.
+            with self._changed:
+                self._schedule(watch, _Lane.RETRY)
+            return
         try:
             found = self._execute(_read(watch.session_id))
         except Exception as error:

@@ -76,6 +76,8 @@ class FlaskTests(unittest.TestCase):
                 old.text(lambda user=user: session.update(_user_id=user, cart=[7]))
                 new.cookies["session"] = old.cookies["session"].partition(".")[0] + ".forged"
                 self.assertEqual(new.text(lambda: session.get("cart")), "None")
+                sid = old.text(lambda: session.sid)
                 new.cookies = dict(old.cookies)
+                self.assertEqual(new.text(lambda: session.sid), sid)
                 self.assertEqual(new.text(lambda: session.get("cart")), "[7]")
                 self.assertEqual((new.cookies, len(new.holdfast.devices(user))), (old.cookies, 1))

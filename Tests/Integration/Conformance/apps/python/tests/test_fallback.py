@@ -198,6 +198,24 @@ class FlaskTests(unittest.TestCase):
         first.text(lambda: session.update(awaits_code="ann"))
         self.assertEqual(second.text(lambda: dict(session)), "{'language': 'en'}")
 
+    def test_a_guests_slow_read_leaves_a_concurrent_change_alone(self):
+        for change in ({"cart": 7}, {"_user_id": support.unique()}):
+            site = self.site(language="en")
+            site.text(lambda site=site, change=change: (session["language"], site.text(lambda: session.update(change))))
+            self.assertEqual(site.text(lambda change=change: dict(session) == {"language": "en", **change}), "True")
+
+    def test_emptying_a_guests_session_deletes_its_cookie(self):
+        for empty in (lambda: session.clear(), lambda: session.pop("language")):
+            site = self.site(language="en")
+            site.text(empty)
+            self.assertEqual(site.cookies, {})
+
+    def test_a_guest_is_adopted_for_a_rotation_or_a_cookie_refresh(self):
+        rotated, refreshed = self.site(language="en"), self.site(language="en", _permanent=True)
+        for site, action in ((rotated, rotated.holdfast.rotate), (refreshed, lambda: session["language"])):
+            site.text(action)
+            self.assertEqual((len(site.cookies["session"]), site.text(lambda: session["language"])), (40, "en"))
+
     def test_forged_and_expired_cookies_are_ignored(self):
         cookie = self.site(_user_id=support.unique()).cookies["session"]
         with mock.patch("itsdangerous.TimestampSigner.get_timestamp", return_value=1_600_000_000):

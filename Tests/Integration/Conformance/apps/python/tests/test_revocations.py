@@ -12,7 +12,7 @@ from unittest import mock
 import redis
 import support
 
-from holdfast_sessions import events, watcher
+from holdfast_sessions import events, subscription, watcher
 from holdfast_sessions.client import Client
 from holdfast_sessions.options import Options
 
@@ -211,6 +211,23 @@ class WatchTests(Case):
                 os._exit(status)
         self.assertEqual(os.waitpid(child, 0)[1], 0)
         self.assert_ends(inherited)
+
+    def test_a_fork_without_pythons_hooks_resumes_at_the_first_command(self):
+        self.start()
+        # uWSGI forks from C, so the hook that walks this set never runs.
+        subscription._subscriptions.discard(self.subscription)
+        if (child := os.fork()) == 0:
+            status = 1
+            try:
+                own = self.create()[0]
+                self.event(type="missed")
+                self.watch_and_read(own)
+                self.client.call("SESSION.DESTROY", own)
+                self.assert_ends(own)
+                status = 0
+            finally:
+                os._exit(status)
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
 
 
 class Pipe:

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Revokes a user's sessions after a password change, a deactivation or a deletion.
+
+Django itself rejects them only at their next request, which leaves sockets open and devices listed.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from django.apps import apps
+from django.conf import settings
+from django.contrib import auth
+from django.contrib.auth.hashers import is_password_usable
+from django.db import transaction
+from django.db.models import signals
+
+from . import django_caller, django_checks, django_settings, users
+from .django_connection import run
+from .django_store import SessionStore
+from .errors import logger
+
+
+def connect() -> None:
+    signals.class_prepared.connect(_on_model)
+    for models in list(apps.all_models.values()):
+        for model in models.values():
+            _on_model(model)
+
+
+def _on_model(sender: Any, **_: Any) -> None:
+    # A post_delete receiver for all senders would disable Django's bulk deletion for every model.
+    labels = [base._meta.label_lower for base in sender.__mro__ if hasattr(base, "_meta")]
+    if sender._meta.apps is apps and settings.AUTH_USER_MODEL.lower() in labels:
+        signals.pre_save.connect(_before_save, sender)
+        signals.post_save.connect(_after_save, sender)
+        signals.post_delete.connect(_after_delete, sender)
+
+
+def _before_save(sender: Any, instance: Any, using: Any = None, update_fields: Any = None, **extra: Any) -> None:
+    """Django does not record a deactivation or a disabled password, so a save that may be one reads the row first."""
+    if extra.get("raw") or instance.pk is None or not django_checks.has_engine():
+        return
+    is_inactive = "is_active" not in instance.get_deferred_fields() and not getattr(instance, "is_active", True)
+    is_disabled = _saves_password(update_fields) and not is_password_usable(vars(instance).get("password"))
+    if (is_inactive or is_disabled) and (stored := sender._base_manager.using(using).filter(pk=instance.pk).first()):
+        instance._holdfast_changes = (
+            is_inactive and stored.is_active, is_disabled and _session_hash(stored) != _session_hash(instance))
+
+
+def _after_save(instance: Any, created: bool, using: str, update_fields: Any = None, **_: Any) -> None:
+    is_deactivated, is_disabled = vars(instance).pop("_holdfast_changes", (False, False))
+    if created or not django_checks.has_engine():
+        return
+    key, sessions = instance.pk, django_caller.sessions()
+    # set_password() sets this until the save is over, whereas the upgrade of a hash does not.
+    is_replaced = getattr(instance, "_password", None) is not None and _saves_password(update_fields)
+    # The remember-me hook may save the user again.
+    if (is_replaced or is_disabled) and getattr(instance, "_holdfast_password", None) != instance.password:
+        instance._holdfast_password = instance.password
+        _on_commit(lambda: _revoke(key, instance, _own_session(key, sessions)), using, key, "a password change")
+    if is_deactivated:
+        _on_commit(lambda: _revoke_if_refused(key, instance, sessions), using, key, "a deactivation")
+
+
+def _after_delete(instance: Any, using: str, **_: Any) -> None:
+    if django_checks.has_engine():
+        # Django resets the primary key before the commit. The remember-me hook could save the user again.
+        key, sessions = instance.pk, django_caller.sessions()
+        _on_commit(lambda: _revoke_if_refused(key, None, sessions), using, key, "a deletion")
+
+
+def _saves_password(update_fields: Any) -> bool:
+    return update_fields is None or "password" in update_fields
+
+
+def _session_hash(user: Any) -> object:
+    return user.get_session_auth_hash() if hasattr(user, "get_session_auth_hash") else None
+
+
+def _on_commit(revoke: Callable[[], None], using: str, key: object, cause: str) -> None:
+    def attempt() -> None:
+        try:
+            revoke()
+        except Exception as error:
+            # The account has changed either way.
+            logger.error("Cannot revoke the sessions of user %s after %s: %r", key, cause, error)
+    try:
+        transaction.on_commit(attempt, using)
+    except transaction.TransactionManagementError:
+        # Django does not report a commit if autocommit is off.
+        attempt()
+
+
+def _revoke_if_refused(key: Any, user: object, sessions: list[object]) -> None:
+    # Some backends admit inactive users, and a deleted row may have been a copy in another database.
+    if any(backend.get_user(key) is not None for backend in auth.get_backends() if hasattr(backend, "get_user")):
+        return
+    own = _own_session(key, sessions)
+    _revoke(key, user, None)
+    if own is not None:
+        own._continue_as_guest()
+
+
+def _revoke(key: object, user: object, kept: SessionStore | None) -> None:
+    options, kept_id = django_settings.options(), None if kept is None else kept._state.id
+    if user is not None:
+        users.invalidate_remember_tokens(options, user)
+    if options.is_unnamed:
+        run(users.revoke_own(key, kept_id, django_settings.labels()))
+    else:
+        run(users.revoke_all(key, kept_id))
+
+
+def _own_session(key: object, sessions: list[object]) -> SessionStore | None:
+    for session in sessions:
+        if isinstance(session, SessionStore):
+            session._settle()
+            if session._state.user == str(key):
+                return session
+    return None

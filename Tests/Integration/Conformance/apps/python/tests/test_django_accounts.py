@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The revocations that follow a change to a Django user."""
+import itertools
+import unittest
+
+import django
+import support
+from django.contrib import auth
+from django.db import transaction
+from django.db.models.signals import post_delete
+from django.test import override_settings
+from django_site import Browser, new_user
+
+from holdfast_django import devices
+
+
+class Customer(auth.get_user_model()):
+    class Meta:
+        app_label, proxy = "auth", True
+
+
+def logged_in(user):
+    browser = Browser()
+    browser.defaults["HTTP_USER_AGENT"] = "laptop"
+    browser.text(lambda request: auth.login(request, user))
+    return browser
+
+
+def user_of(browser):
+    return browser.text(lambda request: request.session.get(auth.SESSION_KEY))
+
+
+def change_password(user):
+    user.set_password("new")
+    user.save()
+
+
+def disable_password(user):
+    user.set_unusable_password()
+    user.save()
+
+
+def deactivate(user):
+    user.is_active = False
+    user.save(update_fields=["is_active"])
+
+
+def delete(user):
+    user.delete()
+
+
+def delete_through_proxy(user):
+    Customer.objects.filter(pk=user.pk).delete()
+
+
+CHANGES = (change_password, disable_password, deactivate, delete, delete_through_proxy)
+
+
+class AccountTests(unittest.TestCase):
+    @override_settings(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=lambda user: user.save())
+    def test_each_change_revokes_at_the_commit(self):
+        for change in CHANGES:
+            with self.subTest(change.__name__):
+                logged_in(user := new_user())
+                key = user.pk
+                with transaction.atomic():
+                    change(user)
+                    self.assertEqual(len(devices(key)), 1)
+                self.assertEqual(devices(key), [])
+
+    def test_saving_an_unchanged_account_revokes_nothing(self):
+        for change in (disable_password, deactivate):
+            change(user := new_user())
+            logged_in(user)
+            Customer.objects.get(pk=user.pk).save()
+            self.assertEqual(len(devices(user)), 1)
+
+    @override_settings(AUTHENTICATION_BACKENDS=["django.contrib.auth.backends.AllowAllUsersModelBackend"])
+    def test_a_backend_that_admits_inactive_users_keeps_their_sessions(self):
+        logged_in(user := new_user())
+        deactivate(user)
+        self.assertEqual(len(devices(user)), 1)
+
+    def test_other_models_keep_bulk_deletion(self):
+        self.assertFalse(post_delete.has_listeners(auth.models.Group))
+
+    def test_a_user_who_closes_their_account_continues_as_a_guest(self):
+        for change in (deactivate, delete):
+            browser = logged_in(user := new_user())
+            browser.text(lambda request, change=change: (
+                request.session.update({"a": 1}), change(request.user), request.session.update({"b": 2})))
+            self.assertEqual((devices(user), browser.text(lambda request: dict(request.session))),
+                             ([], "{'a': 1, 'b': 2}"))
+
+    def test_a_password_change_in_or_after_a_subrequest_keeps_the_session(self):
+        for module, is_inside in itertools.product(("holdfast_django", "django.contrib.sessions.middleware"), (0, 1)):
+            with self.subTest(module, is_inside=is_inside), override_settings(MIDDLEWARE=[
+                    f"{module}.SessionMiddleware", "django.contrib.auth.middleware.AuthenticationMiddleware"]):
+                browser = logged_in(user := new_user())
+
+                def view(request, is_inside=is_inside):
+                    Browser().text(lambda _: is_inside and change_password(request.user))
+                    if not is_inside:
+                        change_password(request.user)
+                    auth.update_session_auth_hash(request, request.user)
+                browser.text(view)
+                self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
+
+
+class TwoAppTests(unittest.TestCase):
+    def check_other_app_is_spared(self, own, other):
+        for url, change in itertools.product(support.BACKENDS, CHANGES):
+            with self.subTest(change.__name__, url=url), override_settings(HOLDFAST_URL=url):
+                key = str((user := new_user()).pk)
+                with override_settings(**other):
+                    unrelated = logged_in(user)
+                with override_settings(**own):
+                    browser = logged_in(user)
+                    change(user)
+                    self.assertEqual(user_of(browser), "None")
+                with override_settings(**other):
+                    self.assertEqual(user_of(unrelated), key)
+
+    def test_an_app_with_another_secret_is_spared(self):
+        self.check_other_app_is_spared({}, {"SECRET_KEY": "another"})
+
+    def test_an_app_in_another_namespace_is_spared(self):
+        self.check_other_app_is_spared({"HOLDFAST_NAMESPACE": "shop"}, {"HOLDFAST_NAMESPACE": "admin"})
+
+    def test_labels_apply_until_the_namespace_starts(self):
+        self.check_other_app_is_spared({"HOLDFAST_NAMESPACE": "shop", "HOLDFAST_NAMESPACE_SINCE": "2100-01-01"},
+                                       {"SECRET_KEY": "another"})
+
+    def test_unlabeled_sessions_and_previous_secrets_count_as_the_apps_own(self):
+        browser = logged_in(user := new_user())
+        with override_settings(SECRET_KEY="previous"):
+            previous = logged_in(user).session_id
+        unlabeled = support.create("{}", "USER", user.pk)
+        foreign = support.create("{}", "USER", user.pk, "META", '{"app":"rails:00000000"}')
+        with override_settings(SECRET_KEY_FALLBACKS=["previous"]):
+            browser.text(lambda request: change_password(request.user))
+        live = [bool(support.call("SESSION.GET", each)) for each in (browser.session_id, foreign, previous, unlabeled)]
+        self.assertEqual(live, [True, True, False, False])
+
+    @unittest.skipIf(django.VERSION < (4, 2), "earlier versions cannot rotate the secret")
+    def test_the_label_follows_a_rotated_secret(self):
+        with override_settings(SECRET_KEY="previous"):
+            browser = logged_in(user := new_user())
+        with override_settings(SECRET_KEY_FALLBACKS=["previous"]):
+            self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
+        change_password(user)
+        self.assertEqual(devices(user), [])
