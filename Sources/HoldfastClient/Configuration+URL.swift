@@ -15,6 +15,7 @@ extension HoldfastClient.Configuration {
   /// - Throws: ``WebSessionError/invalidURL``, or ``WebSessionError/missingTLSHandler`` for a
   ///   `rediss://` address if ``makeTLSHandler`` is not set.
   public mutating func setURL(_ url: String) throws {
+    ignoredDatabase = nil
     if let rest = url.removing(prefix: "redis://") {
       try setTCP(rest, usesTLS: false)
     } else if let rest = url.removing(prefix: "rediss://") {
@@ -53,6 +54,7 @@ extension HoldfastClient.Configuration {
       guard rest[slash...].dropFirst().allSatisfy(\.isNumber) else {
         throw WebSessionError.invalidURL
       }
+      ignoredDatabase = Int(rest[slash...].dropFirst())
       rest = rest[..<slash]
     }
     let host: Substring

@@ -24,6 +24,15 @@ public final class HoldfastClient: SessionStore, RevocationSource {
     public var path = "/run/holdfast/holdfast.sock"
     /// The password, if the daemon requires one (`listen.passwordFile` or `tcp.passwordFile`).
     public var password: String?
+    /// The app's name, which keeps its sessions and users apart from those of other apps.
+    ///
+    /// All apps without a namespace share their sessions.
+    public var namespace: String?
+    /// The Unix time in seconds at which an app with existing sessions switches to ``namespace``.
+    ///
+    /// Choose a time after the rollout of this setting. For 30 days, sessions from before it move
+    /// into the namespace at their first use.
+    public var namespaceSince: Int64?
     /// The time limit for opening a connection. The default is 2 seconds.
     public var connectTimeout = Duration.seconds(2)
     /// The time limit for a reply, after which the connection is closed. The default is 25 seconds.
@@ -51,6 +60,8 @@ public final class HoldfastClient: SessionStore, RevocationSource {
     public var makeTLSHandler: (@Sendable (_ host: String) throws -> any ChannelHandler)?
     /// Takes precedence over ``path``.
     var tcp: TCPAddress?
+    /// The database number in the URL, which has no effect.
+    var ignoredDatabase: Int?
 
     /// Creates the default configuration.
     public init() {}
@@ -129,7 +140,22 @@ public final class HoldfastClient: SessionStore, RevocationSource {
   }
 
   private func ask(_ words: [[UInt8]], _ wait: Duration) async throws -> RESPValue {
-    guard needsOwnConnection(words) else { return try await connector.connection().send(words) }
+    let isPooled = needsOwnConnection(words)
+    guard let wrapped = configuration.inNamespace(words) else {
+      return try await ask(words, wait, isPooled)
+    }
+    do {
+      return try await ask(wrapped, wait, isPooled)
+    } catch HoldfastError.other(let word, let message) where message.hasPrefix("unknown command") {
+      // The original message may quote a session id.
+      throw HoldfastError.other(
+        word: word, message: "the daemon does not support namespaces; upgrade holdfastd")
+    }
+  }
+
+  private func ask(_ words: [[UInt8]], _ wait: Duration, _ isPooled: Bool) async throws -> RESPValue
+  {
+    guard isPooled else { return try await connector.connection().send(words) }
     return try await (wait > .zero ? lockWaits : changes).send(words, waiting: wait)
   }
 

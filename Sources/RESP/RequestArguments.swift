@@ -35,6 +35,14 @@ public struct RequestArguments {
     index >= 0 && index < ranges.count ? self[index] : nil
   }
 
+  /// A view without the first arguments. Its ``frame`` is still the whole request.
+  package func dropFirst(_ count: Int) -> RequestArguments {
+    RequestArguments(frame: frame, ranges: UnsafeBufferPointer(rebasing: ranges.dropFirst(count)))
+  }
+
+  /// A copy of the arguments, which can outlive the request.
+  package var copied: [[UInt8]] { (0..<count).map { Array(self[$0]) } }
+
   /// Copies the arguments into a temporary frame, and calls `body` with a view of them.
   public static func withView<Result>(
     of arguments: [[UInt8]], _ body: (RequestArguments) -> Result

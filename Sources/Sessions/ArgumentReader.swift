@@ -18,16 +18,17 @@ struct ArgumentReader {
   let clientDatabase: Int64?
   /// The command's data, if it was already compressed.
   var packed: StoredData?
-  private let arguments: RequestArguments
+  let request: SessionRequest
+  private var arguments: RequestArguments { request.arguments }
   private var position = 1
   private var given: Set<String> = []
 
   init(
-    _ command: SessionCommand, _ arguments: RequestArguments, clientDatabase: Int64? = nil
+    _ command: SessionCommand, _ request: SessionRequest, clientDatabase: Int64? = nil
   ) throws(CommandError) {
     self.command = command
     self.clientDatabase = clientDatabase
-    self.arguments = arguments
+    self.request = request
     guard arguments.count >= command.arity.lowerBound else {
       throw CommandError("ERR too few arguments; usage: \(command.name) \(command.usage)")
     }
@@ -114,6 +115,7 @@ struct ArgumentReader {
     return word
   }
 
+  /// Reads a user ID, and returns its stored form.
   mutating func user(_ configuration: SessionConfiguration) throws(CommandError) -> [UInt8] {
     guard position < arguments.count else { throw failure("USER needs a value") }
     let user = next()
@@ -127,7 +129,14 @@ struct ArgumentReader {
     guard !configuration.isCluster || user.first != UInt8(ascii: "}") else {
       throw failure("on a cluster, the user ID must not begin with }")
     }
-    return user
+    return request.namespace.stored(user: user)
+  }
+
+  /// Throws inside `SESSION.IN`, for a command that is not limited to one namespace.
+  func requireAllNamespaces(_ what: String) throws(CommandError) {
+    guard !request.isWrapped else {
+      throw failure("\(what) covers all namespaces, so it cannot be used with SESSION.IN")
+    }
   }
 
   /// The value of `ID`: a session id that the application generated.

@@ -81,7 +81,11 @@ package final class SessionContext: Sendable {
 
   /// Reads a session id. Returns nil if it is invalid.
   func target(_ reader: inout ArgumentReader) -> SessionTarget? {
-    SessionID(reader.next()).map { SessionTarget($0, configuration.idStorage) }
+    SessionID(reader.next()).map { target($0, reader) }
+  }
+
+  func target(_ id: SessionID, _ reader: borrowing ArgumentReader) -> SessionTarget {
+    SessionTarget(id, configuration.idStorage, in: reader.request.namespace)
   }
 
   func nonce(_ random: inout some RandomNumberGenerator) -> [UInt8] {

@@ -55,12 +55,16 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   ///   - clientDatabase: The client's selected database, where attached and imported keys are.
   package static func parse(
     _ arguments: RequestArguments, _ context: SessionContext,
-    clientDatabase: Int64? = nil, random: inout some RandomNumberGenerator
+    clientDatabase: Int64? = nil, unixSeconds: Int64 = .max,
+    random: inout some RandomNumberGenerator
   ) -> Parsed {
-    guard let name = arguments.argument(0), let command = SessionCommand.named(name) else {
+    guard let request = SessionRequest(arguments, unixSeconds: unixSeconds) else {
+      return .refused(.error(SessionRequest.invalidSelector))
+    }
+    guard let name = request.arguments.argument(0), let command = SessionCommand.named(name) else {
       return .refused(.error("ERR unknown SESSION command; see SESSION.HELP"))
     }
-    return parse(command, arguments, context, clientDatabase: clientDatabase, random: &random)
+    return parse(command, request, context, clientDatabase: clientDatabase, random: &random)
   }
 
   /// Parses the arguments of a command that was already looked up.
@@ -68,15 +72,21 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// - Parameter packed: Its data, if compressed in advance. See
   ///   ``SessionContext/dataToPack(_:_:)``.
   package static func parse(
-    _ command: SessionCommand, _ arguments: RequestArguments, _ context: SessionContext,
+    _ command: SessionCommand, _ request: SessionRequest, _ context: SessionContext,
     packed: StoredData? = nil, clientDatabase: Int64? = nil,
     random: inout some RandomNumberGenerator
   ) -> Parsed {
     do throws(CommandError) {
-      var reader = try ArgumentReader(command, arguments, clientDatabase: clientDatabase)
+      var reader = try ArgumentReader(command, request, clientDatabase: clientDatabase)
       reader.packed = packed
       let work = try context.work(for: command, &reader, &random)
       try reader.finish()
+      if let cutoff = request.adoptionCutoffMilliseconds,
+        let adopting = AdoptingWork(
+          work, context, cutoffMilliseconds: cutoff, nonce: context.nonce(&random))
+      {
+        return .operation(SessionOperation(command, adopting))
+      }
       return .operation(SessionOperation(command, consume work))
     } catch {
       return .refused(.error(error.text))

@@ -27,6 +27,8 @@ protocol SessionWork: Sendable {
   var isOutdated: Bool { get }
   /// The session that it currently applies to.
   var target: SessionTarget? { get }
+  /// The session that a logout keeps.
+  var sparedSession: SessionTarget? { get }
   var isKeyspaceScan: Bool { get }
   var isLogin: Bool { get }
   var confirmsEarlierRevocations: Bool { get }
@@ -49,6 +51,7 @@ extension SessionWork {
   mutating func masterChanged() {}
   var isOutdated: Bool { false }
   var target: SessionTarget? { nil }
+  var sparedSession: SessionTarget? { nil }
   var isKeyspaceScan: Bool { false }
   var isLogin: Bool { false }
   var confirmsEarlierRevocations: Bool { false }
@@ -89,13 +92,15 @@ struct ImmediateReply: SessionWork {
 /// The session that a command names, or its successor during a grace period.
 struct SessionTarget: Sendable, Equatable {
   private(set) var id: SessionID
-  /// See ``SessionID/stored(as:)``.
+  /// See ``Namespace/stored(_:as:)``.
   private(set) var stored: [UInt8]
   /// The number of successors followed.
   private(set) var hops = 0
   /// The stored id before the last hop. Nil before the first one.
   private(set) var previous: [UInt8]?
   private let storage: SessionConfiguration.IDStorage
+  /// Spares unnamed sessions the search for a name in ``stored``.
+  private let isNamed: Bool
 
   /// Maximum number of regenerations that one command follows. It also ends a cyclic chain.
   static let hopsMax = 1000
@@ -106,10 +111,11 @@ struct SessionTarget: Sendable, Equatable {
   /// The reply if following failed at ``hopsMax``. The session may still be live then.
   var limitError: SessionStep? { hops < Self.hopsMax ? nil : .reply(.error(Self.tooManyHops)) }
 
-  init(_ id: SessionID, _ storage: SessionConfiguration.IDStorage) {
+  init(_ id: SessionID, _ storage: SessionConfiguration.IDStorage, in namespace: Namespace) {
     self.id = id
     self.storage = storage
-    stored = id.stored(as: storage)
+    isNamed = namespace.isNamed
+    stored = namespace.stored(id, as: storage)
   }
 
   /// Follows a sealed successor. Returns false if it cannot be opened or the chain is too long.
@@ -117,7 +123,7 @@ struct SessionTarget: Sendable, Equatable {
     guard hops < Self.hopsMax, let next = Seal.open(sealed, under: id) else { return false }
     previous = stored
     id = next
-    stored = next.stored(as: storage)
+    stored = namespace.stored(next, as: storage)
     hops += 1
     return true
   }
@@ -125,6 +131,7 @@ struct SessionTarget: Sendable, Equatable {
   /// Follows the successor that a script returned.
   mutating func follow(_ answer: ScriptAnswer) -> Bool { follow(answer.bytes(0) ?? []) }
 
+  var namespace: Namespace { isNamed ? Namespace(ofSession: stored) : .unnamed }
   var member: [UInt8] { IndexMember.session(stored) }
   var handle: String { IndexMember.handle(of: member) }
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Proxy
+import Sessions
 
 extension Settings {
   /// Access control on the Unix socket.
@@ -29,6 +30,8 @@ package struct AccessRule: Sendable, Equatable {
   package private(set) var keys: [String] = []
   /// Databases; empty: all.
   package private(set) var databases: [Int] = []
+  /// Session namespaces, with `-` for the unnamed one; empty: all.
+  package private(set) var namespaces: [String] = []
   /// Maximum connections; `nil` for the global limit.
   package private(set) var connections: Int?
   /// Unanswered requests of one connection; `nil` for the global limit.
@@ -59,6 +62,9 @@ package struct AccessRule: Sendable, Equatable {
     case "databases":
       databases = values.compactMap { Int($0) }
       return databases.count == values.count && databases.allSatisfy { 0...1_000_000 ~= $0 }
+    case "namespaces":
+      namespaces = values
+      return values.allSatisfy { $0 == Namespace.unnamed.text || Namespace($0.utf8) != nil }
     case "connections": return parseLimit(values, into: \.connections)
     case "requests": return parseLimit(values, into: \.requests)
     case "bytes": return parseLimit(values, into: \.bytes, Bytes.parse)

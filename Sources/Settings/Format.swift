@@ -262,7 +262,8 @@ extension Format where Value == AccessRule {
   static var accessRule: Format {
     Format(
       "a rule with uid=NAME or gid=NAME, and optionally allow=read+write+session+admin, "
-        + "commands=NAME+NAME, keys=PREFIX+PREFIX, databases=0+1, connections=N, requests=N or "
+        + "commands=NAME+NAME, keys=PREFIX+PREFIX, databases=0+1, namespaces=NAME+NAME, "
+        + "connections=N, requests=N or "
         + "bytes=N",
       type: "string",
       text: { $0.text }, parse: { AccessRule($0) })

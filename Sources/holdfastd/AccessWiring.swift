@@ -23,6 +23,7 @@ enum AccessWiring {
       wired.commands = Set(rule.commands)
       wired.keyPrefixes = rule.keys.map { Array($0.utf8) }
       wired.databases = Set(rule.databases)
+      wired.namespaces = Set(rule.namespaces)
       wired.connectionsMax = rule.connections
       wired.requestsMax = rule.requests
       wired.bytesMax = rule.bytes

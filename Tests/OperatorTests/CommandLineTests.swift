@@ -93,6 +93,6 @@ struct CommandLineTests {
       Invocation(["config"]).completions.map(\.word) == ["check", "show", "--version", "--help"])
     #expect(
       Invocation(["sessions", "list", "alice"]).completions.map(\.word)
-        == ["--json", "--socket", "--password-file", "--version", "--help"])
+        == ["--namespace", "--json", "--socket", "--password-file", "--version", "--help"])
   }
 }

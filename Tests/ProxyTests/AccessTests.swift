@@ -38,6 +38,25 @@ struct AccessTests {
     #expect(rig.send(rig.connect(Self.other), "SET a 1").first == "+OK", "no rule names it")
   }
 
+  @Test(arguments: [
+    ("SESSION.IN shop SESSION.GET x", true), ("session.in shop session.list ann", true),
+    ("SESSION.IN blog SESSION.GET x", false), ("SESSION.GET x", false), ("SESSION.HELP", true),
+    ("SESSION.IN blog SESSION.LOCK x", false), ("SESSION.IN shop@9999999999 SESSION.GET x", false),
+    ("SESSION.IN shop SESSION.ATTACH ann shop:1", true),
+    ("SESSION.IN shop SESSION.ATTACH ann blog:1", false),
+    ("SUBSCRIBE __holdfast__:namespace:shop __holdfast__:revocations", true),
+    ("SUBSCRIBE __holdfast__:namespace:blog __holdfast__:revocations", false),
+    ("SUBSCRIBE __holdfast__:revocations", false),
+  ]) func aRuleBindsAUserToANamespace(command: String, isAllowed: Bool) throws {
+    let rig = Self.rig { ($0.namespaces, $0.keyPrefixes) = (["shop"], [Array("shop:".utf8)]) }
+    let client = rig.connect(Self.bound)
+    rig.push(client, command)
+    // The fake master runs no scripts, so an allowed command may end with a timeout.
+    rig.advance(20_000, step: 1_000)
+    let reply = try #require(client.replies().first)
+    #expect(reply.hasPrefix("-DENIED") != isAllowed, "\(reply)")
+  }
+
   /// It may change keys that are no session of anybody's.
   @Test(arguments: [
     ("SESSION.SWEEP", false), ("SESSION.SWEEP REMOVE PATTERN x*", false),

@@ -79,6 +79,9 @@ final class Runner {
   let isReplaying: Bool
   var isConfirming = true
   var isFenced = false
+  /// The argument of `SESSION.IN` for every command, and the time at which it is evaluated.
+  var selector: String?
+  var unixSeconds = Int64.max
   var pendingEpochs = PendingEpochs()
   /// Nobody else writes: a read run twice finds the same.
   var isAlone = true
@@ -111,9 +114,12 @@ final class Runner {
 
   @discardableResult
   func run(_ arguments: [[UInt8]]) throws -> SessionReply {
-    let parsed = SessionOperation.parse(
-      [bytes("session.") + arguments[0]] + arguments.dropFirst(),
-      SessionContext(configuration, pendingEpochs: pendingEpochs), random: &random)
+    let wrapper: [[UInt8]] = selector.map { [bytes("session.in"), bytes($0)] } ?? []
+    let words: [[UInt8]] = wrapper + [bytes("session.") + arguments[0]] + arguments.dropFirst()
+    let context = SessionContext(configuration, pendingEpochs: pendingEpochs)
+    let parsed = RequestArguments.withView(of: words) {
+      SessionOperation.parse($0, context, unixSeconds: unixSeconds, random: &random)
+    }
     switch parsed {
     case .refused(let reply): return reply
     case .operation(let operation): return try run(operation)
@@ -202,7 +208,7 @@ final class Runner {
     // Its second run finds its nonce and refuses, and the long script reports the first run.
     case "write": return second
     // They tell the time, or what they have found to do.
-    case "read", "erase", "move", nil: return second
+    case "read", "adoptclaim", "erase", "move", nil: return second
     // Times come last: the clock's, and the entries' scores.
     case "create", "attach":
       if isAlone { #expect(first.elements?.dropLast() == second.elements?.dropLast()) }

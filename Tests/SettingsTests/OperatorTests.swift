@@ -24,7 +24,7 @@ struct OperatorSettingsTests {
   @Test(arguments: [
     "", "allow=read", "uid", "uid=", "uid=1 allow=everything", "uid=1 connections=0",
     "uid=1 connections=9223372036854775807",
-    "uid=1 databases=x", "uid=1 nonsense=1", "uid=1 bytes=1+2",
+    "uid=1 databases=x", "uid=1 namespaces=a{b", "uid=1 nonsense=1", "uid=1 bytes=1+2",
   ]) func noRule(text: String) { #expect(AccessRule(text) == nil) }
 
   /// A client that no rule names is unrestricted, so a dropped name would fail open.

@@ -679,11 +679,14 @@ _holdfast_sessions_list() {
     repeating_flags=()
     non_repeating_flags=(--json --version -h --help)
     repeating_options=()
-    non_repeating_options=(--socket --password-file)
+    non_repeating_options=(--namespace --socket --password-file)
     __holdfast_offer_flags_options 1
 
     # Offer option value completions
     case "${prev}" in
+    '--namespace')
+        return
+        ;;
     '--socket')
         __holdfast_add_completions -f
         return
@@ -699,11 +702,14 @@ _holdfast_sessions_show() {
     repeating_flags=()
     non_repeating_flags=(--data --json --version -h --help)
     repeating_options=()
-    non_repeating_options=(--socket --password-file)
+    non_repeating_options=(--namespace --socket --password-file)
     __holdfast_offer_flags_options 0
 
     # Offer option value completions
     case "${prev}" in
+    '--namespace')
+        return
+        ;;
     '--socket')
         __holdfast_add_completions -f
         return
@@ -719,11 +725,14 @@ _holdfast_sessions_kill() {
     repeating_flags=()
     non_repeating_flags=(--json --version -h --help)
     repeating_options=()
-    non_repeating_options=(--socket --password-file)
+    non_repeating_options=(--namespace --socket --password-file)
     __holdfast_offer_flags_options 2
 
     # Offer option value completions
     case "${prev}" in
+    '--namespace')
+        return
+        ;;
     '--socket')
         __holdfast_add_completions -f
         return
@@ -739,11 +748,14 @@ _holdfast_sessions_logout() {
     repeating_flags=()
     non_repeating_flags=(--everybody --json --version -h --help)
     repeating_options=()
-    non_repeating_options=(--socket --password-file)
+    non_repeating_options=(--namespace --socket --password-file)
     __holdfast_offer_flags_options 1
 
     # Offer option value completions
     case "${prev}" in
+    '--namespace')
+        return
+        ;;
     '--socket')
         __holdfast_add_completions -f
         return
@@ -759,7 +771,7 @@ _holdfast_sessions_stats() {
     repeating_flags=()
     non_repeating_flags=(--json --version -h --help)
     repeating_options=()
-    non_repeating_options=(--from --to --failed --user --socket --password-file)
+    non_repeating_options=(--from --to --failed --user --namespace --socket --password-file)
     __holdfast_offer_flags_options 0
 
     # Offer option value completions
@@ -774,6 +786,9 @@ _holdfast_sessions_stats() {
         return
         ;;
     '--user')
+        return
+        ;;
+    '--namespace')
         return
         ;;
     '--socket')

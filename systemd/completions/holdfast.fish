@@ -71,15 +71,15 @@ function __holdfast_parse_tokens -S
             __holdfast_parse_subcommand 0 'version' 'h/help'
             switch $unparsed_tokens[1]
             case 'list'
-                __holdfast_parse_subcommand 1 'json' 'socket=' 'password-file=' 'version' 'h/help'
+                __holdfast_parse_subcommand 1 'namespace=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
             case 'show'
-                __holdfast_parse_subcommand 0 'data' 'json' 'socket=' 'password-file=' 'version' 'h/help'
+                __holdfast_parse_subcommand 0 'data' 'namespace=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
             case 'kill'
-                __holdfast_parse_subcommand 2 'json' 'socket=' 'password-file=' 'version' 'h/help'
+                __holdfast_parse_subcommand 2 'namespace=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
             case 'logout'
-                __holdfast_parse_subcommand 1 'everybody' 'json' 'socket=' 'password-file=' 'version' 'h/help'
+                __holdfast_parse_subcommand 1 'everybody' 'namespace=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
             case 'stats'
-                __holdfast_parse_subcommand 0 'from=' 'to=' 'failed=' 'user=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
+                __holdfast_parse_subcommand 0 'from=' 'to=' 'failed=' 'user=' 'namespace=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
             case 'sweep'
                 __holdfast_parse_subcommand 0 'repair' 'remove' 'pattern=' 'database=' 'rate=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
             case 'rekey'
@@ -305,23 +305,27 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "h
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast sessions" -eq 1' -fa 'sweep' -d 'Find session keys that never expire.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast sessions" -eq 1' -fa 'rekey' -d 'Re-encrypt session data with the current key.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast sessions" -eq 1' -fa 'upgrade' -d 'Migrate session keys to the current key format.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions list" namespace' -l 'namespace' -d 'The app\'s session namespace. Use NAME@UNIXTIME while the app has namespace_since.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions list" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions list" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions list" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions list" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions list" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions show" data' -l 'data' -d 'Also print the session\'s data.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions show" namespace' -l 'namespace' -d 'The app\'s session namespace. Use NAME@UNIXTIME while the app has namespace_since.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions show" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions show" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions show" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions show" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions show" h help' -s 'h' -l 'help' -d 'Show help information.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions kill" namespace' -l 'namespace' -d 'The app\'s session namespace. Use NAME@UNIXTIME while the app has namespace_since.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions kill" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions kill" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions kill" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions kill" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions kill" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions logout" everybody' -l 'everybody' -d 'Log out all users, for example after cookies have leaked.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions logout" namespace' -l 'namespace' -d 'The app\'s session namespace. Use NAME@UNIXTIME while the app has namespace_since.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions logout" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions logout" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions logout" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF
@@ -331,6 +335,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions stats" to' -l 'to' -d 'The last day to count. (default: --from)' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions stats" failed' -l 'failed' -d 'List the users and addresses with the most failed logins on this day.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions stats" user' -l 'user' -d 'Show the statistics of one user.' -rfka ''
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions stats" namespace' -l 'namespace' -d 'The app\'s session namespace. Use NAME@UNIXTIME while the app has namespace_since.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions stats" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions stats" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions stats" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF

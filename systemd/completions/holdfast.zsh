@@ -471,6 +471,7 @@ _holdfast_sessions_list() {
     local -i ret=1
     local -ar arg_specs=(
         ':user:'
+        '--namespace[The app'\''s session namespace. Use NAME@UNIXTIME while the app has namespace_since.]:name:'
         '--json[Print JSON instead of text.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
@@ -486,6 +487,7 @@ _holdfast_sessions_show() {
     local -i ret=1
     local -ar arg_specs=(
         '--data[Also print the session'\''s data.]'
+        '--namespace[The app'\''s session namespace. Use NAME@UNIXTIME while the app has namespace_since.]:name:'
         '--json[Print JSON instead of text.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
@@ -502,6 +504,7 @@ _holdfast_sessions_kill() {
     local -ar arg_specs=(
         ':user:'
         ':handle:'
+        '--namespace[The app'\''s session namespace. Use NAME@UNIXTIME while the app has namespace_since.]:name:'
         '--json[Print JSON instead of text.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
@@ -518,6 +521,7 @@ _holdfast_sessions_logout() {
     local -ar arg_specs=(
         ':user:'
         '--everybody[Log out all users, for example after cookies have leaked.]'
+        '--namespace[The app'\''s session namespace. Use NAME@UNIXTIME while the app has namespace_since.]:name:'
         '--json[Print JSON instead of text.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
@@ -536,6 +540,7 @@ _holdfast_sessions_stats() {
         '--to[The last day to count. (default\: --from)]:day:'
         '--failed[List the users and addresses with the most failed logins on this day.]:day:'
         '--user[Show the statistics of one user.]:user:'
+        '--namespace[The app'\''s session namespace. Use NAME@UNIXTIME while the app has namespace_since.]:name:'
         '--json[Print JSON instead of text.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'

@@ -13,6 +13,7 @@ import Logging
     var logger = Logger(label: "app")
     logger.logLevel = .debug
     var configuration = HoldfastClient.Configuration()
+    configuration.namespace = "example"
     configuration.observers = [.log(to: logger), .metrics, .tracing]
     var settings = WebSessionSettings()
     // This example has no TLS. A real app keeps the cookie secure.

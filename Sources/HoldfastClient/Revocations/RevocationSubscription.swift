@@ -64,7 +64,8 @@ final class RevocationSubscription: Sendable {
         connection.sendWithoutWaiting(["PING"])
       }
     }
-    connection.sendWithoutWaiting(["SUBSCRIBE", Self.gaps, Self.events])
+    let selector = configuration.namespaceSelector.map { ["__holdfast__:namespace:\($0)"] } ?? []
+    connection.sendWithoutWaiting(["SUBSCRIBE"] + selector + [Self.gaps, Self.events])
     for await _ in closing {}
     heartbeat.cancel()
     connection.close()

@@ -28,12 +28,13 @@ public struct SessionDevice: Sendable, Equatable, Codable {
     isCurrent = row.handle == currentHandle
   }
 
-  static func meta(userAgent: String?) -> String {
+  static func meta(userAgent: String?, label: String) -> String {
     var object = JSONObject()
     // Counts scalars, because a single `Character` has no size limit.
     object[userAgentKey] = userAgent.map {
       JSONObject.quoted(String(String.UnicodeScalarView($0.unicodeScalars.prefix(256))))
     }
+    object["app"] = JSONObject.quoted(label)
     return String(decoding: object.bytes, as: UTF8.self)
   }
 }

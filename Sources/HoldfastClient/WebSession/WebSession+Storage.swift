@@ -55,7 +55,8 @@ extension WebSession {
 
   func options(user: String?) throws -> SessionOptions {
     try settings.options(
-      user: user, address: address, userAgent: userAgent, lifetime: values.lifetime)
+      user: user, address: address, userAgent: userAgent, label: manager.label,
+      lifetime: values.lifetime)
   }
 
   func finish(saving: Bool) async throws {

@@ -89,6 +89,7 @@ public actor WebSession {
     givenID = manager.settings.cookie.id(in: cookieHeaders)
     self.address = address
     self.userAgent = userAgent
+    if let warning = manager.warning.take() { log(warning) }
     self.log = log
   }
 

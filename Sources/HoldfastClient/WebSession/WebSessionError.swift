@@ -18,6 +18,10 @@ public struct WebSessionError: Error, Sendable, Equatable, CustomStringConvertib
   /// The address starts with `rediss://`, but no TLS handler is configured.
   public static let missingTLSHandler = Self(
     "A rediss:// address requires TLS. Set HoldfastClient.Configuration.makeTLSHandler first.")
+  /// The namespace or the time of the switch to it is invalid.
+  public static let invalidNamespace = Self(
+    "The namespace must be 1 to 64 letters, digits, dots, hyphens and underscores, starting with a "
+      + "letter or digit. namespaceSince must be a Unix time in seconds, and requires a namespace.")
   /// IP binding is enabled, but the visitor's address is unknown.
   public static let missingAddress = Self(
     "IP binding is enabled, but the visitor's address is unknown. "

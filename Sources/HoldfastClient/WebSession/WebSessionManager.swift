@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Synchronization
 
 /// An app's session store and settings, and the operations that need no current session.
 ///
@@ -9,6 +10,10 @@ public struct WebSessionManager: Sendable {
   public let store: any WebSessionStore
   /// The settings that apply to every session.
   public let settings: WebSessionSettings
+
+  /// Marks this app's sessions, so that `holdfast doctor` can tell apps without a namespace apart.
+  let label: String
+  let warning: PendingWarning
 
   /// Bounds a device list at 100,000 sessions.
   private static let pagesMax = 100
@@ -21,6 +26,15 @@ public struct WebSessionManager: Sendable {
   /// - Throws: ``WebSessionError`` if a setting is invalid.
   public init(store: any WebSessionStore, settings: WebSessionSettings = .init()) throws {
     try settings.validate()
+    let configuration = (store as? HoldfastClient)?.configuration
+    try configuration?.validateNamespace()
+    let database = configuration?.ignoredDatabase
+    label = "swift:\(settings.cookie.name)" + (database.map { ":\($0)" } ?? "")
+    warning = PendingWarning(
+      database.map {
+        "Holdfast ignores the database number \($0) in its URL. To keep this app's sessions apart "
+          + "from those of other apps, set HoldfastClient.Configuration.namespace."
+      })
     self.store = store
     self.settings = settings
   }
@@ -38,6 +52,7 @@ public struct WebSessionManager: Sendable {
     settings: WebSessionSettings = .init()
   ) throws {
     if url == "memory://" {
+      try configuration.validateNamespace()
       try self.init(store: InMemorySessions(), settings: settings)
     } else {
       var configuration = configuration
@@ -125,4 +140,13 @@ public struct WebSessionManager: Sendable {
   static func validate(user: String) throws {
     if user.isEmpty || user == "*" { throw WebSessionError.invalidUser }
   }
+}
+
+/// A warning about the settings. The first request logs it, because only requests have a logger.
+final class PendingWarning: Sendable {
+  private let text: Mutex<String?>
+
+  init(_ text: String?) { self.text = Mutex(text) }
+
+  func take() -> String? { text.withLock { $0.take() } }
 }

@@ -41,7 +41,8 @@ extension Console {
     facts.refusedDatabases = daemon.refusedDatabases.map {
       .init($0.number, reason: $0.reason)
     }
-    let sessions = facts.outage == nil ? await sessionStatistics() : [:]
+    let sessions = facts.outage == nil ? await sessionStatistics("ACTIVE", "ALL") : [:]
+    if !sessions.isEmpty { facts.unnamedApps = await sessionStatistics("APPS").keys.sorted() }
     facts.largestUserSessions = sessions["largest_user"]?.integerValue ?? 0
     facts.keyLayout = sessions["layout"]?.text
     if facts.cluster != nil, facts.outage == nil {
@@ -77,10 +78,10 @@ extension Console {
     return found
   }
 
-  /// The reply to `SESSION.STATS ACTIVE`, or nothing if there is no master.
-  private func sessionStatistics() async -> [String: RESPValue] {
+  /// The reply to `SESSION.STATS`, or nothing if there is no master.
+  private func sessionStatistics(_ query: String...) async -> [String: RESPValue] {
     guard case .serving = daemon.monitor.status.view.state else { return [:] }
-    return (try? await daemon.gateway.ask(["SESSION.STATS", "ACTIVE"]))?.dictionary ?? [:]
+    return (try? await daemon.gateway.ask(["SESSION.STATS"] + query))?.dictionary ?? [:]
   }
 
   private static func outage(_ status: TrackerStatus) -> DeploymentFacts.Outage? {

@@ -23,7 +23,7 @@ final class SessionSamples: Sendable {
 
   func lookAtActive(_ gateway: Gateway) async {
     // Without a reply, the values become unknown rather than stale.
-    let answer = (try? await gateway.ask(["SESSION.STATS", "ACTIVE"]))?.dictionary
+    let answer = (try? await gateway.ask(["SESSION.STATS", "ACTIVE", "ALL"]))?.dictionary
     state.withLock {
       $0.active = answer?["active"]?.integerValue
       $0.largestUser = answer.map { $0["largest_user"]?.integerValue ?? 0 }

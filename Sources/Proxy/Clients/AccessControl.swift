@@ -34,7 +34,9 @@ struct AccessControl: WorkerComponent {
     }
     switch kind {
     case .session:
-      guard let command = sessionCommand(index), command.keyPlace != nil else { return nil }
+      let command = sessionCommand(index)
+      if let refusal = namespaceRefusal(client, rule, command, arguments) { return refusal }
+      guard let command, command.keyPlace != nil else { return nil }
       // A logout deletes attached keys, and an import deletes its source key. A client may not name
       // a key that it is not allowed to delete.
       let needed: Set<AccessPolicy.Kind> = command.revealsKey ? [.read, .write] : [.write]
@@ -125,7 +127,8 @@ struct AccessControl: WorkerComponent {
   ) -> Bool {
     guard let index, table.understandsKeys(of: index, arguments: arguments) else { return false }
     if let place = sessionCommand(index)?.keyPlace {
-      return arguments.argument(place).map { key in
+      let command = SessionRequest.unwrap(arguments)?.command ?? arguments
+      return command.argument(place).map { key in
         rule.keyPrefixes.contains { key.starts(with: $0) }
       } ?? true
     }

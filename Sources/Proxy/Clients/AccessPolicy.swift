@@ -30,6 +30,8 @@ public struct AccessPolicy: Sendable, Equatable {
     public var keyPrefixes: [[UInt8]] = []
     /// The allowed databases; empty allows all.
     public var databases: Set<Int> = []
+    /// The allowed session namespaces, with `-` for the unnamed one; empty allows all.
+    public var namespaces: Set<String> = []
     /// The maximum number of connections in this worker, if the rule sets one.
     public var connectionsMax: Int?
     /// The maximum number of unanswered requests per connection, if the rule sets one.

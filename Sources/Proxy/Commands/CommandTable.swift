@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import Sessions
 
 /// A command's index in a ``CommandTable``.
 public struct CommandIndex: Hashable, Sendable {
@@ -87,7 +88,15 @@ public struct CommandTable: Sendable {
   /// Looks up a request's command. Returns nil if the command is unknown or the request is empty.
   public func find(_ arguments: RequestArguments) -> CommandIndex? {
     guard let name = arguments.argument(0) else { return nil }
-    return find(name: name, subcommand: arguments.argument(1))
+    return find(name: name, subcommand: arguments.argument(1)) ?? findWrapped(arguments)
+  }
+
+  /// `SESSION.IN` counts as the session command that it encloses.
+  private func findWrapped(_ arguments: RequestArguments) -> CommandIndex? {
+    guard let name = SessionRequest.unwrap(arguments)?.command.argument(0),
+      let index = find(name: name, subcommand: nil), case .session = facts(index).route
+    else { return nil }
+    return index
   }
 
   /// Whether Redis might resolve the name differently than ``find(_:)`` does, because it compares

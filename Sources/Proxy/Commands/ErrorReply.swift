@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import RESP
+import Sessions
 
 /// Holdfast's own errors: a stable code, the problem, whether the command ran, and the fix.
 enum ErrorReply {
@@ -202,6 +203,9 @@ enum ErrorReply {
   /// The error for an unknown command with one of the daemon's prefixes. The name is quoted only if
   /// it consists of letters, because anything else may be part of a secret.
   static func unknownOwn(_ arguments: RequestArguments) -> String {
+    if arguments.argument(0).map(SessionRequest.isWrapper) == true {
+      return "ERR expected a session command; usage: \(SessionRequest.wrapperUsage)"
+    }
     let bytes = arguments.argument(0).map(Array.init) ?? []
     let isName =
       bytes.count <= 32

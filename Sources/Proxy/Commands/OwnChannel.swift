@@ -45,10 +45,12 @@ enum OwnChannel: CaseIterable {
     allCases.first { bytes.isExactly($0.name) }
   }
 
-  /// Whether a command subscribes to revocation events, and to no other channel but gaps.
+  /// Whether a command subscribes to revocation events, and to no other channel but gaps and
+  /// namespaces.
   static func subscribesToRevocations(_ arguments: RequestArguments) -> Bool {
     guard arguments.matches(0, "SUBSCRIBE") else { return false }
-    let channels: [OwnChannel?] = (1..<arguments.count).map { named(by: arguments[$0]) }
+    let channels: [OwnChannel?] = (1..<arguments.count).map { arguments[$0] }
+      .filter { RevocationEvents.selector(inChannel: $0) == nil }.map(named)
     return channels.contains(.revocations)
       && channels.allSatisfy { $0 == .revocations || $0 == .gaps }
   }

@@ -2,7 +2,6 @@
 import DequeModule
 import Failover
 import RESP
-import Sessions
 
 // Delivering messages, and moving subscribers to a new connection.
 extension Leases {
@@ -67,17 +66,8 @@ extension Leases {
       // The client got this confirmation when it subscribed.
       if frame.isError || confirmation != nil { return true }
     }
-    if !client.hasListener(for: reply), !isForeignEvent(reply, for: client) {
-      context.passPush(client, reply)
-    }
+    if !client.hasListener(for: reply) { context.passPush(client, reply) }
     return true
-  }
-
-  private func isForeignEvent(_ message: UnsafeRawBufferPointer, for client: Client) -> Bool {
-    guard client.pinned.subscriptions.wantsRevocations, let value = RESPValue(reply: message) else {
-      return false
-    }
-    return RevocationEvents(configuration.sessions).isForeign(value)
   }
 
   /// Whether a cluster node has ended a subscription by itself, because it lost the channel's slot.

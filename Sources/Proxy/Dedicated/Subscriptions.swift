@@ -32,6 +32,11 @@ struct Subscriptions {
 
   var wantsRevocations: Bool { channels.contains(Self.revocationChannel) }
 
+  /// The namespaces whose revocation events the client has selected.
+  var namespaceSelectors: [[UInt8]] {
+    channels.compactMap { RevocationEvents.selector(inChannel: $0) }
+  }
+
   private static let revocationChannel = Array(RevocationEvents.channel.description.utf8)
 
   /// The channels and patterns, without shard channels.

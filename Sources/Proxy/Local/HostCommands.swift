@@ -13,7 +13,7 @@ struct HostCommands: WorkerComponent {
   ///
   /// - Parameter lockUpstream: In a cluster, the lock's shard.
   func handleLock(
-    _ client: Client, _ arguments: RequestArguments, on lockUpstream: Upstream? = nil
+    _ client: Client, _ arguments: [[UInt8]], on lockUpstream: Upstream? = nil
   ) -> Disposition {
     let upstream = route(client)
     guard client.order.isSettled else { return .wait(.settle) }
@@ -31,7 +31,7 @@ struct HostCommands: WorkerComponent {
   func handleConsole(_ client: Client, _ arguments: RequestArguments) -> Disposition {
     guard client.order.isSettled else { return .wait(.settle) }
     if client.isApp { context.meter.askedConsole() }
-    context.outbox.append(.console(beginHostAsk(client, arguments)))
+    context.outbox.append(.console(beginHostAsk(client, arguments.copied)))
     return .doneBefore(.settle)
   }
 
@@ -45,20 +45,20 @@ struct HostCommands: WorkerComponent {
       return .done
     }
     guard client.order.isSettled else { return .wait(.settle) }
-    var question = beginHostAsk(client, arguments)
+    var question = beginHostAsk(client, arguments.copied)
     question.arguments = ["CLIENT", "LIST", filter.text].map { Array($0.utf8) }
     context.outbox.append(.console(question))
     return .doneBefore(.settle)
   }
 
   /// Registers a command that the host answers. Later commands must wait for it.
-  private func beginHostAsk(_ client: Client, _ arguments: RequestArguments) -> HostAsk {
+  private func beginHostAsk(_ client: Client, _ arguments: [[UInt8]]) -> HostAsk {
     let position = client.order.issue()
     context.meter.sent()
     let run = SessionRun(
       operation: nil, purpose: .asked(isSilent: context.consumeReplyMode(client)))
     run.wait = .host
-    run.arguments = (0..<arguments.count).map { Array(arguments[$0]) }
+    run.arguments = arguments
     client.sessionRuns.append(run, at: position)
     return HostAsk(
       client: client.id, position: position, peer: client.peer, version: client.version,

@@ -52,7 +52,7 @@ struct LocalCommands: WorkerComponent {
       }
     case .holdfastLocks:
       return access.mayAdminister(client, arguments)
-        ? hostCommands.handleLock(client, arguments) : .done
+        ? hostCommands.handleLock(client, arguments.copied) : .done
     case .clientList: return hostCommands.handleClientList(client, arguments)
     case .console:
       return access.mayAdminister(client, arguments)

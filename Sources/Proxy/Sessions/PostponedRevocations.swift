@@ -21,13 +21,13 @@ struct PostponedRevocations {
     fileprivate var pauseMilliseconds = pauseMillisecondsMin
     fileprivate var dueMilliseconds = Int64.min
 
-    fileprivate init(frame: [UInt8], record: PendingRevocation, repairCount: UInt64) {
+    fileprivate init(_ arguments: [[UInt8]], record: PendingRevocation, repairCount: UInt64) {
+      var frame: [UInt8] = []
+      frame.writeCommand(arguments)
       self.frame = frame
       self.record = record
       self.repairCount = repairCount
     }
-
-    var kind: SessionCommand.Kind { if case .kill = record.postponed { .kill } else { .logoutAll } }
   }
 
   /// Beyond these limits, the oldest commands are dropped.
@@ -47,13 +47,14 @@ struct PostponedRevocations {
   /// Whether any command no longer waits for a repair.
   var hasWork: Bool { !scheduled.isEmpty }
 
-  /// - Parameter arguments: A command that has been parsed successfully.
-  func command(_ kind: SessionCommand.Kind, _ arguments: RequestArguments) -> Command {
-    let user = Array(arguments[1])
+  /// - Parameter request: A command that has been parsed successfully.
+  func command(_ kind: SessionCommand.Kind, _ request: SessionRequest) -> Command {
+    let arguments = request.arguments
+    let user = request.namespace.stored(user: Array(arguments[1]))
     var record = PendingRevocation(members: [])
     record.postponed =
       kind == .kill ? .kill(user: user, handle: Array(arguments[2])) : .logoutAll(user: user)
-    return Command(frame: Array(arguments.frame), record: record, repairCount: repairCount)
+    return Command(request.resolvedArguments, record: record, repairCount: repairCount)
   }
 
   /// Schedules a command that the old process saved. Its slot may have been repaired since.
@@ -64,9 +65,10 @@ struct PostponedRevocations {
     case .logoutAll(let user): (kind, arguments) = (.logoutAll, [user])
     case nil: return
     }
-    var frame: [UInt8] = []
-    frame.writeCommand([Array(SessionCommand.of(kind).name.utf8)] + arguments)
-    let command = Command(frame: frame, record: record, repairCount: repairCount)
+    let (namespace, user) = Namespace.split(user: arguments[0])
+    let words = [Array(SessionCommand.of(kind).name.utf8), user] + arguments.dropFirst()
+    let command = Command(
+      SessionRequest.wrap(words, in: namespace), record: record, repairCount: repairCount)
     command.isRestored = true
     insert(command, isScheduled: true)
   }

@@ -8,24 +8,28 @@ extension SessionRunner {
   func handle(_ client: Client, _ kind: SessionCommand.Kind, _ arguments: RequestArguments)
     -> Disposition
   {
-    switch kind {
+    guard let request = SessionRequest(arguments, unixSeconds: context.host.unixSeconds) else {
+      context.reply(client) { $0.writeError(SessionRequest.invalidSelector) }
+      return .done
+    }
+    return switch kind {
     case .lock, .extend, .unlock:
-      hostCommands.handleLock(client, arguments, on: startingShard(ofLock: arguments))
-    case .sweep where !access.maySweep(client, arguments): .done
-    case .logoutAll where !access.mayLogOut(client, arguments): .done
+      hostCommands.handleLock(client, request.resolvedArguments, on: startingShard(ofLock: request))
+    case .sweep where !access.maySweep(client, request.arguments): .done
+    case .logoutAll where !access.mayLogOut(client, request.arguments): .done
     case .create, .get, .set, .touch, .regenerate, .destroy, .bind, .list, .kill, .logoutAll,
       .attach, .import, .login, .stats, .sweep, .help:
-      compressAndStart(client, kind, arguments)
+      compressAndStart(client, kind, request)
     }
   }
 
   /// Large data is first compressed off this thread, because that would stall all other clients.
   private func compressAndStart(
-    _ client: Client, _ kind: SessionCommand.Kind, _ arguments: RequestArguments
+    _ client: Client, _ kind: SessionCommand.Kind, _ request: SessionRequest
   ) -> Disposition {
     let upstream = route(client)
     let packed = backlog.packed(of: client)
-    if packed == nil, let data = backlog.context.dataToPack(kind, arguments) {
+    if packed == nil, let data = backlog.context.dataToPack(kind, request.arguments) {
       if client.isFailingFast {
         // A command that cannot be sent needs no compression, which would restart its wait.
         guard upstream.view.isServing, upstream.sessionLink(of: client)?.isReady == true else {
@@ -36,14 +40,14 @@ extension SessionRunner {
       context.outbox.append(.pack(client.id, command: client.commandCount, data))
       return .wait(.compressing)
     }
-    return startOperation(client, kind, arguments, packed)
+    return startOperation(client, kind, request, packed)
   }
 
   private func startOperation(
-    _ client: Client, _ kind: SessionCommand.Kind, _ arguments: RequestArguments,
+    _ client: Client, _ kind: SessionCommand.Kind, _ request: SessionRequest,
     _ packed: StoredData?
   ) -> Disposition {
-    let upstream = route(client)
+    let (upstream, arguments) = (route(client), request.arguments)
     let link = upstream.sessionLink(of: client)
     // On another link the command might overtake what was sent before it.
     let isThere = link != nil && (client.sessionLink === link || client.link === link)
@@ -54,7 +58,7 @@ extension SessionRunner {
     guard context.hasRoom(client, 0) else { return .wait(.inFlight) }
     var operation: SessionOperation
     switch SessionOperation.parse(
-      .of(kind), arguments, backlog.context, packed: packed, clientDatabase: Int64(client.database),
+      .of(kind), request, backlog.context, packed: packed, clientDatabase: Int64(client.database),
       random: &context.host.random)
     {
     case .operation(let parsed): operation = parsed
@@ -105,7 +109,7 @@ extension SessionRunner {
     begin(
       client, operation, step, .client(isSilent: context.consumeReplyMode(client)), scope,
       keeping: keptBytes, on: link,
-      revocation: isSearch ? backlog.postponedRevocations.command(kind, arguments) : nil)
+      revocation: isSearch ? backlog.postponedRevocations.command(kind, request) : nil)
     return .done
   }
 

@@ -71,8 +71,7 @@ extension SessionRunner {
 
   func repeatRevocation(_ command: PostponedRevocations.Command, on client: Client) {
     let parsed = reader.withArguments(command.frame) {
-      SessionOperation.parse(
-        .of(command.kind), $0, backlog.context, clientDatabase: 0, random: &context.host.random)
+      SessionOperation.parse($0, backlog.context, clientDatabase: 0, random: &context.host.random)
     }
     guard case .operation(var operation) = parsed else {
       backlog.postponedRevocations.drop(command)
@@ -84,12 +83,13 @@ extension SessionRunner {
 
   /// The shard of a lock command's session. Finding it costs a hash, so this returns nil once every
   /// shard has had a master.
-  func startingShard(ofLock arguments: RequestArguments) -> Upstream? {
+  func startingShard(ofLock request: SessionRequest) -> Upstream? {
     guard let cluster = clusterCalls?.cluster,
       cluster.router.upstreams.contains(where: \.isFirstMasterAwaited),
-      let id = arguments.argument(1).flatMap({ SessionID(Array($0)) })
+      let id = request.arguments.argument(1).flatMap({ SessionID(Array($0)) })
     else { return nil }
-    let key = backlog.context.keys.lock(id.stored(as: configuration.sessions.idStorage))
+    let stored = request.namespace.stored(id, as: configuration.sessions.idStorage)
+    let key = backlog.context.keys.lock(stored)
     return cluster.map.view.slots[HashSlot(key: key).index].map(cluster.upstream)
   }
 

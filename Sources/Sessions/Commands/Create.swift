@@ -33,7 +33,7 @@ extension SessionContext {
       throw reader.failure("IFNOTREVOKED requires ID")
     }
     if let replacement, let tooBig = tooBig(replacement) { throw tooBig }
-    let target = SessionTarget(id ?? SessionID(random: &random), configuration.idStorage)
+    let target = target(id ?? SessionID(random: &random), reader)
     // Compressing large data here would stall the worker's other clients.
     let stored = replacement.map {
       reader.stored(
@@ -46,7 +46,8 @@ extension SessionContext {
     let needsNonce = !options.user.isEmpty || id != nil
     return SessionCreate(
       self, target, source, options, nonce: needsNonce ? nonce(&random) : [], isGiven: id != nil,
-      isLogin: isLogin, checksLogouts: checksLogouts)
+      isLogin: isLogin, checksLogouts: checksLogouts,
+      checksUnnamedMarkers: reader.request.adoptionCutoffMilliseconds != nil)
   }
 }
 
@@ -73,6 +74,8 @@ struct SessionCreate: Procedure {
   private var replacement: StoredData?
   /// The option `IFNOTREVOKED`.
   private let checksLogouts: Bool
+  /// The app has recently left the unnamed namespace, whose markers therefore still count.
+  private let checksUnnamedMarkers: Bool
   private var data: StoredData?
   private var idleMilliseconds: Int64
   private var lifeMilliseconds: Int64
@@ -86,7 +89,7 @@ struct SessionCreate: Procedure {
 
   init(
     _ context: SessionContext, _ new: SessionTarget, _ source: Source, _ options: LoginOptions,
-    nonce: [UInt8], isGiven: Bool, isLogin: Bool, checksLogouts: Bool
+    nonce: [UInt8], isGiven: Bool, isLogin: Bool, checksLogouts: Bool, checksUnnamedMarkers: Bool
   ) {
     flow = Flow(context)
     self.new = new
@@ -95,6 +98,7 @@ struct SessionCreate: Procedure {
     self.isGiven = isGiven
     self.isLogin = isLogin
     self.checksLogouts = checksLogouts
+    self.checksUnnamedMarkers = checksUnnamedMarkers
     switch source {
     case .data(let stored): (data, imported) = (stored, nil)
     case .key(let entry, let replacement):
@@ -286,10 +290,22 @@ struct SessionCreate: Procedure {
   /// logout that the check misses then replaces an epoch of the new session, and so revokes it.
   private mutating func unlessRevoked(then next: @escaping Next) -> SessionStep {
     guard checksLogouts else { return next(&self) }
-    if context.pendingEpochs.hasLogout(of: options.user) { return refuseRevoked() }
-    let users: [[UInt8]] = options.user.isEmpty ? [[]] : [options.user, []]
+    var users: [[UInt8]] = options.user.isEmpty ? [[]] : [options.user, []]
+    if checksUnnamedMarkers, !options.user.isEmpty {
+      users.append(Namespace.unnamed.stored(user: Namespace.split(user: options.user).user))
+    }
+    if users.contains(where: context.pendingEpochs.hasLogout) { return refuseRevoked() }
     return send(users.map { .command("EXISTS", [keys.logoutMarker(ofUser: $0)]) }) { work, found in
-      found.allSatisfy { $0 == .integer(0) } ? next(&work) : work.refuseRevoked()
+      found.allSatisfy { $0 == .integer(0) }
+        ? work.checkUnnamedID(then: next) : work.refuseRevoked()
+    }
+  }
+
+  private mutating func checkUnnamedID(then next: @escaping Next) -> SessionStep {
+    guard checksUnnamedMarkers, imported == nil else { return next(&self) }
+    let marker = keys.adoptionMarker(new.id.stored(as: context.configuration.idStorage))
+    return send([.command("EXISTS", [marker])]) {
+      $1 == [.integer(0)] ? next(&$0) : .reply(.idTaken)
     }
   }
 

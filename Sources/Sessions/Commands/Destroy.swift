@@ -45,6 +45,9 @@ struct SessionDestroy: Procedure {
       count = 1
       let dropping = flow.epochs.user.map { context.dropping(followed.member, of: $0) } ?? []
       return send(context.deactivating([followed.stored]) + dropping) { work, _ in work.finish() }
+    case .none where count > 0:
+      let blocking = context.blockingAdoption(of: [IndexEntry(member: followed.member)])
+      return send(blocking) { work, _ in work.finish() }
     // Confirmed too, because an earlier command may have revoked the session and got `pending`.
     case .none: return finish()
     case .moved: return followed.follow(answer) ? begin() : followed.limitError ?? finish()

@@ -151,7 +151,7 @@ struct SessionGet: Procedure {
       flow.epochs.global)
     return decode(record.data) { data in
       fields(
-        data: data, version: .integer(record.version), user: record.user.map { .bulk($0) } ?? .null,
+        data: data, version: .integer(record.version), user: record.user,
         ttl: .integer(ttl))
     }
   }
@@ -209,7 +209,7 @@ struct SessionGet: Procedure {
     }
     return decode(stored) { data in
       fields(
-        data: data, version: answer[4], user: answer[5], ttl: answer[0], more,
+        data: data, version: answer[4], user: user, ttl: answer[0], more,
         isMismatch: answer.integer(1) == 0)
     }
   }
@@ -241,9 +241,10 @@ struct SessionGet: Procedure {
 
   /// The field `mismatch` is present only if a `REPORT` binding does not match.
   private func fields(
-    data: RESPValue, version: RESPValue, user: RESPValue, ttl: RESPValue,
+    data: RESPValue, version: RESPValue, user: [UInt8]?, ttl: RESPValue,
     _ more: [SessionReply.Field] = [], isMismatch: Bool = false
   ) -> SessionReply {
+    let user: RESPValue = user.map { .bulk(followed.namespace.user(stored: $0)) } ?? .null
     var fields: [SessionReply.Field] = [
       .init("data", data), .init("version", version), .init("user", user), .init("ttl", ttl),
       .init("id", followed.hops > 0 ? .bulk(followed.id.text) : .null),

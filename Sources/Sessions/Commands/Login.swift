@@ -25,6 +25,8 @@ struct Login: Sendable {
   let isSuccess: Bool
   var address: Address?
   let nonce: [UInt8]
+
+  var namespace: Namespace { Namespace(ofUser: user) }
 }
 
 /// `SESSION.LOGIN`. It does not restart after a failover, because the rankings would count twice.
@@ -44,7 +46,8 @@ struct SessionLogin: Procedure {
       let result = SessionReply.map([("ok", counted.answer[0]), ("fail", counted.answer[1])])
       guard !work.login.isSuccess else { return .reply(result) }
       work.flow.outcome = result
-      return work.send(work.ranking("users", work.login.user, counted.day)) { work, _ in
+      let user = Namespace.split(user: work.login.user).user
+      return work.send(work.ranking("users", user, counted.day)) { work, _ in
         let address = work.login.address.map { bytes($0.siteText) }
         return work.reply(result, after: work.ranking("addresses", address, counted.day))
       }
@@ -56,7 +59,7 @@ struct SessionLogin: Procedure {
     guard let name else { return [] }
     var call = RedisCall(
       .script(
-        StatisticsScript.rank, keys: [keys.failures(of: kind, on: day.text)],
+        StatisticsScript.rank, keys: [keys.failures(of: kind, on: day.text, in: login.namespace)],
         arguments: [name, context.statisticsMilliseconds]), replay: .once, isWrite: true)
     call.acknowledgesWrite = false
     return [call.optional]
@@ -99,13 +102,14 @@ extension Procedure {
 
   private func readingEarlierDays(about user: [UInt8], before day: Day) -> [RedisCall] {
     (0..<Int(min(context.configuration.statisticsDays, Self.daysMax))).map { back in
-      let key = keys.logins(on: Day(number: max(0, day.number - back - 1)).text)
+      let earlier = Day(number: max(0, day.number - back - 1))
+      let key = keys.logins(on: earlier.text, in: Namespace(ofUser: user))
       return .command("HEXISTS", [key, bytes("ok:") + user])
     }
   }
 
   private func counting(_ login: Login, on day: Day, _ hasKeys: Bool, wasHere: Bool?) -> RedisCall {
-    let key = keys.logins(on: day.text)
+    let key = keys.logins(on: day.text, in: login.namespace)
     return RedisCall(
       StatisticsScript.login, [key, keys.once(login.nonce, beside: key)],
       [

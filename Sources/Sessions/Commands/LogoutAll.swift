@@ -8,6 +8,7 @@ extension SessionContext {
   ) throws(CommandError) -> any SessionWork {
     if reader.keyword([SessionCommand.everybody]) != nil {
       try reader.finish()
+      try reader.requireAllNamespaces(SessionCommand.everybody)
       return EverybodyLogout(self, nonce: nonce(&random))
     }
     let user = try reader.user(configuration)
@@ -19,9 +20,7 @@ extension SessionContext {
         spared = try attachable(try reader.value(of: "EXCEPT KEY"), reader)
       } else {
         // An invalid id spares nothing.
-        except = SessionID(try reader.value(of: option)).map {
-          SessionTarget($0, configuration.idStorage)
-        }
+        except = SessionID(try reader.value(of: option)).map { target($0, reader) }
       }
     }
     return UserLogout(self, user: user, nonce: nonce(&random), except: except, spared: spared)
@@ -60,6 +59,8 @@ struct UserLogout: Procedure {
     self.except = except
     self.spared = spared
   }
+
+  var sparedSession: SessionTarget? { except }
 
   var remainder: (any SessionWork)? {
     left > 0 ? IndexCleanup(flow: Flow(context), user: user) : nil

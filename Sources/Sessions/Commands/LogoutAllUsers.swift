@@ -87,15 +87,20 @@ struct EverybodyLogout: ScanningProcedure {
         }
       }
     }
-    let counting = RedisCall(StatisticsScript.active, [keys.active], [], .read).optional
     // The key format may still have to be detected, which needs the live sessions.
-    return send([.command("GET", movable: [keys.layout]), counting]) { work, replies in
-      work.revoked = max(work.revoked, ScriptAnswer(replies[1])?.integer(0) ?? 0)
-      return work.changeEpoch()
+    return listNamespaces(along: [.command("GET", movable: [keys.layout])]) { work, namespaces in
+      work.send(namespaces.map { work.context.countingActive(in: $0).optional }) { work, replies in
+        let counts = replies.map { ScriptAnswer($0)?.integer(0) ?? 0 }
+        work.revoked = max(work.revoked, counts.reduce(0) { $0.addingClamped($1) })
+        return work.changeEpoch(clearing: namespaces)
+      }
     }
   }
 
-  private mutating func changeEpoch() -> SessionStep {
+  private mutating func changeEpoch(clearing namespaces: [Namespace]) -> SessionStep {
+    let clearing = namespaces.map {
+      RedisCall.command("UNLINK", [keys.active(in: $0)], .background)
+    }
     let call = RedisCall(
       UserScript.logoutEverybody,
       [
@@ -106,9 +111,7 @@ struct EverybodyLogout: ScanningProcedure {
       let epoch = PendingRevocation.Epoch(
         user: [], former: answer.bytes(0) ?? [], current: work.nonce)
       work.revocation = PendingRevocation(members: [], epoch: epoch)
-      return work.send([.command("UNLINK", [work.keys.active], .background)]) { work, _ in
-        work.scanAfterEpochSpreads()
-      }
+      return work.send(clearing) { work, _ in work.scanAfterEpochSpreads() }
     }
   }
 

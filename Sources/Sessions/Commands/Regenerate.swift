@@ -32,14 +32,14 @@ extension SessionContext {
     guard !isLogin || !options.user.isEmpty else { throw reader.failure("LOGIN requires USER") }
     if let data, let tooBig = tooBig(data) { throw tooBig }
     guard let target else { return ImmediateReply(reply: .noSession) }
-    let new = id ?? SessionID(random: &random)
+    let new = self.target(id ?? SessionID(random: &random), reader)
     let given = id.map {
       GivenID($0, replacing: target.id, user: options.user, data: data, run: nonce(&random))
     }
     // A login's data is usually small. Compressing large data here would stall other clients.
     let stored = data.map {
       reader.stored(
-        $0, of: new.stored(as: configuration.idStorage), configuration,
+        $0, of: new.stored, configuration,
         isCompressed: $0.count < Self.largeDataBytesMin)
     }
     let request = SessionRegenerate.Request(
@@ -49,8 +49,7 @@ extension SessionContext {
       sealNonce: (0..<12).map { _ in UInt8.random(in: 0...255, using: &random) },
       nonce: given?.fingerprint ?? nonce(&random), epoch: nonce(&random),
       loginNonce: isLogin ? given?.fingerprint ?? nonce(&random) : nil)
-    return SessionRegenerate(
-      target, self, new: SessionTarget(new, configuration.idStorage), request, given: given)
+    return SessionRegenerate(target, self, new: new, request, given: given)
   }
 }
 

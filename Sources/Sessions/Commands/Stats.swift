@@ -3,20 +3,26 @@ import RESP
 
 extension SessionContext {
   func statistics(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
-    switch reader.keyword(["LOGINS", "FAILURES", "ACTIVE", "DURATION", "USER"]) {
+    let namespace = reader.request.namespace
+    switch reader.keyword(["LOGINS", "FAILURES", "ACTIVE", "DURATION", "USER", "APPS"]) {
     case "LOGINS": return try logins(&reader)
     case "FAILURES": return try failures(&reader)
-    case "ACTIVE": return ActiveCount(flow: Flow(self))
+    case "ACTIVE":
+      let coversAll = reader.keyword(["ALL"]) != nil
+      if coversAll { try reader.requireAllNamespaces("ALL") }
+      return ActiveCount(flow: Flow(self), namespace: coversAll ? nil : namespace)
+    case "APPS": return AppLabels(flow: Flow(self), namespace: namespace)
     case "DURATION":
       return SessionDurations(
-        self,
+        self, in: namespace,
         scan: Scan(
           pattern: Scan.sessions(keys), keysPerSecond: configuration.scanKeysPerSecond,
           batchMax: Int64(Fragment.pageEntries)))
     case "USER":
       return UserCount(self, user: try reader.user(configuration))
     default:
-      throw reader.failure("expected LOGINS from to, FAILURES day, ACTIVE, DURATION, or USER uid")
+      throw reader.failure(
+        "expected LOGINS from to, FAILURES day, ACTIVE, DURATION, APPS, or USER uid")
     }
   }
 
@@ -30,8 +36,8 @@ extension SessionContext {
     }
     let days = (first.number...last.number).map { Day(number: $0).text }
     let fields = ["total:ok", "total:fail", "users"].map { bytes($0) }
-    return SimpleQuery(self, days.map { .command("HMGET", [keys.logins(on: $0)] + fields) }) {
-      replies in
+    let names = days.map { keys.logins(on: $0, in: reader.request.namespace) }
+    return SimpleQuery(self, names.map { .command("HMGET", [$0] + fields) }) { replies in
       .map(
         zip(days, replies).map { day, reply in
           let counts = ["ok", "fail", "users"].enumerated().map { position, name in
@@ -55,7 +61,8 @@ extension SessionContext {
     let kinds = ["users", "addresses"]
     let range = [bytes(0), bytes(count - 1), bytes("WITHSCORES")]
     let calls = kinds.map {
-      RedisCall.command("ZREVRANGE", [keys.failures(of: $0, on: day.text)] + range)
+      RedisCall.command(
+        "ZREVRANGE", [keys.failures(of: $0, on: day.text, in: reader.request.namespace)] + range)
     }
     return SimpleQuery(self, calls) { replies in
       .map(
@@ -85,33 +92,46 @@ struct ActiveCount: Procedure {
   private static let countedMax: Int64 = 1100
 
   var flow: Flow<Self>
+  /// Nil covers all namespaces.
+  let namespace: Namespace?
 
   mutating func begin() -> SessionStep {
-    let calls = [
-      .command("ZRANGE", [keys.crowded, bytes(0), bytes(9)]),
-      RedisCall(StatisticsScript.active, [keys.active], [], .read),
-      // This also detects the key format if it is still unknown.
-      .command("GET", movable: [keys.layout]),
-    ]
+    guard let namespace else { return listNamespaces { $0.count(in: $1) } }
+    return count(in: [namespace])
+  }
+
+  private mutating func count(in namespaces: [Namespace]) -> SessionStep {
+    let crowded = RedisCall.command("ZRANGE", [keys.crowded, bytes(0), bytes(9)])
+    // This also detects the key format if it is still unknown.
+    let layout = RedisCall.command("GET", movable: [keys.layout])
+    let calls = [crowded] + namespaces.map(context.countingActive) + [layout]
     return readEpochs(of: nil, along: calls) { work, replies in
-      guard let active = ScriptAnswer(replies[1])?[0] else { return .unexpected }
+      let counts = replies.dropFirst().dropLast().compactMap { ScriptAnswer($0)?.integer(0) }
+      guard counts.count == namespaces.count else { return .unexpected }
       let users = (replies[0].elements ?? []).prefix(10).compactMap(\.bulk)
+        .filter { namespaces.contains(Namespace(ofUser: $0)) }
       let sizes = users.map {
         RedisCall.command("ZCARD", movable: [work.keys.index(ofUser: $0)]).optional
       }
       return work.send(sizes) { work, sizes in
         let indexes = zip(users, sizes).map { (user: $0, size: $1.clampedInteger ?? 0) }
         return work.findLargest(in: indexes.sorted { $0.size > $1.size }[...], above: 0) {
-          _, most in
-          let isCrowded = most >= StatisticsScript.crowdedFrom
-          return .reply(
-            .map([
-              ("active", active), ("largest_user", isCrowded ? .integer(most) : .null),
-              ("layout", replies[2]),
-            ]))
+          .reply($0.result(Array(zip(namespaces, counts)), most: $1, layout: replies.last ?? .null))
         }
       }
     }
+  }
+
+  private func result(
+    _ counts: [(namespace: Namespace, active: Int64)], most: Int64, layout: RESPValue
+  ) -> SessionReply {
+    let total: Int64 = counts.reduce(0) { $0.addingClamped($1.active) }
+    let largest: RESPValue = most >= StatisticsScript.crowdedFrom ? .integer(most) : .null
+    let fields = [("active", .integer(total)), ("largest_user", largest), ("layout", layout)]
+    guard namespace == nil else { return .map(fields) }
+    let named = counts.filter { $0.namespace.isNamed && $0.active > 0 }
+      .map { RESPValue.Pair(key: .bulk($0.namespace.name), value: .integer($0.active)) }
+    return .map(fields + [("namespaces", .map(named))])
   }
 
   /// Counts live sessions, from the largest index down, until no index can have more than `most`.
@@ -143,7 +163,8 @@ struct UserCount: Procedure {
     scanSessions(of: user, prunes: false) { work, tally in
       work.readDay { work, day, _ in
         let words = [
-          work.keys.logins(on: day.text), bytes("ok:") + work.user, bytes("fail:") + work.user,
+          work.keys.logins(on: day.text, in: Namespace(ofUser: work.user)),
+          bytes("ok:") + work.user, bytes("fail:") + work.user,
         ]
         return work.send([.command("HMGET", words)]) { .reply(Self.reply(tally, logins: $1[0])) }
       }
@@ -169,10 +190,12 @@ struct SessionDurations: ScanningProcedure {
 
   var flow: Flow<Self>
   var scan: Scan
+  private let namespace: Namespace
   private var seen = CountedKeys()
   private var durations: [Int64] = []
 
-  init(_ context: SessionContext, scan: Scan) {
+  init(_ context: SessionContext, in namespace: Namespace, scan: Scan) {
+    self.namespace = namespace
     flow = Flow(context, canRestart: false)
     self.scan = scan
   }
@@ -181,7 +204,8 @@ struct SessionDurations: ScanningProcedure {
   var isEnough: Bool { durations.count >= Self.sessionsMax || scan.examinedCount >= Self.keysMax }
 
   mutating func visit(_ found: [[UInt8]]) -> SessionStep {
-    let stored = found.compactMap { keys.stored(ofSession: $0) }.filter { seen.insert($0) }
+    let stored = found.compactMap { keys.stored(ofSession: $0) }
+      .filter { Namespace(ofSession: $0) == namespace && seen.insert($0) }
     guard !stored.isEmpty else { return continueScan() }
     return readEpochsIfNeeded(of: nil) { work in
       let calls = stored.map {

@@ -3,6 +3,7 @@ import RESP
 
 extension SessionContext {
   func sweep(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
+    try reader.requireAllNamespaces("a sweep")
     if reader.keyword(["UPGRADE"]) != nil { return try upgrade(&reader) }
     var task: String?
     var pattern: [UInt8]?

@@ -15,13 +15,17 @@ enum LayoutScript {
       if not layout then
         -- Detect the format from the sessions that expire first and last. An entry without a
         -- session, as left by eviction or FLUSHDB, proves nothing and widens the sample.
-        local former, braced = 0, 0
+        local former, braced, active = 0, 0, p .. 'sessions:active'
+        local head = p .. 'sessions:{' .. (active:match('^[^{]*{([^}]+)}') or active) .. '}:'
+        local name = call('ZRANGE', head .. 'namespaces', -1, -1)[1]
         for _, size in ipairs({16, 1000}) do
           if former + braced > 0 then break end
           for _, range in ipairs({{0, size - 1}, {-size, -1}}) do
-            for _, h in ipairs(call('ZRANGE', p .. 'sessions:active', unpack(range))) do
-              former = former + call('EXISTS', p .. 'session:' .. h)
-              braced = braced + call('EXISTS', p .. 'session:{' .. h .. '}')
+            for _, set in ipairs({active, name and head .. 'active:' .. name}) do
+              for _, h in ipairs(call('ZRANGE', set, unpack(range))) do
+                former = former + call('EXISTS', p .. 'session:' .. h)
+                braced = braced + call('EXISTS', p .. 'session:{' .. h .. '}')
+              end
             end
           end
         end

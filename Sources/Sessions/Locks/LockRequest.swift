@@ -29,14 +29,16 @@ enum LockRequest: Equatable {
     _ arguments: RequestArguments, _ configuration: LockConfiguration,
     _ sessions: SessionConfiguration
   ) throws(CommandError) -> LockRequest? {
-    guard let command = arguments.argument(0).flatMap({ SessionCommand.named($0) }) else {
+    guard let wrapped = SessionRequest(arguments),
+      let command = wrapped.arguments.argument(0).flatMap({ SessionCommand.named($0) })
+    else {
       throw CommandError("ERR unknown SESSION command; see SESSION.HELP")
     }
-    var reader = try ArgumentReader(command, arguments)
-    let id = SessionID(reader.next())
-    let name = id.map {
-      LockName(SessionKeys(prefix: sessions.prefix).lock($0.stored(as: sessions.idStorage)))
+    var reader = try ArgumentReader(command, wrapped)
+    let stored = SessionID(reader.next()).map {
+      wrapped.namespace.stored($0, as: sessions.idStorage)
     }
+    let name = stored.map { LockName(SessionKeys(prefix: sessions.prefix).lock($0)) }
     let request: LockRequest
     switch command.kind {
     case .lock: request = .acquire(try parseLock(&reader, name ?? LockName([]), configuration))

@@ -8,7 +8,7 @@ enum StatisticsScript {
 
   /// Records when sessions expire. `ARGV`: the current time, then each session's expiry and stored
   /// id, the latest expiry first. Times stay strings, because a numeric argument costs Redis twice
-  /// as much.
+  /// as much. A named namespace is also recorded in `KEYS[2]`.
   static let activate = Script(
     "activate",
     """
@@ -16,8 +16,16 @@ enum StatisticsScript {
     call('ZADD', key, unpack(ARGV, 2))
 
     """ + Fragment.lengthen("key", to: "expiry - now") + """
-      -- One session in sixteen clears away those that are over, more than come in meanwhile.
-      if ARGV[3]:byte(-1) % 16 < (#ARGV - 1) / 2 then
+      local idEnd = -1
+      if KEYS[2] then
+        idEnd = ARGV[3]:find(' ', 1, true) - 1
+        if call('ZADD', KEYS[2], 'GT', expiry, ARGV[3]:sub(idEnd + 2)) == 1 then
+          call('ZREMRANGEBYSCORE', KEYS[2], '-inf', '(' .. now)
+        end
+        \(Fragment.lengthen("KEYS[2]", to: "expiry - now"))
+      end
+      -- One session in sixteen removes expired entries, more than are added meanwhile.
+      if ARGV[3]:byte(idEnd) % 16 < (#ARGV - 1) / 2 then
 
       """ + Fragment.clear(atMost: 128) + "end return 1")
 

@@ -172,14 +172,14 @@ enum UserScript {
     """)
 
   /// Writes the marker `KEYS[2]` of a pending logout, which a failover may have lost. `ARGV[1]` is
-  /// an unused epoch if the user had no epoch at the logout. If the marker was lost, that epoch
-  /// replaces `KEYS[1]`, to revoke the sessions that were imported in the meantime, and the event
-  /// `ARGV[2]` is published.
+  /// the new epoch if the master may never have had the former one, `ARGV[3]`. If the marker was
+  /// lost, it replaces any other epoch in `KEYS[1]`, to revoke the sessions that were imported in the
+  /// meantime, and the event `ARGV[2]` is published.
   static let markAgain = Script(
     movable: "markagain",
     """
     local call, epoch, marker = redis.call, unpack(KEYS)
-    if \(Fragment.allowingSet("marker")) == 0 and ARGV[1] ~= '' then
+    if \(Fragment.allowingSet("marker")) == 0 and ARGV[1] ~= '' and call('GET', epoch) ~= ARGV[3] then
       call('SET', epoch, ARGV[1], 'XX', 'KEEPTTL')
       \(Fragment.announce("ARGV[2]"))
     end

@@ -18,32 +18,78 @@ extension SessionOperation {
   package static func activating(
     _ activations: [Activation], _ context: SessionContext
   ) -> SessionOperation {
-    SessionOperation(
-      .of(.create), SimpleQuery(context, [context.activating(activations)]) { _ in .value(.null) })
+    let calls = Namespace.group(activations, by: \.stored).map { context.activating($1, in: $0) }
+    return SessionOperation(.of(.create), SimpleQuery(context, calls) { _ in .value(.null) })
   }
 }
 
 extension SessionContext {
   /// Adds a session to `sessions:active`. Both times use Redis' clock, in milliseconds.
   func activating(_ stored: [UInt8], at now: Int64, until expiry: Int64) -> RedisCall {
-    activating([Activation(stored: stored, nowMilliseconds: now, expiryMilliseconds: expiry)])
+    let activation = Activation(stored: stored, nowMilliseconds: now, expiryMilliseconds: expiry)
+    return activating([activation], in: Namespace(ofSession: stored))
   }
 
   /// Updates the entry of a session whose expiry has slid.
   func prolonging(_ stored: [UInt8], at now: Int64, until expiry: Int64) -> RedisCall {
     let arguments = [bytes(now), bytes(expiry), stored]
-    return RedisCall(StatisticsScript.prolong, [keys.active], arguments, .background).optional
+    let names = activationKeys(Namespace(ofSession: stored))
+    return RedisCall(StatisticsScript.prolong, names, arguments, .background).optional
   }
 
-  fileprivate func activating(_ activations: [Activation]) -> RedisCall {
+  fileprivate func activating(_ activations: [Activation], in namespace: Namespace) -> RedisCall {
     let latestFirst = activations.sorted { $0.expiryMilliseconds > $1.expiryMilliseconds }
     let entries = latestFirst.flatMap { [bytes($0.expiryMilliseconds), $0.stored] }
     let now = bytes(activations.first?.nowMilliseconds ?? 0)
-    return RedisCall(StatisticsScript.activate, [keys.active], [now] + entries, .background)
-      .optional
+    let names = activationKeys(namespace)
+    return RedisCall(StatisticsScript.activate, names, [now] + entries, .background).optional
+  }
+
+  private func activationKeys(_ namespace: Namespace) -> [[UInt8]] {
+    namespace.isNamed ? [keys.active(in: namespace), keys.namespaces] : [keys.active]
   }
 
   func deactivating(_ stored: [[UInt8]]) -> [RedisCall] {
-    stored.isEmpty ? [] : [.command("ZREM", [keys.active] + stored, .background).optional]
+    Namespace.group(stored, by: \.self).map {
+      RedisCall.command("ZREM", [keys.active(in: $0)] + $1, .background).optional
+    }
+  }
+
+  func countingActive(in namespace: Namespace) -> RedisCall {
+    RedisCall(StatisticsScript.active, [keys.active(in: namespace)], [], .read)
+  }
+}
+
+extension Procedure {
+  /// Totals omit the namespaces beyond this number.
+  private static var namespacesMax: Int { 1000 }
+
+  /// Passes the namespaces that may have live sessions, or only the unnamed one if that read fails.
+  mutating func listNamespaces(
+    along calls: [RedisCall] = [], then next: @escaping Then<[Namespace]>
+  ) -> SessionStep {
+    let range = [keys.namespaces, bytes(-Self.namespacesMax), bytes(-1)]
+    return send(calls + [.command("ZRANGE", range).optional]) { work, replies in
+      let names = (replies.last?.elements ?? []).prefix(Self.namespacesMax).compactMap(\.bulk)
+      return next(&work, [.unnamed] + names.compactMap { Namespace($0) })
+    }
+  }
+}
+
+extension Namespace {
+  /// Groups values by the namespace of their stored id, in the order of first appearance.
+  fileprivate static func group<Value>(_ values: [Value], by stored: (Value) -> [UInt8])
+    -> [(Namespace, [Value])]
+  {
+    var groups: [(Namespace, [Value])] = []
+    for value in values {
+      let namespace = Namespace(ofSession: stored(value))
+      if let index = groups.firstIndex(where: { $0.0 == namespace }) {
+        groups[index].1.append(value)
+      } else {
+        groups.append((namespace, [value]))
+      }
+    }
+    return groups
   }
 }

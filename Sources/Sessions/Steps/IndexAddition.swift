@@ -24,6 +24,8 @@ struct IndexAddition: Sendable {
   var former: [UInt8] = []
   /// The former id is retired, so its entry is removed.
   var isReplacing = false
+  /// Whether the addition is the write that the client's reply acknowledges.
+  var effect = RedisCall.Effect.write
   /// The dead entries of a large index were already removed.
   fileprivate var isPruned = false
   fileprivate var isAdded = false
@@ -72,7 +74,7 @@ extension Procedure {
         addition.member, bytes(addition.absoluteMilliseconds), addition.former,
         addition.isReplacing ? addition.former : [], bytes(room),
         bytes(addition.mode(context.configuration)),
-      ] + (addition.skipsAttached ? [flag(true)] : []))
+      ] + (addition.skipsAttached ? [flag(true)] : []), addition.effect)
     return run(call, behind: others) { work, answer in
       guard answer.word == .ok || answer.word == .limit, let count = answer.integer(0) else {
         return .unexpected

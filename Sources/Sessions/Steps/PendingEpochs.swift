@@ -28,10 +28,9 @@ package struct PendingEpochs: Sendable {
     withoutEpoch.remove(change)
   }
 
-  /// Whether a logout of this user, or of all users, is pending.
+  /// Whether a logout of this user is pending, or one of all users if `user` is empty.
   func hasLogout(of user: [UInt8]) -> Bool {
-    changes.values.contains { $0.user.isEmpty || $0.user == user }
-      || withoutEpoch.contains { $0.user == user }
+    changes.values.contains { $0.user == user } || withoutEpoch.contains { $0.user == user }
   }
 
   /// Returns the pending logout that Redis lacks if it has these epochs.
@@ -94,12 +93,14 @@ extension Procedure {
     -> SessionStep
   {
     let user = logout.user
+    // An adoption that the failover has lost may have created the former epoch.
+    let mayLackEpoch = !user.isEmpty && logout.former.isEmpty || Namespace(ofUser: user).isNamed
     let call = RedisCall(
       UserScript.markAgain,
       [
         user.isEmpty ? keys.globalEpoch : keys.epoch(ofUser: user), keys.logoutMarker(ofUser: user),
       ],
-      [!user.isEmpty && logout.former.isEmpty ? logout.current : [], event(for: logout)])
+      [mayLackEpoch ? logout.current : [], event(for: logout), logout.former])
     return run(call) { work, _ in next(&work) }
   }
 

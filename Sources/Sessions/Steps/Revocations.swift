@@ -80,6 +80,9 @@ struct RevocationRetry: Procedure {
     self.revocation = revocation
   }
 
+  /// Empty if unknown.
+  private var user: [UInt8] { revocation.epoch?.user ?? revocation.user }
+
   mutating func begin() -> SessionStep {
     guard let epoch = revocation.epoch, !epoch.current.isEmpty else {
       return revokeMembers(from: 0)
@@ -97,16 +100,16 @@ struct RevocationRetry: Procedure {
   private mutating func revokeMembers(from position: Int) -> SessionStep {
     let page = revocation.members.dropFirst(position).prefix(Fragment.pageEntries)
     guard !page.isEmpty else { return revokeByHandle() }
-    let revocation = Revocation(user: [], index: nil, reason: .denied, nonce: bytes(0))
-    return end(page.map { IndexEntry(member: $0) }, revocation) { work, _ in
-      work.revokeMembers(from: position + page.count)
+    let entries = page.map { IndexEntry(member: $0) }
+    let revocation = Revocation(user: user, index: nil, reason: .denied, nonce: bytes(0))
+    return send(context.blockingAdoption(of: entries)) { work, _ in
+      work.end(entries, revocation) { work, _ in work.revokeMembers(from: position + page.count) }
     }
   }
 
   /// The state file has only handles for entries that contain a session id, so after a restart the
   /// entries are looked up in the user's indexes.
   private mutating func revokeByHandle() -> SessionStep {
-    let user = revocation.epoch?.user ?? revocation.user
     guard !user.isEmpty, !revocation.handlesAlone.isEmpty else { return finish() }
     let indexes = [
       keys.attached(toUser: user), keys.index(ofUser: user), keys.legacyIndex(ofUser: user),

@@ -170,7 +170,9 @@ extension Procedure {
   mutating func revokeAgain(_ entries: [IndexEntry], _ revocation: Revocation) {
     let epochs = flow.epochs
     flow.revokeAgain = { work, next in
-      work.erase(entries, revocation, epochs) { work, _ in next(&work) }
+      work.send(work.context.blockingAdoption(of: entries)) { work, _ in
+        work.erase(entries, revocation, epochs) { work, _ in next(&work) }
+      }
     }
   }
 
@@ -186,7 +188,8 @@ extension Procedure {
       revocation.sparedEpoch,
     ]
     let ends: [RedisCall] = (sessions + attached).compactMap { entry in
-      let event = context.events.session(entry.member, revocation.reason)
+      let namespace = entry.stored == nil ? Namespace(ofUser: revocation.user) : nil
+      let event = context.events.session(entry.member, revocation.reason, in: namespace)
       guard let stored = entry.stored else {
         return entry.attached.map { RedisCall(KeyScript.erase, [$1], [$0, event]) }
       }

@@ -77,22 +77,34 @@ package struct SessionKeys: Sendable, Equatable {
     guard user.isEmpty else { return key("user:{", user, "}:revoked") }
     return key("sessions:{", Self.hashTag(of: globalEpoch), "}:revoked")
   }
-  /// Exists for 30 days after `SESSION.CREATE IFNOTREVOKED` has used this id.
+  /// Exists for 30 days after `SESSION.CREATE IFNOTREVOKED` or a namespace has adopted this id.
   func adoptionMarker(_ stored: [UInt8]) -> [UInt8] {
     let handle = IndexMember.handle(of: IndexMember.session(stored))
     return once(bytes("adopted:\(handle)"), beside: session(stored))
   }
   /// See ``KeyLayout``.
   var layout: [UInt8] { key("sessions:layout", []) }
-  /// Live sessions: a sorted set of stored ids by expiry.
+  /// Live unnamed sessions: a sorted set of stored ids by expiry.
   package var active: [UInt8] { key("sessions:active", []) }
+  /// ``active`` for any namespace. All are in one hash slot with ``namespaces``.
+  func active(in namespace: Namespace) -> [UInt8] {
+    guard namespace.isNamed else { return active }
+    return key("sessions:{", Self.hashTag(of: active), "}:active:") + namespace.name
+  }
+  /// The named namespaces: a sorted set by the latest expiry of their sessions.
+  var namespaces: [UInt8] { key("sessions:{", Self.hashTag(of: active), "}:namespaces") }
   /// The users with the most sessions.
   var crowded: [UInt8] { key("stats:crowded", []) }
   /// Logins of a day, written `YYYY-MM-DD`.
-  package func logins(on day: String) -> [UInt8] { key("stats:logins:", Array(day.utf8)) }
+  package func logins(on day: String, in namespace: Namespace = .unnamed) -> [UInt8] {
+    statistics("logins:\(day)", in: namespace)
+  }
   /// A day's ranking of failed logins, as a sorted set. `kind` is `users` or `addresses`.
-  func failures(of kind: String, on day: String) -> [UInt8] {
-    key("stats:failures:", Array("\(kind):\(day)".utf8))
+  func failures(of kind: String, on day: String, in namespace: Namespace = .unnamed) -> [UInt8] {
+    statistics("failures:\(kind):\(day)", in: namespace)
+  }
+  private func statistics(_ name: String, in namespace: Namespace) -> [UInt8] {
+    key("stats:", bytes(name), namespace.isNamed ? ":\(namespace.text)" : "")
   }
 
   /// A script's stored result for a retry, in the hash slot of another key.

@@ -21,6 +21,7 @@ extension Sessions {
         "List the users and addresses with the most failed logins on this day.", valueName: "day"))
     var failed: String?
     @Option(help: "Show the statistics of one user.") var user: String?
+    @OptionGroup var app: NamespaceOption
     @OptionGroup var format: JSONFlag
     @OptionGroup var common: Common
 
@@ -50,8 +51,11 @@ extension Sessions {
       let replies = try format.withProgress("Collecting statistics") { progress in
         let connection = try common.connect(timeoutSeconds: 120, progress: progress)
         return RESPValue.fields(
-          try queries.map { ($0[0].lowercased(), try connection.ask(["SESSION.STATS"] + $0)) })
+          try queries.map {
+            ($0[0].lowercased(), try connection.ask(app.wrap(["SESSION.STATS"] + $0)))
+          })
       }
+      app.warnAboutOthers(common)
       format.print(replies, or: Self.text(Fields(replies), drawing: .forOutput))
     }
 

@@ -14,7 +14,7 @@ struct Sessions: ParsableCommand {
 
         holdfast sessions list alice
         holdfast sessions kill alice <handle>
-        holdfast sessions logout alice
+        holdfast sessions logout alice --namespace shop
         holdfast sessions show < id-file
       """,
     subcommands: [
@@ -26,6 +26,7 @@ struct Sessions: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "List a user's sessions.")
 
     @Argument(help: "The user name.") var user: String
+    @OptionGroup var app: NamespaceOption
     @OptionGroup var format: JSONFlag
     @OptionGroup var common: Common
 
@@ -35,10 +36,11 @@ struct Sessions: ParsableCommand {
       var cursor = "0"
       repeat {
         let page = Fields(
-          try connection.ask(["SESSION.LIST", user, "CURSOR", cursor, "COUNT", "100"]))
+          try connection.ask(app.wrap(["SESSION.LIST", user, "CURSOR", cursor, "COUNT", "100"])))
         rows += page["rows"].elements ?? []
         cursor = page.text("cursor")
       } while cursor != "0" && rows.count < 100_000
+      app.warnAboutOthers(common)
       format.print(.array(rows), or: Self.text(rows.map { Fields($0) }, drawing: .forOutput))
     }
 
@@ -65,13 +67,15 @@ struct Sessions: ParsableCommand {
       discussion: "Does not extend the session's lifetime. Exits with 1 if it does not exist.")
 
     @Flag(help: "Also print the session's data.") var data = false
+    @OptionGroup var app: NamespaceOption
     @OptionGroup var format: JSONFlag
     @OptionGroup var common: Common
 
     func run() throws {
       let reply = try common.ask(
-        ["SESSION.GET", try readID(), "NOTOUCH"], timeoutSeconds: Common.redisSeconds)
+        app.wrap(["SESSION.GET", try readID(), "NOTOUCH"]), timeoutSeconds: Common.redisSeconds)
       guard reply != .null else {
+        app.warnAboutOthers(common, foundNothing: true)
         throw Failure("No such session. It may have expired or been revoked.")
       }
       let session = Fields(reply)
@@ -101,6 +105,7 @@ struct Sessions: ParsableCommand {
 
     @Argument(help: "The user name.") var user: String?
     @Argument(help: "The handle that 'holdfast sessions list' shows.") var handle: String?
+    @OptionGroup var app: NamespaceOption
     @OptionGroup var format: JSONFlag
     @OptionGroup var common: Common
 
@@ -114,7 +119,9 @@ struct Sessions: ParsableCommand {
         throw ValidationError(
           "Specify both a user and a handle, or pass the session id on standard input.")
       }
-      try printRevoked(try common.ask(words, timeoutSeconds: Common.redisSeconds), format)
+      let reply = try common.ask(app.wrap(words), timeoutSeconds: Common.redisSeconds)
+      if Fields(reply).number("count") == 0 { app.warnAboutOthers(common, foundNothing: true) }
+      try printRevoked(reply, format)
     }
   }
 
@@ -128,12 +135,17 @@ struct Sessions: ParsableCommand {
 
     @Argument(help: "The user name.") var user: String?
     @Flag(help: "Log out all users, for example after cookies have leaked.") var everybody = false
+    @OptionGroup var app: NamespaceOption
     @OptionGroup var format: JSONFlag
     @OptionGroup var common: Common
 
     func validate() throws {
       if everybody == (user != nil) {
         throw ValidationError("Specify either a user or --everybody.")
+      }
+      if everybody, app.namespace != nil {
+        throw ValidationError(
+          "--everybody covers all apps, so it cannot be combined with --namespace.")
       }
       // The daemon reads this name as all users, and a script may pass on untrusted input.
       if user == "*" {
@@ -144,7 +156,8 @@ struct Sessions: ParsableCommand {
     func run() throws {
       if let user {
         let reply = try common.ask(
-          ["SESSION.LOGOUTALL", user], timeoutSeconds: Common.redisSeconds)
+          app.wrap(["SESSION.LOGOUTALL", user]), timeoutSeconds: Common.redisSeconds)
+        app.warnAboutOthers(common, foundNothing: Fields(reply).number("count") == 0)
         return try printRevoked(reply, format)
       }
       let reply = try format.withProgress("Logging out all users") { progress in

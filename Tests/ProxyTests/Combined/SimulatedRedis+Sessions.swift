@@ -10,7 +10,7 @@ extension SimulatedRedis {
   private static let sessionScripts: [String: Script] = {
     let scripts = [
       SessionScript.create, SessionScript.destroy, SessionScript.end, LockScript.change,
-      StatisticsScript.activate,
+      StatisticsScript.activate, KeyScript.mark,
     ]
     let pairs = scripts.flatMap { [($0.digest, $0), (($0.inTransition ?? $0).digest, $0)] }
     return Dictionary(pairs) { first, _ in first }

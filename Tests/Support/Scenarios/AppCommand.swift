@@ -97,10 +97,11 @@ package struct AppCommand: Sendable {
     case .publish: [["PUBLISH", key, "\(token)"]]
     case .subscribe: [["SUBSCRIBE", key]]
     case .increment: [["INCR", key]]
-    case .login: [["SESSION.CREATE", "\(token)", "ID", sessionID]]
-    case .logout: [["SESSION.DESTROY", sessionID]]
-    case .lock: [["SESSION.LOCK", sessionID, "TTL", "3600000", "WAIT", "\(lockWaitMilliseconds)"]]
-    case .unlock: [["SESSION.UNLOCK", sessionID, subject?.receipt ?? ""]]
+    case .login: [wrapper + ["SESSION.CREATE", "\(token)", "ID", sessionID]]
+    case .logout: [wrapper + ["SESSION.DESTROY", sessionID]]
+    case .lock:
+      [wrapper + ["SESSION.LOCK", sessionID, "TTL", "3600000", "WAIT", "\(lockWaitMilliseconds)"]]
+    case .unlock: [wrapper + ["SESSION.UNLOCK", sessionID, subject?.receipt ?? ""]]
     }
   }
 
@@ -115,8 +116,16 @@ package struct AppCommand: Sendable {
 
   private var sessionID: String { "scenario-session-\(subject?.token ?? token)" }
 
+  /// Every other session is in a namespace.
+  private var namespace: Namespace {
+    (subject?.token ?? token).isMultiple(of: 2) ? .unnamed : Namespace("shop".utf8) ?? .unnamed
+  }
+
+  private var wrapper: [String] { namespace.isNamed ? ["SESSION.IN", namespace.text] : [] }
+
   private var storedID: [UInt8] {
-    SessionID(Array(sessionID.utf8))?.stored(as: SessionConfiguration().idStorage) ?? []
+    let storage = SessionConfiguration().idStorage
+    return SessionID(Array(sessionID.utf8)).map { namespace.stored($0, as: storage) } ?? []
   }
 
   var replyCount: Int { kind == .transaction ? 4 : kind == .scriptTransaction ? 3 : 1 }

@@ -120,7 +120,10 @@ extension SimulationRandom {
     if chance(12), !words.isEmpty { words[number(0...words.count - 1)] = argument() }
     if chance(5) { words.append(argument()) }
     if chance(4), !words.isEmpty { words.removeLast() }
-    return [anyCase(Array(command.name.utf8))] + words
+    words.insert(anyCase(Array(command.name.utf8)), at: 0)
+    guard chance(20) else { return words }
+    let selector = chance(10) ? oddText() : Array(pick(["shop", "shop@1", "a@9999999999"]).utf8)
+    return [anyCase(Array("SESSION.IN".utf8)), selector] + words
   }
 
   /// Returns a value for a lowercase placeholder in a command's usage string.

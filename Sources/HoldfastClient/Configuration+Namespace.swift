@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+extension HoldfastClient.Configuration {
+  /// The argument of `SESSION.IN`, or `nil` without a namespace.
+  var namespaceSelector: String? {
+    guard let namespace, !namespace.isEmpty else { return nil }
+    return namespace + (namespaceSince.map { "@\($0)" } ?? "")
+  }
+
+  func validateNamespace() throws {
+    let name = namespace ?? ""
+    let isValid = name.unicodeScalars.enumerated().allSatisfy { index, scalar in
+      let letter = Character(scalar)
+      return index < 64 && letter.isASCII
+        && (letter.isLetter || letter.isNumber || index > 0 && "._-".contains(letter))
+    }
+    guard isValid, namespaceSince.map({ !name.isEmpty && 0..<10_000_000_000 ~= $0 }) ?? true else {
+      throw WebSessionError.invalidNamespace
+    }
+  }
+
+  /// Puts a session command into the namespace. Returns `nil` if the command needs no change.
+  func inNamespace(_ words: [[UInt8]]) -> [[UInt8]]? {
+    guard let namespaceSelector, let first = words.first else { return nil }
+    let name = String(decoding: first, as: UTF8.self).uppercased()
+    guard name.hasPrefix("SESSION."), name != "SESSION.IN" else { return nil }
+    return [Array("SESSION.IN".utf8), Array(namespaceSelector.utf8)] + words
+  }
+}

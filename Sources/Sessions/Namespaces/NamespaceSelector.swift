@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// How a client names its namespace: `name`, or `name@time` if the app has unnamed sessions.
+///
+/// The app switches at that Unix time, so that all of its hosts switch together, however long the
+/// rollout of the setting takes.
+package struct NamespaceSelector: Sendable, Equatable {
+  package let namespace: Namespace
+  private let switchSeconds: Int64?
+
+  /// Adoption must end before the markers expire that keep it from undoing a logout.
+  private static let adoptionSeconds = SessionKeys.markerMilliseconds / 1000
+
+  package init?(_ text: some Collection<UInt8>) {
+    let name = text.prefix { $0 != UInt8(ascii: "@") }
+    guard let namespace = Namespace(name) else { return nil }
+    self.namespace = namespace
+    guard name.count < text.count else {
+      switchSeconds = nil
+      return
+    }
+    // More digits would be a time in milliseconds, which never arrives.
+    let digits = text.dropFirst(name.count + 1)
+    guard (1...10).contains(digits.count), digits.allSatisfy({ (0x30...0x39).contains($0) })
+    else { return nil }
+    switchSeconds = digits.reduce(0) { 10 * $0 + Int64($1 - 0x30) }
+  }
+
+  /// The namespace in which commands run.
+  package func current(atUnixSeconds now: Int64) -> Namespace {
+    now < switchSeconds ?? .min ? .unnamed : namespace
+  }
+
+  /// The namespaces that commands can reach, now or later.
+  package func reachable(atUnixSeconds now: Int64) -> [Namespace] {
+    guard let switchSeconds, now < switchSeconds + Self.adoptionSeconds else { return [namespace] }
+    return [namespace, .unnamed]
+  }
+
+  /// Unnamed sessions created before the returned time are adopted. Nil if none are.
+  func adoptionCutoffMilliseconds(atUnixSeconds now: Int64) -> Int64? {
+    guard let switchSeconds, (switchSeconds..<switchSeconds + Self.adoptionSeconds).contains(now)
+    else { return nil }
+    return switchSeconds * 1000
+  }
+}

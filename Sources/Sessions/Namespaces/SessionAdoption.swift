@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// Moves an unnamed session into a namespace, under the same id.
+///
+/// The original is claimed atomically, which ends it for all other apps, and keeps its data until
+/// the copy exists. After an interruption, the next command therefore continues. The copy is written
+/// together with a marker, so that it cannot be written again after a logout.
+struct SessionAdoption: Procedure {
+  /// The reply if this or a concurrent command may have put the session into the namespace.
+  static let changed = SessionReply.value(.boolean(true))
+  private static let unchanged = SessionReply.value(.boolean(false))
+
+  /// The result of ``AdoptionScript/claim``. Times use Redis' clock.
+  private struct Original: Sendable {
+    /// Fields about the original's epochs, its earlier ids and the commands that wrote it.
+    private static let droppedFields: Set = [
+      "user", "epoch", "coming", "before", "frozen", "former", "made", "draft", "gone", "adopter",
+      "claimed",
+    ]
+
+    let nowMilliseconds: Int64
+    let expiryMilliseconds: Int64
+    let absoluteMilliseconds: Int64
+    let user: [UInt8]?
+    /// The arguments for ``AdoptionScript/write``, without the user's fields.
+    let arguments: [[UInt8]]
+
+    init?(_ answer: ScriptAnswer) {
+      guard let now = answer.integer(0), let ttl = answer.integer(1),
+        let fields = answer[2].dictionary, let absolute = fields["absolute"]?.clampedInteger,
+        let version = fields["claimed"]?.bulk, let lockTTL = answer.integer(4)
+      else { return nil }
+      (nowMilliseconds, absoluteMilliseconds) = (now, absolute)
+      expiryMilliseconds = ttl < 0 ? absolute : now.addingClamped(ttl)
+      user = fields["user"]?.bulk
+      let lock: [UInt8] = lockTTL > 0 ? answer.bytes(3) ?? [] : []
+      let kept = fields.filter { !Self.droppedFields.contains($0.key) }.sorted { $0.key < $1.key }
+      // The zeros keep a host from using its cache: see ``SessionScript/write``.
+      let versionField: [[UInt8]] = [bytes("version"), bytes("00") + version]
+      arguments =
+        [bytes(expiryMilliseconds), lock, bytes(lockTTL)] + versionField
+        + kept.flatMap { [bytes($0.key), $0.value.bulk ?? []] }
+    }
+  }
+
+  var flow: Flow<Self>
+  private let old: SessionTarget
+  private let new: SessionTarget
+  private let cutoffMilliseconds: Int64
+  private let nonce: [UInt8]
+  /// This host has a pending revocation of the original.
+  private var isRevoked = false
+
+  init(_ new: SessionTarget, _ context: SessionContext, cutoffMilliseconds: Int64, nonce: [UInt8]) {
+    flow = Flow(context)
+    old = SessionTarget(new.id, context.configuration.idStorage, in: .unnamed)
+    self.new = new
+    self.cutoffMilliseconds = cutoffMilliseconds
+    self.nonce = nonce
+  }
+
+  var target: SessionTarget? { old }
+
+  mutating func continuesIfRevoked() -> Bool {
+    isRevoked = true
+    return true
+  }
+
+  /// Starts with a read, so that an expired cookie does not wait while writes are paused.
+  mutating func begin() -> SessionStep {
+    let fields = [bytes("created"), bytes("gone")]
+    return send([.command("HMGET", movable: [keys.session(old.stored)], fields)]) { work, replies in
+      guard let found = replies[0].elements, found.count == 2 else { return .unexpected }
+      guard let created = found[0].clampedInteger, created < work.cutoffMilliseconds,
+        !work.isRevoked
+      else {
+        return .reply(
+          found[1].text == EndReason.regenerated.rawValue ? Self.changed : Self.unchanged)
+      }
+      return work.claim()
+    }
+  }
+
+  private mutating func claim() -> SessionStep {
+    let names = [keys.session(old.stored), keys.lock(old.stored)]
+    // The app's own watchers know the old handle, but now receive only the namespace's events.
+    let events = [old.namespace, new.namespace].map {
+      context.events.session(old.member, .regenerated, in: $0)
+    }
+    let arguments = [new.namespace.name] + events
+    return runWithEpochs {
+      RedisCall(AdoptionScript.claim, names, $0.arguments + arguments, .background)
+    } then: { work, answer in
+      guard answer.word == .ok else { return .reply(Self.changed) }
+      guard let original = Original(answer) else { return .unexpected }
+      return work.afterReplication { $0.admit(original) }
+    }
+  }
+
+  /// The logout marker is read after the epoch, so a logout that it misses revokes the copy.
+  private mutating func admit(_ original: Original) -> SessionStep {
+    guard let unnamedUser = original.user else { return write(original, owner: nil) }
+    let user = new.namespace.stored(user: old.namespace.user(stored: unnamedUser))
+    let life = original.absoluteMilliseconds - original.nowMilliseconds
+    return ensureEpoch(of: user, candidate: nonce, lifeMilliseconds: life, isUrgent: true) {
+      work, epoch in
+      work.send([.command("EXISTS", [work.keys.logoutMarker(ofUser: user)])]) { work, found in
+        guard found == [.integer(0)], !work.context.pendingEpochs.hasLogout(of: user) else {
+          return work.retire(original)
+        }
+        let entry = work.context.reserving(work.new.stored, of: user, lifeMilliseconds: bytes(life))
+        return work.send([entry.optional]) { work, _ in work.write(original, owner: (user, epoch)) }
+      }
+    }
+  }
+
+  private mutating func write(_ original: Original, owner: (user: [UInt8], epoch: [UInt8])?)
+    -> SessionStep
+  {
+    let names = [keys.session(new.stored), keys.lock(new.stored), keys.adoptionMarker(new.stored)]
+    let fields = owner.map { [bytes("user"), $0.user, bytes("epoch"), $0.epoch] } ?? []
+    let call = RedisCall(AdoptionScript.write, names, original.arguments + fields, .background)
+    return run(call) { work, answer in
+      answer.word == .ok ? work.index(original, for: owner?.user) : work.retire(original)
+    }
+  }
+
+  private mutating func index(_ original: Original, for user: [UInt8]?) -> SessionStep {
+    let activation = context.activating(
+      new.stored, at: original.nowMilliseconds, until: original.expiryMilliseconds)
+    guard let user else { return send([activation]) { work, _ in work.retire(original) } }
+    var addition = IndexAddition(
+      user: user, stored: new.stored, absoluteMilliseconds: original.absoluteMilliseconds,
+      nonce: nonce)
+    addition.effect = .background
+    return addToIndex(addition, behind: [activation]) { work, _ in work.retire(original) }
+  }
+
+  /// Waits for replicas first, because later revocations rely on the copy and its index entry.
+  private mutating func retire(_ original: Original) -> SessionStep {
+    let finishing = RedisCall(
+      AdoptionScript.finish, [keys.session(old.stored)], [context.tombstone], .background)
+    let dropping = original.user.map { context.dropping(old.member, of: $0) } ?? []
+    let cleanup = context.deactivating([old.stored]) + dropping
+    return confirm { work, isConfirmed in
+      // Without a confirmation, the claimed data stays until it expires.
+      work.send(cleanup + (isConfirmed ? [finishing.optional] : [])) { _, _ in .reply(Self.changed)
+      }
+    }
+  }
+}
+
+extension SessionContext {
+  /// Keeps revoked sessions from being adopted again, because a failover that has lost a revocation
+  /// may also have lost the adoption before it.
+  func blockingAdoption(of entries: [IndexEntry]) -> [RedisCall] {
+    entries.compactMap(\.stored).filter { Namespace(ofSession: $0).isNamed }.map {
+      RedisCall(
+        KeyScript.mark, [keys.adoptionMarker($0)], [[], bytes(SessionKeys.markerMilliseconds)])
+    }
+  }
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// A session command, and the namespace that an enclosing `SESSION.IN` has selected for it.
+///
+/// Like its arguments, it must not outlive the request's bytes.
+package struct SessionRequest {
+  private static var wrapperName: StaticString { "SESSION.IN" }
+  package static let wrapperUsage = "SESSION.IN namespace[@time] SESSION.COMMAND [argument ...]"
+  package static let invalidSelector =
+    "ERR SESSION.IN: the namespace must be \(Namespace.nameRule), optionally followed by @ and a "
+    + "Unix time in seconds"
+  static let wrapperHelp =
+    "\(wrapperUsage)\n    Runs a session command in an app's own namespace. With a Unix time in "
+    + "seconds, the namespace applies from then on, and for 30 days adopts the unnamed sessions "
+    + "that were created before.\n"
+
+  /// The command without the wrapper.
+  package let arguments: RequestArguments
+  package private(set) var namespace = Namespace.unnamed
+  /// See ``NamespaceSelector/adoptionCutoffMilliseconds(atUnixSeconds:)``.
+  private(set) var adoptionCutoffMilliseconds: Int64?
+  private(set) var isWrapped = false
+
+  /// Returns nil if the selector is invalid.
+  ///
+  /// - Parameter unixSeconds: The time. The default suits a command from ``resolvedArguments``.
+  @inline(__always)
+  package init?(_ request: RequestArguments, unixSeconds: @autoclosure () -> Int64 = .max) {
+    guard let (text, command) = Self.unwrap(request) else {
+      arguments = request
+      return
+    }
+    guard let selector = NamespaceSelector(text) else { return nil }
+    let now = unixSeconds()
+    arguments = command
+    isWrapped = true
+    namespace = selector.current(atUnixSeconds: now)
+    adoptionCutoffMilliseconds = selector.adoptionCutoffMilliseconds(atUnixSeconds: now)
+  }
+
+  package static func isWrapper(_ name: UnsafeRawBufferPointer) -> Bool {
+    wrapperName.withUTF8Buffer { name.isKeyword(UnsafeRawBufferPointer($0)) }
+  }
+
+  /// Returns nil unless the request is `SESSION.IN` with a selector and a command.
+  package static func unwrap(_ request: RequestArguments)
+    -> (selector: UnsafeRawBufferPointer, command: RequestArguments)?
+  {
+    request.count > 2 && isWrapper(request[0]) ? (request[1], request.dropFirst(2)) : nil
+  }
+
+  package static func wrap(_ command: [[UInt8]], in namespace: Namespace) -> [[UInt8]] {
+    namespace.isNamed ? [bytes(wrapperName.description), namespace.name] + command : command
+  }
+
+  /// A copy of the request whose namespace no longer depends on the time.
+  package var resolvedArguments: [[UInt8]] { Self.wrap(arguments.copied, in: namespace) }
+}

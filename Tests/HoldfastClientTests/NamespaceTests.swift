@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+import Testing
+
+@testable import HoldfastClient
+
+@Suite(.timeLimit(.minutes(3))) struct NamespaceTests {
+  @Test func noCookieLogoutOrEventCrossesBetweenApps() async throws {
+    try await withClient { unnamed, _ in
+      var configuration = unnamed.configuration
+      configuration.namespace = "shop"
+      let shop = HoldfastClient(configuration)
+      var events = shop.revocations().makeAsyncIterator()
+      for _ in 0..<2 { #expect(await events.next() == .missed) }
+      var (customer, other) = (try Browser(shop), try Browser(unnamed))
+      try await customer.request { try await $0.login("1") }
+      try await other.request { try await $0.login("1") }
+      let id = try #require(customer.id)
+      #expect(try await unnamed.details(of: id, address: nil) == nil)
+      try await other.request { try await $0.logoutOthers() }
+      let session = try #require(try await shop.details(of: id, address: nil))
+      try await customer.request { try await $0.logout() }
+      #expect(await events.next() == .session(handle: session.handle, reason: .destroyed))
+      await shop.close()
+    }
+  }
+
+  @Test(arguments: ["a b", "-", "shop@1", "ü", ""])
+  func rejectsAnInvalidNameOrATimeWithoutOne(_ name: String) {
+    var configuration = HoldfastClient.Configuration()
+    (configuration.namespace, configuration.namespaceSince) = (name, 1)
+    #expect(throws: WebSessionError.invalidNamespace) {
+      try WebSessionManager(url: "memory://", configuration: configuration)
+    }
+  }
+
+  @Test func warnsOnceAboutADatabaseNumber() throws {
+    let browser = try Browser(WebSessionManager(url: "redis://127.0.0.1/3").store)
+    for _ in 0..<2 { _ = browser.session() }
+    #expect(browser.log.all.count { $0.contains("database number 3") } == 1)
+  }
+}

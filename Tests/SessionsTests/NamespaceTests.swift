@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import RedisLab
+import TestSupport
+import Testing
+
+@testable import Sessions
+
+/// The rule: an app gets the same replies as if no other app used its Redis.
+@Suite struct NamespaceTests {
+  private static let apps: [String?] = [nil, "shop", "shop.eu"]
+  private static let users = ["1", "1", "__holdfast__:shop:1", "__holdfast__::1"]
+  private static let commands = [
+    "CREATE $data ID $id", "CREATE $data ID $id USER $user LOGIN", "GET $id REASON", "GET $id",
+    "CREATE $data ID $id USER $user LIMIT 1 EVICT", "CREATE $data ID $id USER $user LIMIT 2 REJECT",
+    "CREATE $data ID $id USER $user IFNOTREVOKED", "SET $id $data", "DESTROY $id", "LIST $user",
+    "REGENERATE $id ID $id GRACE 600000", "REGENERATE $id ID $id USER $user", "LOGOUTALL $user",
+    "LOGOUTALL $user EXCEPT $id", "LOGIN $user FAIL", "STATS ACTIVE", "STATS USER $user",
+  ]
+
+  /// The parts of a reply that depend on neither the clock nor handles.
+  private static func outcome(_ reply: SessionReply) -> [RESPValue] {
+    let fields = ["id", "data", "version", "user", "count", "fail", "ok", "active", "sessions"]
+    let counts = [reply.rows.count, reply["evicted"].elements?.count ?? 0]
+    return [.text(reply.word)] + fields.map { reply[$0] } + counts.map { .integer(Int64($0)) }
+  }
+
+  @Test(arguments: TestRun.seeds([1, 2]))
+  func appsBehaveAsIfEachHadItsOwnRedis(seed: UInt64) async throws {
+    try await withSessions({ $0.idStorage = seed % 2 == 0 ? .plain : .hashed }) { rig, shared in
+      var random = SeededGenerator(seed: seed)
+      let separate = try Self.apps.indices.map { app in
+        let runner = try rig.connect()
+        runner.configuration.prefix += "alone\(app):"
+        try runner.learnLayout()
+        return runner
+      }
+      var reads = 0
+      for step in 0..<900 {
+        let template = try #require(Self.commands.randomElement(using: &random))
+        let words: [String] = template.split(separator: " ").map { word in
+          switch word {
+          case "$id": "a-session-of-number-\(step / 20 + Int.random(in: 0...2, using: &random))"
+          case "$user": Self.users.randomElement(using: &random) ?? ""
+          case "$data": "\(step)"
+          default: String(word)
+          }
+        }
+        let app = Int.random(in: Self.apps.indices, using: &random)
+        shared.selector = Self.apps[app]
+        let replies = try [shared, separate[app]].map { try $0.run(words.map { bytes($0) }) }
+        try #require(Self.outcome(replies[0]) == Self.outcome(replies[1]), "step \(step): \(words)")
+        if replies[0]["data"] != .null { reads += 1 }
+      }
+      #expect(reads > 5)
+    }
+  }
+
+  @Test(arguments: ["", "-", "a b", "a{b}", "a:b", "ü", "a@", "a@-1", "a@1767225600000", "@1"])
+  func rejectsInvalidSelectors(_ text: String) { #expect(NamespaceSelector(text.utf8) == nil) }
+
+  @Test(arguments: ["__holdfast__::admin", "__holdfast__:shop:admin"])
+  func anEarlierReleasesUserDoesNotBecomeAnother(_ user: String) {
+    #expect(Namespace.unnamed.user(stored: bytes(user)) == bytes(user))
+  }
+
+  @Test func administrationCoversAllNamespaces() async throws {
+    try await withSessions { rig, administrator in
+      let shop = try rig.connect()
+      shop.selector = "shop"
+      let id = text(try shop.create("cart", "USER", "1", "META", #"{"app":"flask:1"}"#))
+      _ = try administrator.create("{}", "META", #"{"app":"rails:2"}"#)
+      #expect(try administrator.run("STATS", "APPS") == .map([("rails:2", .integer(1))]))
+      #expect(try shop.run("STATS", "DURATION")["count"] == .integer(1))
+      let totals = try administrator.run("STATS", "ACTIVE", "ALL")
+      #expect(totals["active"] == .integer(2))
+      #expect(totals["namespaces"].dictionary == ["shop": .integer(1)])
+
+      let key = try #require(EncryptionKeys.Key(hexadecimal: String(repeating: "a", count: 64)))
+      for runner in [shop, administrator] { runner.configuration.encryptionKeys = .init([key]) }
+      #expect(try administrator.run("SWEEP", "REKEY")["rewritten"] == .integer(2))
+      for command in [["LOGOUTALL", "*"], ["SWEEP"], ["STATS", "ACTIVE", "ALL"]] {
+        #expect(try shop.run(command.map { bytes($0) }).word == "ERR")
+      }
+      #expect(try shop.run("GET", id)["data"].text == "cart")
+
+      #expect(try administrator.run("LOGOUTALL", "*")["count"] == .integer(2))
+      #expect(try shop.run("GET", id).word == "nil")
+      #expect(try shop.run("STATS", "ACTIVE")["active"] == .integer(0))
+    }
+  }
+}
