@@ -51,7 +51,8 @@ class PythonApp(App):
         raise NotImplementedError
 
     def checks(self):
-        return [self.a_password_change_ends_the_other_sessions, self.sessions_of_the_stock_store_are_adopted]
+        return [self.a_password_change_ends_the_other_sessions, self.removing_a_user_closes_their_socket,
+                self.sessions_of_the_stock_store_are_adopted]
 
     def a_password_change_ends_the_other_sessions(self):
         user = self.new_user()
@@ -63,6 +64,14 @@ class PythonApp(App):
         topology.wait_until("the socket's end", lambda: socket.closed_at, CLOSE_SECONDS)
         socket.close()
         expect((self.user(laptop), self.user(phone)), (user, None), "the users")
+
+    def removing_a_user_closes_their_socket(self):
+        for how in ("deactivate", "delete"):
+            socket = self.open_socket(self.logged_in(user := self.new_user(), 1))
+            topology.wait_until("the socket's greeting", lambda socket=socket: socket.messages, 60.0)
+            self.browser().json("POST", "/test/remove", form={"name": user, "how": how})
+            topology.wait_until(f"the socket's end after {how}", lambda socket=socket: socket.closed_at, CLOSE_SECONDS)
+            socket.close()
 
     def sessions_of_the_stock_store_are_adopted(self):
         stock = self.start(self.deployment.socket, APP_STOCK="1")

@@ -48,7 +48,7 @@ class User(db.Model, UserMixin):
     roles = db.relationship(Role, secondary=roles_users)
 
 
-holdfast = Holdfast()
+holdfast = Holdfast(namespace="shop")
 if not os.environ.get("APP_STOCK"):
     holdfast.init_app(app)
 socketio = SocketIO(app, async_mode="threading")
@@ -69,6 +69,15 @@ def create_user():
     secret = TOTP(hashlib.sha1(name.encode()).digest(), format="raw").to_json()
     security.datastore.create_user(email=f"{name}@example.com", password=hash_password(request.form["password"]),
                                    tf_primary_method="authenticator", tf_totp_secret=secret)
+    db.session.commit()
+    return {}
+
+
+@app.post("/test/remove")
+def remove_user():
+    store = security.datastore
+    remove = store.delete_user if request.form["how"] == "delete" else store.deactivate_user
+    remove(store.find_user(email=f"{request.form['name']}@example.com"))
     db.session.commit()
     return {}
 

@@ -40,6 +40,7 @@ if not os.environ.get("APP_STOCK"):
     INSTALLED_APPS.append("holdfast_django")
     MIDDLEWARE[1] = "holdfast_django.SessionMiddleware"
     SESSION_ENGINE = "holdfast_django"
+    HOLDFAST_NAMESPACE = "shop"
     HOLDFAST_URL = os.environ["APP_URL"]
     HOLDFAST_SESSION_BIND = "enforce"
     HOLDFAST_FALLBACK = "holdfast_django.database_sessions"

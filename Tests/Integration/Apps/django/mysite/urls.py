@@ -21,6 +21,17 @@ def create_user(request):
 
 
 @csrf_exempt
+def remove_user(request):
+    user = User.objects.get(username=request.POST["name"])
+    if request.POST["how"] == "delete":
+        user.delete()
+    else:
+        user.is_active = False
+        user.save()
+    return JsonResponse({})
+
+
+@csrf_exempt
 def logout_everywhere(request):
     return JsonResponse(dataclasses.asdict(holdfast.logout_everywhere(request.user)))
 
@@ -29,6 +40,7 @@ urlpatterns = [
     path("accounts/", include("allauth.urls")),
     path("ready", lambda request: HttpResponse()),
     path("test/users", create_user),
+    path("test/remove", remove_user),
     path("me", lambda request: JsonResponse({"user": request.user.username or None})),
     path("devices", lambda request: JsonResponse(holdfast.devices(request.user, request.session), safe=False)),
     path("logout-everywhere", logout_everywhere),
