@@ -107,6 +107,12 @@ class OperatedLab(HostLab):
         shard = next(index for index, nodes in enumerate(self.shards) if node in nodes)
         poll(f"the promotion of {node.name}", lambda: self.settled_master(shard) is node)
 
+    def spread_masters(self):
+        """Returns each of a cluster's shards to its first master."""
+        for index, (first, *_) in enumerate(self.shards):
+            if self.setup.is_cluster and self.master(index) is not first:
+                self.promote(first)
+
     def wait_until_healthy(self):
         return self.terminal.repeat(NODES.check_health, self.app_host)
 

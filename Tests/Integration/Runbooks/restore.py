@@ -171,6 +171,7 @@ def check(lab):
     for app, other in ((running, stopped), (stopped, new), (new, running)):
         session = data.call("SESSION.CREATE", "new", "USER", "ann", socket=app.daemon.socket)[0]
         expect("a new login", data.call("SESSION.GET", session, socket=other.daemon.socket)[0], b"new")
+    lab.spread_masters()
     lab.wait_until_healthy()
 
 

@@ -33,9 +33,7 @@ def check(lab, program):
         switchover = NODES.switch_shard if lab.setup.is_cluster else NODES.switch_master
         lab.terminal.run(f"exec <<<y\n{switchover}", lab.app_host, node=master.address)
         upgrade_node(master)
-    if lab.setup.is_cluster:
-        for master, *_ in lab.shards:
-            lab.promote(master)
+    lab.spread_masters()
     for sentinel in lab.sentinels:
         lab.programs[sentinel] = program
         lab.on_sentinel(sentinel, NODES.restart_sentinel)
