@@ -12,7 +12,8 @@ module Holdfast
         case reply
         when /\AERR unknown command/
           Error.new('ERR the server has no session commands; connect to holdfastd instead of Redis')
-        when /\ANOAUTH/ then Error.new('NOAUTH Holdfast requires a password; set the password option')
+        when /\ANOAUTH/, /\AERR Protocol error.* before AUTH/
+          Error.new('NOAUTH Holdfast requires a password; set the password option')
         when /\AERR .*is not a valid option/ then UnknownOptionError.new(reply)
         when /\ASESSIONLIMIT/ then SessionLimitError.new(reply)
         else (OUTAGE_CODES.include?(reply[/\A\w+/]) ? UnavailableError : Error).new(reply)
