@@ -12,7 +12,7 @@ from django.apps import apps
 from django.conf import settings
 from django.contrib import auth
 from django.contrib.auth.hashers import is_password_usable
-from django.db import transaction
+from django.db import DatabaseError, transaction
 from django.db.models import signals
 
 from . import django_caller, django_checks, django_settings, users
@@ -38,9 +38,20 @@ def _on_model(sender: Any, **_: Any) -> None:
 
 
 def _before_save(sender: Any, instance: Any, using: Any = None, update_fields: Any = None, **extra: Any) -> None:
-    """Django does not record a deactivation or a disabled password, so a save that may be one reads the row first."""
     if extra.get("raw") or instance.pk is None or not django_checks.has_engine():
         return
+    try:
+        _note_changes(sender, instance, using, update_fields)
+    except DatabaseError:
+        # The transaction may have been aborted.
+        raise
+    except Exception as error:
+        # A model's own is_active or session hash may not work at this point, which must not prevent the save.
+        logger.warning("Cannot detect whether user %s is being disabled: %r", instance.pk, error)
+
+
+def _note_changes(sender: Any, instance: Any, using: Any, update_fields: Any) -> None:
+    """Django does not record a deactivation or a disabled password, so a save that may be one reads the row first."""
     is_inactive = "is_active" not in instance.get_deferred_fields() and not getattr(instance, "is_active", True)
     is_disabled = _saves_password(update_fields) and not is_password_usable(vars(instance).get("password"))
     if (is_inactive or is_disabled) and (stored := sender._base_manager.using(using).filter(pk=instance.pk).first()):

@@ -122,7 +122,8 @@ class SessionStore(SessionBase):
 
     def cycle_key(self) -> None:
         data = self._get_session()
-        self._run(self._state.rotate())
+        # Django rotates a session when it moves to a new secret, so the label must follow.
+        self._run(self._state.rotate(relabels=len(django_settings.labels()) > 1))
         if self.session_key is None and not self._state.is_detached:
             self._run(self._state.create(data))
         self.modified = True

@@ -35,11 +35,14 @@ class FallbackSession:
     login: str | None = field(default=None, repr=False)
 
 
+@dataclass(frozen=True)
 class GuestCookie(FallbackSession):
     """A cookie that several visitors can have, so each adoption gets a random id.
 
     It is adopted at its first change. Otherwise, a request that only reads would replace a concurrent request's cookie.
     """
+
+    random_id: str | None = field(default=None, repr=False)
 
 
 def find(hook: Callable[[str], Any], cookie: str) -> Operation[FallbackSession | None]:
@@ -47,9 +50,22 @@ def find(hook: Callable[[str], Any], cookie: str) -> Operation[FallbackSession |
     return found
 
 
-def can_defer(found: FallbackSession, data_format: DataFormat) -> bool:
-    # An app's own hook may have added a user to the result of ours.
-    return isinstance(found, GuestCookie) and found.user is None and data_format.user(found.data) is None
+def can_defer(found: FallbackSession, data_format: DataFormat) -> Operation[bool]:
+    """Returns whether the request may use the cookie's data without adopting it."""
+    if not isinstance(found, GuestCookie) or data_format.user(found.data) is not None:
+        return False
+    # An app's own hook may have changed the result of ours.
+    if (found.user, found.id, found.delete, found.login) != (None, found.random_id, None, None):
+        return False
+    try:
+        # Only an adoption reveals a logout of everybody. The daemon stores this fixed id once in 30 days.
+        yield from send("SESSION.CREATE", "probe", "ID", _digest("probe"), "IFNOTREVOKED", "IDLE", 1, "ABSOLUTE", 1,
+                        ignore=("IDTAKEN",))
+    except redis.ResponseError as error:
+        if error_code(error) != "NOSESSION" and not is_unknown_option(error):
+            raise
+        return False
+    return True
 
 
 def adopt(

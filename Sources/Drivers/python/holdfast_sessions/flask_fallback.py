@@ -27,7 +27,8 @@ def find(app: Flask, cookie: str, data_format: DataFormat, once_per_user: bool) 
         return None
     if (user := data_format.user(data)) is None:
         # Visitors who stored the same data in the same second have equal cookies, but must not share a session.
-        return GuestCookie(data, id=secrets.token_hex(20))
+        random_id = secrets.token_hex(20)
+        return GuestCookie(data, id=random_id, random_id=random_id)
     # One signature has several Base64 spellings, which must give the same id. Unlike SECRET_KEY, it is never rotated.
     signed, _, signature = cookie.rpartition(".")
     session_id = hmac.new(base64_decode(signature), signed.encode(), "sha256").hexdigest()[:40]

@@ -115,7 +115,7 @@ class Session(SessionMixin):
 
     def __getattr__(self, name: str) -> str:
         """Provides Flask-Session's `sid`, except to Jinja, where it would hide a key or reveal the id."""
-        if name != "sid" or sys._getframe(1).f_globals.get("__package__") == "jinja2":
+        if name != "sid" or sys._getframe(1).f_globals.get("__name__", "").startswith("jinja2."):
             raise AttributeError(f"'Session' object has no attribute {name!r}")
         state = self._holdfast
         return unsigned_id(state.run(state.lifecycle.final_id(state.verified_data())))

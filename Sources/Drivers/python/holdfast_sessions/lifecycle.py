@@ -171,13 +171,15 @@ class Lifecycle(SessionWriter):
             yield from self.logout()
             dict.clear(data)
 
-    def rotate(self) -> Operation[None]:
-        """Changes the id and keeps the stored data, the user and the absolute lifetime."""
+    def rotate(self, *, relabels: bool = False) -> Operation[None]:
+        """Changes the id and keeps the stored data, the user and the absolute lifetime.
+
+        `relabels` replaces the metadata of a login, including any that the app has stored.
+        """
         self._promised_id = None
         yield from self.adopt_deferred()
         if self.id is not None:
-            # Django rotates a session when it moves to a new secret, so the label must follow.
-            relabels = self.user and self.visitor.user_agent and not self.is_lookup
+            relabels &= bool(self.user and self.visitor.user_agent) and not self.is_lookup
             yield from self._change_id(
                 random_id(), *(self._device_arguments if relabels else self.visitor.ip_arguments))
             if self.next_id:

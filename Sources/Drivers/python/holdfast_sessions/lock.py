@@ -2,7 +2,11 @@
 """The optional lock that makes the requests of one session wait for each other."""
 from __future__ import annotations
 
+import asyncio
+import contextvars
 import math
+import threading
+import weakref
 from collections.abc import Callable
 
 import redis
@@ -17,6 +21,9 @@ _WAITS = 3
 _EXTENSIONS_PER_TTL = 6
 # Bounds the lock of a request that hangs.
 _HOLD_SECONDS_MAX = 3600
+# Weak, because the lock of a session that was dropped without a release must expire.
+_acquired: contextvars.ContextVar[tuple[weakref.ref[SessionLock], ...]] = contextvars.ContextVar(
+    "holdfast_locks", default=())
 
 
 class SessionLock:
@@ -34,10 +41,11 @@ class SessionLock:
         self._wait = max(1, min(wait, int(timeout * 600)))
         self._attempts = math.ceil(_WAITS * wait / self._wait)
         self._held: tuple[str, bytes] | None = None
+        self._owner: object = None
 
     def acquire(self, session_id: str) -> Operation[None]:
-        """Does nothing if the lock is already held or the session does not exist."""
-        if self._held:
+        """Does nothing if this request or one that encloses it holds the lock, or if the session does not exist."""
+        if self._held or self._enclosing(session_id):
             return
         for remaining in reversed(range(self._attempts)):
             try:
@@ -48,7 +56,8 @@ class SessionLock:
                     raise
             else:
                 if reply:
-                    self._held = (session_id, fields(reply)[0])
+                    self._held, self._owner = (session_id, fields(reply)[0]), _task_or_thread()
+                    _acquired.set(tuple(map(weakref.ref, {*_held_locks(), self})))
                     self._stop_extending = self._keep_alive(self)
                 return
 
@@ -60,10 +69,11 @@ class SessionLock:
             except redis.RedisError as error:
                 logger.warning("Cannot extend a session lock: %s", error)
 
-    def follow(self, session_id: str) -> None:
+    def follow(self, former_id: str | None, session_id: str) -> None:
         """Records that the lock has moved to the session's new id."""
-        if self._held:
-            self._held = (session_id, self._held[1])
+        holder = self._enclosing(former_id) or self
+        if holder._held:
+            holder._held = (session_id, holder._held[1])
 
     def release(self) -> Operation[None]:
         """Never fails: a lock that cannot be released expires."""
@@ -74,3 +84,23 @@ class SessionLock:
                 yield from send("SESSION.UNLOCK", *held, ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
             except redis.RedisError as error:
                 logger.warning("Cannot release a session lock; it will expire within %d ms: %s", self._ttl, error)
+
+    @staticmethod
+    def _enclosing(session_id: str | None) -> SessionLock | None:
+        """Returns the lock of a request that is waiting for the current one, and so could never release it."""
+        for lock in _held_locks():
+            # Another task or thread can inherit the context, but runs concurrently.
+            if (held := lock._held) and held[0] == session_id and lock._owner is _task_or_thread():
+                return lock
+        return None
+
+
+def _held_locks() -> list[SessionLock]:
+    return [lock for reference in _acquired.get() if (lock := reference()) and lock._held]
+
+
+def _task_or_thread() -> object:
+    try:
+        return asyncio.current_task()
+    except RuntimeError:
+        return threading.current_thread()

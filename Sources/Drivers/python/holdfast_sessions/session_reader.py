@@ -25,7 +25,7 @@ class SessionReader(SessionState):
                 found, is_missing = yield from self._read()
         if is_missing and self.id and (hook := self.options.active_fallback):
             record = yield from fallback.find(hook, self.id)
-            if record and fallback.can_defer(record, self._format):
+            if record and (yield from fallback.can_defer(record, self._format)):
                 self.forget()
                 self._note_stored(record.data, self._format.dumps(record.data))
                 self._is_deferred = self._is_loaded = True

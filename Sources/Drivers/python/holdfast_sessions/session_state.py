@@ -129,9 +129,9 @@ class SessionState:
         self._base, self._identity = encoded, self._identify(data)
 
     def _move_to(self, session_id: str) -> None:
-        self.id = session_id
         if self.lock:
-            self.lock.follow(session_id)
+            self.lock.follow(self.id, session_id)
+        self.id = session_id
 
     def _detach(self) -> bool:
         self.id, self.user, self._anonymous_data, self.is_detached = None, None, None, True

@@ -7,6 +7,8 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import Any, Literal, Optional, TypedDict
 
+import redis
+
 from . import pending_logins
 from .errors import logger
 from .operation import Operation, fields, get_from_any_address, send, text
@@ -91,7 +93,11 @@ def revoke_all(user: object, except_id: str | None) -> Operation[Revocation]:
 
 def revoke_own(user: object, except_id: str | None, labels: Collection[str]) -> Operation[Revocation]:
     """Like `revoke_all`, but spares sessions with another app's label, where the same id can mean another user."""
-    listed = yield from devices(user, None)
+    try:
+        listed = yield from devices(user, None)
+    except redis.ResponseError:
+        # The daemon accepts a logout without a master. Losing it would be worse than logging out another app's user.
+        listed = []
     own = [device["handle"] for device in listed if _meta_field(device["meta"], "app") in (None, *labels)]
     if len(own) == len(listed):
         return (yield from revoke_all(user, except_id))

@@ -93,13 +93,9 @@ class Watcher:
             return None
 
     def _check(self, watch: _Watch) -> None:
-        if pending_logins.stored_id(watch.session_id) != watch.session_id:
-            # A read that overlaps with the login's save would miss the session.
-            with self._changed:
-                self._schedule(watch, _Lane.RETRY)
-            return
+        is_pending = pending_logins.stored_id(watch.session_id) != watch.session_id
         try:
-            found = self._execute(_read(watch.session_id))
+            found = self._execute(_read_pending(watch.session_id) if is_pending else _read(watch.session_id))
         except Exception as error:
             # The client has logged the error. In an outage, all other reads would fail too.
             with self._changed:
@@ -116,7 +112,7 @@ class Watcher:
             if found and watch in self._watches:
                 owner = [("user", text(found[2]))] if found[2] else []
                 self._reindex(watch, ("handle", text(found[11])), *owner)
-            self._schedule(watch, _Lane.PERIODIC)
+            self._schedule(watch, _Lane.RETRY if is_pending else _Lane.PERIODIC)
 
     def _schedule(self, watch: _Watch, lane: _Lane) -> None:
         """Keeps a read that is already scheduled with the same or a higher priority."""
@@ -145,6 +141,18 @@ class Watcher:
         for key in keys:
             self._index.setdefault(key, set()).add(watch)
         watch.index_keys = keys
+
+
+def _read_pending(session_id: str) -> Operation[list[Any] | None]:
+    """Like `_read`, for an unsaved login. Its save changes the stored id and the handle, so this returns no fields."""
+    try:
+        yield from get_from_any_address(session_id, "NOTOUCH", "REASON")
+    except redis.ResponseError as error:
+        if error_code(error) != "NOSESSION":
+            raise
+        if not str(error).startswith("NOSESSION regenerated"):
+            return None
+    return []
 
 
 def _read(session_id: str) -> Operation[list[Any] | None]:

@@ -73,6 +73,13 @@ class FlaskSecurityTests(unittest.TestCase):
                 self.assertEqual(len(self.site.holdfast.devices(user)), 1)
                 self.assertEqual(self.site.holdfast.log_out_everywhere(user), 1)
 
+    def test_a_logout_by_uniquifier_spares_another_apps_user(self):
+        other = support.create("{}", "USER", self.user.id)
+        self.log_in()
+        with self.site.app.app_context():
+            self.assertEqual(self.site.holdfast.log_out_everywhere(self.user.get_id()), 1)
+        self.assertTrue(support.call("SESSION.GET", other))
+
     def test_an_explicit_login_under_the_primary_key_is_found(self):
         for user in (self.user, self.user.id):
             self.site.text(lambda: self.site.holdfast.login(self.user.id))

@@ -7,6 +7,7 @@ import django
 import support
 from django.contrib import auth
 from django.db import transaction
+from django.db.models import F
 from django.db.models.signals import post_delete
 from django.test import override_settings
 from django_site import Browser, new_user
@@ -81,6 +82,20 @@ class AccountTests(unittest.TestCase):
         deactivate(user)
         self.assertEqual(len(devices(user)), 1)
 
+    def test_a_revocation_is_sent_even_if_the_sessions_cannot_be_listed(self):
+        logged_in(user := new_user())
+        relay = support.Relay(self)
+        relay.reject = "SESSION.LIST"
+        with override_settings(HOLDFAST_URL=relay.path):
+            change_password(user)
+        self.assertEqual(devices(user), [])
+
+    def test_a_user_that_cannot_be_inspected_is_still_saved(self):
+        user = new_user()
+        user.password, user.first_name = F("password"), "Ann"
+        user.save()
+        self.assertEqual(Customer.objects.get(pk=user.pk).first_name, "Ann")
+
     def test_other_models_keep_bulk_deletion(self):
         self.assertFalse(post_delete.has_listeners(auth.models.Group))
 
@@ -141,6 +156,12 @@ class TwoAppTests(unittest.TestCase):
             browser.text(lambda request: change_password(request.user))
         live = [bool(support.call("SESSION.GET", each)) for each in (browser.session_id, foreign, previous, unlabeled)]
         self.assertEqual(live, [True, True, False, False])
+
+    def test_a_rotation_keeps_the_apps_own_metadata(self):
+        browser = logged_in(user := new_user())
+        support.call("SESSION.TOUCH", browser.session_id, "META", meta := '{"name":"Kitchen"}')
+        browser.text(lambda request: request.session.cycle_key())
+        self.assertEqual([device["meta"] for device in devices(user)], [meta])
 
     @unittest.skipIf(django.VERSION < (4, 2), "earlier versions cannot rotate the secret")
     def test_the_label_follows_a_rotated_secret(self):

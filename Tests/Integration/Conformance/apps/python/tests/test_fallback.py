@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Adopting sessions from stores outside Redis."""
 import asyncio
+import dataclasses
 import itertools
 import unittest
 from datetime import date, datetime, timedelta, timezone
@@ -203,6 +204,19 @@ class FlaskTests(unittest.TestCase):
             site = self.site(language="en")
             site.text(lambda site=site, change=change: (session["language"], site.text(lambda: session.update(change))))
             self.assertEqual(site.text(lambda change=change: dict(session) == {"language": "en", **change}), "True")
+
+    def test_a_logout_of_everybody_covers_a_guests_cookie(self):
+        relay = support.Relay(self)
+        # A real one would affect the other tests for 30 days.
+        relay.reject, relay.error = "SESSION.CREATE", "NOSESSION logout"
+        self.config["HOLDFAST_URL"] = relay.path
+        self.assertEqual(self.site(is_admin=True).text(lambda: dict(session)), "{}")
+
+    def test_a_hook_can_choose_a_guests_id(self):
+        chosen = support.unique()
+        self.config["HOLDFAST_FALLBACK"] = lambda cookie: dataclasses.replace(cookie_sessions(cookie), id=chosen)
+        site = self.site(language="en")
+        self.assertEqual((site.text(lambda: session["language"]), site.cookies["session"]), ("en", chosen))
 
     def test_emptying_a_guests_session_deletes_its_cookie(self):
         for empty in (lambda: session.clear(), lambda: session.pop("language")):

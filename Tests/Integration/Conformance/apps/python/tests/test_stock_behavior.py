@@ -10,6 +10,7 @@ import flask
 import flask_login
 import support
 from django.contrib import auth
+from django.test import override_settings
 from django_site import Browser, new_user
 from flask import session
 from flask_site import Site
@@ -48,6 +49,25 @@ class DjangoTests(unittest.TestCase):
         browser.text(auth.logout)
         self.assertEqual(ended.get(timeout=support.WAIT_SECONDS), "session")
 
+    def test_a_watch_sees_the_revocation_of_a_login_that_is_never_saved(self):
+        user, ended = new_user(), queue.Queue()
+
+        def view(request):
+            auth.login(request, user)
+            holdfast_django.watch(request.session, lambda: ended.put("session"))
+            holdfast_django.logout_everywhere(user)
+            return ended.get(timeout=support.WAIT_SECONDS)
+        self.assertEqual(Browser().text(view), "session")
+
+    @override_settings(HOLDFAST_SESSION_LOCK=True)
+    def test_a_subrequest_shares_the_lock_and_can_change_the_id(self):
+        inner = Browser(key := support.create('{"a":1}'))
+
+        def view(request):
+            return (request.session["a"], inner.text(lambda each: each.session.cycle_key()),
+                    support.is_locked(inner.session_id))
+        self.assertEqual((Browser(key).text(view), support.is_locked(inner.session_id)), ("(1, 'None', True)", False))
+
     def test_a_copy_can_be_saved(self):
         browser, user = Browser(), new_user()
 
@@ -77,6 +97,13 @@ class FlaskTests(unittest.TestCase):
             self.assertEqual(site.text(lambda site=site, key=key: (site.holdfast.user, session.pop(key))), "('0', 0)")
             self.assertEqual(site.text(lambda site=site: site.holdfast.user), "None")
 
+    def test_a_subrequest_shares_the_lock(self):
+        site = Site(HOLDFAST_SESSION_LOCK=True)
+        site.cookies["session"] = key = support.create("{}")
+        self.assertEqual(site.text(lambda: (
+            session.update(a=1), site.text(lambda: session.update(b=2)), support.is_locked(key))[-1]), "True")
+        self.assertEqual((support.is_locked(key), site.text(lambda: sorted(session))), (False, "['a', 'b']"))
+
     def test_copies_are_independent(self):
         site = Site()
         site.text(lambda: session.update(a=1))
@@ -105,6 +132,28 @@ class FlaskTests(unittest.TestCase):
 
 
 class StarletteTests(unittest.TestCase):
+    def test_a_subrequest_shares_the_lock_but_another_task_waits(self):
+        relay, key, tasks = support.Relay(self), support.create('{"count":0}'), []
+        holdfast = holdfast_starlette.Holdfast(relay.path, lock=True)
+
+        def get(path):
+            return asgi_browser.Browser(holdfast_starlette.SessionMiddleware(app, holdfast), session=key).get(path)
+
+        async def app(scope, *rest):
+            if scope["path"] == "/outer":
+                self.assertEqual(await get("/inner"), "0")
+                tasks.append(asyncio.create_task(get("/task")))
+                await asyncio.to_thread(support.wait_until, lambda: relay.names.count("SESSION.LOCK") >= 2)
+                scope["session"]["count"] += 1
+            await PlainTextResponse(str(scope["session"]["count"]))(scope, *rest)
+
+        async def visit():
+            try:
+                return await get("/outer"), await tasks[0]
+            finally:
+                await holdfast.close()
+        self.assertEqual(asyncio.run(visit()), ("1", "1"))
+
     def test_a_mounted_app_keeps_its_own_session(self):
         holdfast = holdfast_starlette.Holdfast("memory://")
 
