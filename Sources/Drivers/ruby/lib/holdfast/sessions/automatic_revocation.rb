@@ -22,12 +22,7 @@ module Holdfast
 
       private
 
-      def shared_sessions(user)
-        @client.settings.namespace&.started? ? [] : @client.list(user)
-      rescue UnavailableError
-        # The daemon accepts a logout without a master. Losing it would be worse than logging out too many.
-        []
-      end
+      def shared_sessions(user) = @client.settings.namespace&.started? ? [] : @client.list(user)
 
       def own?(device) = [nil, @client.settings.label].include?(Payload.parse(device[:meta]&.b)&.fetch('app', nil))
     end
