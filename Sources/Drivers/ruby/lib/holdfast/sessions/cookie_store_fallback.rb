@@ -26,7 +26,7 @@ module Holdfast
         IndifferentHash.warn_about_keys(data, settings)
         data = JSON.parse(Payload.generate(data))
         former_id = data.delete('session_id') or return
-        # Hosts with an earlier release must arrive at the same id, and they take 0 for a user.
+        # Hosts with an earlier release must arrive at the same id, and they treat 0 as a user.
         users = settings.users_in(data, guests: []).sort
         logins = settings.users_in(data).sort.map do |user|
           digest(request, 'login', user, (former_id unless @once_per_user))

@@ -12,6 +12,7 @@ module Holdfast
         @env = env
         @outer = env[Visit::KEY]
         @is_foreign = !@outer.nil? && @outer.settings.namespace&.name != settings.namespace&.name
+        @is_same_session = sub_request? && same_session?(settings)
       end
 
       # Hides the session of another namespace while the block runs.
@@ -26,20 +27,50 @@ module Holdfast
 
       # Call this once Rack has prepared the session.
       def note_inherited_data
-        @inherited = snapshot if sub_request? && !@outer.env.equal?(@env)
+        return unless sub_request? && !@outer.env.equal?(@env)
+
+        @visit = @env[Visit::KEY]
+        @inherited = session.to_hash
+        # Nested values are shared with the outer request, and can change in place.
+        @checksum = @inherited.hash
+        @identity = identity
       end
 
-      # Whether a sub-request has only the outer request's changes. Saving those early would repeat a login, or keep a
-      # value that the outer request removes again.
-      def only_inherited? = !@inherited.nil? && @inherited == snapshot
+      # The block saves the session. A sub-request skips it if it has changed nothing, because the outer request may
+      # still remove an inherited value. It never stores an inherited login, which would add a device or undo a
+      # revocation; the outer request then stores the changes of both.
+      def commit
+        return yield unless @inherited && @identity == identity
+        return if session.to_hash.hash == @checksum
+
+        inherited_login? ? pass_changes_to_outer : yield
+      end
 
       private
 
+      def session = @env['rack.session']
+
+      def outer_session = @outer.env['rack.session']
+
       def sub_request? = !@outer.nil? && !@is_foreign && !@outer.finished?
 
-      def snapshot
-        session = @env['rack.session']
-        [session.to_hash.hash, session.id.to_s, session.options.values_at(:renew, :drop, :expire_after, :max_age)]
+      def identity = [session.id.to_s, @visit.users, session.options.values_at(:renew, :drop, :expire_after, :max_age)]
+
+      def same_session?(settings)
+        session.equal?(outer_session) && @env['HTTP_COOKIE'] == @outer.env['HTTP_COOKIE'] &&
+          settings.cookie_name == @outer.settings.cookie_name
+      end
+
+      def inherited_login?
+        return false unless @is_same_session && !@outer.finished? && !session.options[:skip]
+
+        outer_session.loaded? && (@outer.users - @visit.stored_users).any?
+      end
+
+      def pass_changes_to_outer
+        data = session.to_hash
+        (@inherited.keys - data.keys).each { |key| outer_session.delete(key) }
+        outer_session.update(data.reject { |key, value| @inherited[key].equal?(value) })
       end
     end
   end

@@ -121,7 +121,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     raise error if error && status == 500
 
     response = Rack::Response::Raw.new(status, headers)
-    commit_session(request, response) unless nesting.only_inherited?
+    nesting.commit { commit_session(request, response) }
     delete_remember_cookies(request, response) if visit.logged_out?
     [status, headers, body]
   rescue StandardError => e

@@ -77,6 +77,9 @@ module Holdfast
         [@pending_user || @record.user, *users_in(data), helper_user_in(data)].compact.uniq
       end
 
+      # The users whose logins Holdfast has stored.
+      def stored_users = [*@record.user, *settings.users_in(@record.data), *@linked.ids.keys]
+
       # The ids of the session and of its linked logins.
       def ids
         current_data

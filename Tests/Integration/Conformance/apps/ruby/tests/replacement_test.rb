@@ -42,6 +42,42 @@ class RackReplacementTest < Minitest::Test
     end
   end
 
+  def test_a_sub_request_that_writes_after_a_login_adds_no_device
+    logins = [->(env, user) { env['warden'].set_user(user) }, HoldfastSession.method(:login)]
+    site = app(limit: 1, limit_policy: :reject)
+    logins.product([true, false]) do |login, is_new|
+      browser = Visitor.new(site)
+      browser.visit { |session| session['a'] = 1 } unless is_new
+      user = unique
+      result = browser.visit do |_, env|
+        login.call(env, user)
+        site.call(env.merge('test.page' => ->(inner) { inner.update(b: 2) && inner.delete('a') }))
+      end
+      assert_equal [200, nil, 2], [result.status, *browser.data.values_at('a', 'b')]
+      devices = browser.visit { |_, env| HoldfastSession.devices(user, current: env) }.value
+      assert_equal([true], devices.map { _1[:current] })
+    end
+  end
+
+  def test_a_sub_request_that_writes_does_not_undo_a_revocation
+    browser = logged_in(user = unique).copy(site = app)
+    browser.visit do |_, env|
+      HoldfastSession.logout_everywhere(env['warden'].user)
+      site.call(env.merge('test.page' => ->(inner) { inner['b'] = 2 }))
+    end
+    assert_equal [nil, []], [browser.user, HoldfastSession.devices(user)]
+  end
+
+  def test_a_sub_request_with_another_cookie_writes_to_that_session
+    site = app
+    browser, other = Array.new(2) { logged_in(unique).copy(site) }
+    browser.visit do |session, env|
+      session['a'] = 1
+      other.visit(env.slice('holdfast.session')) { |inner| inner['b'] = 2 }
+    end
+    assert_equal([[1, nil], [nil, 2]], [browser, other].map { _1.data.values_at('a', 'b') })
+  end
+
   def test_a_sub_request_can_write_under_the_outer_lock
     browser = logged_in(unique).copy(site = app(lock: true))
     browser.visit { |outer, env| outer['a'] = site.call(env.merge('test.page' => ->(inner) { inner['b'] = 2 })).first }
