@@ -92,12 +92,18 @@ final class Settings
         // The web server may be unable to replace a file that a console command has created.
         $marker = sys_get_temp_dir() . '/holdfast-warning-' . hash('crc32b', __DIR__ . PHP_SAPI . $message . $subject);
         clearstatcache(false, $marker);
-        if (@filemtime($marker) > time() - 86400) {
-            return;
+        // The @ operator would still call the app's error handler, which may throw.
+        set_error_handler(static fn (): bool => true);
+        try {
+            if (filemtime($marker) > time() - 86400) {
+                return;
+            }
+            // Unlike touch(), this never changes a file that another user's symlink points to.
+            unlink($marker);
+            fopen($marker, 'x');
+        } finally {
+            restore_error_handler();
         }
-        // Unlike touch(), this never changes a file that another user's symlink points to.
-        @unlink($marker);
-        @fopen($marker, 'x');
         $this->log($message);
     }
 

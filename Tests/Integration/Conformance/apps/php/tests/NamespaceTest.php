@@ -104,6 +104,15 @@ runTests([
             same(1, preg_match('/database.*"namespace"/', $log[0]));
         }
     },
+    'a warning does not reach an error handler that disregards the @ operator' => function (): void {
+        set_error_handler(fn (int $level, string $message) => throw new ErrorException($message));
+        try {
+            backend(['url' => 'unix:///' . newName() . '?db=2', 'logger' => [$log = new ArrayObject(), 'append']]);
+        } finally {
+            restore_error_handler();
+        }
+        same(1, count($log));
+    },
     'ignored options of plain PHP are logged' => function (): void {
         $settings = ['url' => 'memory://', 'guard' => 'web', 'logger' => [$log = new ArrayObject(), 'append']];
         PhpSessions::start($settings, ['gc_maxlifetime' => 60, 'save_path' => getenv('APP_GATES')]);
