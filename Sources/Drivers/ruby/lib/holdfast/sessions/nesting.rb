@@ -7,12 +7,14 @@ module Holdfast
     # the session that it finds in the env into the new one.
     class Nesting
       KEYS = [Visit::KEY, 'rack.session', 'rack.session.options'].freeze
+      OPTIONS = %i[renew expire_after max_age].freeze
 
       def initialize(env, settings)
         @env = env
         @outer = env[Visit::KEY]
         @is_foreign = !@outer.nil? && @outer.settings.namespace&.name != settings.namespace&.name
-        @is_same_session = sub_request? && same_session?(settings)
+        @inherits = !@outer.nil? && !@is_foreign && !session.nil?
+        @is_same_session = @inherits && same_session?(settings)
       end
 
       # Hides the session of another namespace while the block runs.
@@ -25,23 +27,38 @@ module Holdfast
         @env.update(hidden) if hidden && !@outer.finished?
       end
 
+      # With the same env, the sub-request's visit replaces the outer one, so it has to store that request's logins.
+      def pending_logins = (@outer.pending_logins if @is_same_session && sub_request? && @outer.env.equal?(@env))
+
+      # An inherited login that is missing from the record would look like a new one, and create a session. With the
+      # outer request's record, a save goes to the session that had the login, and fails if that was revoked.
+      def record_to_use(record, cookie_id)
+        return record unless @is_same_session && @outer.read?(cookie_id) && (@outer.record.users - record.users).any?
+
+        record.unlock
+        @has_outer_record = true
+        @outer.record.dup
+      end
+
       # Call this once Rack has prepared the session.
       def note_inherited_data
+        @visit = @env[Visit::KEY]
         return unless sub_request? && !@outer.env.equal?(@env)
 
-        @visit = @env[Visit::KEY]
         @inherited = session.to_hash
         # Nested values are shared with the outer request, and can change in place.
         @checksum = @inherited.hash
         @identity = identity
+        @options = options
       end
 
       # The block saves the session. A sub-request skips it if it has changed nothing, because the outer request may
       # still remove an inherited value. It never stores an inherited login, which would add a device or undo a
       # revocation; the outer request then stores the changes of both.
       def commit
+        session.clear if copies_revoked_login?
         return yield unless @inherited && @identity == identity
-        return if session.to_hash.hash == @checksum
+        return if session.to_hash.hash == @checksum && options == @options
 
         inherited_login? ? pass_changes_to_outer : yield
       end
@@ -54,23 +71,35 @@ module Holdfast
 
       def sub_request? = !@outer.nil? && !@is_foreign && !@outer.finished?
 
-      def identity = [session.id.to_s, @visit.users, session.options.values_at(:renew, :drop, :expire_after, :max_age)]
+      def identity = [session.id.to_s, @visit.users, @visit.pending_logins, session.options[:drop]]
+
+      def options = OPTIONS.to_h { |name| [name, session.options[name]] }
 
       def same_session?(settings)
         session.equal?(outer_session) && @env['HTTP_COOKIE'] == @outer.env['HTTP_COOKIE'] &&
-          settings.cookie_name == @outer.settings.cookie_name
+          settings.cookie_name == @outer.settings.cookie_name && settings.name == @outer.settings.name
+      end
+
+      # A request with another cookie stores the inherited data in its own session, so the source must still be live.
+      def copies_revoked_login?
+        return false if !@inherits || @has_outer_record || !@outer.record
+        return false if @visit.disabled? || @visit.pending_logins.flatten.any?
+        return false unless (@visit.users - @visit.stored_users).intersect?(@outer.record.users)
+
+        @outer.ids.any? { |id| @outer.client.get(id, ip: @outer.ip, notouch: true).nil? }
       end
 
       def inherited_login?
         return false unless @is_same_session && !@outer.finished? && !session.options[:skip]
 
-        outer_session.loaded? && (@outer.users - @visit.stored_users).any?
+        outer_session.loaded? && (@has_outer_record || (@outer.users - @visit.stored_users).any?)
       end
 
       def pass_changes_to_outer
         data = session.to_hash
         (@inherited.keys - data.keys).each { |key| outer_session.delete(key) }
         outer_session.update(data.reject { |key, value| @inherited[key].equal?(value) })
+        options.each { |name, value| outer_session.options[name] = value unless value == @options[name] }
       end
     end
   end

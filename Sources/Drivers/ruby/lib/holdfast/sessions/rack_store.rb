@@ -104,7 +104,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
 
   def serve(request, app, nesting)
     lifetime = (default_options[:max_age] || default_options[:expire_after])&.to_i
-    visit = Holdfast::Sessions::Visit.new(@client, request, lifetime) { generate_sid.public_id }
+    visit = Holdfast::Sessions::Visit.new(@client, request, lifetime, nesting) { generate_sid.public_id }
     request.set_header(Holdfast::Sessions::Visit::KEY, visit)
     Holdfast::Sessions::CurrentRequest.during(visit) { respond(request, app, visit, nesting) }
   ensure

@@ -19,6 +19,11 @@ module Holdfast
         remember('{}')
       end
 
+      # The lock stays with the original.
+      def initialize_copy(_original) = (@lock = nil)
+
+      def users = [*user, *@client.settings.users_in(data), *LinkedLogins.ids_in(data, @client.settings).keys]
+
       def stored? = @state == :stored
 
       def superseded? = @state == :superseded

@@ -163,6 +163,12 @@ module Holdfast
         logger ? logger.public_send(level, line) : warn(line)
       end
 
+      # The options of a command that logs a user in.
+      def login_options(ip)
+        { login: true, limit: ([self[:limit], self[:limit_policy].upcase] if self[:limit]),
+          bind: ([ip, self[:bind].upcase] if ip && self[:bind].to_s != 'off') }
+      end
+
       private
 
       def parse_address

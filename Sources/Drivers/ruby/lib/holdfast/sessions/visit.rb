@@ -10,7 +10,7 @@ module Holdfast
       KEY = 'holdfast.session'
 
       # `outage` and `rejection` are errors that were raised to the app.
-      attr_reader :client, :outage, :rejection
+      attr_reader :client, :record, :outage, :rejection
 
       # The visit behind an env's session. Returns nil without the middleware, or if the session is disabled.
       def self.of(env)
@@ -19,13 +19,14 @@ module Holdfast
       end
 
       # `lifetime` is the middleware's cookie lifetime. The block generates an id.
-      def initialize(client, request, lifetime, &new_id)
+      def initialize(client, request, lifetime, nesting, &new_id)
         @client = client
         @request = request
         @default_lifetime = lifetime
         @new_id = new_id
         @linked = LinkedLogins.new(client)
-        @pending_links = []
+        @nesting = nesting
+        @pending_user, @is_login, @pending_links = nesting.pending_logins || [nil, nil, []]
         @pending_logouts = []
         # Action Cable loads the session on another thread, while the request ends.
         @loading = Monitor.new
@@ -47,7 +48,9 @@ module Holdfast
       # Whether the app has replaced the session with one that is not stored, as Rails' :null_session does.
       def disabled? = !session.equal?(@own_session) && @request.session_options[:skip]
 
-      def locks?(id) = @record&.locked? && [@cookie_id, @record.id].include?(id)
+      def locks?(id) = @record&.locked? && read?(id)
+
+      def read?(id) = !@record.nil? && [@cookie_id, @record.id].include?(id)
 
       # Whether the id is or was that of this request's session.
       def own_id?(id) = id.nil? || [@cookie_id, @record&.id, session.id.to_s].include?(id)
@@ -78,7 +81,9 @@ module Holdfast
       end
 
       # The users whose logins Holdfast has stored.
-      def stored_users = [*@record.user, *settings.users_in(@record.data), *@linked.ids.keys]
+      def stored_users = @record.users | @linked.ids.keys
+
+      def pending_logins = [@pending_user, @is_login, @pending_links]
 
       # The ids of the session and of its linked logins.
       def ids
@@ -210,6 +215,7 @@ module Holdfast
         # A sub-request would wait for the lock of its own outer request.
         lock = settings.lock? && !@is_finished && CurrentRequest.visits.none? { |visit| visit.locks?(cookie_id) }
         record = Loader.new(client, @request, attributes, lock:, &@new_id).load(cookie_id)
+        record = @nesting.record_to_use(record, cookie_id)
         @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
         restore_lifetime(record)
         @record = record
@@ -324,7 +330,7 @@ module Holdfast
         @linked.expire_after(idle_seconds) if new_lifetime?
         users.each do |user|
           if @pending_links.include?(user)
-            @linked.add(user, @new_id.call, **attributes, login: true, limit: limit_words, bind: bind_words)
+            @linked.add(user, @new_id.call, **attributes, **settings.login_options(ip))
           elsif !@linked.ids.key?(user)
             @linked.add(user, @new_id.call, **attributes)
           end
@@ -346,7 +352,7 @@ module Holdfast
       def new_lifetime? = own_lifetime != @record.data[Payload::LIFETIME_KEY]
 
       def store_login(user, text, linked_users)
-        login = { **attributes, user:, login: true, limit: limit_words, bind: bind_words }
+        login = { **attributes, user:, **settings.login_options(ip) }
         former = @record
         @record.regenerate(@new_id.call, text || text_to_keep(user), **login) if @record.stored?
         # A new session would undo the revocation of a previous user who stays logged in.
@@ -362,10 +368,6 @@ module Holdfast
 
       # Another user's identity must not stay in a session that this user's revocations cover.
       def text_to_keep(user) = (@record.user || user_in(@record.data) || user) == user ? @record.text : '{}'
-
-      def limit_words = ([settings[:limit], settings[:limit_policy].upcase] if settings[:limit])
-
-      def bind_words = ([ip, settings[:bind].upcase] if ip && settings[:bind].to_s != 'off')
 
       # Without this, a later save could store the user's identity under the old id.
       def undo_login

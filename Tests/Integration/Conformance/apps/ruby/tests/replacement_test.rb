@@ -7,6 +7,9 @@ require_relative 'support'
 class RackReplacementTest < Minitest::Test
   include Support
 
+  CHANGES = [->(session) { session['b'] = 2 }, ->(session) { session.options[:renew] = true },
+             ->(session) { session.options[:expire_after] = 86_400 }].freeze
+
   def test_a_null_session_is_a_guest_and_leaves_the_real_session_unchanged
     browser = logged_in(user = unique)
     [visitor, browser].product([true, false]) do |sender, reads_first|
@@ -66,6 +69,68 @@ class RackReplacementTest < Minitest::Test
       site.call(env.merge('test.page' => ->(inner) { inner['b'] = 2 }))
     end
     assert_equal [nil, []], [browser.user, HoldfastSession.devices(user)]
+  end
+
+  def test_an_inherited_login_does_not_outlive_its_revocation
+    sites = [app, app(key: 'mounted')]
+    sites.product(%i[merge update], CHANGES, %i[user admin]) do |target, pass, change, scope|
+      names = { user: unique, admin: unique }
+      browser = log_in(Visitor.new(sites.first), **names)
+      names[:admin] = "admin:#{names[:admin]}"
+      browser.visit do |session, env|
+        session.to_hash
+        HoldfastSession.logout_everywhere(names[scope])
+        2.times { target.call(env.send(pass, 'test.page' => change)) }
+      end
+      assert_equal [[nil, nil], []], [users(browser), HoldfastSession.devices(names[scope])]
+    end
+  end
+
+  def test_an_inherited_login_stays_revoked_in_the_next_app_of_a_cascade
+    site = app
+    browser = logged_in(user = unique).copy(lambda do |env|
+      site.call(env)
+      HoldfastSession.logout_everywhere(user)
+      site.call(env)
+    end)
+    browser.visit { |session| session['a'] = unique }
+    assert_empty HoldfastSession.devices(user)
+  end
+
+  def test_an_inherited_login_does_not_undo_the_logout_of_a_scope
+    browser = log_in(Visitor.new(site = app), user: user = unique, admin: admin = unique)
+    browser.visit do |session, env|
+      session.to_hash
+      browser.copy.visit { |_, other| other['warden'].logout(:admin) }
+      site.call(env.update('test.page' => CHANGES.first))
+    end
+    assert_equal [[user, nil], []], [users(browser), HoldfastSession.devices("admin:#{admin}")]
+  end
+
+  def test_an_inherited_login_that_follows_a_revocation_is_stored_once
+    %i[merge update].product(CHANGES, [true, false]) do |pass, change, is_new|
+      user = unique
+      browser = (is_new ? visitor : logged_in(user)).copy(site = app)
+      browser.visit do |session, env|
+        session.to_hash
+        HoldfastSession.logout_everywhere(user)
+        env['warden'].set_user(user)
+        2.times { site.call(env.send(pass, 'test.page' => change)) }
+      end
+      assert_equal [user, 1], [browser.user, HoldfastSession.devices(user).size]
+      assert_equal change == CHANGES.last, seconds_left(browser) > 80_000
+    end
+  end
+
+  def test_a_sub_request_can_log_in_after_a_revocation
+    %i[merge update].each do |pass|
+      browser = logged_in(user = unique).copy(site = app)
+      browser.visit do |_, env|
+        HoldfastSession.logout_everywhere(env['warden'].user)
+        site.call(env.send(pass, 'test.page' => ->(_, inner) { inner['warden'].set_user(user) }))
+      end
+      assert_equal 1, HoldfastSession.devices(user).size
+    end
   end
 
   def test_a_sub_request_with_another_cookie_writes_to_that_session
