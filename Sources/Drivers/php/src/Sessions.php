@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Holdfast;
 
 use Holdfast\Backend\Backend;
+use Holdfast\Exception\UnavailableException;
 use InvalidArgumentException;
 
 /**
@@ -89,7 +90,12 @@ abstract class Sessions
     public function revokeAutomatically(string $user, bool $userExists = true): void
     {
         $this->beginLogout($user, $userExists);
-        $rows = $this->settings->isUnnamed() ? $this->backend->sessionsOf($user) : [];
+        try {
+            $rows = $this->settings->isUnnamed() ? $this->backend->sessionsOf($user) : [];
+        } catch (UnavailableException $error) {
+            // Logouts are exempt from this limit, and losing one is worse than logging out too many.
+            $rows = $error->errorCode() === 'OVERLOADED' ? [] : throw $error;
+        }
         $own = array_filter($rows, fn (array $row): bool => !$this->settings->label?->isForeign($row['meta']));
         if ($own === $rows) {
             $this->backend->logoutAll($user, $this->session()?->idFor($user), $this->revocationState);

@@ -10,7 +10,7 @@ from typing import Any, Literal, Optional, TypedDict
 import redis
 
 from . import pending_logins
-from .errors import logger
+from .errors import error_code, logger
 from .operation import Operation, fields, get_from_any_address, send, text
 from .options import Options
 from .visitor import Visitor
@@ -95,8 +95,10 @@ def revoke_own(user: object, except_id: str | None, labels: Collection[str]) -> 
     """Like `revoke_all`, but spares sessions with another app's label, where the same id can mean another user."""
     try:
         listed = yield from devices(user, None)
-    except redis.ResponseError:
-        # The daemon accepts a logout without a master. Losing it would be worse than logging out another app's user.
+    except redis.ResponseError as error:
+        if error_code(error) != "OVERLOADED":
+            raise
+        # Logouts are exempt from this limit, and losing one is worse than logging out too many.
         listed = []
     own = [device["handle"] for device in listed if _meta_field(device["meta"], "app") in (None, *labels)]
     if len(own) == len(listed):

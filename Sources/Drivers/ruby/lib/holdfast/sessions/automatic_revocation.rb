@@ -22,7 +22,12 @@ module Holdfast
 
       private
 
-      def shared_sessions(user) = @client.settings.namespace&.started? ? [] : @client.list(user)
+      def shared_sessions(user)
+        @client.settings.namespace&.started? ? [] : @client.list(user)
+      rescue UnavailableError => e
+        # Logouts are exempt from this limit, and losing one is worse than logging out too many.
+        e.code == 'OVERLOADED' ? [] : raise
+      end
 
       def own?(device) = [nil, @client.settings.label].include?(Payload.parse(device[:meta]&.b)&.fetch('app', nil))
     end

@@ -95,6 +95,17 @@ runTests([
             });
         }
     },
+    'an automatic revocation goes ahead without the list only after OVERLOADED' => function (): void {
+        foreach (['OVERLOADED' => 0, 'NOMASTER' => 1] as $code => $left) {
+            command('SESSION.CREATE', 'a|i:1;', 'USER', $user = newName());
+            $refuse = fn (string $request) => str_contains($request, 'SESSION.LIST') ? "-$code try again\r\n" : null;
+            withServer(relay($refuse), function (string $path) use ($user, $left): void {
+                $revoke = fn () => (new PhpSessions(['url' => $path]))->revokeAutomatically($user);
+                $left ? thrown(HoldfastException::class, $revoke) : $revoke();
+            });
+            same($left, count(backend()->sessionsOf($user)));
+        }
+    },
     'each ignored part of the URL is logged once, without its value' => function (): void {
         $urls = ['redis://:secret@127.0.0.1:1/2' => 1, 'unix://' . getenv('APP_URL') . '?db=2&auth=secret' => 2];
         foreach ($urls as $url => $count) {

@@ -82,13 +82,21 @@ class AccountTests(unittest.TestCase):
         deactivate(user)
         self.assertEqual(len(devices(user)), 1)
 
-    def test_a_revocation_is_sent_even_if_the_sessions_cannot_be_listed(self):
+    def test_a_revocation_is_sent_even_if_the_daemon_is_too_busy_to_list(self):
         logged_in(user := new_user())
         relay = support.Relay(self)
-        relay.reject = "SESSION.LIST"
+        relay.reject, relay.error = "SESSION.LIST", "OVERLOADED try again"
         with override_settings(HOLDFAST_URL=relay.path):
             change_password(user)
         self.assertEqual(devices(user), [])
+
+    def test_any_other_failure_to_list_is_a_failed_revocation(self):
+        logged_in(user := new_user())
+        relay = support.Relay(self)
+        relay.reject, relay.error = "SESSION.LIST", "NOMASTER no master"
+        with override_settings(HOLDFAST_URL=relay.path), self.assertLogs("holdfast_sessions"):
+            change_password(user)
+        self.assertEqual(len(devices(user)), 1)
 
     def test_a_user_that_cannot_be_inspected_is_still_saved(self):
         user = new_user()

@@ -88,6 +88,11 @@ class AppLabelTest < Minitest::Test
     assert_equal 1, revoke(user)
   end
 
+  def test_an_overloaded_list_does_not_lose_the_revocation
+    logged_in(user = unique)
+    assert_equal 1, failing('SESSION.LIST', 'OVERLOADED x') { revoke(user) }
+  end
+
   def test_an_outage_of_the_list_is_logged_and_spares_other_apps
     logged_in(user = unique, key: 'other')
     app

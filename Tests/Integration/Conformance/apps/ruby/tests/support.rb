@@ -98,8 +98,8 @@ module Support
     end, &)
   end
 
-  # Makes one command fail as it does without a master.
-  def failing(name, &)
-    intercepting(->(command, send) { command.first == name ? raise(Redis::CommandError, 'NOMASTER x') : send.call }, &)
+  # Makes one command fail, by default as it does without a master.
+  def failing(name, reply = 'NOMASTER x', &)
+    intercepting(->(command, send) { command.first == name ? raise(Redis::CommandError, reply) : send.call }, &)
   end
 end
