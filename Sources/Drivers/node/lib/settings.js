@@ -57,7 +57,10 @@ const RULES = {
  * @param {Options} options
  */
 function settingsFrom(options) {
-  const given = Object.entries(options).filter(([, value]) => value !== undefined && value !== null);
+  // Other stores call their key prefix `namespace`, and earlier releases ignored the option.
+  const hasLeftover = !options.namespaceSince && !RULES.namespace[1](options.namespace ?? '');
+  const given = Object.entries(hasLeftover ? { ...options, namespace: undefined } : options)
+    .filter(([, value]) => value !== undefined && value !== null);
   for (const [name, value] of given) {
     if (Object.hasOwn(RULES, name) && !RULES[name][1](value)) {
       throw new TypeError(`holdfast-sessions: the option ${name} must be ${RULES[name][0]}`);
@@ -66,6 +69,10 @@ function settingsFrom(options) {
   const { migrate, ...rest } = /** @type {Options} */ (Object.fromEntries(given));
   for (const what of ignoredOptions({ ...rest, migrate }, Object.keys(RULES))) {
     warnOnce(rest.logger ?? console, `ignoring ${what}`);
+  }
+  if (hasLeftover) {
+    warnOnce(rest.logger ?? console, 'ignoring the option namespace, which is invalid, so this app shares its sessions '
+      + `with other apps; remove it, or use ${RULES.namespace[0]}`);
   }
   // A session that is in both stores could be adopted again after its logout.
   if (migrate && rest.fallback) throw new TypeError('holdfast-sessions: set either migrate or fallback, not both');

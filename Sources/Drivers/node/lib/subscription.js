@@ -5,6 +5,7 @@ const { errorFor } = require('./errors');
 
 const EVENTS = '__holdfast__:revocations';
 const GAPS = '__holdfast__:gap';
+const PROBE = ['SESSION.GET', '0'.repeat(40), 'NOTOUCH'];
 const RECONNECT_MILLISECONDS = 500;
 
 /**
@@ -19,8 +20,9 @@ function subscribe(settings, channel, receive) {
   /** @type {Connection | undefined} */
   let current;
   let loggedFailure = '';
+  const { selector } = settings;
   // This channel carries no messages. It selects whose events the daemon passes on.
-  const selection = settings.selector ? [`__holdfast__:namespace:${settings.selector}`] : [];
+  const selection = selector ? [`__holdfast__:namespace:${selector}`] : [];
 
   function connect() {
     const connection = new Connection({ ...settings, protocol: 2, migrate: undefined }, { onPush, onClose });
@@ -46,16 +48,22 @@ function subscribe(settings, channel, receive) {
       stop();
       timer = setTimeout(connect, RECONNECT_MILLISECONDS * (0.5 + Math.random()));
       timer.unref();
-      const { message } = errorFor(reason.message);
+      const { message } = errorFor(reason.message, Boolean(selector));
       if (isSubscribed || message === loggedFailure) return;
       loggedFailure = message;
       channel.log(`cannot subscribe to revocation events on ${connection.name}, retrying: ${message}`);
     }
 
+    function start() {
+      if (current === connection) connection.send(['SUBSCRIBE', ...selection, GAPS, EVENTS]).then(onPush, onClose);
+    }
+
     current = connection;
     timer = setTimeout(onClose, channel.timeoutMilliseconds, new Error('Holdfast did not reply in time'));
     timer.unref();
-    connection.send(['SUBSCRIBE', ...selection, GAPS, EVENTS]).then(onPush, onClose);
+    // An older daemon would accept the subscription and deliver the events of the unnamed namespace.
+    if (selector) connection.send(['SESSION.IN', selector, ...PROBE]).then(start, onClose);
+    else start();
   }
 
   function stop() {

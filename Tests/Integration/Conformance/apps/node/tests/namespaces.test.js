@@ -3,6 +3,8 @@
 'use strict';
 const assert = require('node:assert/strict');
 const crypto = require('node:crypto');
+const { once } = require('node:events');
+const net = require('node:net');
 const { test } = require('node:test');
 const { inspect } = require('node:util');
 const { HoldfastStore } = require('holdfast-sessions');
@@ -38,12 +40,22 @@ test('the selector has the name and the time in Unix seconds', async () => {
 test('an invalid name or time is a configuration error', () => {
   const create = (options) => () => new HoldfastStore('memory://', options);
   for (const namespace of ['-a', 'a:b', 'a@1', '{a}', 'a\n', 'ü', 'a'.repeat(65), 1]) {
-    assert.throws(create({ namespace }), /option namespace must/);
+    assert.throws(create({ namespace, namespaceSince: '2030-01-01' }), /option namespace must/);
   }
   for (const namespaceSince of ['x', '2030-02-30', '2030-13-01', '2030-01-01T25:00', '1969-01-01', new Date(NaN), 5]) {
     assert.throws(create({ namespace: 'a', namespaceSince }), /option namespaceSince must/);
   }
   assert.throws(create({ namespaceSince: '2030-01-01' }), /requires the option namespace/);
+});
+
+test('an invalid name without a time is ignored with a warning, as a leftover from another store', async () => {
+  for (const namespace of ['app:sess', 'a@1', 'a\n', 1, false]) {
+    const [sent, logs] = [[], []];
+    const options = { namespace, logger: { error: (line) => logs.push(line) } };
+    await new HoldfastStore({ sendCommand: async ([name]) => sent.push(name) }, options).destroy('id');
+    assert.deepEqual([sent, logs.length], [['SESSION.DESTROY'], 1]);
+    assert.match(logs[0], /ignoring the option namespace/);
+  }
 });
 
 test('a daemon without namespaces gives a clear error, and gets no unnamed command', async () => {
@@ -56,6 +68,21 @@ test('a daemon without namespaces gives a clear error, and gets no unnamed comma
   const error = await store.get(id).catch((caught) => caught);
   assert.match(error.message, /upgrade holdfastd/);
   assert.deepEqual([sent, logs.length, inspect([error, logs]).includes(id)], [['SESSION.IN'], 1, false]);
+});
+
+test('a daemon without namespaces gets no subscription', async (t) => {
+  let received = '';
+  const server = net.createServer((socket) => socket.on('error', () => {}).on('data', (chunk) => {
+    received += chunk;
+    socket.write('-ERR unknown command\r\n');
+  })).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.after(() => server.close());
+  const { store, logs } = await site(t, { url: `redis://127.0.0.1:${server.address().port}`, namespace: 'a' });
+  store.onRevocation(() => {});
+  await until(() => logs.length > 0);
+  assert.doesNotMatch(received, /SUBSCRIBE/);
+  assert.match(logs[0], /upgrade holdfastd/);
 });
 
 for (const [backend, url] of [['the daemon', process.env.APP_URL], ['memory://', 'memory://']]) {
