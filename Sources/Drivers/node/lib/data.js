@@ -69,12 +69,15 @@ function cookieAge(cookie) {
 const hasExpired = (cookie) => typeof cookie?.originalMaxAge === 'number' && cookie.originalMaxAge <= 0;
 
 /**
- * Whether the app has copied all of a session into the one that `regenerate()` gave it.
- * @type {(former: Data, session: Data) => boolean}
+ * Whether the app has copied all of a session into the one that `regenerate()` gave it. Equal values count as
+ * copies, except in a Passport login, which builds an equal value for the same user.
+ * @type {(former: Data, session: Data, isLogin: boolean) => boolean}
  */
-function isCarriedOver(former, session) {
+function isCarriedOver(former, session, isLogin) {
   const keys = dataKeys(former);
-  return session.cookie === former.cookie || (keys.length > 0 && keys.every((key) => session[key] === former[key]));
+  const isCopied = (/** @type {string} */ key) => session[key] === former[key]
+    || (!isLogin && key in session && JSON.stringify(session[key]) === JSON.stringify(former[key]));
+  return session.cookie === former.cookie || (keys.length > 0 && keys.every(isCopied));
 }
 
 /**

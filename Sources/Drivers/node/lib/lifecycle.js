@@ -271,8 +271,9 @@ class Lifecycle {
   async #replace(source, target, session, options, contents) {
     const { visit } = target;
     const mine = source.serialize({ ...contents, cookie: session.cookie });
+    const abandoned = target.predecessor?.abandoned;
     // A concurrent change, such as a passed second factor, must not reach a session that was meant to start empty.
-    const keepsData = !target.predecessor?.abandoned || isCarriedOver(target.predecessor.abandoned, session);
+    const keepsData = !abandoned || isCarriedOver(abandoned, session, target.isLogin);
     let { version } = source;
     let data = mine;
     for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {

@@ -67,7 +67,7 @@ class Requests {
 
   /** @type {(id: string, visit: Visit) => void} */
   remember(id, visit) {
-    if (visit.response.destroyed) return;
+    if (visit.response.destroyed || this.regenerated.get(id) === visit) return;
     this.regenerated.set(id, visit);
     visit.response.once('close', () => this.regenerated.delete(id));
   }
@@ -152,7 +152,7 @@ class Requests {
 
   /** @param {Visit} visit */
   #finish(visit) {
-    const { request, response, snapshot, hasLoggedOut, superseded } = visit;
+    const { request, response, snapshot, hasLoggedOut, superseded, replaced } = visit;
     for (const cookie of hasLoggedOut ? this.#settings.rememberCookies : []) {
       const { name, ...options } = typeof cookie === 'string' ? { name: cookie } : cookie;
       response.clearCookie(name, options);
@@ -161,8 +161,10 @@ class Requests {
     if (superseded && !request.session) visit.deleteCookie(superseded);
     if (!snapshot || !request.session) return;
     const isUnsaved = !snapshot.isStored && (snapshot.needsData || snapshot.isRetired || snapshot.predecessor);
+    // store.generate() leaves the old session live, so only a new cookie takes the browser out of it.
+    const needsCookie = superseded || (replaced && !replaced.isRetired);
     // express-session sends no cookie for a request without an id.
-    if (snapshot.isGone || (isUnsaved && !superseded)) request.sessionID = undefined;
+    if (snapshot.isGone || (isUnsaved && !needsCookie)) request.sessionID = undefined;
   }
 }
 

@@ -210,7 +210,15 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   get generate() {
     return (/** @type {any} */ request) => {
       (this.#generate ?? super.generate).call(this, request);
-      this.#adopt(request, new Snapshot(request.sessionID));
+      const visit = Visit.of(request);
+      const [former, next] = [visit.snapshot, new Snapshot(request.sessionID)];
+      if (former?.isStored) visit.replaced = former;
+      // The next save still has to end the id that an earlier regenerate() gave up.
+      if (former?.predecessor && !former.isRetired) {
+        next.predecessor = former.predecessor;
+        this.#requests.remember(next.id, visit);
+      }
+      this.#adopt(request, next);
     };
   }
 

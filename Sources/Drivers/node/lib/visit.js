@@ -18,6 +18,8 @@ class Visit {
   snapshot;
   /** @type {import('./snapshot').Snapshot | undefined} The first session whose id this request has replaced. */
   superseded;
+  /** @type {import('./snapshot').Snapshot | undefined} The last stored session that `generate()` has replaced. */
+  replaced;
   /** @type {{ id: string, token: string } | undefined} */
   lock;
   /** @type {(() => void) | undefined} */
