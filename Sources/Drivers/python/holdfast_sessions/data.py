@@ -2,6 +2,7 @@
 """How a framework encodes session data, and what the data says about the session."""
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Union
@@ -15,6 +16,13 @@ UserKey = Union[str, Callable[[Mapping[str, Any]], object], None]
 # Flask and Starlette keep the lifetime of a single session under this key, in seconds.
 LIFETIME_KEY = "_lifetime"
 MISSING = object()
+
+
+@functools.cache
+def warn_about_zero() -> None:
+    """Logs once per process."""
+    logger.warning("The user id 0 under user_key (HOLDFAST_USER_KEY) counts as a guest. Use None for guests, and call "
+                   "Holdfast's login() for a user whose id is 0.")
 
 
 @dataclass(frozen=True)
@@ -50,7 +58,10 @@ class DataFormat:
             return None
         user = self.user_key(data) if callable(self.user_key) else data.get(self.user_key)
         if str(user) == "0":
-            return "0" if owner == "0" or self.login_key in data else None
+            if owner == "0" or self.login_key in data:
+                return "0"
+            warn_about_zero()
+            return None
         return str(user) if user else None
 
     def rebase(self, data: Data, base: Data, stored: Data) -> None:

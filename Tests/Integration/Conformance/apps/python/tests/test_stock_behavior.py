@@ -19,6 +19,7 @@ from starlette.responses import PlainTextResponse
 import holdfast_django
 import holdfast_starlette
 from holdfast_django import SessionStore
+from holdfast_sessions.data import warn_about_zero
 
 
 class DjangoTests(unittest.TestCase):
@@ -88,6 +89,13 @@ class FlaskTests(unittest.TestCase):
                 for guest in guests:
                     guest.text(lambda marker=marker: session.update(user=marker, cart=7))
                 self.assertEqual([guest.text(lambda: session.get("cart")) for guest in guests], ["7", "7"])
+
+    def test_the_guest_marker_0_is_logged_once(self):
+        warn_about_zero.cache_clear()
+        with self.assertLogs("holdfast_sessions") as logs:
+            for _ in range(2):
+                Site(HOLDFAST_USER_KEY="user").text(lambda: session.update(user=0))
+        self.assertEqual(sum("counts as a guest" in line for line in logs.output), 1)
 
     def test_a_real_user_0_logs_in_and_out(self):
         for key in ("_user_id", "user"):
