@@ -28,7 +28,9 @@ module Holdfast
       end
 
       # With the same env, the sub-request's visit replaces the outer one, so it has to store that request's logins.
-      def pending_logins = (@outer.pending_logins if @is_same_session && sub_request? && @outer.env.equal?(@env))
+      def pending_logins
+        @is_same_session && sub_request? && @outer.env.equal?(@env) ? @outer.pending_logins : [nil, nil, []]
+      end
 
       # An inherited login that is missing from the record would look like a new one, and create a session. With the
       # outer request's record, a save goes to the session that had the login, and fails if that was revoked.

@@ -26,7 +26,7 @@ module Holdfast
         @new_id = new_id
         @linked = LinkedLogins.new(client)
         @nesting = nesting
-        @pending_user, @is_login, @pending_links = nesting.pending_logins || [nil, nil, []]
+        @pending_user, @is_login, @pending_links = nesting.pending_logins
         @pending_logouts = []
         # Action Cable loads the session on another thread, while the request ends.
         @loading = Monitor.new
