@@ -81,10 +81,7 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
       reader.packed = packed
       let work = try context.work(for: command, &reader, &random)
       try reader.finish()
-      if let cutoff = request.adoptionCutoffMilliseconds,
-        let adopting = AdoptingWork(
-          work, context, cutoffMilliseconds: cutoff, nonce: context.nonce(&random))
-      {
+      if request.isWrapped, let adopting = try context.adopting(work, reader, &random) {
         return .operation(SessionOperation(command, adopting))
       }
       return .operation(SessionOperation(command, consume work))

@@ -61,6 +61,19 @@ import Testing
     }
   }
 
+  @Test func aCommandFromJustBeforeTheSwitchFindsAnAdoptedSession() async throws {
+    try await withSessions { rig, _ in
+      let (slow, shop) = (try Self.shop(rig), try Self.shop(rig))
+      slow.unixSeconds -= 1
+      let id = text(try slow.create("cart", "USER", "ann"))
+      #expect(try shop.run("GET", id).word == "answer")
+      #expect(try slow.run("SET", id, "new") == .value(.integer(2)))
+      #expect(try slow.run("GET", id)["data"].text == "new")
+      #expect(try slow.run("DESTROY", id)["count"] == .integer(1))
+      #expect(try shop.run("GET", id).word == "nil")
+    }
+  }
+
   @Test func adoptsOnlyEarlierSessionsAndOnlyFor30Days() async throws {
     try await withSessions { rig, unnamed in
       let shop = try Self.shop(rig)

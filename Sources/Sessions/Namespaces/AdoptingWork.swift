@@ -1,14 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
+extension SessionContext {
+  /// Returns nil if a parsed command can run as it is, because no adoption can affect it.
+  func adopting(
+    _ work: any SessionWork, _ reader: ArgumentReader, _ random: inout some RandomNumberGenerator
+  ) throws(CommandError) -> AdoptingWork? {
+    if let cutoff = reader.request.adoptionCutoffMilliseconds {
+      return AdoptingWork(work, self, cutoffMilliseconds: cutoff, nonce: nonce(&random))
+    }
+    guard let request = reader.request.afterSwitch, work.target != nil else { return nil }
+    var later = try ArgumentReader(reader.command, request, clientDatabase: reader.clientDatabase)
+    later.packed = reader.packed
+    let named = try self.work(for: reader.command, &later, &random)
+    return try adopting(named, later, &random)?.preceded(by: work)
+  }
+}
+
 /// Runs a command, and if its session is missing, adopts the session and runs the command again.
 /// A session that is already in the namespace therefore costs nothing extra.
 struct AdoptingWork: SessionWork {
-  private enum Stage {
-    case command
-    /// With the command and its reply, if it has already run.
-    case adoption(missed: (work: any SessionWork, reply: SessionReply)?)
-  }
+  private enum Stage { case unnamed, command, adoption }
 
   /// Both are copied for each run.
   private let command: any SessionWork
@@ -17,6 +29,8 @@ struct AdoptingWork: SessionWork {
   private var stage = Stage.command
   /// False after an adoption, until a failover that may have lost it.
   private var mayAdopt = true
+  /// The first run that found no session. It gives the reply unless a later run finds one.
+  private var firstMiss: (work: any SessionWork, reply: SessionReply)?
   private var nowMilliseconds: Int64 = 0
 
   /// Returns nil if the command names no session.
@@ -29,22 +43,36 @@ struct AdoptingWork: SessionWork {
       session, context, cutoffMilliseconds: cutoffMilliseconds, nonce: nonce)
     current = command
     // A logout blocks later adoptions, so the session that it spares is adopted first.
-    if command.target == nil { (current, stage) = (adoption, .adoption(missed: nil)) }
+    if command.target == nil { (current, stage) = (adoption, .adoption) }
+  }
+
+  /// Runs the unnamed form of the command first. Just before the switch, that can miss a session
+  /// which a later command has already adopted.
+  fileprivate func preceded(by unnamed: any SessionWork) -> AdoptingWork {
+    var work = self
+    (work.current, work.stage) = (unnamed, .unnamed)
+    return work
   }
 
   private mutating func follow(_ step: SessionStep) -> SessionStep {
     guard case .reply(let reply) = step else { return step }
     switch stage {
-    case .command:
-      guard mayAdopt, command.target != nil, reply.meansMissingSession else { return step }
-      return run(adoption, as: .adoption(missed: (current, reply)))
-    case .adoption(let missed):
+    case .unnamed, .command:
+      guard command.target != nil, reply.meansMissingSession else { return step }
+      if firstMiss == nil { firstMiss = (current, reply) }
+      if stage == .unnamed { return run(command, as: .command) }
+      return mayAdopt ? run(adoption, as: .adoption) : giveUp() ?? step
+    case .adoption:
       if case .error = reply { return step }
       mayAdopt = false
-      guard let missed, reply != SessionAdoption.changed else { return run(command, as: .command) }
-      current = missed.work
-      return .reply(missed.reply)
+      return (reply == SessionAdoption.changed ? nil : giveUp()) ?? run(command, as: .command)
     }
+  }
+
+  private mutating func giveUp() -> SessionStep? {
+    guard let firstMiss else { return nil }
+    current = firstMiss.work
+    return .reply(firstMiss.reply)
   }
 
   private mutating func run(_ work: any SessionWork, as stage: Stage) -> SessionStep {

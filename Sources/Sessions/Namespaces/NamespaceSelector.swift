@@ -10,6 +10,7 @@ package struct NamespaceSelector: Sendable, Equatable {
 
   /// Adoption must end before the markers expire that keep it from undoing a logout.
   private static let adoptionSeconds = SessionKeys.markerMilliseconds / 1000
+  private static let overlapSeconds: Int64 = 300
 
   package init?(_ text: some Collection<UInt8>) {
     let name = text.prefix { $0 != UInt8(ascii: "@") }
@@ -35,6 +36,12 @@ package struct NamespaceSelector: Sendable, Equatable {
   package func reachable(atUnixSeconds now: Int64) -> [Namespace] {
     guard let switchSeconds, now < switchSeconds + Self.adoptionSeconds else { return [namespace] }
     return [namespace, .unnamed]
+  }
+
+  /// The time of the switch, if it is so near that a command can overlap with it, or that another
+  /// host's clock has passed it.
+  func imminentSwitchSeconds(atUnixSeconds now: Int64) -> Int64? {
+    switchSeconds.flatMap { ($0 - Self.overlapSeconds..<$0).contains(now) ? $0 : nil }
   }
 
   /// Unnamed sessions created before the returned time are adopted. Nil if none are.

@@ -17,10 +17,8 @@ package struct SessionRequest {
 
   /// The command without the wrapper.
   package let arguments: RequestArguments
-  package private(set) var namespace = Namespace.unnamed
-  /// See ``NamespaceSelector/adoptionCutoffMilliseconds(atUnixSeconds:)``.
-  private(set) var adoptionCutoffMilliseconds: Int64?
-  private(set) var isWrapped = false
+  private var selector: NamespaceSelector?
+  private var unixSeconds: Int64 = 0
 
   /// Returns nil if the selector is invalid.
   ///
@@ -32,11 +30,25 @@ package struct SessionRequest {
       return
     }
     guard let selector = NamespaceSelector(text) else { return nil }
-    let now = unixSeconds()
     arguments = command
-    isWrapped = true
-    namespace = selector.current(atUnixSeconds: now)
-    adoptionCutoffMilliseconds = selector.adoptionCutoffMilliseconds(atUnixSeconds: now)
+    self.selector = selector
+    self.unixSeconds = unixSeconds()
+  }
+
+  var isWrapped: Bool { selector != nil }
+  package var namespace: Namespace { selector?.current(atUnixSeconds: unixSeconds) ?? .unnamed }
+
+  /// See ``NamespaceSelector/adoptionCutoffMilliseconds(atUnixSeconds:)``.
+  var adoptionCutoffMilliseconds: Int64? {
+    selector?.adoptionCutoffMilliseconds(atUnixSeconds: unixSeconds)
+  }
+
+  /// The same request as it would run after an imminent switch. Nil if there is none.
+  var afterSwitch: SessionRequest? {
+    guard let time = selector?.imminentSwitchSeconds(atUnixSeconds: unixSeconds) else { return nil }
+    var request = self
+    request.unixSeconds = time
+    return request
   }
 
   package static func isWrapper(_ name: UnsafeRawBufferPointer) -> Bool {
