@@ -81,18 +81,16 @@ enum Hexadecimal {
   static func text(_ bytes: [UInt8]) -> [UInt8] { bytes.withUnsafeBytes { text($0) } }
 
   private static func text(_ bytes: UnsafeRawBufferPointer) -> [UInt8] {
-    withUnsafeTemporaryAllocation(byteCount: 2 * bytes.count, alignment: 1) { text in
-      digits.withUTF8Buffer { digits in
-        for index in bytes.indices {
-          text[2 * index] = digits[Int(bytes[index] >> 4)]
-          text[2 * index + 1] = digits[Int(bytes[index] & 15)]
-        }
+    // Without a lookup table or overflow checks, the compiler can vectorize the loop.
+    func digit(_ value: UInt16) -> UInt16 { value &+ (value < 10 ? 0x30 : 0x57) }
+    return withUnsafeTemporaryAllocation(of: UInt16.self, capacity: bytes.count) { pairs in
+      for index in bytes.indices {
+        let byte = UInt16(bytes[index])
+        pairs[index] = (digit(byte >> 4) | digit(byte & 15) << 8).littleEndian
       }
-      return Array(text)
+      return Array(UnsafeRawBufferPointer(start: pairs.baseAddress, count: 2 * bytes.count))
     }
   }
-
-  private static let digits: StaticString = "0123456789abcdef"
 
   static func random(bytes count: Int, _ random: inout some RandomNumberGenerator) -> [UInt8] {
     // Each random number costs a system call, so all eight of its bytes are used.
