@@ -86,6 +86,16 @@ def a_request_that_overlaps_a_login_sends_no_cookie(site):
     expect(browser.user(), user, "the user")
 
 
+@scenario(unless="locks")
+def a_concurrent_write_does_not_reach_the_next_user(site):
+    for step in ("clear", "logout"):
+        browser, user = site.logged_in(site.new_user()), site.new_user()
+        with site.paused(browser, [["user"]], [[step], ["login", user]]) as slow:
+            browser.copy().do(["set", "verified", "1"])
+        expect(slow.result().status, 200, "the login's status")
+        expect(browser.do(["user"], ["get", "verified"]), [user, None], f"the session after {step} and a login")
+
+
 @scenario()
 def a_slow_request_does_not_undo_a_logout(site):
     for steps in ([["set", "a", "1"]], [["rotate"]], [["rotate"], ["set", "a", "1"]], [["rotate"], ["rotate"]]):
