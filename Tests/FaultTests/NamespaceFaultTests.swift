@@ -80,7 +80,7 @@ struct NamespaceFaultTests {
       #expect(try await shop.first("GET \(id)\(n) REASON") == "cart\(n)")
       #expect(try await unnamed.first("GET \(id)\(n)") == nil)
     }
-    #expect(try await tool(daemon, "sessions", "logout", "7").contains("--namespace: shop"))
+    #expect(try await tool(daemon, "sessions", "logout", "7").contains("in use: shop."))
     #expect(try await shop.first("GET \(id)7") == "cart7")
     let output = try await tool(daemon, "sessions", "logout", "7", "--namespace", "shop")
     #expect(output.hasPrefix("Revoked 1 session."))

@@ -15,21 +15,23 @@ extension Sessions {
       namespace.map { ["SESSION.IN", $0] + command } ?? command
     }
 
-    /// Names the namespaces that a command did not cover, so that an operator does not mistake its
-    /// result for that of all apps. An older daemon has none.
+    /// Says what a command did not cover, so that an operator does not mistake its result for that
+    /// of all apps, or a mistyped name for an empty namespace.
     func warnAboutOthers(_ common: Common, foundNothing: Bool = false) {
-      if foundNothing, let namespace, !namespace.contains("@") {
-        warn(
-          "If the app has namespace_since, add that Unix time: --namespace \(clean(namespace))@TIME."
-        )
-      }
-      guard namespace == nil,
-        let reply = try? common.ask(["SESSION.STATS", "ACTIVE", "ALL"], timeoutSeconds: 2),
-        let names = Fields(reply)["namespaces"].dictionary?.keys.sorted(), !names.isEmpty
-      else { return }
-      warn(
-        "This covers only sessions without a namespace. For an app that has one, add --namespace: "
-          + clean(names.joined(separator: ", ")))
+      guard namespace == nil || foundNothing else { return }
+      // An older daemon rejects this, and has no namespaces.
+      let reply = try? common.ask(["SESSION.STATS", "ACTIVE", "ALL"], timeoutSeconds: 2)
+      let names = reply.flatMap { Fields($0)["namespaces"].dictionary?.keys.sorted() } ?? []
+      guard namespace != nil || !names.isEmpty else { return }
+      let inUse = names.isEmpty ? "none" : clean(names.joined(separator: ", "))
+      warn("\(limitation) Namespaces in use: \(inUse).")
+    }
+
+    private var limitation: String {
+      guard let namespace else { return "Without --namespace, this covers only unnamed sessions." }
+      return namespace.contains("@")
+        ? "Sessions that await adoption are not shown, but a logout applies to them."
+        : "If the app has namespace_since, add that Unix time: --namespace NAME@TIME."
     }
   }
 }

@@ -40,7 +40,7 @@ struct Sessions: ParsableCommand {
         rows += page["rows"].elements ?? []
         cursor = page.text("cursor")
       } while cursor != "0" && rows.count < 100_000
-      app.warnAboutOthers(common)
+      app.warnAboutOthers(common, foundNothing: rows.isEmpty)
       format.print(.array(rows), or: Self.text(rows.map { Fields($0) }, drawing: .forOutput))
     }
 
