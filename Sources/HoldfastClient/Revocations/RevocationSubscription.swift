@@ -64,6 +64,10 @@ final class RevocationSubscription: Sendable {
         connection.sendWithoutWaiting(["PING"])
       }
     }
+    // An older daemon would send unnamed events. Its error for this command ends the connection.
+    if let selector = configuration.namespaceSelector {
+      connection.sendWithoutWaiting(["SESSION.IN", selector, "SESSION.HELP", "IN"])
+    }
     let selector = configuration.namespaceSelector.map { ["__holdfast__:namespace:\($0)"] } ?? []
     connection.sendWithoutWaiting(["SUBSCRIBE"] + selector + [Self.gaps, Self.events])
     for await _ in closing {}
