@@ -272,8 +272,11 @@ class Lifecycle {
     const { visit } = target;
     const mine = source.serialize({ ...contents, cookie: session.cookie });
     const abandoned = target.predecessor?.abandoned;
-    // A concurrent change, such as a passed second factor, must not reach a session that was meant to start empty.
-    const keepsData = !abandoned || isCarriedOver(abandoned, session, target.isLogin);
+    const owner = source.user ?? this.#userIn(source.data, source);
+    const changesUser = Boolean(owner && options.user) && options.user !== owner;
+    // A concurrent change, such as a passed second factor, must reach neither another user nor a session that was
+    // meant to start empty.
+    const keepsData = !changesUser && (!abandoned || isCarriedOver(abandoned, session, target.isLogin));
     let { version } = source;
     let data = mine;
     for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
