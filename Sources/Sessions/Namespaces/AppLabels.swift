@@ -11,10 +11,10 @@ struct AppLabels: Procedure {
   let namespace: Namespace
 
   mutating func begin() -> SessionStep {
-    let sampling = RedisCall.command(
-      "ZRANDMEMBER", [keys.active(in: namespace), bytes(Self.sampleMax)])
-    return readEpochs(of: nil, along: [sampling]) { work, replies in
-      work.count((replies[0].elements ?? []).compactMap(\.bulk).prefix(Self.sampleMax), after: [:])
+    let page = [keys.active(in: namespace), bytes(0), bytes("COUNT"), bytes(Self.sampleMax)]
+    return readEpochs(of: nil, along: [.command("ZSCAN", page)]) { work, replies in
+      let entries = IndexEntry.all(in: replies[0].elements?.last ?? .null)
+      return work.count(entries.map(\.member).prefix(Self.sampleMax), after: [:])
     }
   }
 

@@ -55,8 +55,9 @@ package struct Namespace: Sendable, Hashable {
     return Self.userMark + name + [UInt8(ascii: ":")] + user
   }
 
-  /// Reverses ``stored(user:)`` for a session of this namespace. Earlier releases escape nothing, so
-  /// an ID that ``stored(user:)`` cannot have produced stays whole, and never becomes another user's.
+  /// Reverses ``stored(user:)`` for a session of this namespace. Earlier releases escape nothing,
+  /// so an ID that ``stored(user:)`` cannot have produced stays whole, and never becomes another
+  /// user's.
   func user(stored: [UInt8]) -> [UInt8] {
     guard stored.starts(with: Self.userMark) else { return stored }
     let user = Self.split(user: stored).user

@@ -4,8 +4,8 @@ import RESP
 /// Moves an unnamed session into a namespace, under the same id.
 ///
 /// The original is claimed atomically, which ends it for all other apps, and keeps its data until
-/// the copy exists. After an interruption, the next command therefore continues. The copy is written
-/// together with a marker, so that it cannot be written again after a logout.
+/// the copy exists. After an interruption, the next command therefore continues. The copy is
+/// written together with a marker, so that it cannot be written again after a logout.
 struct SessionAdoption: Procedure {
   /// The reply if this or a concurrent command may have put the session into the namespace.
   static let changed = SessionReply.value(.boolean(true))
@@ -13,12 +13,6 @@ struct SessionAdoption: Procedure {
 
   /// The result of ``AdoptionScript/claim``. Times use Redis' clock.
   private struct Original: Sendable {
-    /// Fields about the original's epochs, its earlier ids and the commands that wrote it.
-    private static let droppedFields: Set = [
-      "user", "epoch", "coming", "before", "frozen", "former", "made", "draft", "gone", "adopter",
-      "claimed",
-    ]
-
     let nowMilliseconds: Int64
     let expiryMilliseconds: Int64
     let absoluteMilliseconds: Int64
@@ -35,7 +29,9 @@ struct SessionAdoption: Procedure {
       expiryMilliseconds = ttl < 0 ? absolute : now.addingClamped(ttl)
       user = fields["user"]?.bulk
       let lock: [UInt8] = lockTTL > 0 ? answer.bytes(3) ?? [] : []
-      let kept = fields.filter { !Self.droppedFields.contains($0.key) }.sorted { $0.key < $1.key }
+      let kept = fields.filter { $0.key != "user" && $0.key != "claimed" }.sorted {
+        $0.key < $1.key
+      }
       // The zeros keep a host from using its cache: see ``SessionScript/write``.
       let versionField: [[UInt8]] = [bytes("version"), bytes("00") + version]
       arguments =

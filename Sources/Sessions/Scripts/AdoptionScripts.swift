@@ -17,8 +17,11 @@ enum AdoptionScript {
         \(Fragment.announce("ARGV[4]"))
         \(Fragment.announce("ARGV[5]"))
       end
-      return {'OK', now, call('PTTL', key), call('HGETALL', key), call('GET', KEYS[2]),
-        call('PTTL', KEYS[2])}
+      local names = {'claimed', 'data', 'size', 'idle', 'absolute', 'created', 'seen', 'user',
+        'login', 'all', 'ip', 'meta', 'life', 'network', 'bits', 'mode', 'bind', 'fence',
+        \(Fragment.nonceFields)}
+      \(Fragment.readFields)
+      return {'OK', now, call('PTTL', key), fields, call('GET', KEYS[2]), call('PTTL', KEYS[2])}
       """)
 
   /// Replaces a claimed session with a tombstone, whose TTL is `ARGV[1]`.

@@ -83,6 +83,14 @@ enum Fragment {
 
     """
 
+  /// Defines `fields`: those of the session's `names` that exist, each followed by its value.
+  static let readFields = """
+    local fields = {}
+    for i, value in ipairs(call('HMGET', key, unpack(names))) do
+      if value then fields[#fields + 1], fields[#fields + 2] = names[i], value end
+    end
+    """
+
   /// How long a regeneration may block changes to a session.
   static let frozenMilliseconds = 100
 

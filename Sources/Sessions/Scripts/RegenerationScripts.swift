@@ -34,10 +34,7 @@ enum RegenerationScript {
       local names = {'data', 'size', 'version', 'created', 'user', 'login', 'epoch', 'coming',
         'before', 'all', 'ip', 'meta', 'life', 'network', 'bits', 'mode', 'bind', 'fence', 'writes',
         'w0', 'w1', 'w2', 'w3', 'w4', 'w5', 'w6', 'w7'}
-      local fields = {}
-      for i, value in ipairs(call('HMGET', key, unpack(names))) do
-        if value then fields[#fields + 1], fields[#fields + 2] = names[i], value end
-      end
+      \(Fragment.readFields)
       return {'OK', now, stamp(), fields, version, tonumber(s.idle), tonumber(s.absolute),
         number(call('HGET', key, 'life')) or s.absolute - s.created, lock, call('PTTL', KEYS[2])}
       """)

@@ -20,7 +20,8 @@ enum StatisticsScript {
       if KEYS[2] then
         idEnd = ARGV[3]:find(' ', 1, true) - 1
         if call('ZADD', KEYS[2], 'GT', expiry, ARGV[3]:sub(idEnd + 2)) == 1 then
-          call('ZREMRANGEBYSCORE', KEYS[2], '-inf', '(' .. now)
+          local key = KEYS[2]
+          \(Fragment.clear(atMost: 128))
         end
         \(Fragment.lengthen("KEYS[2]", to: "expiry - now"))
       end

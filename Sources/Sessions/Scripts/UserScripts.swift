@@ -173,8 +173,8 @@ enum UserScript {
 
   /// Writes the marker `KEYS[2]` of a pending logout, which a failover may have lost. `ARGV[1]` is
   /// the new epoch if the master may never have had the former one, `ARGV[3]`. If the marker was
-  /// lost, it replaces any other epoch in `KEYS[1]`, to revoke the sessions that were imported in the
-  /// meantime, and the event `ARGV[2]` is published.
+  /// lost, it replaces any other epoch in `KEYS[1]`, to revoke the sessions that were imported in
+  /// the meantime, and the event `ARGV[2]` is published.
   static let markAgain = Script(
     movable: "markagain",
     """
