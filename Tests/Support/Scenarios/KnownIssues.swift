@@ -45,7 +45,7 @@ struct KnownIssue {
       Self(
         cause: "A restarted master is used although its replicas have newer data",
         marks: mode == .cluster
-          ? rules(.longPause, .lostWrite, .revivedSession)
+          ? rules(.longPause, .lostWrite, .lostSession)
           : rules(.lostWrite, .lostSession, .revivedSession, .lostLock, .lostJob),
         intermittent: rules(
           .longPause, .lostSession, .revivedSession, .lostLock, .lostJob, .repeatedJob))
