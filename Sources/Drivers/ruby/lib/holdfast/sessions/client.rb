@@ -66,6 +66,14 @@ module Holdfast
         get(id, ip:, notouch: true, **options)
       end
 
+      # Why the id has no session, such as "evicted". Returns nil if it has one.
+      def cause_of_end(id, ip:)
+        ignoring('BINDMISMATCH') { call('SESSION.GET', id, ip:, notouch: true, reason: true) }
+        nil
+      rescue Error => e
+        e.code == 'NOSESSION' ? e.message[/ (\w+)/, 1].to_s : raise
+      end
+
       # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
       def create(data, **options)
         ignoring('IDTAKEN') { call('SESSION.CREATE', data, **options) }

@@ -42,6 +42,11 @@ module Holdfast
         @outer.record.dup
       end
 
+      # The visits whose data this request has inherited, starting with the nearest.
+      def sources = @inherits ? [@outer, *@outer.nesting.sources] : []
+
+      def inherited_users = sources.flat_map { |source| [*source.pending_logins.first, *source.record&.users] }
+
       # Call this once Rack has prepared the session.
       def note_inherited_data
         @visit = @env[Visit::KEY]
@@ -58,7 +63,6 @@ module Holdfast
       # still remove an inherited value. It never stores an inherited login, which would add a device or undo a
       # revocation; the outer request then stores the changes of both.
       def commit
-        session.clear if copies_revoked_login?
         return yield unless @inherited && @identity == identity
         return if session.to_hash.hash == @checksum && options == @options
 
@@ -80,15 +84,6 @@ module Holdfast
       def same_session?(settings)
         session.equal?(outer_session) && @env['HTTP_COOKIE'] == @outer.env['HTTP_COOKIE'] &&
           settings.cookie_name == @outer.settings.cookie_name && settings.name == @outer.settings.name
-      end
-
-      # A request with another cookie stores the inherited data in its own session, so the source must still be live.
-      def copies_revoked_login?
-        return false if !@inherits || @has_outer_record || !@outer.record
-        return false if @visit.disabled? || @visit.pending_logins.flatten.any?
-        return false unless (@visit.users - @visit.stored_users).intersect?(@outer.record.users)
-
-        @outer.ids.any? { |id| @outer.client.get(id, ip: @outer.ip, notouch: true).nil? }
       end
 
       def inherited_login?

@@ -10,7 +10,7 @@ module Holdfast
       KEY = 'holdfast.session'
 
       # `outage` and `rejection` are errors that were raised to the app.
-      attr_reader :client, :record, :outage, :rejection
+      attr_reader :client, :nesting, :record, :outage, :rejection
 
       # The visit behind an env's session. Returns nil without the middleware, or if the session is disabled.
       def self.of(env)
@@ -85,6 +85,8 @@ module Holdfast
 
       def pending_logins = [@pending_user, @is_login, @pending_links]
 
+      def pending_users = [@pending_user, (user_in(current_data) if @is_login), *@pending_links].compact
+
       # The ids of the session and of its linked logins.
       def ids
         current_data
@@ -143,11 +145,11 @@ module Holdfast
       end
 
       # Stores the session if it has changed.
-      def save = commit(defers_data: false)
+      def save = CopiedLogins.new(self).guard { commit(defers_data: false) }
 
       # Completes a login, rotation or logout. The data is stored in one later write, so that a failure cannot leave a
       # login without the changes that follow it, such as a "second factor pending" mark.
-      def settle_id = @is_finished ? current_data : commit(defers_data: true)
+      def settle_id = @is_finished ? current_data : CopiedLogins.new(self).guard { commit(defers_data: true) }
 
       # After an exception, no cookie is sent. An id that nobody knows must not count against the session limit.
       def abandon = (try_to_log_out if stored? && !@record.original_id?)
@@ -253,7 +255,7 @@ module Holdfast
       # The user of HoldfastSession.login. The app's own value under that key is not a login.
       def helper_user_in(data)
         name = data[Payload::USER_KEY].to_s
-        name if [@pending_user, @record.user, *@linked.ids.keys].include?(name)
+        name if [@pending_user, @record.user, *@linked.ids.keys, *@nesting.inherited_users].include?(name)
       end
 
       # The data to compare with in order to recognize a login or a logout.
