@@ -9,6 +9,7 @@ import json
 import os
 import subprocess
 import sys
+import tempfile
 
 from stored_lab import topology
 
@@ -30,14 +31,16 @@ def _apps(lab, socket, checkout):
     for ecosystem in ECOSYSTEMS:
         sources = os.path.join(os.path.abspath(checkout), CONFORMANCE, "apps", ecosystem)
         directory = os.path.join(lab.folder, ecosystem)
-        os.makedirs(os.path.join(directory, "gates"), exist_ok=True)
+        os.makedirs(directory, exist_ok=True)
+        # Apps keep their users' tokens here, which an earlier fixture's logout has replaced.
+        gates = tempfile.mkdtemp(dir=directory)
         if subprocess.run([os.path.join(sources, "install"), directory], check=False).returncode:
             raise RuntimeError(f"cannot install the apps in {sources}")
         with open(os.path.join(sources, "frameworks.json"), encoding="utf-8") as file:
             frameworks = json.load(file)
         for name, about in frameworks.items():
             framework = Framework(name, sources, directory, about["cookie"], about["traits"])
-            app = App(lab, framework, os.path.join(directory, "gates"), {"url": socket})
+            app = App(lab, framework, gates, {"url": socket})
             try:
                 app.wait_until_ready()
                 yield name, app
