@@ -9,7 +9,7 @@ import Resolver
 /// An open connection outlives a change of DNS or of a proxy's backend, so each regular probe also
 /// resolves the name and opens a new connection. The node in use is kept as long as the address
 /// still leads to it, and data connections are pinned to its IP address. While the address may
-/// mean another master, each result carries an ``AddressDoubt``.
+/// mean another master, each result carries an `AddressDoubt`.
 struct AddressFollower {
   private struct Node {
     let endpoint: SocketAddress
