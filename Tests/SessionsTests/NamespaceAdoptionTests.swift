@@ -6,7 +6,7 @@ import Testing
 
 @testable import Sessions
 
-/// The rule: switching to a namespace logs nobody out, and undoes no logout.
+/// The rule: after the switch to a name, live sessions stay valid and revoked ones stay revoked.
 @Suite struct NamespaceAdoptionTests {
   private struct Killed: Error {}
 
