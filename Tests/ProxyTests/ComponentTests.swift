@@ -128,11 +128,12 @@ extension Client {
       sessions: bench.sessions)
     let index = bench.context.table.find(named: "MULTI")
     let noFrame = UnsafeRawBufferPointer(start: nil, count: 0)
-    #expect(bench.parse("MULTI") { dedicated.pin(client, index, $0, noFrame) } == .wait(.lease))
-    bench.context.wait(client, for: .lease)
+    #expect(
+      bench.parse("MULTI") { dedicated.pin(client, index, $0, noFrame) } == .wait(.dedicatedLink))
+    bench.context.wait(client, for: .dedicatedLink)
     let spare = try #require(bench.upstream.pool.all.first { $0.purpose == .spare })
-    bench.upstream.leases.offer(spare)
-    #expect(client.lease == spare.id && client.block == nil)
+    bench.upstream.dedicatedLinks.offer(spare)
+    #expect(client.dedicatedLink == spare.id && client.block == nil)
   }
 
   @Test func aLostConnectionRetriesOnlyIdempotentCommands() throws {

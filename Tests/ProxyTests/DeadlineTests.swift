@@ -92,9 +92,9 @@ import Testing
     rig.push(client, command)
     rig.advance(milliseconds + 400)
     #expect(client.replies().isEmpty)
-    #expect(rig.worker.clients[client.id]?.lease != nil)
+    #expect(rig.worker.clients[client.id]?.dedicatedLink != nil)
     rig.advance(300)
-    #expect(rig.worker.clients[client.id]?.lease == nil)
+    #expect(rig.worker.clients[client.id]?.dedicatedLink == nil)
     master.isFrozen = false
     rig.advance(100)
     // A pop may have taken what nobody will ever see.
@@ -204,7 +204,7 @@ import Testing
     let client = rig.connect()
     rig.send(client, "SET a 1", "CLIENT REPLY OFF", "KEYS *", "WATCH a", "UNWATCH")
     rig.advance(100)
-    #expect(rig.worker.clients[client.id]?.lease == nil, "nothing is watched any more")
+    #expect(rig.worker.clients[client.id]?.dedicatedLink == nil, "nothing is watched any more")
     #expect(rig.send(client, "CLIENT REPLY ON", "GET a") == ["+OK", "1"])
     rig.expectNothingHeld()
   }

@@ -12,8 +12,8 @@ public final class Client {
     /// The command is a write, and writes are fenced.
     case fence
     /// No dedicated connection is available yet.
-    case lease
-    /// Its leased connection is being prepared, so the command could run in the wrong database.
+    case dedicatedLink
+    /// Its dedicated connection is being prepared, so the command could run in the wrong database.
     case setup
     /// It has reached its in-flight limit.
     case inFlight
@@ -200,7 +200,7 @@ public final class Client {
   var isAborted: Bool { lifecycle == .aborted }
   /// Whether it has no connection.
   var isInternal: Bool { origin != .connection }
-  var isWaitingForUpstream: Bool { block == .master || block == .fence || block == .lease }
+  var isWaitingForUpstream: Bool { block == .master || block == .fence || block == .dedicatedLink }
 
   func markClosed() { if lifecycle == .open { lifecycle = .closed } }
   func markAborted() { lifecycle = .aborted }
@@ -222,7 +222,7 @@ public final class Client {
   /// The database and protocol version that its commands need.
   var group: LinkGroupKey { LinkGroupKey(database: database, version: version) }
 
-  var lease: LinkID? { pinned.link }
+  var dedicatedLink: LinkID? { pinned.link }
 
   /// When its next command stops blocking, if that command was interrupted and is resuming.
   var blockedUntilMilliseconds: Int64? { pinned.untilMilliseconds(at: order.issued) }

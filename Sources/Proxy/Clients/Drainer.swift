@@ -23,7 +23,7 @@ struct Drainer: WorkerComponent {
       context.expireDeadlines(of: client)
     }
     for upstream in router.upstreams {
-      upstream.leases.endAllBlocking()
+      upstream.dedicatedLinks.endAllBlocking()
       upstream.answerWaits()
     }
     sessions.endScans()
@@ -86,7 +86,7 @@ struct Drainer: WorkerComponent {
   /// A new client is served first, because its request is probably on the way. A client that waits
   /// for a reply is left for a later tick, because it may send its next command without checking
   /// the connection. A client gets more time if it is in a transaction, watches keys, or can be
-  /// handed over once its lease ends.
+  /// handed over once its dedicated link ends.
   private func closeGracefully(_ client: Client) {
     let isLate = context.drain.isLate(at: now)
     let age = now - client.connectedMilliseconds

@@ -42,7 +42,7 @@ struct Waiting {
   /// Appends a client to the list for its wait, if that kind of wait has one.
   mutating func keep(_ client: Client, _ block: Client.Block) {
     switch block {
-    case .master, .fence, .lease, .moving: client.upstream.waiters.append(client, block)
+    case .master, .fence, .dedicatedLink, .moving: client.upstream.waiters.append(client, block)
     case .retry, .throttle, .turn: lists.append(client, block)
     case .setup, .inFlight, .deferred, .settle, .reply, .marker, .answer, .password, .compressing,
       .handOver, .closing:
@@ -76,19 +76,20 @@ struct Waiting {
 struct WaitLists {
   /// Waits for a master and for the end of a fence share one list.
   private var lists: [Client.Block: Deque<ClientID>] = [:]
-  private var leases = LeaseQueue()
+  private var dedicatedLinks = DedicatedQueue()
 
   var hasOthersThanForMaster: Bool {
-    leases.count > 0 || lists.count > (count(.master) > 0 ? 1 : 0)
+    dedicatedLinks.count > 0 || lists.count > (count(.master) > 0 ? 1 : 0)
   }
 
-  /// - Parameter process: For leases, a process whose clients are not counted.
+  /// - Parameter process: For dedicated links, a process whose clients are not counted.
   func count(_ block: Client.Block, but process: UInt64? = nil) -> Int {
-    block == .lease ? leases.count(but: process) : lists[Self.list(of: block)]?.count ?? 0
+    block == .dedicatedLink
+      ? dedicatedLinks.count(but: process) : lists[Self.list(of: block)]?.count ?? 0
   }
 
   fileprivate mutating func append(_ client: Client, _ block: Client.Block) {
-    guard block != .lease else { return leases.append(client) }
+    guard block != .dedicatedLink else { return dedicatedLinks.append(client) }
     lists[Self.list(of: block), default: []].append(client.id)
   }
 
@@ -96,7 +97,7 @@ struct WaitLists {
   mutating func take(
     _ block: Client.Block, where isOver: (ClientID) -> Bool = { _ in true }
   ) -> [ClientID] {
-    if block == .lease { return leases.take(where: isOver) }
+    if block == .dedicatedLink { return dedicatedLinks.take(where: isOver) }
     guard let list = lists[Self.list(of: block)] else { return [] }
     var (taken, left): ([ClientID], Deque<ClientID>) = ([], [])
     for id in list { if isOver(id) { taken.append(id) } else { left.append(id) } }
@@ -105,8 +106,8 @@ struct WaitLists {
   }
 
   /// Removes the first client that waits for a dedicated connection, skipping those of `process`.
-  mutating func takeFirstForLease(but process: UInt64?) -> ClientID? {
-    leases.popFirst(but: process)
+  mutating func takeFirstForDedicated(but process: UInt64?) -> ClientID? {
+    dedicatedLinks.popFirst(but: process)
   }
 
   private static func list(of block: Client.Block) -> Client.Block {

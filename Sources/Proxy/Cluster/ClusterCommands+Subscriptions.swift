@@ -6,7 +6,8 @@ import RESP
 extension ClusterCommands {
   /// Whether Redis has yet to answer one of the client's subscription commands.
   func awaitsConfirmation(_ client: Client) -> Bool {
-    guard client.pinned.stream != .none, let link = client.lease.flatMap({ links[$0] }) else {
+    guard client.pinned.stream != .none, let link = client.dedicatedLink.flatMap({ links[$0] })
+    else {
       return false
     }
     return link.queue.entries.contains { $0.kind == .marker }

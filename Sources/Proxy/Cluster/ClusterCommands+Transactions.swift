@@ -155,8 +155,8 @@ extension ClusterCommands {
   private func end(_ client: Client, _ state: ClusterClient) {
     dropTransaction(of: client, state)
     client.pinned.ended()
-    if let link = client.lease.flatMap({ links[$0] }) {
-      link.upstream.leases.releaseLeaseIfOver(client, link)
+    if let link = client.dedicatedLink.flatMap({ links[$0] }) {
+      link.upstream.dedicatedLinks.releaseIfOver(client, link)
     }
   }
 }

@@ -139,7 +139,7 @@ struct ClusterCommands: WorkerComponent {
     _ client: Client, _ plan: CommandPlan, isWrite: Bool, byteCount: Int
   ) -> Disposition? {
     // Commands that bypass the lanes could be overtaken.
-    if client.lease != nil || client.link != nil || !client.sessionRuns.isEmpty {
+    if client.dedicatedLink != nil || client.link != nil || !client.sessionRuns.isEmpty {
       guard client.order.isSettled else { return .wait(.settle) }
       client.upstream.unbindLink(of: client)
     }
@@ -196,7 +196,7 @@ struct ClusterCommands: WorkerComponent {
     guard let shard = cluster.map.shard(of: target) else { return awaitOwner(client, of: target) }
     let upstream = cluster.upstream(shard)
     // A client with a dedicated connection cannot leave its shard, so its lane waits instead.
-    guard !upstream.view.isServing, client.lease == nil else { return nil }
+    guard !upstream.view.isServing, client.dedicatedLink == nil else { return nil }
     return bind(client, to: upstream) ?? upstream.awaitMaster(client)
   }
 
@@ -208,7 +208,7 @@ struct ClusterCommands: WorkerComponent {
     return .wait(.retry)
   }
 
-  /// Returns nil once the client, which has no lease, uses this upstream.
+  /// Returns nil once the client, which has no dedicated link, uses this upstream.
   private func bind(_ client: Client, to upstream: Upstream) -> Disposition? {
     guard client.upstream !== upstream else { return nil }
     guard client.order.isSettled else { return .wait(.settle) }
@@ -217,7 +217,7 @@ struct ClusterCommands: WorkerComponent {
   }
 
   private func bindToHome(_ client: Client) -> Disposition? {
-    client.lease == nil ? bind(client, to: cluster.homeUpstream(of: client)) : nil
+    client.dedicatedLink == nil ? bind(client, to: cluster.homeUpstream(of: client)) : nil
   }
 
   private func pin(
@@ -262,11 +262,11 @@ struct ClusterCommands: WorkerComponent {
     if let asked = client.askedShard, cluster.upstream(asked).view.isServing {
       upstream = cluster.upstream(asked)
     }
-    if client.lease != nil, client.upstream !== upstream {
+    if client.dedicatedLink != nil, client.upstream !== upstream {
       guard client.pinned.isOver else {
-        return context.reject(client, .denied, ErrorReply.leasedOnOtherShard)
+        return context.reject(client, .denied, ErrorReply.dedicatedOnOtherShard)
       }
-      client.upstream.leases.abandonLease(of: client)
+      client.upstream.dedicatedLinks.abandon(of: client)
     }
     return bind(client, to: upstream)
   }

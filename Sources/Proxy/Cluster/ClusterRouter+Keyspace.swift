@@ -108,12 +108,12 @@ extension ClusterRouter {
         isComplete = false
         continue
       }
-      guard subscriber.connections[shard] != listener.lease else { continue }
-      subscriber.connections[shard] = listener.lease
+      guard subscriber.connections[shard] != listener.dedicatedLink else { continue }
+      subscriber.connections[shard] = listener.dedicatedLink
       let subscriptions = client.pinned.subscriptions
       let aliases = subscriber.names.values.joined()
       if subscriptions.wantsGaps, aliases.contains(where: { subscriptions.contains($0) }) {
-        upstream.leases.pushGap(client)
+        upstream.dedicatedLinks.pushGap(client)
       }
     }
     return isComplete
@@ -122,7 +122,9 @@ extension ClusterRouter {
   /// Whether none of a client's subscription commands is waiting or unconfirmed.
   private func isIdle(_ client: Client) -> Bool {
     guard client.block == nil, !client.wait.isResumeQueued else { return false }
-    guard let lease = client.lease, let link = links[lease] else { return true }
+    guard let dedicatedLink = client.dedicatedLink, let link = links[dedicatedLink] else {
+      return true
+    }
     return !link.queue.entries.contains(where: { $0.kind == .marker })
   }
 

@@ -84,7 +84,7 @@ extension ClusterRouter {
     inner.upstream.held.setDurability(inner, .async)
     context.budget.gone(inner)
     context.clients.remove(inner.id)
-    inner.upstream.leases.abandonLease(of: inner)
+    inner.upstream.dedicatedLinks.abandon(of: inner)
     delegate?.laneRemoved(inner)
     laneCount -= 1
   }

@@ -55,7 +55,7 @@ final class ClusterRouter: WorkerComponent {
     return router.upstreams.first(where: \.isUsable) ?? client.upstream
   }
 
-  /// Binds a client that has no lease and no unanswered command to another shard.
+  /// Binds a client that has no dedicated link and no unanswered command to another shard.
   func bind(_ client: Client, to upstream: Upstream) {
     if client.writeGeneration > 0 { client.joinCluster().noteLastWrite(of: client) }
     let durability = client.durability

@@ -61,7 +61,7 @@ struct CommandRow: Sendable {
   }
 
   /// A command that changes connection state. The state is lost with the connection, so the command
-  /// is not retried; ``Leases`` decides what to restore.
+  /// is not retried; ``DedicatedLinks`` decides what to restore.
   static func state(
     _ name: String, _ arity: Int16, _ route: Route, _ keys: KeyPositions = .none,
     by rule: ArgumentRule = .none

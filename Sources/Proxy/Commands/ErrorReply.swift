@@ -81,7 +81,7 @@ enum ErrorReply {
     "\(ErrorWord.overloaded) partial requests exceed limits.inFlightBytesTotal, and this is the "
     + "largest; it was not executed; send smaller requests or raise the limit"
 
-  static let noLease =
+  static let noDedicatedLink =
     "\(ErrorWord.overloaded) this command needs a dedicated connection to Redis and none is "
     + "available; nothing was executed; try again later or raise pool.leasedPerWorker"
 
@@ -138,7 +138,7 @@ enum ErrorReply {
     "\(ErrorWord.denied) \(what) is not supported on a cluster; connect to its nodes directly"
   }
 
-  static let leasedOnOtherShard =
+  static let dedicatedOnOtherShard =
     "\(ErrorWord.denied) this connection watches keys or is subscribed on another shard; send "
     + "this command on a separate connection"
 

@@ -20,8 +20,8 @@ extension DedicatedCommands {
       noteMissingState(client, cause, route, arguments)
     }
     // This may hand the client over to a new process, so the state must be recorded first.
-    if let link = client.lease.flatMap({ links[$0] }) {
-      link.upstream.leases.releaseLeaseIfOver(client, link)
+    if let link = client.dedicatedLink.flatMap({ links[$0] }) {
+      link.upstream.dedicatedLinks.releaseIfOver(client, link)
     }
   }
 
@@ -99,7 +99,7 @@ extension DedicatedCommands {
 
   private func endRejectedTransaction(_ client: Client, isExec: Bool) -> Disposition {
     guard client.order.isSettled else { return .wait(.settle) }
-    if client.pinned.isWatching, let link = client.lease.flatMap({ links[$0] }) {
+    if client.pinned.isWatching, let link = client.dedicatedLink.flatMap({ links[$0] }) {
       [UInt8].command(["UNWATCH"]).withUnsafeBytes {
         route(client).enqueue($0, client.id, 0, .own, on: link)
       }

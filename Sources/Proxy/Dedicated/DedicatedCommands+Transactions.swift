@@ -9,7 +9,7 @@ extension DedicatedCommands {
     _ frame: UnsafeRawBufferPointer
   ) -> Disposition {
     let upstream = route(client)
-    guard let link = client.lease.flatMap({ links[$0] }) else { return missingLease() }
+    guard let link = client.dedicatedLink.flatMap({ links[$0] }) else { return missingLink() }
     guard context.hasRoom(client, frame.count) else { return .wait(.inFlight) }
     guard let index else {
       guard context.admits(client, frame.count) else {

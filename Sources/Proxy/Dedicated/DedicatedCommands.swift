@@ -11,7 +11,7 @@ struct DedicatedCommands: WorkerComponent {
   let local: LocalCommands
   let sessions: SessionRunner
 
-  /// Leases a dedicated connection to a client, then handles the command there.
+  /// Assigns a dedicated connection to a client, then handles the command there.
   func pin(
     _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments,
     _ frame: UnsafeRawBufferPointer
@@ -28,9 +28,9 @@ struct DedicatedCommands: WorkerComponent {
     if client.isFailingFast, let refusal = client.pinned.setupRefusal {
       return context.reject(client, .noMaster, refusal)
     }
-    guard !upstream.isShareLeased(client), let spare = upstream.pool.takeSpare(for: client.group)
-    else { return upstream.awaitLease(client) }
-    guard upstream.leases.assign(spare, to: client) else { return .wait(.setup) }
+    guard !upstream.hasUsedShare(client), let spare = upstream.pool.takeSpare(for: client.group)
+    else { return upstream.awaitDedicatedLink(client) }
+    guard upstream.dedicatedLinks.assign(spare, to: client) else { return .wait(.setup) }
     return handle(client, index, arguments, frame)
   }
 
@@ -47,8 +47,8 @@ struct DedicatedCommands: WorkerComponent {
     case .postponed: return handlePostponed(client, index, arguments, frame)
     case .none: break
     }
-    guard let link = client.lease.flatMap({ links[$0] }) else { return missingLease() }
-    if route(client).isFenced && writesOnLease(index, arguments)
+    guard let link = client.dedicatedLink.flatMap({ links[$0] }) else { return missingLink() }
+    if route(client).isFenced && writesOnLink(index, arguments)
       || route(client).awaitsReplicas(client, for: index, arguments)
     {
       return route(client).awaitWrites(client)
@@ -62,13 +62,13 @@ struct DedicatedCommands: WorkerComponent {
     guard let index else {
       return arguments.isOwnCommand
         ? context.answerUnknownOwn(client, arguments)
-        : sendOnLease(client, frame, .client, on: link)
+        : send(client, frame, .client, on: link)
     }
     let facts = table.facts(index)
     switch reader.route(of: index, facts, arguments, configuration) {
     case .pass:
       return route(client).withRewrites(index, arguments, frame) {
-        sendOnLease(client, $0, reader.kind(of: index, arguments, configuration), on: link)
+        send(client, $0, reader.kind(of: index, arguments, configuration), on: link)
       }
     case .local(.hello), .local(.select):
       guard context.checkArity(client, index, arguments) else { return .done }
@@ -82,7 +82,7 @@ struct DedicatedCommands: WorkerComponent {
       return beginPinned(reason, table[index].name, client, link, arguments, frame)
     case .pinnedOnly(.exec) where arguments.count != 1:
       // A malformed `EXEC` ends what is watched too (`multi.c`, `execCommandAbort`).
-      return sendOnLease(client, frame, .transactionEnd, on: link) { $0.sentEnd() }
+      return send(client, frame, .transactionEnd, on: link) { $0.sentEnd() }
     case .pinnedOnly(let command):
       guard context.checkArity(client, index, arguments) else { return .done }
       return handlePinnedOnly(client, link, command, index, arguments, frame)
@@ -99,15 +99,15 @@ struct DedicatedCommands: WorkerComponent {
     _ frame: UnsafeRawBufferPointer
   ) -> Disposition {
     let upstream = route(client)
-    if let link = client.lease.flatMap({ links[$0] }) {
+    if let link = client.dedicatedLink.flatMap({ links[$0] }) {
       client.pinned.began(at: client.order.issued)
-      upstream.leases.setUp(link, client, ["MULTI"])
+      upstream.dedicatedLinks.setUp(link, client, ["MULTI"])
       return .wait(.setup)
     }
     return upstream.isFenced ? upstream.awaitWrites(client) : pin(client, index, arguments, frame)
   }
 
-  private func writesOnLease(_ index: CommandIndex?, _ arguments: RequestArguments) -> Bool {
+  private func writesOnLink(_ index: CommandIndex?, _ arguments: RequestArguments) -> Bool {
     guard let index else { return true }
     let facts = table.facts(index)
     guard case .pinned(let reason) = reader.route(of: index, facts, arguments, configuration) else {
@@ -117,18 +117,18 @@ struct DedicatedCommands: WorkerComponent {
   }
 
   /// - Parameter note: Updates the client's state. It is called only if the command is sent.
-  private func sendOnLease(
+  private func send(
     _ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind, on link: Link,
     _ note: (inout Pinned) -> Void = { _ in }
   ) -> Disposition {
-    if let result = checkLeaseLimits(client, frame.count) { return result }
+    if let result = checkLimits(client, frame.count) { return result }
     note(&client.pinned)
     link.upstream.send(client, frame, kind, on: link)
     return .done
   }
 
-  /// Delays or rejects a command for a leased connection. Returns nil if it can be sent.
-  private func checkLeaseLimits(_ client: Client, _ byteCount: Int) -> Disposition? {
+  /// Delays or rejects a command for a dedicated connection. Returns nil if it can be sent.
+  private func checkLimits(_ client: Client, _ byteCount: Int) -> Disposition? {
     guard context.hasRoom(client, byteCount) else { return .wait(.inFlight) }
     // Session commands use a different connection.
     guard client.sessionRuns.isEmpty else { return .wait(.settle) }
@@ -143,12 +143,12 @@ struct DedicatedCommands: WorkerComponent {
     switch reason {
     case .transaction:
       let position = client.order.issued + 1
-      return sendOnLease(client, frame, .transactionBegin, on: link) { $0.began(at: position) }
+      return send(client, frame, .transactionBegin, on: link) { $0.began(at: position) }
     case .watch:
       let position = client.order.issued
-      return sendOnLease(client, frame, .client, on: link) { $0.watched(at: position) }
-    case .tracking: return sendOnLease(client, frame, .tracking, on: link)
-    case .interrupt: return sendOnLease(client, frame, .interrupt, on: link)
+      return send(client, frame, .client, on: link) { $0.watched(at: position) }
+    case .tracking: return send(client, frame, .tracking, on: link)
+    case .interrupt: return send(client, frame, .interrupt, on: link)
     case .subscription: return sendWithMarker(client, link, frame, isMonitor: name == "MONITOR")
     case .blocking: return beginBlocking(client, link, name, arguments, frame)
     }
@@ -159,10 +159,10 @@ struct DedicatedCommands: WorkerComponent {
     _ arguments: RequestArguments, _ frame: UnsafeRawBufferPointer
   ) -> Disposition {
     switch command {
-    case .unwatch: sendOnLease(client, frame, .unwatch, on: link)
-    case .trackingOff: sendOnLease(client, frame, .tracking, on: link)
-    case .caching, .redirection, .trackingInfo: sendOnLease(client, frame, .client, on: link)
-    case .exec, .discard, .unsubscribe: handleWithoutLease(client, command, index, arguments)
+    case .unwatch: send(client, frame, .unwatch, on: link)
+    case .trackingOff: send(client, frame, .tracking, on: link)
+    case .caching, .redirection, .trackingInfo: send(client, frame, .client, on: link)
+    case .exec, .discard, .unsubscribe: handleWithoutLink(client, command, index, arguments)
     }
   }
 
@@ -172,11 +172,11 @@ struct DedicatedCommands: WorkerComponent {
     guard client.order.isSettled else { return .wait(.settle) }
     guard case .local(let command) = table.facts(index).route else { return .done }
     let result = local.handle(client, command, arguments)
-    return link.upstream.leases.prepare(link, for: client) || result != .done
+    return link.upstream.dedicatedLinks.prepare(link, for: client) || result != .done
       ? result : .doneBefore(.setup)
   }
 
-  func handleWithoutLease(
+  func handleWithoutLink(
     _ client: Client, _ command: PinnedCommand, _ index: CommandIndex, _ arguments: RequestArguments
   ) -> Disposition {
     switch command {
@@ -240,9 +240,10 @@ struct DedicatedCommands: WorkerComponent {
     guard client.order.isSettled else { return .wait(.settle) }
     // No check for a verified master: it may be unverified just because the script keeps it busy.
     guard let spare = upstream.pool.takeSpare() else {
-      return upstream.view.isServing ? upstream.awaitLease(client) : upstream.awaitMaster(client)
+      return upstream.view.isServing
+        ? upstream.awaitDedicatedLink(client) : upstream.awaitMaster(client)
     }
-    upstream.pool.lease(spare, to: client)
+    upstream.pool.assign(spare, to: client)
     spare.isInterrupting = true
     upstream.send(client, frame, .interrupt, on: spare)
     upstream.makeSpares()
@@ -258,7 +259,7 @@ struct DedicatedCommands: WorkerComponent {
       context.finish(client)
       return .done
     }
-    if let result = checkLeaseLimits(client, frame.count) { return result }
+    if let result = checkLimits(client, frame.count) { return result }
     if client.askedShard != nil { link.upstream.sendAsking(for: client, on: link) }
     let again = client.blockedUntilMilliseconds
     client.pinned.forgetBlockedAgain()
@@ -306,7 +307,7 @@ struct DedicatedCommands: WorkerComponent {
     return .done
   }
 
-  /// Handles a subscriber's command. Returns nil if it is handled as on any leased connection.
+  /// Handles a subscriber's command. Returns nil if it is handled as on any dedicated connection.
   private func handleWhileSubscribed(
     _ client: Client, _ link: Link, _ index: CommandIndex?, _ arguments: RequestArguments,
     _ frame: UnsafeRawBufferPointer
@@ -338,12 +339,12 @@ struct DedicatedCommands: WorkerComponent {
       return .done
     }
     // Redis executes none of these commands, and knows best which error comes first.
-    return sendOnLease(client, frame, .client, on: link)
+    return send(client, frame, .client, on: link)
   }
 
-  /// Fallback for a bug: losing a connection always clears its client's lease.
-  func missingLease() -> Disposition {
-    assertionFailure("a pinned client has no leased connection")
+  /// Fallback for a bug: losing a connection always clears its client's dedicated link.
+  func missingLink() -> Disposition {
+    assertionFailure("a pinned client has no dedicated connection")
     return .done
   }
 

@@ -105,10 +105,10 @@ struct Pinned {
 
   // MARK: The connection
 
-  mutating func leased(_ link: LinkID) { self.link = link }
+  mutating func attached(to link: LinkID) { self.link = link }
 
   /// The connection was released or lost. The other methods update the remaining state.
-  mutating func unleased() {
+  mutating func detached() {
     link = nil
     blocking = nil
   }

@@ -75,8 +75,8 @@ struct LocalCommands: WorkerComponent {
     case .clientSetName: setName(client, arguments)
     case .clientSetInfo: setLibrary(client, arguments)
     case .clientReply:
-      // A command that is retried after a lost lease must keep the reply mode it was sent in.
-      guard client.lease == nil || client.order.isSettled else { return .wait(.settle) }
+      // A command that is retried after a lost link must keep the reply mode it was sent in.
+      guard client.dedicatedLink == nil || client.order.isSettled else { return .wait(.settle) }
       setReplyMode(client, arguments)
     case .clientNoEvict, .clientNoTouch:
       let isKnown = arguments.matches(2, "ON") || arguments.matches(2, "OFF")
@@ -112,7 +112,7 @@ struct LocalCommands: WorkerComponent {
   }
 
   private func reset(_ client: Client) {
-    route(client).leases.abandonLease(of: client)
+    route(client).dedicatedLinks.abandon(of: client)
     client.pinned = Pinned()
     admission.requirePassword(client)
     // A `SKIP` applies to this command's own reply (`networking.c`, `resetClient`).

@@ -44,7 +44,7 @@ struct OwnerExits {
       } else if exit.marks == nil,
         exit.deadlineMilliseconds <= now || !exit.owner.isConnected(clients)
       {
-        // A leased link is closed with its client, and other clients may block on theirs
+        // A dedicated link is closed with its client, and other clients may block on theirs
         // indefinitely.
         exit.marks = links.compactMap {
           $0.isShared && !$0.queue.isEmpty ? ($0.id, $0.queue.countAtEnd) : nil

@@ -52,7 +52,8 @@ extension SessionRunner {
     // On another link the command might overtake what was sent before it.
     let isThere = link != nil && (client.sessionLink === link || client.link === link)
     let scope = SessionScope(kind, arguments)
-    let mayFollow = isThere && client.lease == nil && isApart(scope, from: client.sessionRuns)
+    let mayFollow =
+      isThere && client.dedicatedLink == nil && isApart(scope, from: client.sessionRuns)
     guard client.order.isSettled || mayFollow else { return .wait(.settle) }
     guard !upstream.mayStillExecute(client) else { return upstream.awaitMaster(client) }
     guard context.hasRoom(client, 0) else { return .wait(.inFlight) }

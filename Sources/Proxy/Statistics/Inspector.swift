@@ -120,7 +120,7 @@ struct Inspector: WorkerComponent {
         switch link.purpose {
         case .shared(let key): ("shared", key)
         case .spare: ("spare", nil)
-        case .leased: ("leased", nil)
+        case .dedicated: ("leased", nil)
         case .barrier: ("barrier", nil)
         }
       let state =

@@ -6,7 +6,7 @@ extension WorkerContext {
     guard let cause = FailureCause(error: reply.dropFirst()) else { return }
     // On a cluster, a command runs on a lane or a dedicated connection, and only that identifies
     // the shard. A lane's error may still be retried, so only its owner's counts.
-    if client.cluster == nil || client.lease != nil { client.upstream.meter.saw(cause) }
+    if client.cluster == nil || client.dedicatedLink != nil { client.upstream.meter.saw(cause) }
     // Anyone can open a connection, so evicting an unauthenticated one says nothing about apps.
     let isUnauthenticated = client.admission.isRestricted && !client.admission.isReserved
     if client.isApp, !isUnauthenticated { meter.failed(cause, at: now) }

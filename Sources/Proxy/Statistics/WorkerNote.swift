@@ -19,7 +19,7 @@ public enum WorkerNote: Sendable, Equatable {
   case masterAccepts
   /// All dedicated connections are in use.
   case poolExhausted(leased: Int)
-  /// Connections can be leased again.
+  /// Connections are available again.
   case poolRecovered
   /// Subscribers whose connection was lost are subscribed again; they may have missed messages.
   case subscribersMoved(count: Int)

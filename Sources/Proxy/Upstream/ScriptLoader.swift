@@ -28,7 +28,7 @@ struct ScriptLoader: UpstreamComponent {
       return nil
     }
     guard upstream.view.isServing else { return nil }
-    guard client.lease != nil else {
+    guard client.dedicatedLink != nil else {
       if let link = upstream.sharedLink(of: client), link.isReady {
         load(digest, by: command, on: link)
       }

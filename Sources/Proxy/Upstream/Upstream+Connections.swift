@@ -54,27 +54,27 @@ extension Upstream {
   }
 
   /// Opens spare connections: one per waiting client, at least one, and enough to reach `sparesMax`
-  /// together with the leased ones. On a new master, the unneeded ones are opened gradually.
+  /// together with the dedicated ones. On a new master, the unneeded ones are opened gradually.
   func makeSpares() {
     guard view.isServing else { return }
     let needed = neededSpareCount
     let size = pool.poolSize(of: sparesMax, at: now)
     while !context.drain.isActive,
-      pool.spareCount < needed || pool.spareCount + pool.leasedCount < size,
-      pool.spareCount + pool.leasedCount < configuration.leasesMax
+      pool.spareCount < needed || pool.spareCount + pool.dedicatedCount < size,
+      pool.spareCount + pool.dedicatedCount < configuration.leasesMax
     { connect(pool.make(.spare, for: self)) }
   }
 
   private var neededSpareCount: Int {
-    let saturated = pool.processAtLeaseLimit(of: configuration.leasesMax)
+    let saturated = pool.processAtLimit(of: configuration.leasesMax)
     return max(
-      waiters.count(.lease, but: saturated) + waiters.count(.moving),
+      waiters.count(.dedicatedLink, but: saturated) + waiters.count(.moving),
       min(1, sparesMax))
   }
 
   /// Every host connects to every shard of a cluster, so spares are opened only once they are used.
   private var sparesMax: Int {
-    configuration.cluster == nil || pool.hasLeased ? configuration.sparesMax : 0
+    configuration.cluster == nil || pool.hasDedicated ? configuration.sparesMax : 0
   }
 
   /// Whether the link serves a configured database, so that the daemon is not ready without it.
@@ -156,7 +156,7 @@ extension Upstream {
     }
     enqueue(
       frame, client.id, position, kind, on: link, isSilent: isSilent,
-      traffic: client.lease == nil ? context.meter.currentClass : .pinned)
+      traffic: client.dedicatedLink == nil ? context.meter.currentClass : .pinned)
     context.meter.sent()
   }
 
@@ -197,7 +197,7 @@ extension Upstream {
   }
 
   func sendPing(_ link: Link) {
-    if case .leased = link.purpose { return }
+    if case .dedicated = link.purpose { return }
     let ping = [UInt8].command(["PING"])
     ping.withUnsafeBytes { enqueue($0, .nobody, 0, .own, on: link) }
   }

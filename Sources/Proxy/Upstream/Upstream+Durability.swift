@@ -142,8 +142,10 @@ extension Upstream {
   }
 
   private func finishHeld(_ client: Client) {
-    if client.lease != nil, client.order.isSettled { client.pinned.unblocked() }
-    if let lease = client.lease, let link = links[lease] { leases.releaseLeaseIfOver(client, link) }
+    if client.dedicatedLink != nil, client.order.isSettled { client.pinned.unblocked() }
+    if let dedicatedLink = client.dedicatedLink, let link = links[dedicatedLink] {
+      dedicatedLinks.releaseIfOver(client, link)
+    }
     context.reconsider(client)
   }
 

@@ -75,9 +75,9 @@ extension Upstream {
       retries.resendDue(link, isNew: true)
       wakeMasterWaiters()
       delegate?.availabilityChanged()
-    case .spare: leases.offer(link)
+    case .spare: dedicatedLinks.offer(link)
     case .barrier: askReplicas()
-    case .leased: break
+    case .dedicated: break
     }
   }
 

@@ -24,10 +24,10 @@ extension Upstream {
     }
   }
 
-  /// A leased connection may be silent while its command blocks. An idle subscriber has an empty
+  /// A dedicated connection may be silent while its command blocks. An idle subscriber has an empty
   /// queue.
   private func mayBeSilent(_ link: Link) -> Bool {
-    guard case .leased(let id) = link.purpose, let blocking = clients[id]?.pinned.blocking else {
+    guard case .dedicated(let id) = link.purpose, let blocking = clients[id]?.pinned.blocking else {
       return false
     }
     // The blocking command's timeout plus the usual command timeout.
@@ -67,9 +67,9 @@ extension Upstream {
       link.queue.removeAll()
       // A failed spare stays in the pool, so that it keeps its backoff.
       if event == nil { pool.remove(link) }
-    case .leased(let id):
+    case .dedicated(let id):
       pool.remove(link)
-      if let client = clients[id] { leases.loseLease(of: client, link) }
+      if let client = clients[id] { dedicatedLinks.lose(of: client, link) }
     }
   }
 
@@ -102,7 +102,7 @@ extension Upstream {
     for (command, verdict) in zip(lost, verdicts) {
       context.refund(command.due)
       if command.due.kind == .kill { keepStaleConnection(command.bytes, of: link) }
-      if command.due.kind == .unblock { leases.giveUpBlocking(command.due) }
+      if command.due.kind == .unblock { dedicatedLinks.giveUpBlocking(command.due) }
       guard let client = clients[command.due.client] else { continue }
       if command.due.kind == .kill {
         answerError(client, command.due, "")

@@ -23,7 +23,7 @@ extension Upstream {
   func isWaitOver(_ client: Client) -> Bool {
     guard client.deadline.milliseconds <= now else { return false }
     let isConnecting =
-      client.block == .master || client.block == .lease && !isAtLeaseLimit(client)
+      client.block == .master || client.block == .dedicatedLink && !isAtDedicatedLimit(client)
     return !isConnecting || !hasGrace(after: client.deadline.milliseconds)
   }
 
@@ -101,16 +101,17 @@ extension Upstream {
     return "writes have been paused for \(configuration.waitMilliseconds) ms: \(reason)"
   }
 
-  func awaitLease(_ client: Client) -> Disposition {
-    if client.isFailingFast, isAtLeaseLimit(client) {
+  func awaitDedicatedLink(_ client: Client) -> Disposition {
+    if client.isFailingFast, isAtDedicatedLimit(client) {
       meter.overloaded()
-      return context.reject(client, .overloaded, ErrorReply.noLease)
+      return context.reject(client, .overloaded, ErrorReply.noDedicatedLink)
     }
-    return context.hasTimedOut(client) ? context.rejectNoMaster(client, waitReason) : .wait(.lease)
+    return context.hasTimedOut(client)
+      ? context.rejectNoMaster(client, waitReason) : .wait(.dedicatedLink)
   }
 
-  private func isAtLeaseLimit(_ client: Client) -> Bool {
-    pool.leasedCount >= configuration.leasesMax || isShareLeased(client)
+  private func isAtDedicatedLimit(_ client: Client) -> Bool {
+    pool.dedicatedCount >= configuration.leasesMax || hasUsedShare(client)
   }
 
   /// Delays a read whose last reply was very large. Returns nil if it may be sent.
@@ -134,18 +135,19 @@ extension Upstream {
     return context.reject(client, .overloaded, ErrorReply.largeRead)
   }
 
-  func isShareLeased(_ client: Client) -> Bool {
-    pool.processAtLeaseLimit(of: configuration.leasesMax).map { $0 == client.peer?.processKey }
+  func hasUsedShare(_ client: Client) -> Bool {
+    pool.processAtLimit(of: configuration.leasesMax).map { $0 == client.peer?.processKey }
       ?? false
   }
 
   /// Logs when the pool becomes exhausted and when it recovers. This is rate-limited, because
   /// clients can cause it at will.
   func notePool() {
-    let isExhausted = waiters.count(.lease) > 0 && pool.leasedCount >= configuration.leasesMax
+    let isExhausted =
+      waiters.count(.dedicatedLink) > 0 && pool.dedicatedCount >= configuration.leasesMax
     guard context.meter.notes.poolChanged(isExhausted: isExhausted, at: now) else { return }
     context.outbox.append(
-      .note(isExhausted ? .poolExhausted(leased: pool.leasedCount) : .poolRecovered))
+      .note(isExhausted ? .poolExhausted(leased: pool.dedicatedCount) : .poolRecovered))
   }
 
   /// Whether the daemon has just started and expects its first master.
@@ -164,12 +166,12 @@ extension Upstream {
     }
   }
 
-  /// Removes and returns the clients whose wait for the master, a fence or a lease is over.
+  /// Removes and returns the clients whose wait for the master, a fence or a link is over.
   func takeWaiters(where isOver: (Client) -> Bool) -> [Client] {
     func isTaken(_ id: ClientID) -> Bool {
       clients[id].map { !$0.isWaitingForUpstream || isOver($0) } ?? true
     }
-    let ids = waiters.take(.master, where: isTaken) + waiters.take(.lease, where: isTaken)
+    let ids = waiters.take(.master, where: isTaken) + waiters.take(.dedicatedLink, where: isTaken)
     return ids.compactMap { clients[$0] }.filter(\.isWaitingForUpstream)
   }
 

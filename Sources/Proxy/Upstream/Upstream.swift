@@ -70,7 +70,7 @@ final class Upstream: WorkerComponent {
   var retries: Retries { Retries(upstream: self) }
   var errorHandler: ErrorHandler { ErrorHandler(upstream: self) }
   var scriptLoader: ScriptLoader { ScriptLoader(upstream: self) }
-  var leases: Leases { Leases(upstream: self) }
+  var dedicatedLinks: DedicatedLinks { DedicatedLinks(upstream: self) }
   var reauthenticator: Reauthenticator { Reauthenticator(upstream: self) }
   var keysScanner: KeysScanner { KeysScanner(upstream: self) }
 
@@ -172,7 +172,7 @@ final class Upstream: WorkerComponent {
 
   /// Applies a change within the same generation, which may release held replies.
   private func followFence(was wasFenced: Bool) {
-    if isFenced && !wasFenced { leases.endBlockingWrites() }
+    if isFenced && !wasFenced { dedicatedLinks.endBlockingWrites() }
     releaseHeld()
     if !held.isEmpty { askReplicas() }
   }
@@ -247,13 +247,13 @@ final class Upstream: WorkerComponent {
     for link in pool.all { checkTimeouts(link) }
     makeLinks()
     reauthenticator.reauthenticateLinks()
-    leases.moveSubscribers()
+    dedicatedLinks.moveSubscribers()
   }
 
   /// Ends blocking commands that must not continue, and closes unused link groups.
   func tickCleanup() {
-    if !context.drain.isActive, isFenced { leases.endBlockingWrites() }
-    leases.endBlockingForNobody()
+    if !context.drain.isActive, isFenced { dedicatedLinks.endBlockingWrites() }
+    dedicatedLinks.endBlockingForNobody()
     if now - pool.groupsCheckedMilliseconds >= 60_000 { closeIdleGroups() }
   }
 

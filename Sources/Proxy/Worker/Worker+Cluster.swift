@@ -43,10 +43,10 @@ extension Worker {
   /// A shard that failed may not have passed its last revocation events to the other nodes. A
   /// subscriber that is moving to another connection gets its notice when it arrives.
   private func reportRevocationGaps() {
-    for client in context.clients.all where client.lease != nil && client.block != .moving {
+    for client in context.clients.all where client.dedicatedLink != nil && client.block != .moving {
       let subscriptions = client.pinned.subscriptions
       if subscriptions.wantsRevocations, subscriptions.wantsGaps {
-        client.upstream.leases.pushGap(client)
+        client.upstream.dedicatedLinks.pushGap(client)
       }
     }
   }

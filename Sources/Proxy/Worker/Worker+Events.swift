@@ -80,8 +80,8 @@ extension Worker {
     context.now = nowMilliseconds
     client.hasInputEnded = true
     // The client no longer wants the data that it blocks for, but that may already be in transit.
-    if client.pinned.blocking != nil, let link = client.lease.flatMap({ links[$0] }) {
-      route(client).leases.endBlocking(client, link)
+    if client.pinned.blocking != nil, let link = client.dedicatedLink.flatMap({ links[$0] }) {
+      route(client).dedicatedLinks.endBlocking(client, link)
     } else {
       context.closeIfSettled(client)
     }
@@ -109,7 +109,7 @@ extension Worker {
     }
     sessions.discardCompressed(of: client)
     admission.removeClient(client)
-    route(client).leases.abandonLease(of: client)
+    route(client).dedicatedLinks.abandon(of: client)
     locks.removeWaits(of: client)
   }
 

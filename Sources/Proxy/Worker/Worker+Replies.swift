@@ -73,9 +73,10 @@ extension Worker {
     isExecuted: Bool = false
   ) {
     let isRefused = frame.isError && !isExecuted
-    if case .leased(let id) = link.purpose {
+    if case .dedicated(let id) = link.purpose {
       guard let client = clients[id] else { return }
-      if client.pinned.stream != .none, upstream.leases.receiveStreamed(client, link, frame, reply)
+      if client.pinned.stream != .none,
+        upstream.dedicatedLinks.receiveStreamed(client, link, frame, reply)
       {
         return
       }
@@ -113,7 +114,7 @@ extension Worker {
       break
     case .scriptLoad: upstream.scriptLoader.remember(link, reply)
     case .configSet: upstream.rememberKeyspaceEvents(link, reply)
-    case .tracking: upstream.leases.noteTracking(link, reply)
+    case .tracking: upstream.dedicatedLinks.noteTracking(link, reply)
     case .driverLock:
       if locks.mustWaitForDriverLock(link, reply) { return }
       driver = reader.first(of: link)
@@ -176,8 +177,8 @@ extension Worker {
       guard let run = client.sessionRuns[due.position], let count = run.leadReplies else { break }
       run.leadReplies = count + 1
       run.operation?.receivedLead(reply)
-    case .unblock: return upstream.leases.receiveUnblockReply(due, reply)
-    case .setup: return upstream.leases.receiveSetupReply(client, link, reply)
+    case .unblock: return upstream.dedicatedLinks.receiveUnblockReply(due, reply)
+    case .setup: return upstream.dedicatedLinks.receiveSetupReply(client, link, reply)
     case .kill:
       if reply.first == UInt8(ascii: "-") { upstream.abandonRetry(of: client) }
       upstream.acknowledge(client, due, reply, write: write)
@@ -195,14 +196,14 @@ extension Worker {
       if reply.first == UInt8(ascii: "+") { client.pinned.unwatched(at: due.position) }
       upstream.complete(client, due, reply)
     }
-    if client.lease == link.id {
+    if client.dedicatedLink == link.id {
       // Redis will abort a transaction with a rejected command, so `EXEC` has nothing to wait for.
       if client.pinned.isQueued(at: due.position), ServerReply.isTransient(reply) {
         client.pinned.refusedOne()
       }
       client.pinned.answered()
       if client.order.isSettled { client.pinned.unblocked() }
-      upstream.leases.releaseLeaseIfOver(client, link)
+      upstream.dedicatedLinks.releaseIfOver(client, link)
     }
   }
 
@@ -253,7 +254,7 @@ extension Worker {
 
   private func refuseByLimit(_ link: Link, _ size: Int) {
     var id = link.queue.entries.first?.client
-    if case .leased(let owner) = link.purpose { id = owner }
+    if case .dedicated(let owner) = link.purpose { id = owner }
     guard let client = id.flatMap({ clients[$0] }) else { return }
     context.noteClientRefused(client, "limits.outputBytesPerClient")
     // An error can replace a reply, but not a message.

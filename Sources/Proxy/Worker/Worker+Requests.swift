@@ -291,7 +291,7 @@ extension Worker {
       return dedicated.pin(client, index, arguments, frame)
     case .pinnedOnly(let command):
       guard context.checkArity(client, index, arguments) else { return .done }
-      return dedicated.handleWithoutLease(client, command, index, arguments)
+      return dedicated.handleWithoutLink(client, command, index, arguments)
     case .refused, .forbidden:
       guard context.checkArity(client, index, arguments) else { return .done }
       access.refuseForbidden(client, index, arguments)

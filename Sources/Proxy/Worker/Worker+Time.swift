@@ -52,7 +52,7 @@ extension Worker {
   }
 
   private func endWaits(at upstream: Upstream) {
-    if context.meter.notes.isPoolExhausted || upstream.waiters.count(.lease) > 0 {
+    if context.meter.notes.isPoolExhausted || upstream.waiters.count(.dedicatedLink) > 0 {
       upstream.notePool()
     }
     for client in upstream.takeWaiters(where: upstream.isWaitOver) {
@@ -60,10 +60,10 @@ extension Worker {
       failFast(client)
     }
     // A client that was skipped may be eligible now, although no connection was returned.
-    if upstream.waiters.count(.lease) > 0, upstream.view.isServing,
+    if upstream.waiters.count(.dedicatedLink) > 0, upstream.view.isServing,
       let spare = upstream.pool.takeSpare()
     {
-      upstream.leases.offer(spare)
+      upstream.dedicatedLinks.offer(spare)
     }
   }
 

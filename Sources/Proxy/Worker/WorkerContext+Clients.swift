@@ -8,7 +8,7 @@ extension WorkerContext {
     if block != .master { client.awaitedGroup = nil }
     switch block {
     case .master, .fence, .retry, .answer: _ = deadline(of: client, client.order.issued)
-    case .lease:
+    case .dedicatedLink:
       _ = deadline(of: client, client.order.issued)
       client.upstream.makeLinks()
       client.upstream.notePool()
@@ -100,7 +100,8 @@ extension WorkerContext {
   /// Ends a client's wait if its reason has ended.
   func reconsider(_ client: Client) {
     switch client.block {
-    case nil, .master, .fence, .lease, .setup, .reply, .marker, .retry, .answer, .password, .moving,
+    case nil, .master, .fence, .dedicatedLink, .setup, .reply, .marker, .retry, .answer, .password,
+      .moving,
       .compressing, .turn, .throttle, .handOver:
       return
     case .closing:
@@ -115,7 +116,7 @@ extension WorkerContext {
 
   func noteWait(_ client: Client) {
     let reason: WaitTimes.Reason =
-      client.block == .fence ? .fence : client.block == .lease ? .connection : .master
+      client.block == .fence ? .fence : client.block == .dedicatedLink ? .connection : .master
     client.upstream.meter.waited(
       milliseconds: now - (client.deadline.milliseconds - configuration.waitMilliseconds),
       for: reason)
@@ -132,7 +133,7 @@ extension WorkerContext {
 
   /// Returns a client's current in-flight limits, which are lower if others use its link.
   private func room(of client: Client) -> (requests: Int, bytes: Int) {
-    guard client.lease == nil, let link = client.sessionLink ?? client.link,
+    guard client.dedicatedLink == nil, let link = client.sessionLink ?? client.link,
       now - link.sharedMilliseconds < Self.sharedForMilliseconds
     else { return (client.admission.requestsMax, client.admission.bytesMax) }
     return (

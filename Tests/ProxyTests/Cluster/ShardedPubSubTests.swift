@@ -41,7 +41,7 @@ import Testing
   @Test func aConnectionHoldsTheChannelsOfOneShard() {
     let client = rig.connect()
     let replies = rig.send(client, "SSUBSCRIBE {a}", "SSUBSCRIBE {b}", "SSUBSCRIBE {d}")
-    let refusal = "-\(ErrorReply.leasedOnOtherShard)"
+    let refusal = "-\(ErrorReply.dedicatedOnOtherShard)"
     #expect(replies == ["[ssubscribe {a} :1]", refusal, "[ssubscribe {d} :2]"])
     #expect(rig.send(client, "SSUBSCRIBE {a} {d}") == ["-\(ErrorReply.crossSlot)"])
     #expect(deliver("{a}", to: client) == ["[smessage {a} m]"])

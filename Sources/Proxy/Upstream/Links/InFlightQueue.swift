@@ -20,7 +20,7 @@ enum EntryKind: UInt8, Sendable {
   case keysScan
   /// `SCRIPT LOAD` by a client: its answer names the script.
   case scriptLoad
-  /// Prepares a leased connection for its client; an error ends the lease.
+  /// Prepares a dedicated connection for its client; an error ends the dedicated link.
   case setup
   /// `MULTI`: an error means that no transaction began.
   case transactionBegin
@@ -34,7 +34,7 @@ enum EntryKind: UInt8, Sendable {
   case marker
   /// A client's subscriptions being restored on a new connection, followed by a marker.
   case move
-  /// The daemon's `CLIENT UNBLOCK`. The position is the number of the client's leased connection.
+  /// The daemon's `CLIENT UNBLOCK`. The position is the number of the blocked connection.
   case unblock
   /// `CONFIG SET notify-keyspace-events` by a client.
   case configSet

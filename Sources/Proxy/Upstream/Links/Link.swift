@@ -15,7 +15,7 @@ final class Link {
   enum Purpose: Equatable {
     case shared(LinkGroupKey)
     case spare
-    case leased(ClientID)
+    case dedicated(ClientID)
     /// Measures replication progress (``Barrier``).
     case barrier
   }
@@ -78,7 +78,7 @@ final class Link {
   var discardedBytes: Int?
   var isOutputQueued = false
   var isWritable = true
-  /// Whether it is leased for one command that kills a script.
+  /// Whether it is dedicated to one command that kills a script.
   var isInterrupting = false
 
   var staleConnections = StaleConnections()
@@ -122,7 +122,7 @@ final class Link {
   var isShared: Bool {
     switch purpose {
     case .shared: true
-    case .spare, .leased, .barrier: false
+    case .spare, .dedicated, .barrier: false
     }
   }
 

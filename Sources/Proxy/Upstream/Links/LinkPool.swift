@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// One upstream's links by purpose, and how many of them each process has leased.
+/// One upstream's links by purpose, and how many of them each process has taken.
 struct LinkPool {
   /// What a link is used for. Only ``LinkPool`` changes it, because it counts links by purpose.
   struct Assignment {
     fileprivate(set) var purpose: Link.Purpose
-    /// The process of the client that has leased the link.
+    /// The process of the client that has taken the link.
     fileprivate var process: UInt64?
   }
 
@@ -26,11 +26,11 @@ struct LinkPool {
   /// Whether such a link has ever been established.
   var hasConnected = false
 
-  /// How many links are spare, ready or not, and how many are leased.
+  /// How many links are spare, ready or not, and how many are dedicated.
   private(set) var spareCount = 0
-  private(set) var leasedCount = 0
-  private(set) var hasLeased = false
-  private var leasesByProcess: [UInt64: Int] = [:]
+  private(set) var dedicatedCount = 0
+  private(set) var hasDedicated = false
+  private var dedicatedByProcess: [UInt64: Int] = [:]
   /// When the master was last replaced, if ever.
   private(set) var switchedMilliseconds: Int64?
 
@@ -52,7 +52,7 @@ struct LinkPool {
     switch purpose {
     case .spare: spareCount += 1
     case .barrier: barrier = link
-    case .shared, .leased: break
+    case .shared, .dedicated: break
     }
     return link
   }
@@ -61,7 +61,7 @@ struct LinkPool {
     guard has(link) else { return }
     switch link.purpose {
     case .spare: spareCount -= 1
-    case .leased: endLease(link)
+    case .dedicated: endAssignment(link)
     case .shared, .barrier: break
     }
     spares.removeAll { $0 === link }
@@ -120,7 +120,7 @@ struct LinkPool {
     }
   }
 
-  // MARK: Leased
+  // MARK: Dedicated
 
   /// After a failover, the pool grows by one connection per interval. All hosts reach the new
   /// master simultaneously, and each connection that it accepts delays requests.
@@ -132,7 +132,7 @@ struct LinkPool {
     for link in all where link.purpose == .spare && link.state == .idle { remove(link) }
   }
 
-  /// How many links, spare or leased, are kept for leases now.
+  /// How many links, spare or dedicated, are kept for dedicated use now.
   func poolSize(of sparesMax: Int, at now: Int64) -> Int {
     guard let switchedMilliseconds else { return sparesMax }
     return min(sparesMax, 1 + Int((now - switchedMilliseconds) / Self.growthMilliseconds))
@@ -150,37 +150,37 @@ struct LinkPool {
     return spares.remove(at: index)
   }
 
-  mutating func lease(_ link: Link, to client: Client) {
-    link.assignment.purpose = .leased(client.id)
+  mutating func assign(_ link: Link, to client: Client) {
+    link.assignment.purpose = .dedicated(client.id)
     link.assignment.process = client.peer?.processKey
-    client.pinned.leased(link.id)
+    client.pinned.attached(to: link.id)
     spareCount -= 1
-    leasedCount += 1
-    hasLeased = true
-    if let process = link.assignment.process { leasesByProcess[process, default: 0] += 1 }
+    dedicatedCount += 1
+    hasDedicated = true
+    if let process = link.assignment.process { dedicatedByProcess[process, default: 0] += 1 }
   }
 
   mutating func takeBack(_ link: Link) {
-    guard has(link), case .leased = link.purpose else { return }
-    endLease(link)
+    guard has(link), case .dedicated = link.purpose else { return }
+    endAssignment(link)
     link.assignment.purpose = .spare
     spareCount += 1
   }
 
-  private mutating func endLease(_ link: Link) {
-    leasedCount -= 1
-    guard let process = link.assignment.process, let count = leasesByProcess[process] else {
+  private mutating func endAssignment(_ link: Link) {
+    dedicatedCount -= 1
+    guard let process = link.assignment.process, let count = dedicatedByProcess[process] else {
       return
     }
     link.assignment.process = nil
-    leasesByProcess[process] = count == 1 ? nil : count - 1
+    dedicatedByProcess[process] = count == 1 ? nil : count - 1
   }
 
-  /// Returns the process that has leased its maximum share, if any. The share is more than half, so
+  /// Returns the process that has taken its maximum share, if any. The share is more than half, so
   /// there is at most one.
-  func processAtLeaseLimit(of leasesMax: Int) -> UInt64? {
+  func processAtLimit(of leasesMax: Int) -> UInt64? {
     guard leasesMax >= 8 else { return nil }
-    return leasesByProcess.first { $0.value >= leasesMax - leasesMax / 4 }?.key
+    return dedicatedByProcess.first { $0.value >= leasesMax - leasesMax / 4 }?.key
   }
 }
 

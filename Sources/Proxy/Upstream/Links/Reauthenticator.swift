@@ -18,7 +18,7 @@ struct Reauthenticator: UpstreamComponent {
     }
     upstream.rotation.isPending = !outdated.isEmpty
     for link in outdated where link.isReady && link.reauthentication == nil {
-      if case .leased(let id) = link.purpose {
+      if case .dedicated(let id) = link.purpose {
         // Clients are disturbed only for a password that is known to work.
         guard upstream.rotation.isLatestAccepted, let client = clients[id] else { continue }
         reauthenticate(link, of: client, latest)
@@ -52,7 +52,7 @@ struct Reauthenticator: UpstreamComponent {
     bytes.withUnsafeBytes { upstream.enqueue($0, client.id, 0, .own, on: link) }
   }
 
-  /// Makes a blocking command continue on another connection (see ``Leases``). If Redis
+  /// Makes a blocking command continue on another connection (see ``DedicatedLinks``). If Redis
   /// rejects `CLIENT UNBLOCK`, the command simply stays where it is.
   private func interruptBlocking(_ link: Link) {
     guard now >= link.nextUnblockMilliseconds, let id = link.facts.clientID,
@@ -104,7 +104,7 @@ struct Reauthenticator: UpstreamComponent {
       _ = link.queue.takeReply()
       (link.credentials, link.reauthentication) = (attempt.credentials, nil)
       if attempt.mayMissMessages, client.pinned.subscriptions.wantsGaps {
-        upstream.leases.pushGap(client)
+        upstream.dedicatedLinks.pushGap(client)
       }
     } else if reply.first != UInt8(ascii: "+"), !client.hasListener(for: reply),
       Subscriptions.Confirmation(reply, limits: configuration.replyLimits) == nil

@@ -129,7 +129,7 @@ struct DeferredSummary {
   private(set) var firstPosition: UInt64 = 0
   /// A superset of the keys that the deferred commands may touch.
   var keys: KeyHashes { details?.keys ?? .none }
-  /// Commands before this position may have run on a leased connection that was lost, so they are
+  /// Commands before this position may have run on a dedicated link that was lost, so they are
   /// never reported as not executed. They are parsed again and may get new positions, which is why
   /// this is a bound and not part of `uncertainAttempts`.
   private(set) var mayHaveRunBefore: UInt64 = 0
@@ -162,7 +162,7 @@ struct DeferredSummary {
     details.uncertainAttempts.insert(position)
   }
 
-  mutating func noteLeasedAttempts(before position: UInt64) {
+  mutating func noteDedicatedAttempts(before position: UInt64) {
     mayHaveRunBefore = max(mayHaveRunBefore, position)
   }
 

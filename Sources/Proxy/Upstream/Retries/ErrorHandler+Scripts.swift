@@ -45,7 +45,8 @@ extension ErrorHandler {
   /// Sends a probe right behind the script that a client has just sent, if Redis may be about to
   /// stop rejecting writes. A probe that is sent after the script's reply would then come too late.
   func probeAhead(_ client: Client, _ call: RequestArguments) {
-    guard now - upstream.unsteadyMilliseconds < Self.probeAheadMilliseconds, client.lease == nil,
+    guard now - upstream.unsteadyMilliseconds < Self.probeAheadMilliseconds,
+      client.dedicatedLink == nil,
       let link = client.link, let last = link.queue.entries.last, last.client == client.id,
       last.position + UInt64(last.count) == client.order.issued
     else { return }
@@ -64,7 +65,7 @@ extension ErrorHandler {
     refusal: UnsafeRawBufferPointer?, retryMilliseconds: Int64
   ) -> Bool {
     guard let entry = link.queue.entries.first, let client = clients[entry.client],
-      link.isShared || mayRetryOnLease(client, link, at: retryMilliseconds),
+      link.isShared || mayRetryOnDedicated(client, link, at: retryMilliseconds),
       let command = reader.first(of: link),
       var due = link.queue.takeReply()
     else { return false }
@@ -106,7 +107,7 @@ extension ErrorHandler {
       return
     }
     if case .missing(_, let load) = probe.claim { sendOwn(load, for: client, on: link) }
-    // A leased connection may be gone by the time of the retry, so the script is handled as new.
+    // A dedicated connection may be gone by the time of the retry, so the script is handled as new.
     _ = link.deferred.take { _ in true }
     upstream.retries.releaseBudget(script)
     client.deferred.removeOne()
@@ -114,15 +115,15 @@ extension ErrorHandler {
     context.requeue(client, [(script.due, script.bytes)])
   }
 
-  /// On a leased connection, only the client's last command can be requeued.
-  private func mayRetryOnLease(_ client: Client, _ link: Link, at time: Int64) -> Bool {
+  /// On a dedicated connection, only the client's last command can be requeued.
+  private func mayRetryOnDedicated(_ client: Client, _ link: Link, at time: Int64) -> Bool {
     guard link.queue.replyCount == 1, let entry = link.queue.entries.first else { return false }
     let position = entry.position + UInt64(entry.answered)
     guard position + 1 == client.order.issued else { return false }
     return context.mayRetry(client, position, isRejected: time > now)
   }
 
-  /// On a leased connection the entry names the client, so that its reply can end the lease.
+  /// On a dedicated connection the entry names the client, so that its reply can release the link.
   private func sendOwn(_ command: [UInt8], for client: Client, on link: Link) {
     command.withUnsafeBytes {
       upstream.enqueue($0, link.isShared ? .nobody : client.id, 0, .own, on: link)

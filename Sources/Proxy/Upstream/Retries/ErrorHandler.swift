@@ -52,7 +52,7 @@ struct ErrorHandler: UpstreamComponent {
       // The deadline from before the command blocked has long passed.
       if let client = clients[entry.client] { context.restartDeadline(of: client) }
       return deferFirst(link, retryMilliseconds: now + 50)
-    case .unblocked: return upstream.leases.receiveUnblocked(link)
+    case .unblocked: return upstream.dedicatedLinks.receiveUnblocked(link)
     case .tryLater:
       upstream.report(link, rejection == .loading ? .loading : .busy)
       return deferRejected(refusal: reply, pause: 100)
@@ -87,7 +87,7 @@ struct ErrorHandler: UpstreamComponent {
           link, .missing(script.digest, load: load), reply, refusal: reply,
           retryMilliseconds: entry.tries == 0 ? now : now + 100)
       }
-      if case .leased = link.purpose { return repeatLeased(link, entry, behind: load) }
+      if case .dedicated = link.purpose { return repeatOnDedicated(link, entry, behind: load) }
       upstream.scriptLoader.load(script.digest, by: load, on: link)
     }
     // Retry immediately, or after a pause if loading the script has not helped.
@@ -97,7 +97,8 @@ struct ErrorHandler: UpstreamComponent {
 
   /// Repeats the command that is being answered on its client's dedicated connection, so that
   /// watched keys stay watched.
-  private func repeatLeased(_ link: Link, _ entry: InFlightEntry, behind load: [UInt8]) -> Bool {
+  private func repeatOnDedicated(_ link: Link, _ entry: InFlightEntry, behind load: [UInt8]) -> Bool
+  {
     guard link.queue.replyCount == 1, entry.kind == .client,
       let client = clients[entry.client], !upstream.pausesWrites(of: client),
       let command = reader.first(of: link),
@@ -147,8 +148,8 @@ struct ErrorHandler: UpstreamComponent {
   ) -> Bool {
     guard let entry = link.queue.entries.first, entry.kind.hasPosition || entry.kind == .keysScan
     else { return false }
-    if case .leased = link.purpose {
-      return upstream.leases.deferLeased(link, retryMilliseconds: retryMilliseconds)
+    if case .dedicated = link.purpose {
+      return upstream.dedicatedLinks.deferFirst(link, retryMilliseconds: retryMilliseconds)
     }
     guard let command = reader.first(of: link), var due = link.queue.takeReply() else {
       return false

@@ -24,7 +24,7 @@ struct Retries: UpstreamComponent {
       if isUnknown, run.call?.isWrite == true { run.writeReplyWasLost() }
     }
     let facts = facts ?? upstream.retryFacts(bytes, of: due.client, due.position, due.kind)
-    // The first attempt of an idempotent write may also have been on a leased connection.
+    // The first attempt of an idempotent write may also have been on a dedicated connection.
     let isIdempotentWrite = facts.replay != .read && facts.replay != .once
     if isUnknown || due.position < client.deferred.mayHaveRunBefore && isIdempotentWrite {
       client.deferred.noteUncertainAttempt(at: due.position, answered: client.order.answered)

@@ -2,7 +2,7 @@
 import Failover
 
 // Interrupting and resuming blocking commands.
-extension Leases {
+extension DedicatedLinks {
   /// Interrupts blocking pops under a fence, because the new master would keep what they consume.
   func endBlockingWrites() {
     for (client, link) in blockedClients where client.pinned.blocking?.isWrite == true {
@@ -27,7 +27,7 @@ extension Leases {
 
   private var blockedClients: [(Client, Link)] {
     upstream.pool.all.compactMap { link in
-      guard case .leased(let id) = link.purpose, let client = clients[id],
+      guard case .dedicated(let id) = link.purpose, let client = clients[id],
         client.pinned.blocking != nil
       else { return nil }
       return (client, link)
@@ -60,7 +60,7 @@ extension Leases {
   func receiveUnblockReply(_ due: DueReply, _ reply: UnsafeRawBufferPointer) {
     guard reply.first != UInt8(ascii: ":") else {
       if reply.dropFirst().first == UInt8(ascii: "0"), let client = clients[due.client],
-        let lease = client.lease, UInt64(lease.connection) == due.position
+        let dedicatedLink = client.dedicatedLink, UInt64(dedicatedLink.connection) == due.position
       {
         client.pinned.unblocks(false)
       }
@@ -72,7 +72,7 @@ extension Leases {
 
   /// Resumes an interrupted blocking command that consumed nothing, for its remaining time.
   func receiveUnblocked(_ link: Link) -> Bool {
-    guard case .leased(let id) = link.purpose, let client = clients[id],
+    guard case .dedicated(let id) = link.purpose, let client = clients[id],
       let blocking = client.pinned.blocking, link.queue.replyCount == 1
     else { return false }
     let commands = withdrawCommands(of: client, from: link)
@@ -82,8 +82,9 @@ extension Leases {
 
   /// Abandons a blocked connection, so it stays unknown whether anything was consumed.
   func giveUpBlocking(_ due: DueReply) {
-    guard let lease = clients[due.client]?.lease, UInt64(lease.connection) == due.position,
-      let link = links[lease]
+    guard let dedicatedLink = clients[due.client]?.dedicatedLink,
+      UInt64(dedicatedLink.connection) == due.position,
+      let link = links[dedicatedLink]
     else { return }
     upstream.closeLink(link, event: nil)
   }

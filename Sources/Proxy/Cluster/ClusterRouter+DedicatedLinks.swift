@@ -6,7 +6,7 @@ import RESP
 // Redirects on a client's own dedicated connection, which carries a blocking command, a watch or
 // subscriptions.
 extension ClusterRouter {
-  enum LeasedError {
+  enum DedicatedError {
     /// The command is dispatched again.
     case requeued
     /// The client gets this reply instead.
@@ -22,8 +22,8 @@ extension ClusterRouter {
   /// A watch cannot follow its keys to another node, so they count as changed: `EXEC` answers nil,
   /// and the app repeats its transaction. It must not follow `ASK` either, because the importing
   /// node would accept a write to another key of the slot that has not been migrated yet.
-  func intercept(_ reply: UnsafeRawBufferPointer, on link: Link) -> LeasedError? {
-    guard case .leased(let id) = link.purpose, let client = clients[id], client.lane == nil,
+  func intercept(_ reply: UnsafeRawBufferPointer, on link: Link) -> DedicatedError? {
+    guard case .dedicated(let id) = link.purpose, let client = clients[id], client.lane == nil,
       let entry = link.queue.entries.first
     else { return nil }
     let redirect = Redirect(reply)
@@ -52,7 +52,7 @@ extension ClusterRouter {
         || reply.starts(with: "-UNBLOCKED the stream".utf8)
     {
       context.restartDeadline(of: client)
-      if link.upstream.leases.deferLeased(link, retryMilliseconds: now, isRejected: false) {
+      if link.upstream.dedicatedLinks.deferFirst(link, retryMilliseconds: now, isRejected: false) {
         return .requeued
       }
       link.upstream.meter.noMaster()
@@ -79,7 +79,7 @@ extension ClusterRouter {
       }
       let pause: Int64 = state.askedBlocking == nil ? Self.retryMilliseconds : 0
       let isRejected = redirect == .clusterDown || redirect == .unassigned
-      if link.upstream.leases.deferLeased(
+      if link.upstream.dedicatedLinks.deferFirst(
         link, retryMilliseconds: now + pause, isRejected: isRejected)
       {
         return .requeued
@@ -127,7 +127,7 @@ extension ClusterRouter {
       // A silent master closes no connection, and no failover is going to replace this one.
       if upstream.view.isHopeless {
         for link in upstream.pool.all {
-          guard case .leased(let id) = link.purpose, let client = clients[id],
+          guard case .dedicated(let id) = link.purpose, let client = clients[id],
             client.pinned.stream != .none
           else { continue }
           upstream.closeLink(link, event: nil)
@@ -135,14 +135,14 @@ extension ClusterRouter {
       }
       let movers = upstream.waiters.take(.moving) { id in
         guard let client = clients[id] else { return false }
-        return client.block == .moving && client.lane == nil && client.lease == nil
+        return client.block == .moving && client.lane == nil && client.dedicatedLink == nil
           && client.order.isSettled && client.pinned.subscriptions.shardChannels.isEmpty
       }
       for client in movers.compactMap({ clients[$0] }) {
         bind(client, to: home)
-        home.leases.awaitMove(client)
+        home.dedicatedLinks.awaitMove(client)
       }
-      if !movers.isEmpty { home.leases.moveSubscribers() }
+      if !movers.isEmpty { home.dedicatedLinks.moveSubscribers() }
     }
   }
 
@@ -153,11 +153,11 @@ extension ClusterRouter {
     for channel in client.pinned.subscriptions.shardChannels {
       if let shard = map.shard(of: .slot(HashSlot(key: channel))) { shards.insert(shard) }
     }
-    client.upstream.leases.abandonLease(of: client)
+    client.upstream.dedicatedLinks.abandon(of: client)
     guard shards.count <= 1, client.order.isSettled else { return context.close(client) }
     if let shard = shards.first, shard != client.upstream.id.index {
       bind(client, to: upstream(shard))
     }
-    client.upstream.leases.awaitMove(client)
+    client.upstream.dedicatedLinks.awaitMove(client)
   }
 }

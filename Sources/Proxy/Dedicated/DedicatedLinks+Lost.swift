@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-// Recovering from the loss of a leased connection.
-extension Leases {
+// Recovering from the loss of a dedicated connection.
+extension DedicatedLinks {
   /// Requeues the commands that were not executed or are safe to repeat, including a transaction
   /// that consists of such commands.
-  func loseLease(of client: Client, _ link: Link) {
+  func lose(of client: Client, _ link: Link) {
     let blocking = client.pinned.blocking
-    client.pinned.unleased()
+    client.pinned.detached()
     let entries = link.queue
     if link.state != .idle {
       upstream.pool.takeBack(link)
       upstream.closeLink(link, event: nil)
     }
     if client.pinned.stream != .none, maySubscribeAgain(client, entries) {
-      answerLeased(client, entries, blocking, of: link)
+      answerLost(client, entries, blocking, of: link)
       return awaitMove(client)
     }
     if client.pinned.stream != .none || client.pinned.isTracking {
-      _ = leasedVerdicts(entries)
+      _ = takeUnanswered(entries)
       if client.pinned.isTracking && client.version == .three {
         Self.invalidateAll.withUnsafeBytes { context.passPush(client, $0) }
       }
@@ -28,7 +28,7 @@ extension Leases {
       killStaleConnection(link, of: client)
       return context.reconsider(client)
     }
-    answerLeased(client, entries, blocking, of: link)
+    answerLost(client, entries, blocking, of: link)
     if client.block == .setup { context.waiting.end(client) } else { context.reconsider(client) }
   }
 
@@ -49,7 +49,7 @@ extension Leases {
     else { return false }
     client.pinned.requeued()
     if end.facts.wasSent, lost.dropFirst().dropLast().contains(where: \.facts.isWrite) {
-      client.deferred.noteLeasedAttempts(before: client.order.issued)
+      client.deferred.noteDedicatedAttempts(before: client.order.issued)
     }
     for command in lost { context.refund(command.due) }
     context.requeue(client, lost.map { ($0.due, $0.bytes) })
@@ -67,12 +67,12 @@ extension Leases {
 
   private static let invalidateAll = Array(">2\r\n$10\r\ninvalidate\r\n_\r\n".utf8)
 
-  /// Answers or requeues the unanswered commands of a lost leased connection, and kills that
+  /// Answers or requeues the unanswered commands of a lost dedicated connection, and kills that
   /// connection.
-  private func answerLeased(
+  private func answerLost(
     _ client: Client, _ queue: InFlightQueue, _ blocking: Pinned.Blocking?, of link: Link
   ) {
-    let lost = leasedVerdicts(queue)
+    let lost = takeUnanswered(queue)
     let isBreaking = client.pinned.tries >= Self.triesMax
     let mayRepeat = link.staleConnections.areIdentified && !isBreaking
     let outcomes = client.pinned.lost(
@@ -95,7 +95,7 @@ extension Leases {
       case .aborted: upstream.answerError(client, due, ErrorReply.transactionLost)
       case .again:
         if sentWrites.contains(due.position) {
-          client.deferred.noteLeasedAttempts(before: due.position + 1)
+          client.deferred.noteDedicatedAttempts(before: due.position + 1)
         }
         again.append((due, command))
       case .uncertain:
@@ -115,8 +115,8 @@ extension Leases {
     client.pinned.moved(by: client.order.issued - issued)
   }
 
-  /// Returns the unanswered commands of a lost leased connection with their verdicts.
-  func leasedVerdicts(_ queue: InFlightQueue) -> [(DueReply, [UInt8], Verdict)] {
+  /// Returns the unanswered commands of a lost dedicated connection with their verdicts.
+  func takeUnanswered(_ queue: InFlightQueue) -> [(DueReply, [UInt8], Verdict)] {
     let lost = upstream.lostCommands(queue)
     let verdicts = Replay.verdicts(lost.map(\.facts), policy: configuration.replay)
     for command in lost { context.refund(command.due) }

@@ -4,7 +4,7 @@ import Failover
 import RESP
 
 // Delivering messages, and moving subscribers to a new connection.
-extension Leases {
+extension DedicatedLinks {
   /// Handles a frame of a subscribed connection. Returns false if it is the reply to a command, or
   /// a cluster's redirect.
   func receiveStreamed(
@@ -23,7 +23,7 @@ extension Leases {
       let isLast = !link.queue.entries.contains { $0.kind == .marker || $0.kind == .move }
       if isLast, client.pinned.subscriptions.isEmpty { client.pinned.unsubscribedAll() }
       if client.block == .marker { context.waiting.end(client) }
-      releaseLeaseIfOver(client, link)
+      releaseIfOver(client, link)
       return true
     }
     if isMarkerDue, frame.isError, ServerReply.isTransient(reply) {
@@ -114,7 +114,7 @@ extension Leases {
         context.close(client)
         continue
       }
-      // The lost connection must have nothing left to execute, as before any lease.
+      // The lost connection must have nothing left to execute, as before any dedicated link.
       guard upstream.view.isServing, client.order.isSettled, !upstream.mayStillExecute(client),
         let spare = upstream.pool.takeSpare(for: client.group)
       else {

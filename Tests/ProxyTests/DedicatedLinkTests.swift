@@ -258,7 +258,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 }
 
-@Suite struct Leases {
+@Suite struct DedicatedPoolTests {
   @Test func exhaustedMeansWaitingThenOverloaded() {
     let rig = Rig.serving {
       $0.leasesMax = 1

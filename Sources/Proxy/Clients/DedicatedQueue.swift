@@ -3,7 +3,7 @@ import DequeModule
 
 /// Clients that wait for a dedicated connection, in arrival order. They are grouped by process, so
 /// that a process at its limit can be skipped.
-struct LeaseQueue {
+struct DedicatedQueue {
   private struct Waiter {
     let number: UInt64
     let id: ClientID

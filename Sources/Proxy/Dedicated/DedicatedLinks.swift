@@ -3,12 +3,12 @@ import DequeModule
 import RESP
 
 /// Lends an upstream's spare connections to clients, and takes them back.
-struct Leases: UpstreamComponent {
+struct DedicatedLinks: UpstreamComponent {
   let upstream: Upstream
 
-  /// Leases a connection to a client. Returns false if the connection must be prepared first.
+  /// Assigns a connection to a client. Returns false if the connection must be prepared first.
   func assign(_ link: Link, to client: Client) -> Bool {
-    upstream.pool.lease(link, to: client)
+    upstream.pool.assign(link, to: client)
     defer { upstream.makeSpares() }
     return prepare(link, for: client)
   }
@@ -32,9 +32,9 @@ struct Leases: UpstreamComponent {
 
   /// Gives a ready spare connection to the first waiting client, or adds it to the pool.
   func offer(_ link: Link) {
-    let saturated = upstream.pool.processAtLeaseLimit(of: configuration.leasesMax)
-    while let id = upstream.waiters.takeFirstForLease(but: saturated) {
-      guard let client = clients[id], client.block == .lease else { continue }
+    let saturated = upstream.pool.processAtLimit(of: configuration.leasesMax)
+    while let id = upstream.waiters.takeFirstForDedicated(but: saturated) {
+      guard let client = clients[id], client.block == .dedicatedLink else { continue }
       context.noteWait(client)
       if assign(link, to: client) {
         context.waiting.end(client)
@@ -48,12 +48,12 @@ struct Leases: UpstreamComponent {
     upstream.pool.addSpare(link)
   }
 
-  /// Returns a leased connection to the pool once its client has no state or commands on it.
-  func releaseLeaseIfOver(_ client: Client, _ link: Link) {
+  /// Returns a dedicated connection to the pool once its client has no state or commands on it.
+  func releaseIfOver(_ client: Client, _ link: Link) {
     guard client.pinned.isOver, client.order.isSettled, link.queue.isEmpty else { return }
-    client.pinned.unleased()
+    client.pinned.detached()
     giveBack(link)
-    // Its next command would lease again.
+    // Its next command would take another.
     if context.drain.isLate(at: now), context.beginHandOver(client) { return }
     if client.block == .marker { context.waiting.end(client) }
   }
@@ -66,23 +66,25 @@ struct Leases: UpstreamComponent {
       link.isInterrupting = false
       return offer(link)
     }
-    guard upstream.pool.spares.count < configuration.sparesMax || upstream.waiters.count(.lease) > 0
+    guard
+      upstream.pool.spares.count < configuration.sparesMax
+        || upstream.waiters.count(.dedicatedLink) > 0
     else { return upstream.closeLink(link, event: nil) }
-    // The password that this connection began with may have expired during the lease.
+    // The password that this connection began with may have expired since.
     link.credentials = upstream.rotation.accepted ?? link.credentials
     upstream.startHandshake(link, credentials: link.credentials, isReset: true)
   }
 
-  /// Ends a client's lease and discards its state on that connection.
-  func abandonLease(of client: Client) {
-    guard let lease = client.lease, let link = links[lease] else { return }
-    client.pinned.unleased()
+  /// Ends a client's dedicated link and discards its state on that connection.
+  func abandon(of client: Client) {
+    guard let dedicatedLink = client.dedicatedLink, let link = links[dedicatedLink] else { return }
+    client.pinned.detached()
     upstream.pool.takeBack(link)
     // A message in transit would be mistaken for the reply to `RESET`.
     if link.queue.isEmpty && client.pinned.stream == .none && !client.pinned.isTracking {
       giveBack(link)
     } else {
-      _ = leasedVerdicts(link.queue)
+      _ = takeUnanswered(link.queue)
       upstream.closeLink(link, event: nil)
     }
     upstream.makeSpares()
@@ -92,8 +94,8 @@ struct Leases: UpstreamComponent {
   /// connection, or the first one of a transaction, which then restarts.
   ///
   /// - Parameter isRejected: False if the command was only redirected.
-  func deferLeased(_ link: Link, retryMilliseconds: Int64, isRejected: Bool = true) -> Bool {
-    guard case .leased(let id) = link.purpose, let client = clients[id],
+  func deferFirst(_ link: Link, retryMilliseconds: Int64, isRejected: Bool = true) -> Bool {
+    guard case .dedicated(let id) = link.purpose, let client = clients[id],
       let entry = link.queue.entries.first
     else { return false }
     let position = entry.position + UInt64(entry.answered)
@@ -122,15 +124,15 @@ struct Leases: UpstreamComponent {
     return true
   }
 
-  /// Withdraws the unanswered commands from a leased connection. The connection is closed, unless
+  /// Withdraws the unanswered commands from a dedicated link. The connection is closed, unless
   /// it has other state, in which case it had only one such command.
   func withdrawCommands(of client: Client, from link: Link) -> [(due: DueReply, bytes: [UInt8])] {
-    let commands = leasedVerdicts(link.queue).map { (due: $0.0, bytes: $0.1) }
+    let commands = takeUnanswered(link.queue).map { (due: $0.0, bytes: $0.1) }
     if client.pinned.hasState {
       _ = link.queue.takeReply()
       client.pinned.unblocked()
     } else {
-      client.pinned.unleased()
+      client.pinned.detached()
       upstream.pool.takeBack(link)
       upstream.closeLink(link, event: nil)
       upstream.makeSpares()
@@ -154,14 +156,14 @@ struct Leases: UpstreamComponent {
     } else {
       client.pinned.setupRefusal = text
     }
-    loseLease(of: client, link)
+    lose(of: client, link)
     // The error is transient, so the command is retried on another connection after a pause.
     if !isFinal, client.block == nil { context.retry(client, atMilliseconds: now + 100) }
   }
 
   func noteTracking(_ link: Link, _ reply: UnsafeRawBufferPointer) {
     guard reply.first == UInt8(ascii: "+"), let command = reader.first(of: link),
-      case .leased(let id) = link.purpose, let client = clients[id]
+      case .dedicated(let id) = link.purpose, let client = clients[id]
     else { return }
     client.pinned.isTracking = reader.withArguments(command) { $0.matches(2, "ON") }
   }
